@@ -36,7 +36,7 @@ pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
     external_ips, ingress_class, limits, node_restriction, param_access, pod_security, policy_expressions,
-    pull_secrets, requestor, resize, runtime_class, signer_access, signing_request,
+    pull_secrets, requestor, resize, runtime_class, signer_access, signing_request, storage_class,
 };
 use crate::object_rules::metadata;
 use crate::{ApiServer, RequestContext, Target, Verb};
@@ -65,6 +65,7 @@ pub(crate) async fn admit(
     external_ips::check(admission, new, old)?;
     limits::check(admission, new, old)?;
     resize::admit(admission, new, old)?;
+    storage_class::check_expansion(admission, new, old)?;
     param_access::check(admission, new, old)?;
     policy_expressions::check(admission, new, old)?;
     if let Some(dynamic) = &mut dynamic {
@@ -86,6 +87,7 @@ fn mutate(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Objec
     pull_secrets::copy(admission, new, old)?;
     requestor::record(admission, new, old);
     ingress_class::set_default(admission, new, old)?;
+    storage_class::set_default(admission, new, old)?;
     defaulting::run(admission, new);
     limits::give_defaults(admission, new, old)
 }

@@ -25,6 +25,7 @@ pub(crate) mod tls_server;
 mod tokens;
 mod verbs;
 mod versions;
+mod volume_claims;
 mod warnings;
 
 use serde_json::Value;

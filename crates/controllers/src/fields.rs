@@ -60,6 +60,7 @@ pub(crate) mod secret;
 pub(crate) mod service;
 pub(crate) mod service_cidr;
 pub(crate) mod stateful_set;
+pub(crate) mod storage_class;
 pub(crate) mod storage_migration;
 pub(crate) mod volume;
 pub(crate) mod workload;

@@ -53,6 +53,7 @@ mod role_aggregation;
 mod service_accounts;
 mod service_cidr;
 mod stateful_set;
+mod storage;
 mod storage_link;
 mod storage_migration;
 mod system_components;
@@ -100,6 +101,13 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(disruption_budget::DisruptionBudget),
         Box::new(job::Job),
         Box::new(cron_job::CronJob),
+        Box::new(storage::LocalPathClass),
+        Box::new(storage::ClaimBinder),
+        Box::new(storage::VolumePhase),
+        Box::new(storage::StorageProtection),
+        Box::new(storage::EphemeralClaims),
+        Box::new(storage::AttachDetach),
+        Box::new(storage::AttachedVolumes),
         Box::new(resource_quota::ResourceQuota),
         Box::new(garbage_collector::GarbageCollector),
         Box::new(namespace::Namespace),

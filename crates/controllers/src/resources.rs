@@ -1,10 +1,12 @@
 //! The storage names of resources that controllers use.
 
 pub(crate) const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
+pub(crate) const ATTRIBUTES_CLASSES: &str = "storage.k8s.io/volumeattributesclasses";
 pub(crate) const AUTOSCALERS: &str = "autoscaling/horizontalpodautoscalers";
 pub(crate) const CONFIG_MAPS: &str = "configmaps";
 pub(crate) const CONTROLLER_REVISIONS: &str = "apps/controllerrevisions";
 pub(crate) const CRON_JOBS: &str = "batch/cronjobs";
+pub(crate) const CSI_DRIVERS: &str = "storage.k8s.io/csidrivers";
 pub(crate) const DAEMON_SETS: &str = "apps/daemonsets";
 pub(crate) const DEPLOYMENTS: &str = "apps/deployments";
 pub(crate) const ENDPOINTS: &str = "endpoints";
@@ -26,6 +28,7 @@ pub(crate) const SERVICE_CIDRS: &str = "networking.k8s.io/servicecidrs";
 pub(crate) const SECRETS: &str = "secrets";
 pub(crate) const SERVICE_ACCOUNTS: &str = "serviceaccounts";
 pub(crate) const STATEFUL_SETS: &str = "apps/statefulsets";
+pub(crate) const STORAGE_CLASSES: &str = "storage.k8s.io/storageclasses";
 pub(crate) const VOLUMES: &str = "persistentvolumes";
 pub(crate) const VOLUME_ATTACHMENTS: &str = "storage.k8s.io/volumeattachments";
 pub(crate) const VOLUME_CLAIMS: &str = "persistentvolumeclaims";

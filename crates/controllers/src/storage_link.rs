@@ -3,14 +3,16 @@
 use xebec_api::object::Object;
 use xebec_api::storage::{SELECTED_NODE, claim_names, class_name};
 
-use crate::fields::{attachment, claim, volume};
-use crate::resources::{PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
+use crate::fields::{attachment, claim, event, volume};
+use crate::resources::{EVENTS, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 
 /// A set of objects that refer to the same thing.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StorageLink {
     /// The pods that use the claim with this namespace and name.
     PodsOfClaim(String, String),
+    /// The Events about the claim with this uid.
+    EventsOfClaim(String),
     /// The volumes whose `claimRef` has this namespace and name.
     VolumesOfClaim(String, String),
     /// The volumes of this class without a `claimRef`.
@@ -36,6 +38,9 @@ impl StorageLink {
         match resource {
             PODS => {
                 claim_names(object).map(|claim| Self::PodsOfClaim(object.namespace().into(), claim)).collect()
+            }
+            EVENTS if event::INVOLVED_KIND.get(object) == "PersistentVolumeClaim" => {
+                vec![Self::EventsOfClaim(event::INVOLVED_UID.get(object).into())]
             }
             VOLUME_CLAIMS => claim_links(object),
             VOLUMES => volume_links(object),

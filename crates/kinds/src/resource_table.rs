@@ -133,11 +133,18 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(rbac::v1::Role, "role", [], NAMESPACED, [], Role),
         row!(rbac::v1::RoleBinding, "rolebinding", [], NAMESPACED, [], RoleBinding),
         row!(storage::v1::CSIDriver, "csidriver", [], CLUSTER, [], CsiDriver),
-        row!(storage::v1::CSINode, "csinode", [], CLUSTER, ["status"]),
-        row!(storage::v1::CSIStorageCapacity, "csistoragecapacity", [], NAMESPACED, []),
+        row!(storage::v1::CSINode, "csinode", [], CLUSTER, ["status"], CsiNode),
+        row!(storage::v1::CSIStorageCapacity, "csistoragecapacity", [], NAMESPACED, [], CsiStorageCapacity),
         row!(storage::v1::StorageClass, "storageclass", ["sc"], CLUSTER, [], StorageClass),
         row!(storage::v1::VolumeAttachment, "volumeattachment", [], CLUSTER, ["status"], VolumeAttachment),
-        row!(storage::v1::VolumeAttributesClass, "volumeattributesclass", ["vac"], CLUSTER, []),
+        row!(
+            storage::v1::VolumeAttributesClass,
+            "volumeattributesclass",
+            ["vac"],
+            CLUSTER,
+            [],
+            VolumeAttributesClass
+        ),
         row!(scheduling::v1::PriorityClass, "priorityclass", ["pc"], CLUSTER, [], PriorityClass),
         row!(coordination::v1::Lease, "lease", [], NAMESPACED, [], Lease),
         Resource {

@@ -10,6 +10,7 @@ mod columns_only;
 mod config_data;
 mod config_map;
 mod cron_job;
+mod csi;
 mod custom_resource_definition;
 mod daemon_set;
 mod defaults;
@@ -61,11 +62,10 @@ pub(crate) use admission_registration::{
 pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;
 pub(crate) use cluster_trust_bundle::ClusterTrustBundle;
-pub(crate) use columns_only::{
-    ControllerRevision, CsiDriver, Lease, PersistentVolume, RuntimeClass, VolumeAttachment,
-};
+pub(crate) use columns_only::{ControllerRevision, Lease, RuntimeClass};
 pub(crate) use config_map::ConfigMap;
 pub(crate) use cron_job::CronJob;
+pub(crate) use csi::{CsiDriver, CsiNode, CsiStorageCapacity, VolumeAttachment, VolumeAttributesClass};
 pub(crate) use custom_resource_definition::CustomResourceDefinition;
 pub(crate) use daemon_set::DaemonSet;
 pub(crate) use deployment::Deployment;
@@ -85,6 +85,7 @@ pub(crate) use limit_range::LimitRange;
 pub(crate) use namespace::Namespace;
 pub(crate) use network_policy::NetworkPolicy;
 pub(crate) use node::Node;
+pub(crate) use persistent_volume::PersistentVolume;
 pub(crate) use persistent_volume_claim::PersistentVolumeClaim;
 pub(crate) use pod::Pod;
 pub(crate) use pod_certificate_request::PodCertificateRequest;

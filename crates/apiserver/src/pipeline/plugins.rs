@@ -17,4 +17,5 @@ pub(super) mod resize;
 pub(super) mod runtime_class;
 pub(super) mod signer_access;
 pub(super) mod signing_request;
+pub(super) mod storage_class;
 pub(super) mod token_volume;

@@ -110,6 +110,11 @@ fn body(row: &Resource) -> Value {
         "ServiceCIDR" => json!({"spec": {"cidrs": ["10.50.0.0/24"]}}),
         "NetworkPolicy" => json!({"spec": {"podSelector": {}}}),
         "StorageClass" => json!({"provisioner": "example.com/p"}),
+        "CSIStorageCapacity" => json!({"storageClassName": "c"}),
+        "VolumeAttachment" => {
+            json!({"spec": {"attacher": "d", "nodeName": "n", "source": {"persistentVolumeName": "v"}}})
+        }
+        "VolumeAttributesClass" => json!({"driverName": "d", "parameters": {"a": "b"}}),
         "FlowSchema" => json!({"spec": {"priorityLevelConfiguration": {"name": "catch-all"}}}),
         "PriorityLevelConfiguration" => {
             json!({"spec": {"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}}})

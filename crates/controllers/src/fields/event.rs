@@ -2,6 +2,8 @@
 
 fields! {
     Object ["core.v1.Event"] {
+        INVOLVED_KIND: Text = involvedObject.kind;
+        INVOLVED_NAME: Text = involvedObject.name;
         INVOLVED_UID: Text = involvedObject.uid;
         REASON: Text = reason;
         MESSAGE: Text = message;

@@ -70,6 +70,12 @@ impl FieldType for List {
     }
 }
 
+impl FieldType for typed::StorageSize {
+    fn matches(shape: &Shape) -> bool {
+        matches!(shape, Shape::Map(value) if **value == Shape::Type(schema_table::QUANTITY))
+    }
+}
+
 impl FieldType for IntegerList {
     fn matches(shape: &Shape) -> bool {
         matches!(shape, Shape::List(item) if Integer::matches(item))

@@ -157,6 +157,20 @@ impl<P: FieldParent> Field<P, List> {
     }
 }
 
+/// A list of resources in which only `storage` matters.
+pub(crate) enum StorageSize {}
+
+impl<P: FieldParent> Field<P, StorageSize> {
+    #[allow(clippy::disallowed_methods, reason = "the keys of a map are data, not fields")]
+    pub(crate) fn storage(&self, parent: &P) -> Value {
+        self.value(parent).and_then(|list| list.get("storage")).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn set_storage(&self, parent: &mut P, quantity: Value) {
+        *self.slot(parent).slot("storage") = quantity;
+    }
+}
+
 /// A list of integers.
 pub(crate) enum IntegerList {}
 

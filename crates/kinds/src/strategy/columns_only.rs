@@ -1,25 +1,18 @@
-//! Kinds that have printer columns and defaults, but no validation. Each column reads a path.
+//! Kinds that have printer columns, but no validation. Each column reads a path.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::object::Object;
 
-use super::defaults::{set_default, set_default_if_empty, spec};
-use super::persistent_volume;
 use crate::resource::{Column, Strategy};
 
 macro_rules! columns_only {
     (
         $(#[$doc:meta])* $name:ident { $($column:literal : $path:expr),* $(,)? }
-        $(, $method:ident: $function:path)*
     ) => {
         $(#[$doc])*
         pub(crate) struct $name;
 
         impl Strategy for $name {
-            $(fn $method(&self, object: &mut Object) {
-                $function(object);
-            })*
-
             fn columns(&self) -> &'static [Column] {
                 const { &[$(Column::new($column)),*] }
             }
@@ -30,22 +23,6 @@ macro_rules! columns_only {
         }
     };
 }
-
-columns_only!(
-    /// The strategy of PersistentVolumes.
-    PersistentVolume {
-        "CAPACITY": ["spec", "capacity", "storage"],
-        "ACCESS MODES": ["spec", "accessModes"],
-        "RECLAIM POLICY": ["spec", "persistentVolumeReclaimPolicy"],
-        "STATUS": ["status", "phase"],
-        "CLAIM": ["spec", "claimRef", "name"],
-        "STORAGECLASS": ["spec", "storageClassName"],
-        "VOLUMEATTRIBUTESCLASS": ["spec", "volumeAttributesClassName"],
-        "REASON": ["status", "reason"],
-    },
-    prepare_create: persistent_volume::prepare_create,
-    default_fields: persistent_volume::default_fields
-);
 
 columns_only!(
     /// The strategy of Leases.
@@ -61,37 +38,6 @@ columns_only!(
     /// The strategy of ControllerRevisions.
     ControllerRevision { "CONTROLLER": ["metadata", "ownerReferences", "name"], "REVISION": ["revision"] }
 );
-
-columns_only!(
-    /// The strategy of VolumeAttachments.
-    VolumeAttachment {
-        "ATTACHER": ["spec", "attacher"],
-        "PV": ["spec", "source", "persistentVolumeName"],
-        "NODE": ["spec", "nodeName"],
-        "ATTACHED": ["status", "attached"],
-    },
-    default_fields: persistent_volume::default_attachment
-);
-
-columns_only!(
-    /// The strategy of CSIDrivers.
-    CsiDriver {
-        "ATTACHREQUIRED": ["spec", "attachRequired"],
-        "PODINFOONMOUNT": ["spec", "podInfoOnMount"],
-        "STORAGECAPACITY": ["spec", "storageCapacity"],
-    },
-    default_fields: default_driver
-);
-
-fn default_driver(object: &mut Object) {
-    let Some(spec) = spec(object) else { return };
-    set_default(spec, "attachRequired", true);
-    set_default(spec, "fsGroupPolicy", "ReadWriteOnceWithFSType");
-    set_default_if_empty(spec, "volumeLifecycleModes", json!(["Persistent"]));
-    for field in ["podInfoOnMount", "storageCapacity", "requiresRepublish", "seLinuxMount"] {
-        set_default(spec, field, false);
-    }
-}
 
 /// Prints a string, a number or a list of strings; `<none>` if there is no value. In a list of maps,
 /// the path continues in the first item.

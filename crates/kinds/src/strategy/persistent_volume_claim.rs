@@ -6,8 +6,10 @@ use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
 use xebec_api::quantity::Quantity;
+use xebec_api::storage::{CLAIM_PROTECTION, capacity_bytes, class_name, requested_bytes};
 
 use super::defaults::{set_default, spec};
+use super::persistent_volume::add_finalizer;
 use super::pod_template::validate_label_selector;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -26,6 +28,8 @@ pub(crate) struct PersistentVolumeClaim;
 impl Strategy for PersistentVolumeClaim {
     fn prepare_create(&self, object: &mut Object) {
         object.set(&["status"], json!({"phase": "Pending"}));
+        add_finalizer(object, CLAIM_PROTECTION);
+        mirror_data_source(object);
     }
 
     fn default_fields(&self, object: &mut Object) {
@@ -42,13 +46,25 @@ impl Strategy for PersistentVolumeClaim {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let bound = old.text(&["status", "phase"]) == "Bound";
-        let has_volume = !old.text(&["spec", "volumeName"]).is_empty();
-        if immutable_part(new, bound, has_volume) == immutable_part(old, bound, has_volume) {
-            return Vec::new();
+        let spec = FieldRef::field(new, "spec");
+        let is_reclassified = class_name(old).is_some() && class_name(new) != class_name(old);
+        if is_reclassified || immutable_part(new, old) != immutable_part(old, old) {
+            let why = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
+            return vec![spec.forbidden(why)];
         }
-        let why = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";
-        vec![FieldRef::field(new, "spec").forbidden(why)]
+        let mut errors = Vec::new();
+        // An expansion that has not succeeded may be reduced.
+        if requested_bytes(new) < requested_bytes(old) && requested_bytes(new) <= capacity_bytes(old) {
+            let storage = spec.key("resources").key("requests").key("storage");
+            errors.push(storage.forbidden("field can not be less than status.capacity"));
+        }
+        let attributes = spec.key("volumeAttributesClassName");
+        let is_removed =
+            attributes.is_empty() && !old.text(&["spec", "volumeAttributesClassName"]).is_empty();
+        if is_removed && !old.text(&["status", "currentVolumeAttributesClassName"]).is_empty() {
+            errors.push(attributes.forbidden("may not be removed once the volume has a class"));
+        }
+        errors
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -92,13 +108,22 @@ pub(super) fn validate_spec(spec: &FieldRef<'_>) -> Vec<FieldError> {
     errors
 }
 
+/// Validates the claim template of an ephemeral volume.
+pub(super) fn validate_template(template: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    if template.is_set() {
+        errors.extend(validate_spec(&template.key("spec")));
+    } else {
+        errors.push(template.required(""));
+    }
+}
+
 fn modes(claim: &Object) -> String {
     let has = |mode: &str| list(claim, &["status", "accessModes"]).any(|it| it.as_str() == Some(mode));
     let abbreviations = MODES.iter().filter(|(mode, _)| has(mode)).map(|(_, short)| *short);
     abbreviations.collect::<Vec<_>>().join(",")
 }
 
-fn validate_access_modes(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_access_modes(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let modes = spec.items("accessModes");
     if modes.is_empty() {
         errors.push(spec.key("accessModes").required("at least 1 access mode is required"));
@@ -133,17 +158,29 @@ fn validate_storage(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-/// The immutable part of the spec. An unbound claim may get a volume, and a bound claim may grow.
-fn immutable_part(claim: &Object, bound: bool, has_volume: bool) -> Map<String, Value> {
+/// The part of a claim's spec that may not differ from `old`. An unbound claim may get a volume, and a bound
+/// claim may grow. The class is compared apart, because an annotation can name it too.
+fn immutable_part(claim: &Object, old: &Object) -> Map<String, Value> {
     let mut spec = claim.get(&["spec"]).and_then(Value::as_object).cloned().unwrap_or_default();
-    if !has_volume {
+    spec.remove("storageClassName");
+    if old.text(&["spec", "volumeName"]).is_empty() {
         spec.remove("volumeName");
     }
-    if bound {
+    if old.text(&["status", "phase"]) == "Bound" {
         spec.remove("volumeAttributesClassName");
         if let Some(resources) = spec.get_mut("resources").and_then(Value::as_object_mut) {
             resources.remove("requests");
         }
     }
     spec
+}
+
+/// Drivers read either `dataSource` or `dataSourceRef`, so a claim with one gets the other too.
+fn mirror_data_source(claim: &mut Object) {
+    let Some(spec) = spec(claim) else { return };
+    let source = spec.get("dataSource").or(spec.get("dataSourceRef"));
+    if let Some(source) = source.filter(|source| source.get("namespace").is_none()).cloned() {
+        set_default(spec, "dataSource", source.clone());
+        set_default(spec, "dataSourceRef", source);
+    }
 }

@@ -19,6 +19,7 @@ use serde_json::{Map, Value, json};
 
 use super::defaults::{ensure_map, items_mut, map_mut, set_default, set_default_if_zero};
 use super::volume_source;
+pub(super) use scheduling::validate_node_requirement;
 pub(super) use validate::{PodOwner, validate};
 
 type JsonMap = Map<String, Value>;

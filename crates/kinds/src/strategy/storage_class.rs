@@ -3,14 +3,12 @@
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_api::storage::is_default_class;
 
 use super::defaults::set_default;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
-
-/// The annotation of the default StorageClass.
-const IS_DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
 
 /// The strategy of StorageClasses.
 pub(crate) struct StorageClass;
@@ -61,7 +59,7 @@ impl Strategy for StorageClass {
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let mark = if object.annotation(IS_DEFAULT) == Some("true") { " (default)" } else { "" };
+        let mark = if is_default_class(object) { " (default)" } else { "" };
         let allows_expansion = object.get(&["allowVolumeExpansion"]) == Some(&Value::Bool(true));
         let text = |field: &str| object.text(&[field]).to_owned();
         vec![

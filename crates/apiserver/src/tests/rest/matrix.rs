@@ -74,6 +74,11 @@ async fn every_kind_is_created_read_listed_and_deleted() {
         let uid =
             if output["kind"] == "Status" { &output["details"]["uid"] } else { &output["metadata"]["uid"] };
         assert_eq!(*uid, created["metadata"]["uid"], "{kind}");
+        if created["metadata"]["finalizers"].is_array() {
+            let unprotected = json!({"metadata": {"finalizers": null}}).to_string();
+            rest.call(TestRequest::new("PATCH", &path).body("application/merge-patch+json", unprotected))
+                .await;
+        }
         let missing = rest.get(&path).await;
         assert_eq!(missing.code, 404, "{kind}");
         let details = json!({"name": name(&created), "kind": row.plural(), "group": row.group()});

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::garbage_collector::GarbageCollector;
+use crate::storage::StorageProtection;
 
 fn with_claims(when_scaled: &str, when_deleted: &str) -> Value {
     json!({"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": {"storageClassName": "fast"}}],
@@ -10,7 +11,7 @@ fn with_claims(when_scaled: &str, when_deleted: &str) -> Value {
 
 /// The number of claims after garbage collection.
 fn remaining_claims(cluster: &mut TestCluster) -> usize {
-    cluster.run_by_events(&[Box::new(StatefulSet), Box::new(GarbageCollector)]);
+    cluster.run_by_events(&[Box::new(StatefulSet), Box::new(GarbageCollector), Box::new(StorageProtection)]);
     cluster.names(VOLUME_CLAIMS).len()
 }
 
@@ -26,6 +27,7 @@ fn claim_precedes_its_pod_and_replaces_the_volume_of_its_name() {
     let claim = stored(cluster, VOLUME_CLAIMS, "data-db-0");
     assert_eq!([&claim["metadata"]["labels"]["app"], &claim["spec"]["storageClassName"]], ["db", "fast"]);
     cluster.delete(VOLUME_CLAIMS, "default", "data-db-0", None);
+    cluster.run_controllers(&[&StorageProtection]);
     assert_eq!(events(cluster), [created], "a pending pod gets its claim again");
 }
 

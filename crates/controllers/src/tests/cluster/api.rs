@@ -1,11 +1,11 @@
 //! Simulates the API server: resource versions, generations, finalizers and grace periods.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 
 use super::{ObjectId, TestCluster, generate_name_or_name};
-use crate::plan::{Action, Plan};
+use crate::plan::{Action, EventRecord, Plan};
 use crate::pods;
 use crate::view::ClusterView;
 
@@ -54,10 +54,23 @@ impl TestCluster {
                     let line =
                         format!("  {kind} {}/{}: {}", event.involved.kind, event.involved.name, event.reason);
                     self.log.push(line);
+                    self.store_storage_event(event);
                 }
             }
         }
         Ok(())
+    }
+
+    /// The storage controllers read their events back, to record each only once.
+    fn store_storage_event(&mut self, event: &EventRecord) {
+        let involved = &event.involved;
+        if involved.kind == "PersistentVolumeClaim" || event.reason == "FailedAttachVolume" {
+            self.put(json!({
+                "apiVersion": "v1", "kind": "Event", "reason": event.reason, "message": event.message,
+                "metadata": {"namespace": involved.namespace, "name": format!("event-{}", self.revision)},
+                "involvedObject": {"kind": involved.kind, "name": involved.name, "uid": involved.uid},
+            }));
+        }
     }
 
     fn log_write(&mut self, verb: &str, object: &Object, suffix: &str) {

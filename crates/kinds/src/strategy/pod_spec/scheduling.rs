@@ -95,7 +95,7 @@ fn validate_toleration(toleration: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
     }
 }
 
-pub(super) fn validate_node_requirement(expression: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(crate) fn validate_node_requirement(expression: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     expression.key("key").require(name::qualified, errors);
     let operator = expression.key("operator");
     operator.require_one_of(&["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"], errors);

@@ -7,6 +7,7 @@ use xebec_api::name;
 
 use super::containers::validate_sub_path;
 use crate::field_ref::FieldRef;
+use crate::strategy::persistent_volume_claim;
 
 /// The sources that a projected volume may have.
 const PROJECTED: [&str; 6] =
@@ -46,6 +47,7 @@ fn validate_source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         "configMap" => validate_key_items(source, "name", errors),
         "secret" => validate_key_items(source, "secretName", errors),
         "persistentVolumeClaim" => require_non_empty(&source.key("claimName"), errors),
+        "ephemeral" => persistent_volume_claim::validate_template(&source.key("volumeClaimTemplate"), errors),
         "downwardAPI" => {
             validate_mode(&source.key("defaultMode"), errors);
             validate_downward_items(source, errors);

@@ -1,4 +1,4 @@
-//! PersistentVolumeClaims, StorageClasses and PriorityClasses.
+//! Claims, volumes, the kinds of CSI, StorageClasses and PriorityClasses.
 
 use expect_test::expect;
 use serde_json::{Value, json};
@@ -43,6 +43,75 @@ fn claims() {
         spec: Forbidden: spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims
     "#]]
     .assert_eq(&update_errors(&sized_claim("2Gi", ""), &sized_claim("1Gi", "")));
+}
+
+#[test]
+fn a_claim_gets_a_class_only_once() {
+    let (unset, empty, fast) = (
+        claim(json!({})),
+        claim(json!({"storageClassName": ""})),
+        claim(json!({"storageClassName": "fast"})),
+    );
+    assert_eq!(update_errors(&fast, &unset), "");
+    assert_ne!(update_errors(&fast, &empty), "");
+    assert_ne!(update_errors(&unset, &fast), "");
+}
+
+#[test]
+fn volumes() {
+    let volume = |spec: Value| manifest("v1", "PersistentVolume", json!({"spec": spec}));
+    expect![[r#"
+        spec.accessModes: Required value: at least 1 access mode is required
+        spec.capacity: Required value
+        spec: Required value: must specify a volume type
+    "#]]
+    .assert_eq(&create_errors(&volume(json!({}))));
+    let invalid = json!({"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "0", "cpu": "1"},
+        "persistentVolumeReclaimPolicy": "Recycle", "local": {"path": "/a/../b"}, "nfs": {"server": "s", "path": "/"}});
+    expect![[r#"
+        spec.capacity: Unsupported value: "cpu": supported values: "storage"
+        spec.capacity[storage]: Invalid value: "0": must be greater than zero
+        spec.persistentVolumeReclaimPolicy: Forbidden: Recycle is deprecated and not supported: use Retain, or a StorageClass
+        spec.nodeAffinity: Required value: Local volume requires node affinity
+        spec.nfs: Forbidden: may not specify more than 1 volume type
+        spec.local.path: Invalid value: "/a/../b": must not contain '..'
+    "#]].assert_eq(&create_errors(&volume(invalid)));
+    let old = volume(json!({"csi": {"driver": "d", "volumeHandle": "h"}}));
+    let mut new = old.clone();
+    new["spec"]["csi"]["controllerExpandSecretRef"] = json!({"namespace": "a", "name": "b"});
+    assert_eq!(update_errors(&new, &old), "");
+    new["spec"]["csi"]["volumeHandle"] = "other".into();
+    expect![[r#"
+        spec.persistentvolumesource: Forbidden: spec.persistentvolumesource is immutable after creation
+    "#]]
+    .assert_eq(&update_errors(&new, &old));
+}
+
+#[test]
+fn kinds_of_csi() {
+    let errors = [
+        ("CSIDriver", json!({"spec": {"fsGroupPolicy": "All", "volumeLifecycleModes": ["Short"]}})),
+        (
+            "CSINode",
+            json!({"spec": {"drivers": [{"name": "d", "nodeID": "1"}, {"name": "d", "nodeID": ""}]}}),
+        ),
+        ("CSIStorageCapacity", json!({})),
+        ("VolumeAttachment", json!({"spec": {}})),
+        ("VolumeAttributesClass", json!({})),
+    ]
+    .map(|(kind, rest)| create_errors(&manifest("storage.k8s.io/v1", kind, rest)));
+    expect![[r#"
+        spec.fsGroupPolicy: Unsupported value: "All": supported values: "File", "None", "ReadWriteOnceWithFSType"
+        spec.volumeLifecycleModes[0]: Unsupported value: "Short": supported values: "Ephemeral", "Persistent"
+        spec.drivers[1].name: Duplicate value: "d"
+        spec.drivers[1].nodeID: Required value
+        storageClassName: Required value
+        spec.attacher: Required value
+        spec.nodeName: Required value
+        spec.source: Required value: must specify exactly one of inlineVolumeSpec and persistentVolumeName
+        driverName: Required value
+        parameters: Required value: must contain at least one key/value pair
+    "#]].assert_eq(&errors.concat());
 }
 
 #[test]

@@ -1,0 +1,50 @@
+//! What a claim's StorageClass decides at admission. A new claim without a class gets the default one, and a
+//! claim grows only if its class allows that.
+
+use serde_json::Value;
+use xebec_api::error::ApiError;
+use xebec_api::object::Object;
+use xebec_api::storage::{class_name, default_class, requested_bytes};
+use xebec_state::Key;
+
+use crate::pipeline::{AdmissionContext, forbidden};
+use crate::store::codec;
+
+const CLASSES: &str = "storage.k8s.io/storageclasses";
+
+fn is_claim(admission: &AdmissionContext<'_>) -> bool {
+    admission.target.row.built_in_kind() == Some("PersistentVolumeClaim")
+}
+
+pub(crate) fn set_default(
+    admission: &AdmissionContext<'_>,
+    new: &mut Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    if !is_claim(admission) || old.is_some() || class_name(new).is_some() {
+        return Ok(());
+    }
+    let classes = admission.state.list(CLASSES, None).map(|(_, _, entry)| codec::decode(entry));
+    if let Some(class) = default_class(classes.collect::<Result<Vec<_>, _>>()?) {
+        new.set(&["spec", "storageClassName"], class.name());
+    }
+    Ok(())
+}
+
+pub(crate) fn check_expansion(
+    admission: &AdmissionContext<'_>,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    if !is_claim(admission) || old.is_none_or(|old| requested_bytes(new) <= requested_bytes(old)) {
+        return Ok(());
+    }
+    let key = Key::new(CLASSES, "", class_name(new).unwrap_or_default());
+    let class = admission.state.get(&key).map(codec::decode).transpose()?;
+    if class.is_some_and(|class| class.get(&["allowVolumeExpansion"]) == Some(&Value::Bool(true))) {
+        return Ok(());
+    }
+    let detail = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc \
+                  must support resize: set its allowVolumeExpansion";
+    Err(forbidden(&admission.target.row, new.name(), detail))
+}

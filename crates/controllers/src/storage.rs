@@ -1,0 +1,75 @@
+//! The controllers of claims and volumes.
+//!
+//! A binding is two references, written in this order: the volume's `claimRef`, then the claim's
+//! `volumeName`. The phases follow from them. Each step is derived from the stored objects, so a plan may be
+//! interrupted anywhere.
+//!
+//! No controller here deletes data. They mark a volume as `Released`, and its provisioner does the rest.
+
+mod attach_detach;
+mod attached_volumes;
+mod claim_binder;
+mod claim_events;
+mod ephemeral_claims;
+mod expansion;
+mod local_path;
+mod protection;
+mod provisioning;
+#[cfg(test)]
+mod tests;
+mod volume_phase;
+
+use xebec_api::object::Object;
+use xebec_api::storage::claim_names;
+
+pub(crate) use attach_detach::AttachDetach;
+pub(crate) use attached_volumes::AttachedVolumes;
+pub(crate) use claim_binder::ClaimBinder;
+pub(crate) use ephemeral_claims::EphemeralClaims;
+pub(crate) use local_path::LocalPathClass;
+pub(crate) use protection::StorageProtection;
+pub(crate) use volume_phase::VolumePhase;
+
+use crate::controller::ObjectKey;
+use crate::fields::{claim, volume};
+use crate::resources::{VOLUME_CLAIMS, VOLUMES};
+use crate::storage_link::StorageLink;
+use crate::view::ClusterView;
+
+/// Whether a volume is reserved for this claim. A user may leave out the uid.
+fn is_reserved_for(volume: &Object, claim: &Object) -> bool {
+    volume::CLAIM_NAMESPACE.get(volume) == claim.namespace()
+        && volume::CLAIM_NAME.get(volume) == claim.name()
+        && ["", claim.uid()].contains(&volume::CLAIM_UID.get(volume))
+}
+
+/// The claim for which a volume is reserved, if it exists.
+fn claim_of_volume(view: &dyn ClusterView, volume: &Object) -> Option<Object> {
+    let claim =
+        view.get(VOLUME_CLAIMS, volume::CLAIM_NAMESPACE.get(volume), volume::CLAIM_NAME.get(volume))?;
+    is_reserved_for(volume, &claim).then_some(claim)
+}
+
+/// The pods that use the claim of a volume, if that claim names the volume too.
+fn pods_of_volume(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
+    let claim = claim_of_volume(view, volume).filter(|claim| claim::VOLUME_NAME.get(claim) == volume.name());
+    claim.map(|claim| pods_of_claim(view, &claim)).unwrap_or_default()
+}
+
+fn pods_of_claim(view: &dyn ClusterView, claim: &Object) -> Vec<Object> {
+    view.linked(&StorageLink::PodsOfClaim(claim.namespace().into(), claim.name().into()))
+}
+
+/// The keys of the claims that a pod uses.
+fn claim_keys(pod: &Object) -> impl Iterator<Item = ObjectKey> {
+    claim_names(pod).map(|name| ObjectKey::new(VOLUME_CLAIMS, pod.namespace(), name))
+}
+
+/// The key of the volume with this name, unless the name is empty.
+fn volume_key(name: &str) -> Option<ObjectKey> {
+    (!name.is_empty()).then(|| ObjectKey::new(VOLUMES, "", name))
+}
+
+fn object_keys(resource: &str, objects: &[Object]) -> Vec<ObjectKey> {
+    objects.iter().map(|object| ObjectKey::from_object(resource, object)).collect()
+}

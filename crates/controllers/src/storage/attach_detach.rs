@@ -1,0 +1,151 @@
+//! Keeps a VolumeAttachment for each node whose pods use a CSI volume. The driver's attacher acts on them.
+//!
+//! A volume is detached only after its node has unmounted it, was deleted or is out of service. Silence is not
+//! enough, because the node may still write. Until then, a volume for one node is not attached to another.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+use xebec_api::object::Object;
+use xebec_api::pod::node_name;
+
+use super::{claim_keys, pods_of_volume, volume_key};
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{attachment, claim, volume};
+use crate::node_health::is_out_of_service;
+use crate::plan::Plan;
+use crate::pods::is_terminal;
+use crate::resources::{CSI_DRIVERS, NODES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
+use crate::storage_link::StorageLink;
+use crate::view::ClusterView;
+
+pub(super) const COMPONENT: &str = "attachdetach-controller";
+/// How the name of a CSI volume starts in a Node's status.
+pub(super) const CSI_PREFIX: &str = "kubernetes.io/csi/";
+
+/// The controller of VolumeAttachments. Its keys are volumes.
+pub(crate) struct AttachDetach;
+
+impl Controller for AttachDetach {
+    fn name(&self) -> &'static str {
+        "attach-detach"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let of_attachment = |attachment: &Object| volume_key(attachment::VOLUME_NAME.get(attachment));
+        match resource {
+            VOLUMES => vec![ObjectKey::from_object(resource, object)],
+            VOLUME_CLAIMS => volume_key(claim::VOLUME_NAME.get(object)).into_iter().collect(),
+            VOLUME_ATTACHMENTS => of_attachment(object).into_iter().collect(),
+            PODS if node_name(object).is_some() => volume_keys(view, object),
+            NODES => {
+                let attached = view.linked(&StorageLink::AttachmentsOnNode(object.name().into()));
+                let wanted = view.pods_on(object.name()).into_iter().flat_map(|pod| volume_keys(view, &pod));
+                attached.iter().filter_map(of_attachment).chain(wanted).collect()
+            }
+            CSI_DRIVERS => self.initial_keys(view),
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let Some(volume) = view.get(VOLUMES, "", &key.name) else { return plan };
+        let existing = attachments(view, &volume);
+        let pods = if needs_attachment(view, &volume) { running_pods(view, &volume) } else { Vec::new() };
+        for attachment in &existing {
+            let node = attachment::NODE_NAME.get(attachment);
+            if !pods.iter().any(|pod| node_name(pod) == Some(node)) && !is_mounted(view, &volume, node) {
+                plan.delete(VOLUME_ATTACHMENTS, attachment);
+            }
+        }
+        let mut nodes: BTreeSet<&str> = existing.iter().map(|it| attachment::NODE_NAME.get(it)).collect();
+        for (pod, node) in pods.iter().filter_map(|pod| Some((pod, node_name(pod)?))) {
+            match nodes.first() {
+                _ if nodes.contains(node) => {}
+                Some(holder) if !allows_many_nodes(&volume) => {
+                    let name = volume.name();
+                    let message = format!(
+                        "Multi-Attach error for volume {name:?}: it is still attached to node {holder}"
+                    );
+                    plan.warn_once(view, COMPONENT, pod, "FailedAttachVolume", message);
+                }
+                _ => {
+                    plan.create(new_attachment(&volume, node));
+                    nodes.insert(node);
+                }
+            }
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.names(VOLUMES).iter().filter_map(|name| volume_key(name)).collect()
+    }
+}
+
+fn volume_keys(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
+    let claims = claim_keys(pod).filter_map(|key| view.get(VOLUME_CLAIMS, &key.namespace, &key.name));
+    claims.filter_map(|claim| volume_key(claim::VOLUME_NAME.get(&claim))).collect()
+}
+
+/// The VolumeAttachments of a volume that this controller manages. It knows them by their names.
+pub(super) fn attachments(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
+    let mut attachments = view.linked(&StorageLink::AttachmentsOfVolume(volume.name().into()));
+    attachments.retain(|attachment| is_managed(attachment, volume));
+    attachments
+}
+
+pub(super) fn is_managed(attachment: &Object, volume: &Object) -> bool {
+    attachment.name() == attachment_name(volume, attachment::NODE_NAME.get(attachment))
+}
+
+/// The name of a volume in a Node's `volumesInUse` and `volumesAttached`.
+pub(super) fn unique_name(volume: &Object) -> String {
+    format!("{CSI_PREFIX}{}^{}", volume::CSI_DRIVER.get(volume), volume::CSI_HANDLE.get(volume))
+}
+
+/// A driver without a CSIDriver object attaches its volumes.
+fn needs_attachment(view: &dyn ClusterView, volume: &Object) -> bool {
+    let driver = volume::CSI_DRIVER.get(volume);
+    !driver.is_empty()
+        && view.get(CSI_DRIVERS, "", driver).is_none_or(|driver| attachment::DRIVER_ATTACHES.get(&driver))
+}
+
+fn running_pods(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
+    let mut pods = pods_of_volume(view, volume);
+    pods.retain(|pod| {
+        !is_terminal(pod) && node_name(pod).and_then(|name| node_in_service(view, name)).is_some()
+    });
+    pods
+}
+
+fn is_mounted(view: &dyn ClusterView, volume: &Object, node: &str) -> bool {
+    node_in_service(view, node)
+        .is_some_and(|node| attachment::NODE_VOLUMES_IN_USE.contains(&node, &unique_name(volume)))
+}
+
+fn node_in_service(view: &dyn ClusterView, name: &str) -> Option<Object> {
+    view.get(NODES, "", name).filter(|node| !is_out_of_service(node))
+}
+
+fn allows_many_nodes(volume: &Object) -> bool {
+    volume::ACCESS_MODES.iter(volume).any(|mode| matches!(mode, "ReadWriteMany" | "ReadOnlyMany"))
+}
+
+/// Nodes and drivers compute the same name.
+fn attachment_name(volume: &Object, node: &str) -> String {
+    let identity = [volume::CSI_HANDLE.get(volume), volume::CSI_DRIVER.get(volume), node].concat();
+    format!("csi-{:x}", Sha256::digest(identity))
+}
+
+fn new_attachment(volume: &Object, node: &str) -> Object {
+    crate::ensure::object(json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
+        "metadata": {"name": attachment_name(volume, node)},
+        "spec": {"attacher": volume::CSI_DRIVER.get(volume), "nodeName": node,
+            "source": {"persistentVolumeName": volume.name()}},
+    }))
+}

@@ -1,0 +1,199 @@
+//! Binds each claim to a volume, and keeps the claim's phase.
+//!
+//! A claim takes the volume that it names, else one that is reserved for it, else the smallest free one that
+//! fits. Without any, it asks for a new one. A binding is never moved: a claim whose volume is gone is `Lost`.
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_api::pod::node_name;
+use xebec_api::selector::LabelSelector;
+use xebec_api::storage::{BIND_COMPLETED, BOUND_BY_CONTROLLER, capacity_bytes, class_name, find_mismatch};
+
+use super::claim_events::{COMPONENT, warn};
+use super::{claim_keys, expansion, is_reserved_for, object_keys, provisioning};
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{claim, event, object, storage_class, volume};
+use crate::plan::Plan;
+use crate::resources::{EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
+use crate::storage_link::StorageLink;
+use crate::view::ClusterView;
+
+/// The controller of PersistentVolumeClaims.
+pub(crate) struct ClaimBinder;
+
+impl Controller for ClaimBinder {
+    fn name(&self) -> &'static str {
+        "persistent-volume-binder"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let linked = |link: StorageLink| object_keys(VOLUME_CLAIMS, &view.linked(&link));
+        let name = || object.name().to_owned();
+        match resource {
+            VOLUME_CLAIMS => vec![ObjectKey::from_object(resource, object)],
+            VOLUMES => {
+                let takers = match volume::CLAIM_NAME.get(object) {
+                    "" => linked(StorageLink::UnboundClaims(class_name(object).unwrap_or_default().into())),
+                    name => vec![ObjectKey::new(VOLUME_CLAIMS, volume::CLAIM_NAMESPACE.get(object), name)],
+                };
+                [takers, linked(StorageLink::ClaimsOfVolume(name()))].concat()
+            }
+            STORAGE_CLASSES => [name(), String::new()].map(StorageLink::UnboundClaims).map(linked).concat(),
+            PODS if node_name(object).is_some() => claim_keys(object).collect(),
+            NODES => {
+                let of_pods: Vec<_> = view.pods_on(object.name()).iter().flat_map(claim_keys).collect();
+                [of_pods, linked(StorageLink::UnboundClaimsOnNode(name()))].concat()
+            }
+            EVENTS if is_expired_claim_event(view, object) => {
+                vec![ObjectKey::new(VOLUME_CLAIMS, object.namespace(), event::INVOLVED_NAME.get(object))]
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let Some(claim) = view.get(VOLUME_CLAIMS, &key.namespace, &key.name) else { return plan };
+        match claim::VOLUME_NAME.get(&claim) {
+            name if claim.annotation(BIND_COMPLETED).is_some() => {
+                follow_volume(view, &claim, view.get(VOLUMES, "", name), &mut plan);
+            }
+            _ if claim.is_terminating() => {}
+            "" => find_volume(view, &claim, &mut plan),
+            name => take_named_volume(view, &claim, name, &mut plan),
+        }
+        if let Some(refusal) = view.last_rejection(key).filter(|_| !plan.actions.is_empty()) {
+            // The plan stops at the refused write, so the event goes first.
+            let writes = std::mem::take(&mut plan.actions);
+            warn(view, &claim, "FailedBinding", refusal, &mut plan);
+            plan.actions.extend(writes);
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        object_keys(VOLUME_CLAIMS, &view.list(VOLUME_CLAIMS, None))
+    }
+}
+
+/// A claim that still waits says so again.
+fn is_expired_claim_event(view: &dyn ClusterView, event: &Object) -> bool {
+    event::INVOLVED_KIND.get(event) == "PersistentVolumeClaim"
+        && view.get(EVENTS, event.namespace(), event.name()).is_none()
+}
+
+fn find_volume(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
+    let class = class_name(claim).and_then(|name| view.get(STORAGE_CLASSES, "", name));
+    let reserved = view.linked(&StorageLink::VolumesOfClaim(claim.namespace().into(), claim.name().into()));
+    let reserved = smallest_fit(claim, reserved.into_iter().filter(|volume| is_reserved_for(volume, claim)));
+    // The scheduler chooses among the free volumes of a class that waits for a pod.
+    let may_choose = !class.as_ref().is_some_and(waits_for_consumer);
+    match reserved.or_else(|| may_choose.then(|| find_free_volume(view, claim)).flatten()) {
+        Some(volume) => bind(claim, &volume, plan),
+        None => provisioning::request_volume(view, claim, class.as_ref(), plan),
+    }
+}
+
+pub(super) fn waits_for_consumer(class: &Object) -> bool {
+    storage_class::BINDING_MODE.get(class) == "WaitForFirstConsumer"
+}
+
+fn find_free_volume(view: &dyn ClusterView, claim: &Object) -> Option<Object> {
+    let selector = LabelSelector::from_object(claim::SELECTOR.get(claim).unwrap_or(&Value::Null));
+    let free = view.linked(&StorageLink::FreeVolumes(class_name(claim).unwrap_or_default().into()));
+    smallest_fit(claim, free.into_iter().filter(|volume| selector.matches(volume)))
+}
+
+/// Volumes with more access modes are left for the claims that need them.
+fn smallest_fit(claim: &Object, volumes: impl Iterator<Item = Object>) -> Option<Object> {
+    let fitting = volumes.filter(|volume| find_mismatch(volume, claim).is_none());
+    fitting.min_by_key(|volume| (volume::ACCESS_MODES.iter(volume).count(), capacity_bytes(volume)))
+}
+
+fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &mut Plan) {
+    let Some(volume) = view.get(VOLUMES, "", name) else { return };
+    if is_reserved_for(&volume, claim) {
+        return bind(claim, &volume, plan);
+    }
+    if !volume::CLAIM_NAME.get(&volume).is_empty() {
+        let message = format!("volume {name:?} already bound to a different claim.");
+        return warn(view, claim, "FailedBinding", message, plan);
+    }
+    let has_other_class = class_name(&volume).unwrap_or_default() != class_name(claim).unwrap_or_default();
+    match find_mismatch(&volume, claim).or(has_other_class.then_some("has another storageClassName")) {
+        None => bind(claim, &volume, plan),
+        Some(mismatch) => {
+            let message = format!("Cannot bind to requested volume {name:?}: it {mismatch}");
+            warn(view, claim, "VolumeMismatch", message, plan);
+        }
+    }
+}
+
+/// Of two claims that choose the same volume, the second fails at the volume's write and never names it.
+fn bind(claim: &Object, volume: &Object, plan: &mut Plan) {
+    reserve(volume, claim, plan);
+    let mut bound = claim.clone();
+    if claim::VOLUME_NAME.get(claim).is_empty() {
+        claim::VOLUME_NAME.set(&mut bound, volume.name());
+        object::ANNOTATIONS.insert(&mut bound, BOUND_BY_CONTROLLER, "yes");
+    }
+    object::ANNOTATIONS.insert(&mut bound, BIND_COMPLETED, "yes");
+    plan.update(claim, bound);
+}
+
+fn reserve(volume: &Object, claim: &Object, plan: &mut Plan) {
+    if volume::CLAIM_UID.get(volume) == claim.uid() && is_reserved_for(volume, claim) {
+        return;
+    }
+    let mut reserved = volume.clone();
+    if volume::CLAIM_NAME.get(volume).is_empty() {
+        object::ANNOTATIONS.insert(&mut reserved, BOUND_BY_CONTROLLER, "yes");
+    }
+    volume::CLAIM_REF.set(&mut reserved, claim_reference(claim));
+    plan.update(volume, reserved);
+}
+
+/// The `claimRef` of a claim's volume.
+pub(super) fn claim_reference(claim: &Object) -> Value {
+    json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": claim.namespace(),
+        "name": claim.name(), "uid": claim.uid()})
+}
+
+/// Reconciles a claim that has been bound.
+fn follow_volume(view: &dyn ClusterView, claim: &Object, volume: Option<Object>, plan: &mut Plan) {
+    let Some(volume) = volume else {
+        let message = "Bound claim has lost its PersistentVolume. Data on the volume is lost!";
+        return report_lost(claim, "ClaimLost", message, plan);
+    };
+    if !volume::CLAIM_NAME.get(&volume).is_empty() && !is_reserved_for(&volume, claim) {
+        let message = "Two claims are bound to the same volume, this one is bound incorrectly";
+        return report_lost(claim, "ClaimMisbound", message, plan);
+    }
+    reserve(&volume, claim, plan);
+    if claim::PHASE.get(claim) == "Bound" {
+        expansion::reconcile(view, claim, &volume, plan);
+    } else if volume::PHASE.get(&volume) == "Bound" {
+        report_bound(claim, &volume, plan);
+    }
+}
+
+fn report_bound(claim: &Object, volume: &Object, plan: &mut Plan) {
+    let mut bound = claim.clone();
+    claim::PHASE.set(&mut bound, "Bound");
+    volume::ACCESS_MODES.copy_to(volume, &claim::BOUND_ACCESS_MODES, &mut bound);
+    volume::CAPACITY.copy_to(volume, &claim::CAPACITY, &mut bound);
+    volume::ATTRIBUTES_CLASS.copy_to(volume, &claim::CURRENT_ATTRIBUTES_CLASS, &mut bound);
+    plan.update_status(claim, bound);
+}
+
+fn report_lost(claim: &Object, reason: &str, message: &str, plan: &mut Plan) {
+    if claim::PHASE.get(claim) != "Lost" {
+        let mut lost = claim.clone();
+        claim::PHASE.set(&mut lost, "Lost");
+        claim::BOUND_ACCESS_MODES.remove(&mut lost);
+        claim::CAPACITY.remove(&mut lost);
+        plan.update_status(claim, lost);
+        plan.warn(COMPONENT, claim, reason, message.to_owned());
+    }
+}

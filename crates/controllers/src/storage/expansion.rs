@@ -1,0 +1,31 @@
+//! Follows a bound claim that asks for more than it has.
+//!
+//! A folder has no size of its own, so a local-path volume only changes its numbers. A CSI volume grows by its
+//! driver's resizer and by its node.
+
+use xebec_api::object::Object;
+use xebec_api::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes};
+
+use super::claim_events::{COMPONENT, inform};
+use crate::fields::{claim, volume};
+use crate::plan::Plan;
+use crate::view::ClusterView;
+
+pub(super) fn reconcile(view: &dyn ClusterView, claim: &Object, volume: &Object, plan: &mut Plan) {
+    if requested_bytes(claim) <= capacity_bytes(claim) {
+        return;
+    }
+    if volume.annotation(PROVISIONED_BY) != Some(LOCAL_PATH_PROVISIONER) {
+        let message = "waiting for an external controller to expand this PVC";
+        return inform(view, claim, "ExternalExpanding", message.to_owned(), plan);
+    }
+    let mut larger = volume.clone();
+    if capacity_bytes(volume) < requested_bytes(claim) {
+        volume::CAPACITY.set_storage(&mut larger, claim::REQUESTS.storage(claim));
+    }
+    let mut expanded = claim.clone();
+    volume::CAPACITY.copy_to(&larger, &claim::CAPACITY, &mut expanded);
+    plan.update(volume, larger);
+    plan.update_status(claim, expanded);
+    plan.record(COMPONENT, claim, "VolumeResizeSuccessful", format!("Resized volume {}", volume.name()));
+}

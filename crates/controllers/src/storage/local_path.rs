@@ -1,0 +1,106 @@
+//! The leader's half of the built-in provisioner: the class `local-path`, and a volume for each of its claims.
+//!
+//! Such a volume is a folder on one node. The node's agent creates it at the first mount. When the volume is
+//! released, the agent removes the folder and deletes the volume.
+
+use jiff::Timestamp;
+use serde_json::json;
+use xebec_api::object::Object;
+use xebec_api::pod::{is_active, node_name};
+use xebec_api::storage::{
+    IS_DEFAULT_CLASS, LOCAL_PATH_CLASS, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY,
+    SELECTED_NODE, default_class, local_path_node_label,
+};
+use xebec_api::well_known::LOCAL_PATH_ROOT;
+use xebec_kinds::local_path::find_unmet_demand;
+
+use super::claim_binder::claim_reference;
+use super::claim_events::{COMPONENT, warn};
+use super::pods_of_claim;
+use super::provisioning::wait_for_consumer;
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{claim, object, storage_class, volume};
+use crate::plan::Plan;
+use crate::resources::{NODES, STORAGE_CLASSES, VOLUMES};
+use crate::view::ClusterView;
+
+/// The controller that creates the class. It never changes it, so users may.
+pub(crate) struct LocalPathClass;
+
+impl Controller for LocalPathClass {
+    fn name(&self) -> &'static str {
+        "local-path-class"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, _object: &Object) -> Vec<ObjectKey> {
+        if resource == STORAGE_CLASSES { self.initial_keys(view) } else { Vec::new() }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        if view.get(STORAGE_CLASSES, "", LOCAL_PATH_CLASS).is_none() {
+            let is_default = default_class(view.list(STORAGE_CLASSES, None)).is_none();
+            plan.create(crate::ensure::object(json!({
+                "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
+                "metadata": {"name": LOCAL_PATH_CLASS, "annotations": {IS_DEFAULT_CLASS: is_default.to_string()}},
+                "provisioner": LOCAL_PATH_PROVISIONER, "reclaimPolicy": "Delete",
+                "volumeBindingMode": "WaitForFirstConsumer", "allowVolumeExpansion": true,
+            })));
+        }
+        plan
+    }
+
+    fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
+        vec![ObjectKey::new(STORAGE_CLASSES, "", LOCAL_PATH_CLASS)]
+    }
+}
+
+/// Creates the volume of a claim once its node is known.
+pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, plan: &mut Plan) {
+    if let Some(demand) = find_unmet_demand(claim, class) {
+        return warn(view, claim, "ProvisioningFailed", format!("{}; {}", demand.cause, demand.fix), plan);
+    }
+    let Some(node) = choose_node(view, claim) else { return wait_for_consumer(view, claim, plan) };
+    let stored = view.get(NODES, "", &node);
+    let Some(root) = stored.as_ref().and_then(|node| node.annotation(LOCAL_PATH_ROOT)) else {
+        let message = format!("node {node:?} is gone, or its agent is too old for local-path volumes");
+        warn(view, claim, "ProvisioningFailed", message, plan);
+        // The scheduler then chooses again.
+        let mut unselected = claim.clone();
+        object::ANNOTATIONS.remove_key(&mut unselected, SELECTED_NODE);
+        return plan.update(claim, unselected);
+    };
+    let volume = new_volume(claim, class, &node, root);
+    if view.get(VOLUMES, "", volume.name()).is_some() {
+        let message = format!("volume {:?} exists, but is no longer reserved for this claim", volume.name());
+        return warn(view, claim, "ProvisioningFailed", message, plan);
+    }
+    let message = format!("Successfully provisioned volume {} on node {node}", volume.name());
+    plan.create(volume);
+    plan.record(COMPONENT, claim, "ProvisioningSucceeded", message);
+}
+
+/// The scheduler's choice, or the node of a pod that never met the scheduler or was placed by an earlier release.
+fn choose_node(view: &dyn ClusterView, claim: &Object) -> Option<String> {
+    claim.annotation(SELECTED_NODE).map(str::to_owned).or_else(|| {
+        pods_of_claim(view, claim).iter().filter(|pod| is_active(pod)).find_map(node_name).map(str::to_owned)
+    })
+}
+
+/// The name follows from the claim's uid, so no claim gets two volumes, and no folder is used twice.
+fn new_volume(claim: &Object, class: &Object, node: &str, root: &str) -> Object {
+    let name = format!("pvc-{}", claim.uid());
+    let on_node = json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
+    let mut volume = crate::ensure::object(json!({
+        "apiVersion": "v1", "kind": "PersistentVolume",
+        "metadata": {"name": name, "labels": {LOCAL_PATH_NODE: local_path_node_label(node)},
+            "annotations": {PROVISIONED_BY: LOCAL_PATH_PROVISIONER}},
+        "spec": {"storageClassName": class.name(), "claimRef": claim_reference(claim),
+            "local": {"path": format!("{}/{name}", root.trim_end_matches('/'))},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}}},
+    }));
+    claim::ACCESS_MODES.copy_to(claim, &volume::ACCESS_MODES, &mut volume);
+    volume::CAPACITY.set_storage(&mut volume, claim::REQUESTS.storage(claim));
+    storage_class::RECLAIM_POLICY.copy_to(class, &volume::RECLAIM_POLICY, &mut volume);
+    volume
+}

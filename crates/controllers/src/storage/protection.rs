@@ -1,0 +1,92 @@
+//! Keeps claims, volumes and VolumeAttributesClasses while they are in use, each by a finalizer.
+//!
+//! Admission gives new objects their finalizer. This controller removes it, and adds it to those of earlier releases.
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_api::pod::node_name;
+use xebec_api::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
+
+use super::attach_detach::attachments;
+use super::{claim_keys, object_keys, pods_of_claim, volume_key};
+use crate::controller::{Controller, ObjectKey};
+use crate::fields::{attachment, object, volume};
+use crate::plan::Plan;
+use crate::pods::is_force_deleted;
+use crate::resources::{ATTRIBUTES_CLASSES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
+use crate::storage_link::StorageLink;
+use crate::view::ClusterView;
+
+/// The controller of the three protection finalizers.
+pub(crate) struct StorageProtection;
+
+impl Controller for StorageProtection {
+    fn name(&self) -> &'static str {
+        "storage-protection"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        match resource {
+            PODS => claim_keys(object).collect(),
+            VOLUME_ATTACHMENTS => volume_key(attachment::VOLUME_NAME.get(object)).into_iter().collect(),
+            // The class that an object has stopped using is not known, and classes are few.
+            VOLUME_CLAIMS | VOLUMES | ATTRIBUTES_CLASSES => {
+                let classes = view.names(ATTRIBUTES_CLASSES).into_iter();
+                let classes = classes.map(|name| ObjectKey::new(ATTRIBUTES_CLASSES, "", name));
+                classes.chain([ObjectKey::from_object(resource, object)]).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let Some(object) = view.get(&key.resource, &key.namespace, &key.name) else { return plan };
+        let finalizer = match key.resource.as_str() {
+            VOLUME_CLAIMS => CLAIM_PROTECTION,
+            VOLUMES => VOLUME_PROTECTION,
+            _ => ATTRIBUTES_CLASS_PROTECTION,
+        };
+        let mut finalizers: Vec<&str> = object::FINALIZERS.iter(&object).collect();
+        match (object.is_terminating(), finalizers.contains(&finalizer)) {
+            (false, false) => finalizers.push(finalizer),
+            (true, true) if !is_used(view, &key.resource, &object) => {
+                finalizers.retain(|other| *other != finalizer)
+            }
+            _ => return plan,
+        }
+        let mut changed = object.clone();
+        object::FINALIZERS.set_or_omit(&mut changed, finalizers);
+        plan.update(&object, changed);
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        [VOLUME_CLAIMS, VOLUMES, ATTRIBUTES_CLASSES]
+            .map(|resource| object_keys(resource, &view.list(resource, None)))
+            .concat()
+    }
+}
+
+fn is_used(view: &dyn ClusterView, resource: &str, object: &Object) -> bool {
+    match resource {
+        VOLUME_CLAIMS => is_claim_used(view, object),
+        VOLUMES => is_volume_used(view, object),
+        _ => !view.linked(&StorageLink::UsersOfAttributesClass(object.name().into())).is_empty(),
+    }
+}
+
+/// The scheduler places no pod whose claim terminates. A pod that only finalizers hold may be waiting for
+/// the claim itself, as its owner.
+fn is_claim_used(view: &dyn ClusterView, claim: &Object) -> bool {
+    pods_of_claim(view, claim).iter().any(|pod| node_name(pod).is_some() && !is_force_deleted(pod))
+}
+
+/// The phase lags behind a new binding, so a reference to a claim counts until the volume is released.
+fn is_volume_used(view: &dyn ClusterView, volume: &Object) -> bool {
+    let is_bound = match volume::PHASE.get(volume) {
+        "Released" | "Failed" => false,
+        _ => !volume::CLAIM_UID.get(volume).is_empty(),
+    };
+    is_bound || !attachments(view, volume).is_empty()
+}

@@ -1,0 +1,74 @@
+//! Gets a new volume for a claim that no volume fits: from the built-in provisioner, or by the annotations
+//! that an external one watches for.
+
+use xebec_api::object::Object;
+use xebec_api::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, class_name, default_class};
+
+use super::claim_binder::waits_for_consumer;
+use super::claim_events::{inform, warn};
+use super::local_path;
+use crate::fields::{claim, object, storage_class};
+use crate::plan::Plan;
+use crate::resources::STORAGE_CLASSES;
+use crate::view::ClusterView;
+
+/// Older provisioners know only the second.
+const PROVISIONER_ANNOTATIONS: [&str; 2] =
+    ["volume.kubernetes.io/storage-provisioner", "volume.beta.kubernetes.io/storage-provisioner"];
+
+/// `class` is the claim's StorageClass, if that exists.
+pub(super) fn request_volume(
+    view: &dyn ClusterView,
+    claim: &Object,
+    class: Option<&Object>,
+    plan: &mut Plan,
+) {
+    let Some(class) = class else { return wait_for_class(view, claim, plan) };
+    match storage_class::PROVISIONER.get(class) {
+        LOCAL_PATH_PROVISIONER => local_path::provision(view, claim, class, plan),
+        _ if waits_for_consumer(class) && claim.annotation(SELECTED_NODE).is_none() => {
+            wait_for_consumer(view, claim, plan);
+        }
+        NO_PROVISIONER => {
+            let message = format!("no volume fits, and the class {:?} creates none", class.name());
+            warn(view, claim, "ProvisioningFailed", message, plan);
+        }
+        provisioner => ask_external(view, claim, provisioner, plan),
+    }
+}
+
+pub(super) fn wait_for_consumer(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
+    let message = "waiting for first consumer to be created before binding";
+    inform(view, claim, "WaitForFirstConsumer", message.to_owned(), plan);
+}
+
+/// A claim that was created while there was no default class gets the one that there is now.
+fn wait_for_class(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
+    let named = class_name(claim);
+    if let Some(name) = named.filter(|name| !name.is_empty()) {
+        let message = format!("storageclass.storage.k8s.io {name:?} not found");
+        warn(view, claim, "ProvisioningFailed", message, plan);
+    } else if named.is_none()
+        && let Some(default) = default_class(view.list(STORAGE_CLASSES, None))
+    {
+        let mut classified = claim.clone();
+        claim::CLASS.set(&mut classified, default.name());
+        plan.update(claim, classified);
+    } else {
+        let message = "no persistent volumes available for this claim and no storage class is set";
+        inform(view, claim, "FailedBinding", message.to_owned(), plan);
+    }
+}
+
+fn ask_external(view: &dyn ClusterView, claim: &Object, provisioner: &str, plan: &mut Plan) {
+    let mut annotated = claim.clone();
+    for key in PROVISIONER_ANNOTATIONS {
+        object::ANNOTATIONS.insert(&mut annotated, key, provisioner);
+    }
+    plan.update(claim, annotated);
+    let message = format!(
+        "Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by \
+         the system administrator. If this takes long, check that the provisioner is running."
+    );
+    inform(view, claim, "ExternalProvisioning", message, plan);
+}

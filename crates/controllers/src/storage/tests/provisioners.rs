@@ -1,0 +1,111 @@
+//! Volumes that are made for claims: local-path, external provisioners and ephemeral volumes.
+
+use super::*;
+use crate::resources::{PODS, STORAGE_CLASSES};
+
+const SELECTED_NODE: [&str; 3] = ["metadata", "annotations", "volume.kubernetes.io/selected-node"];
+
+fn with_local_path(mut cluster: TestCluster) -> TestCluster {
+    cluster.run_controllers(&[&LocalPathClass]);
+    settle(&mut cluster);
+    cluster
+}
+
+fn edit_claim(cluster: &mut TestCluster, path: &[&str], value: &str) {
+    cluster.edit(VOLUME_CLAIMS, "default", "data", |claim| claim.set(path, value));
+    settle(cluster);
+}
+
+fn only_volume(cluster: &TestCluster) -> Object {
+    let [volume]: [Object; 1] = cluster.list(VOLUMES, None).try_into().expect("one volume");
+    volume
+}
+
+#[test]
+fn local_path_provisions_on_the_selected_node_expands_and_releases() {
+    let mut cluster = with_local_path(cluster());
+    put_claim(&mut cluster, "data", &json!({}));
+    assert_eq!(binding(&cluster, "data"), "Pending WaitForFirstConsumer");
+    edit_claim(&mut cluster, &SELECTED_NODE, "n2");
+    let (name, volume) = (format!("pvc-{}", stored_claim(&cluster, "data").uid()), only_volume(&cluster));
+    assert_eq!(binding(&cluster, "data"), format!("Bound {name} WaitForFirstConsumer ProvisioningSucceeded"));
+    assert_eq!(volume.text(&["spec", "local", "path"]), format!("/data/{name}"));
+    assert_eq!(volume.text(&["spec", "persistentVolumeReclaimPolicy"]), "Delete");
+    assert_eq!(volume.labels().collect::<Vec<_>>(), [("xebec.io/local-path-node", "n2")]);
+
+    edit_claim(&mut cluster, &["spec", "resources", "requests", "storage"], "5Gi");
+    assert_eq!(only_volume(&cluster).text(&["spec", "capacity", "storage"]), "5Gi");
+    assert_eq!(stored_claim(&cluster, "data").text(&["status", "capacity", "storage"]), "5Gi");
+    delete(&mut cluster, VOLUME_CLAIMS, "data");
+    assert_eq!(phase(&cluster, &name), "Released");
+}
+
+/// Release 0.1.0 bound pods without regard to their claims, and masters are upgraded before nodes.
+#[test]
+fn a_claim_from_before_the_upgrade_gets_a_volume_on_the_node_of_its_pod() {
+    let mut cluster = cluster();
+    cluster.put_node("old");
+    put_claim(&mut cluster, "data", &json!({}));
+    put_pod(&mut cluster, "p", "old", &uses("data"));
+    let mut cluster = with_local_path(cluster);
+    assert_eq!(binding(&cluster, "data"), "Pending FailedBinding ProvisioningFailed");
+    cluster.edit(NODES, "", "old", |node| {
+        node.set(&["metadata", "annotations", "xebec.io/local-path-root"], "/d")
+    });
+    settle(&mut cluster);
+    assert_eq!(only_volume(&cluster).text(&["metadata", "labels", "xebec.io/local-path-node"]), "old");
+}
+
+#[test]
+fn the_scheduler_chooses_again_if_the_selected_node_is_gone() {
+    let mut cluster = with_local_path(cluster());
+    put_claim(&mut cluster, "data", &json!({}));
+    edit_claim(&mut cluster, &SELECTED_NODE, "gone");
+    assert_eq!(stored_claim(&cluster, "data").get(&SELECTED_NODE), None);
+}
+
+#[test]
+fn local_path_refuses_what_a_folder_cannot_give() {
+    for spec in [
+        json!({"accessModes": ["ReadWriteMany"]}),
+        json!({"volumeMode": "Block"}),
+        json!({"dataSource": {"kind": "PersistentVolumeClaim", "name": "original"}}),
+    ] {
+        let mut cluster = with_local_path(cluster());
+        put_claim(&mut cluster, "data", &spec);
+        edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+        assert_eq!(binding(&cluster, "data"), "Pending ProvisioningFailed", "{spec}");
+    }
+}
+
+#[test]
+fn an_external_default_class_stays_the_default_and_gets_its_annotation() {
+    let mut cluster = cluster();
+    let annotations = json!({"storageclass.kubernetes.io/is-default-class": "true"});
+    cluster.put(
+        json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "provisioner": "example.com/disk",
+        "metadata": {"name": "disk", "annotations": annotations}}),
+    );
+    let mut cluster = with_local_path(cluster);
+    let built_in = cluster.get(STORAGE_CLASSES, "", "local-path").expect("the class exists");
+    assert_eq!(built_in.annotation("storageclass.kubernetes.io/is-default-class"), Some("false"));
+    put_claim(&mut cluster, "data", &json!({}));
+    let claim = stored_claim(&cluster, "data");
+    assert_eq!(claim.annotation("volume.kubernetes.io/storage-provisioner"), Some("example.com/disk"));
+    let reference = json!({"namespace": "default", "name": "data", "uid": claim.uid()});
+    put_volume(&mut cluster, "v", "2Gi", &json!({"storageClassName": "disk", "claimRef": reference}));
+    edit_claim(&mut cluster, &["spec", "resources", "requests", "storage"], "5Gi");
+    assert_eq!(binding(&cluster, "data"), "Bound v ExternalProvisioning ExternalExpanding");
+    assert_eq!(stored_claim(&cluster, "data").text(&["status", "capacity", "storage"]), "2Gi");
+}
+
+#[test]
+fn an_ephemeral_claim_lives_as_long_as_its_pod() {
+    let mut cluster = with_local_path(cluster());
+    let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": claim_spec(&json!({}))});
+    put_pod(&mut cluster, "p", "n1", &json!({"ephemeral": {"volumeClaimTemplate": template}}));
+    assert_eq!(stored_claim(&cluster, "p-v").labels().collect::<Vec<_>>(), [("a", "b")]);
+    assert_eq!(only_volume(&cluster).text(&["status", "phase"]), "Bound");
+    delete(&mut cluster, PODS, "p");
+    assert_eq!(only_volume(&cluster).text(&["status", "phase"]), "Released");
+}
