@@ -13,5 +13,6 @@ pub(crate) mod quantity_mistake;
 pub(crate) mod restart;
 pub(crate) mod service_dependency;
 pub(crate) mod terminating;
+pub(crate) mod unbound_claim;
 pub(crate) mod unschedulable;
 pub(crate) mod volume_conflict;

@@ -12,6 +12,7 @@ mod scheduling;
 mod services;
 mod situations;
 mod stateful_sets;
+mod volume_claims;
 mod workloads;
 
 use expect_test::Expect;

@@ -4,11 +4,11 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 
+use super::unbound_claim;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
 use crate::evidence::pod_references::{ObjectReference, references};
 use crate::explanation::Explanation;
-use crate::kinds::generic;
 use crate::similar;
 use crate::wording::{inline_message, kind_and_name, list};
 
@@ -36,7 +36,7 @@ pub(crate) fn explain_volume(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> Option<Explanation> {
-    if let Some(unbound) = unbound_claim(facts, pod) {
+    if let Some(unbound) = unbound_claim::explain_pod(facts, pod) {
         return Some(unbound);
     }
     let event =
@@ -50,18 +50,6 @@ pub(crate) fn explain_volume(
         Explanation::unhealthy(pod, summary)
             .fix("Correct the volume in the pod's manifest, or the object that it refers to."),
     )
-}
-
-/// Explains a pod that waits for an unbound PersistentVolumeClaim.
-pub(crate) fn unbound_claim(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
-    let references = references(pod);
-    let mut claims = references.iter().filter(|reference| reference.kind == "PersistentVolumeClaim");
-    let claim = claims.find_map(|reference| {
-        let claim = facts.find(reference.kind, pod.namespace(), reference.name)?;
-        (claim.text(&["status", "phase"]) != "Bound").then_some(claim)
-    })?;
-    let summary = format!("{} is waiting for its volume.", kind_and_name(pod));
-    Some(Explanation::unhealthy(pod, summary).caused_by(generic::explain(facts, claim)))
 }
 
 /// Returns the first missing reference of a container, and the fix.

@@ -32,18 +32,11 @@ fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
     format!("Run {} for details.", facts.command(object.namespace(), arguments))
 }
 
-/// Explains an object of a kind that this version ignores, and suggests an alternative. `None` for
-/// other kinds.
+/// Explains an object of a kind that this version ignores. `None` for other kinds.
 pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
     let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
     let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
-    Some(Explanation::unhealthy(object, summary).fix(match object.kind() {
-        "PersistentVolumeClaim" | "PersistentVolume" | "StorageClass" => {
-            "Use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must \
-             outlive the pod."
-        }
-        _ => "See docs/compatibility.md for the supported features.",
-    }))
+    Some(Explanation::unhealthy(object, summary).fix("See docs/compatibility.md for the supported features."))
 }
 
 /// Explains the state of an object.

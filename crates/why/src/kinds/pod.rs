@@ -8,7 +8,7 @@ use xebec_api::pod::{condition, is_ready, node_name, phase};
 use super::node;
 use crate::causes::{
     failed_pod, image, log_clue, missing_reference, preemption, probe, quantity_mistake, restart,
-    service_dependency, terminating, unschedulable,
+    service_dependency, terminating, unbound_claim, unschedulable,
 };
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
@@ -31,7 +31,9 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
         "Failed" => return explain_failed(facts, pod),
         _ => {}
     }
-    let Some(node) = node_name(pod) else { return unschedulable::explain(facts, pod) };
+    let Some(node) = node_name(pod) else {
+        return unbound_claim::explain_pod(facts, pod).unwrap_or_else(|| unschedulable::explain(facts, pod));
+    };
     if let Some(lost) = explain_lost_node(facts, pod, node) {
         return lost;
     }

@@ -1,26 +1,37 @@
-//! Explains a PersistentVolumeClaim: whether it is bound, and which pods wait for it.
+//! Explains a PersistentVolumeClaim: whether it is bound, and else what it waits for.
 
 use xebec_api::object::Object;
+use xebec_api::pod::is_active;
+use xebec_api::storage::claim_names;
 
-use super::generic;
+use super::pod;
+use crate::causes::unbound_claim;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::pod_references::references;
 use crate::explanation::Explanation;
 use crate::wording::{kind_and_name, list};
 
 /// Explains the state of a PersistentVolumeClaim.
 pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
+    let subject = kind_and_name(claim);
     if claim.text(&["status", "phase"]) == "Bound" {
         let volume = claim.text(&["spec", "volumeName"]);
         return Explanation::healthy(
             claim,
-            format!("{} is healthy: it is bound to the volume {volume}.", kind_and_name(claim)),
+            format!("{subject} is healthy: it is bound to the volume {volume}."),
         );
     }
-    let users = facts.in_namespace("Pod", claim.namespace()).into_iter().filter(|pod| {
-        references(pod).iter().any(|it| it.kind == "PersistentVolumeClaim" && it.name == claim.name())
-    });
-    let users: Vec<&str> = users.map(Object::name).collect();
-    let waiting = (!users.is_empty()).then(|| format!("Pods waiting for it: {}.", list(&users)));
-    generic::explain(facts, claim).reason_if_some(waiting)
+    let mut users = facts.in_namespace("Pod", claim.namespace());
+    users.retain(|pod| is_active(pod) && claim_names(pod).any(|name| name == claim.name()));
+    if let Some(obstacle) = unbound_claim::find_obstacle(facts, claim) {
+        let names: Vec<&str> = users.iter().map(|pod| pod.name()).collect();
+        return obstacle
+            .reason_if_some((!names.is_empty()).then(|| format!("Pods waiting for it: {}.", list(&names))));
+    }
+    let Some((user, facts)) = users.first().zip(facts.visit(claim)) else {
+        let summary = format!("{subject} is pending because its class waits for the first pod that uses it.");
+        return Explanation::unhealthy(claim, summary)
+            .fix("Create that pod, and the claim gets a volume on its node.");
+    };
+    let summary = format!("{subject} gets no volume until {} has a node.", user.name());
+    Explanation::unhealthy(claim, summary).caused_by(pod::explain(&facts, user))
 }

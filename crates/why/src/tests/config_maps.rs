@@ -1,4 +1,4 @@
-//! Tests for ConfigMaps, Secrets, claims, namespaces, and kinds without a specific explanation.
+//! Tests for ConfigMaps, Secrets, namespaces, and kinds without a specific explanation.
 
 use expect_test::expect;
 use serde_json::json;
@@ -27,15 +27,6 @@ fn users_of_a_config_map() {
     using["spec"]["containers"][0]["env"] =
         json!([{"name": "C", "valueFrom": {"configMapKeyRef": {"name": "web", "key": "colour"}}}]);
     Situation::default().with(map()).with(using).check("ConfigMap/web", &expect!["ConfigMap web has 1 key, but not colour, which Pod box requires; add the key colour, or correct the reference in Pod box. It is used by Pod box."]);
-}
-
-#[test]
-fn pending_claim() {
-    let claim = json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "default"},
-        "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "1Gi"}}}, "status": {"phase": "Pending"}});
-    let mut user = pod("db");
-    user["spec"]["volumes"] = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
-    Situation::default().with(claim).with(user).check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. Pods waiting for it: db."]);
 }
 
 #[test]

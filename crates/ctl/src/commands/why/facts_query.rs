@@ -26,6 +26,9 @@ const WORKLOAD_KINDS: &[&str] =
 const CRON_JOB_KINDS: &[&str] = &["jobs.batch"];
 /// A pod may depend on a Service, which depends on other pods.
 const SERVICE_KINDS: &[&str] = &["services", "endpointslices.discovery.k8s.io"];
+/// What decides whether a claim gets a volume, and where its pods can run.
+const STORAGE_KINDS: &[&str] =
+    &["persistentvolumes", "storageclasses", "csinodes", "csidrivers", "csistoragecapacities"];
 const INGRESS_KINDS: &[&str] = &["ingressclasses.networking.k8s.io"];
 const CONFIG_USER_KINDS: &[&str] =
     &["pods", "deployments.apps", "daemonsets.apps", "statefulsets.apps", "ingresses.networking.k8s.io"];
@@ -80,6 +83,11 @@ pub(super) async fn add_related(
     .await?;
     if facts.objects("Pod").next().is_some() {
         add_kind(session, resolve_kind("nodes")?, "", facts).await?;
+    }
+    if facts.objects("PersistentVolumeClaim").next().is_some() {
+        for kind in STORAGE_KINDS {
+            add_kind(session, resolve_kind(kind)?, "", facts).await?;
+        }
     }
     let is_unscheduled = |pod: &Object| node_name(pod).is_none();
     // The free capacity of a node depends on the pods of all namespaces.

@@ -54,9 +54,9 @@ fn unbound_claim() {
         "spec": {"storageClassName": "fast", "resources": {"requests": {"storage": "1Gi"}}}, "status": {"phase": "Pending"}});
     deployed(pod)
         .with(claim)
-        .check("Deployment/web", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. As a result, Pod web-a is waiting for its volume. As a result, Deployment web has 0 of 1 replicas available."])
-        .check("Pod/web-a", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. As a result, Pod web-a is waiting for its volume."])
-        .check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data has no effect in this version: it gets no volume, and pods that mount it wait; use an emptyDir for temporary data, or a hostPath with a nodeSelector for data that must outlive the pod. Pods waiting for it: web-a."]);
+        .check("Deployment/web", &expect!["PersistentVolumeClaim data is pending because its StorageClass fast does not exist; create that class, or create the claim again with storageClassName: local-path. As a result, Pod web-a is waiting for its volume. As a result, Deployment web has 0 of 1 replicas available."])
+        .check("Pod/web-a", &expect!["PersistentVolumeClaim data is pending because its StorageClass fast does not exist; create that class, or create the claim again with storageClassName: local-path. As a result, Pod web-a is waiting for its volume."])
+        .check("PersistentVolumeClaim/data", &expect!["PersistentVolumeClaim data is pending because its StorageClass fast does not exist; create that class, or create the claim again with storageClassName: local-path. Pods waiting for it: web-a."]);
 }
 
 #[test]

@@ -1,0 +1,150 @@
+//! Explains what keeps a claim from getting a volume, and a pod that waits for such a claim.
+
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_api::storage::{
+    LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, claim_names, class_name,
+    find_mismatch,
+};
+use xebec_kinds::local_path::find_unmet_demand;
+
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::explanation::Explanation;
+use crate::similar::similar_name;
+use crate::wording::{inline_message, kind_and_name, list};
+
+const MAX_LISTED_VOLUMES: usize = 3;
+
+/// A clause with the cause, and a sentence with the fix.
+type Obstacle = (String, String);
+
+/// Explains a pod with a claim that needs someone's help.
+pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
+    let mut claims =
+        claim_names(pod).filter_map(|name| facts.find("PersistentVolumeClaim", pod.namespace(), &name));
+    let obstacle = claims.find_map(|claim| find_obstacle(facts, claim))?;
+    let summary = format!("{} is waiting for its volume.", kind_and_name(pod));
+    Some(Explanation::unhealthy(pod, summary).caused_by(obstacle))
+}
+
+/// `None` if the claim is bound, or only waits until one of its pods has a node.
+pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
+    let volume = claim.text(&["spec", "volumeName"]);
+    let (state, (cause, fix)) = match claim.text(&["status", "phase"]) {
+        "Bound" => return None,
+        "Lost" => ("lost", lost_volume(volume)),
+        _ if volume.is_empty() => ("pending", class_obstacle(facts, claim)?),
+        _ => ("pending", named_volume_obstacle(facts, claim, volume)),
+    };
+    Some(
+        Explanation::unhealthy(claim, format!("{} is {state} because {cause}.", kind_and_name(claim)))
+            .fix(fix),
+    )
+}
+
+fn lost_volume(volume: &str) -> Obstacle {
+    (
+        format!("its volume {volume} was deleted or given to another claim"),
+        format!(
+            "Create the PersistentVolume {volume} again for the same data, or delete the claim to start afresh."
+        ),
+    )
+}
+
+fn named_volume_obstacle(facts: &ClusterFacts, claim: &Object, name: &str) -> Obstacle {
+    let problem = match facts.find("PersistentVolume", "", name) {
+        None if facts.has_kind("PersistentVolume") => "does not exist",
+        None => "is not bound to it",
+        Some(volume) => find_volume_problem(volume, claim).unwrap_or("is not bound to it yet"),
+    };
+    (
+        format!("the volume {name} that it names {problem}"),
+        "Create or correct that volume, or create the claim again without spec.volumeName.".to_owned(),
+    )
+}
+
+fn find_volume_problem(volume: &Object, claim: &Object) -> Option<&'static str> {
+    let holder = ["namespace", "name"].map(|key| volume.text(&["spec", "claimRef", key]));
+    if matches!(volume.text(&["status", "phase"]), "Released" | "Failed") {
+        Some("still has the spec.claimRef of a deleted claim")
+    } else if holder != ["", ""] && holder != [claim.namespace(), claim.name()] {
+        Some("belongs to another claim")
+    } else if !has_same_class(volume, claim) {
+        Some("has another storageClassName")
+    } else {
+        find_mismatch(volume, claim)
+    }
+}
+
+fn has_same_class(volume: &Object, claim: &Object) -> bool {
+    class_name(volume).unwrap_or_default() == class_name(claim).unwrap_or_default()
+}
+
+fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
+    let name = class_name(claim).unwrap_or_default();
+    if name.is_empty() {
+        return no_fitting_volume(facts, claim, "it has no StorageClass");
+    }
+    let Some(class) = facts.find("StorageClass", "", name) else {
+        return if facts.has_kind("StorageClass") {
+            Some(missing_class(facts, name))
+        } else {
+            last_warning(facts, claim)
+        };
+    };
+    let waits_for_pod = class.text(&["volumeBindingMode"]) == "WaitForFirstConsumer"
+        && claim.annotation(SELECTED_NODE).is_none();
+    match class.text(&["provisioner"]) {
+        NO_PROVISIONER => no_fitting_volume(facts, claim, &format!("its class {name} creates no volumes")),
+        LOCAL_PATH_PROVISIONER => match find_unmet_demand(claim, class) {
+            Some(demand) => Some((demand.cause, format!("To get a volume, {}.", demand.fix))),
+            None => last_warning(facts, claim),
+        },
+        _ if waits_for_pod => None,
+        provisioner => last_warning(facts, claim).or_else(|| {
+            Some((
+                format!("the provisioner {provisioner} of its class {name} has not created a volume"),
+                format!(
+                    "Check that this driver is installed and running, or use the class {LOCAL_PATH_CLASS}."
+                ),
+            ))
+        }),
+    }
+}
+
+fn missing_class(facts: &ClusterFacts, name: &str) -> Obstacle {
+    let other =
+        similar_name(name, facts.objects("StorageClass").map(Object::name)).unwrap_or(LOCAL_PATH_CLASS);
+    (
+        format!("its StorageClass {name} does not exist"),
+        format!("Create that class, or create the claim again with storageClassName: {other}."),
+    )
+}
+
+fn last_warning(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
+    let message = inline_message(facts.latest_warning(claim)?.text(&["message"]));
+    Some((
+        format!("its last attempt failed: {message}"),
+        "Correct that, and the claim is tried again.".to_owned(),
+    ))
+}
+
+/// `None` if a volume fits, so that the claim is about to be bound or waits for a pod.
+fn no_fitting_volume(facts: &ClusterFacts, claim: &Object, opening: &str) -> Option<Obstacle> {
+    let selector = claim.get(&["spec", "selector"]).map(LabelSelector::from_object).unwrap_or_default();
+    let mut problems = Vec::new();
+    let unused =
+        facts.objects("PersistentVolume").filter(|volume| volume.text(&["status", "phase"]) != "Bound");
+    for volume in unused.filter(|volume| has_same_class(volume, claim)) {
+        let unselected = (!selector.matches(volume)).then_some("does not match the selector");
+        problems.push(format!("{} {}", volume.name(), find_volume_problem(volume, claim).or(unselected)?));
+    }
+    problems.truncate(MAX_LISTED_VOLUMES);
+    let details = if problems.is_empty() { String::new() } else { format!(" ({})", list(&problems)) };
+    Some((
+        format!("{opening} and no PersistentVolume fits{details}"),
+        format!(
+            "Create a volume that fits, or create the claim again with storageClassName: {LOCAL_PATH_CLASS}."
+        ),
+    ))
+}

@@ -1,0 +1,74 @@
+//! Tests for claims without a volume, and for the pods that wait for them.
+
+use expect_test::expect;
+use serde_json::{Value, json};
+
+use super::{Situation, node, pod};
+
+const CLAIM: &str = "PersistentVolumeClaim/data";
+
+fn claim(class: &str) -> Value {
+    json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "default"},
+        "spec": {"storageClassName": class, "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "2Gi"}}},
+        "status": {"phase": "Pending"}})
+}
+
+fn volume(name: &str, size: &str, phase: &str) -> Value {
+    json!({"kind": "PersistentVolume", "metadata": {"name": name}, "status": {"phase": phase},
+        "spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": size}}})
+}
+
+fn unscheduled_user() -> Value {
+    let mut user = pod("db-0");
+    user["spec"]["nodeName"] = "".into();
+    user["spec"]["volumes"] = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
+    user["status"] = json!({"phase": "Pending"});
+    user
+}
+
+fn situation(claim: Value) -> Situation {
+    let class = |name: &str, provisioner: &str, mode: &str| json!({"kind": "StorageClass", "metadata": {"name": name}, "provisioner": provisioner, "volumeBindingMode": mode});
+    Situation::default()
+        .with(node("n1", "2", "4Gi"))
+        .with(class("local-path", "xebec.io/local-path", "WaitForFirstConsumer"))
+        .with(class("disk", "csi.example.com", "Immediate"))
+        .with(claim)
+}
+
+#[test]
+fn claim_waits_for_a_pod() {
+    situation(claim("local-path")).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because its class waits for the first pod that uses it; create that pod, and the claim gets a volume on its node."]);
+    let mut user = unscheduled_user();
+    user["spec"]["nodeSelector"] = json!({"disk": "ssd"});
+    situation(claim("local-path")).with(user).check(CLAIM, &expect!["Pod db-0 has been Pending for 10m: its nodeSelector requires disk=ssd, which no node has; label a suitable node, for example with `xctl label node n1 disk=ssd`, or change the nodeSelector. As a result, PersistentVolumeClaim data gets no volume until db-0 has a node."]);
+}
+
+#[test]
+fn class_is_missing_or_its_driver_is() {
+    situation(claim("standard")).with(unscheduled_user()).check("Pod/db-0", &expect!["PersistentVolumeClaim data is pending because its StorageClass standard does not exist; create that class, or create the claim again with storageClassName: local-path. As a result, Pod db-0 is waiting for its volume."]);
+    situation(claim("disk")).with(unscheduled_user()).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because the provisioner csi.example.com of its class disk has not created a volume; check that this driver is installed and running, or use the class local-path. Pods waiting for it: db-0."]);
+}
+
+#[test]
+fn folder_cannot_be_shared() {
+    let mut shared = claim("local-path");
+    shared["spec"]["accessModes"] = json!(["ReadWriteMany"]);
+    situation(shared).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because a volume of the class local-path is a folder on one node and cannot have the access mode ReadWriteMany; to get a volume, create the claim again with ReadWriteOnce, or use the class of a CSI driver."]);
+}
+
+#[test]
+fn no_volume_fits() {
+    situation(claim(""))
+        .with(volume("small", "1Gi", "Available"))
+        .with(volume("used", "2Gi", "Released"))
+        .check(CLAIM, &expect!["PersistentVolumeClaim data is pending because it has no StorageClass and no PersistentVolume fits (small is too small and used still has the spec.claimRef of a deleted claim); create a volume that fits, or create the claim again with storageClassName: local-path."]);
+}
+
+#[test]
+fn named_volume_is_missing_or_lost() {
+    let mut named = claim("");
+    named["spec"]["volumeName"] = "v".into();
+    situation(named.clone()).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because the volume v that it names does not exist; create or correct that volume, or create the claim again without spec.volumeName."]);
+    named["status"]["phase"] = "Lost".into();
+    situation(named).check(CLAIM, &expect!["PersistentVolumeClaim data is lost because its volume v was deleted or given to another claim; create the PersistentVolume v again for the same data, or delete the claim to start afresh."]);
+}
