@@ -93,7 +93,9 @@ impl PodWorker {
 
     /// Creates the sandbox, unless this node cannot give the pod the isolation or the ports that it requests.
     async fn run_sandbox(&mut self, bound: &BoundPod) -> Result<(), RuntimeError> {
-        let rejection = isolation::find_rejection(&bound.pod)
+        let rejection = self
+            .sandbox_specs
+            .find_rejection(&bound.pod)
             .or_else(|| host_ports::find_conflict(&bound.object, &self.pods));
         if let Some(PodRejection { reason, message }) = rejection {
             if isolation::must_delay_rejection(&bound.pod, self.clock.now()) {
