@@ -2,7 +2,7 @@
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
-    let descriptors = protox::compile(["csi.proto", "plugin_registration.proto"], ["proto"])?;
+    let descriptors = protox::compile(["csi.proto", "dra.proto", "plugin_registration.proto"], ["proto"])?;
     tonic_prost_build::configure()
         .btree_map(".")
         .build_transport(false)

@@ -9,6 +9,8 @@
 //!   kubelet/                                     the sockets and mounts of plugins, and mounted shares
 //!   local-path/VOLUME                            the data of a claim; only its reclaim policy removes it
 //!   local-path-created/VOLUME                    the mark that this folder has existed
+//!   device-claims/CLAIM_UID.json                 a ResourceClaim that a driver may have prepared
+//!   cdi/                                         CDI files that are for this node only
 //!   seccomp/                                     profiles that the administrator provides
 //!   drained                                      the boot ID during which `xebec drain` ran
 //!   pki/ca.crt                                   the cluster's CA certificate
@@ -71,6 +73,14 @@ impl DataDir {
 
     pub(crate) fn local_path_marks(&self) -> PathBuf {
         self.0.join("local-path-created")
+    }
+
+    pub(crate) fn device_claim_records(&self) -> PathBuf {
+        self.0.join("device-claims")
+    }
+
+    pub(crate) fn cdi_specs(&self) -> PathBuf {
+        self.0.join("cdi")
     }
 
     pub(crate) fn seccomp_profiles(&self) -> PathBuf {

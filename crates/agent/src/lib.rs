@@ -12,6 +12,7 @@
 mod clock;
 mod config;
 mod data_dir;
+mod devices;
 mod drain;
 mod error;
 mod events;

@@ -16,6 +16,7 @@ use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
+use crate::devices::DeviceClaims;
 use crate::drain::logind::ShutdownInhibitor;
 use crate::drain::requests::DrainRequests;
 use crate::drain::{self, DrainLoop};
@@ -81,9 +82,9 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
-    let PodTasks { mut tasks, pressure, drains, drain_orders, volumes } =
+    let PodTasks { mut tasks, pressure, drains, drain_orders, volumes, devices } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
-    spawn_storage_tasks(&mut tasks, &config, &volumes, &stop);
+    spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &stop);
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
@@ -140,6 +141,7 @@ pub(crate) struct PodTasks {
     pub(crate) drains: DrainRequests,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) volumes: Arc<ExternalVolumes>,
+    pub(crate) devices: Arc<DeviceClaims>,
 }
 
 pub(crate) fn spawn_pod_tasks(
@@ -174,7 +176,8 @@ pub(crate) fn spawn_pod_tasks(
         pods: pods.clone(),
         services: services.clone(),
     };
-    let container_specs = container_spec_builder(config, client, runtime, clock, host, services);
+    let container_specs = container_spec_builder(config, client, runtime, clock, host, services, &pods);
+    let devices = container_specs.devices.clone();
     let volumes = container_specs.volumes.external.clone();
     let sandbox_specs = SandboxSpecBuilder {
         data_dir: data_dir.clone(),
@@ -208,13 +211,15 @@ pub(crate) fn spawn_pod_tasks(
     let volume_upkeep = volumes.clone().maintain(pods.clone(), runtime.clone(), stop.clone());
     let mut tasks = JoinSet::new();
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), Box::pin(volume_upkeep)));
+    let device_upkeep = devices.clone().maintain(stop.clone());
+    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), Box::pin(device_upkeep)));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), image_collection));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
     tasks.spawn(static_pods.run());
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
     tasks.spawn(drain_loop.run(stop.clone()));
-    PodTasks { tasks, pressure, drains, drain_orders, volumes }
+    PodTasks { tasks, pressure, drains, drain_orders, volumes, devices }
 }
 
 /// Starts the tasks that register plugins, report the CSI drivers and delete released local-path volumes.
@@ -222,10 +227,13 @@ pub(crate) fn spawn_storage_tasks(
     tasks: &mut JoinSet<()>,
     config: &AgentConfig,
     volumes: &Arc<ExternalVolumes>,
+    devices: &DeviceClaims,
     stop: &CancellationToken,
 ) {
     let kubelet_dir = DataDir::new(&config.data_dir).kubelet_dir();
-    tasks.spawn(PluginWatcher::new(kubelet_dir, vec![volumes.csi_handler()]).run(stop.clone()));
+    tasks.spawn(
+        PluginWatcher::new(kubelet_dir, vec![volumes.csi_handler(), devices.handler()]).run(stop.clone()),
+    );
     tasks.spawn(volumes.clone().report_to_node(stop.clone()));
     tasks.spawn(volumes.clone().reclaim_local_paths(stop.clone()));
 }
@@ -247,6 +255,7 @@ fn container_spec_builder(
     clock: &Clock,
     host: &HostMonitor,
     services: &Arc<Cache>,
+    pods: &Arc<Cache>,
 ) -> ContainerSpecBuilder {
     let data_dir = DataDir::new(&config.data_dir);
     let sources = Arc::new(SourceCache::new(client.clone()));
@@ -268,7 +277,14 @@ fn container_spec_builder(
         sources,
         resources,
     );
-    ContainerSpecBuilder { node_name: config.name.clone(), data_dir, environment, volumes: Arc::new(volumes) }
+    let devices = Arc::new(DeviceClaims::new(&data_dir, client.clone(), runtime.clone(), pods.clone()));
+    ContainerSpecBuilder {
+        node_name: config.name.clone(),
+        data_dir,
+        devices,
+        environment,
+        volumes: Arc::new(volumes),
+    }
 }
 
 pub(crate) fn node_reporter(

@@ -4,6 +4,7 @@
 mod claims;
 mod container_options;
 mod csi;
+mod devices;
 mod drains;
 mod ephemeral;
 mod events;

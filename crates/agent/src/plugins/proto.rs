@@ -6,6 +6,11 @@ pub(crate) mod csi {
 }
 
 #[allow(unreachable_pub, dead_code)]
+pub(crate) mod dra {
+    tonic::include_proto!("k8s.io.kubelet.pkg.apis.dra.v1");
+}
+
+#[allow(unreachable_pub, dead_code)]
 pub(crate) mod registration {
     tonic::include_proto!("pluginregistration");
 }

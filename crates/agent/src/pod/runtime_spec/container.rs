@@ -8,6 +8,7 @@ use xebec_runtime::{ContainerSpec, Resources, Sandbox, parse_signal};
 use super::start_error::StartError;
 use super::{oom, resources, security_context};
 use crate::data_dir::DataDir;
+use crate::devices::DeviceClaims;
 use crate::node::meminfo::total_memory_bytes;
 use crate::pod::container_run::run_id;
 use crate::pod::model::BoundPod;
@@ -21,6 +22,7 @@ pub(crate) struct ContainerSpecBuilder {
     pub(crate) data_dir: DataDir,
     pub(crate) environment: EnvResolver,
     pub(crate) volumes: Arc<VolumeStore>,
+    pub(crate) devices: Arc<DeviceClaims>,
 }
 
 impl ContainerSpecBuilder {
@@ -56,7 +58,7 @@ impl ContainerSpecBuilder {
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
         let expand_all =
             |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
-        Ok(ContainerSpec {
+        let mut spec = ContainerSpec {
             id: run_id(name, attempt),
             image: container.image.clone().unwrap_or_default(),
             command: expand_all(&container.command),
@@ -74,7 +76,9 @@ impl ContainerSpecBuilder {
             stdin_once: container.stdin_once.unwrap_or(false),
             env,
             ..ContainerSpec::default()
-        })
+        };
+        self.devices.attach(object, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
+        Ok(spec)
     }
 }
 

@@ -12,8 +12,8 @@ pub(crate) struct StartError {
     pub(crate) message: String,
     /// If the command could not be executed: the exit code that a shell would return.
     pub(crate) exit_code: Option<i32>,
-    /// A volume is not ready.
-    is_volume_missing: bool,
+    /// The reason of the event, while the container waits for a volume or a device.
+    waiting_event: Option<&'static str>,
     /// The image that could not be used.
     image: Option<String>,
 }
@@ -25,7 +25,7 @@ impl StartError {
             reason: "CreateContainerConfigError",
             message,
             exit_code: None,
-            is_volume_missing: false,
+            waiting_event: None,
             image: None,
         }
     }
@@ -37,7 +37,18 @@ impl StartError {
 
     /// A volume is not ready: the container is still being created.
     pub(crate) fn volume_not_ready(message: String) -> Self {
-        Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: true, image: None }
+        Self {
+            reason: "ContainerCreating",
+            message,
+            exit_code: None,
+            waiting_event: Some("FailedMount"),
+            image: None,
+        }
+    }
+
+    /// The devices of a ResourceClaim are not ready: the container is still being created.
+    pub(super) fn devices_not_ready(message: String) -> Self {
+        Self { waiting_event: Some("FailedPrepareDynamicResources"), ..Self::volume_not_ready(message) }
     }
 
     pub(crate) fn invalid_image_name(image: &str, error: &NameError) -> Self {
@@ -63,14 +74,14 @@ impl StartError {
     }
 
     fn for_image(reason: &'static str, image: &str, message: String) -> Self {
-        Self { reason, message, exit_code: None, is_volume_missing: false, image: Some(image.to_owned()) }
+        Self { reason, message, exit_code: None, waiting_event: None, image: Some(image.to_owned()) }
     }
 
     /// The runtime is still starting the container, for example from a slow disk. It appears later, or the
     /// same attempt is retried.
     fn still_starting() -> Self {
         let message = "the container is still being started: the node's disk may be slow".to_owned();
-        Self { reason: "ContainerCreating", message, exit_code: None, is_volume_missing: false, image: None }
+        Self { reason: "ContainerCreating", message, exit_code: None, waiting_event: None, image: None }
     }
 
     /// Converts an error of the runtime.
@@ -91,13 +102,13 @@ impl StartError {
             }
             _ => error.to_string(),
         };
-        Self { reason, message, exit_code, is_volume_missing: false, image }
+        Self { reason, message, exit_code, waiting_event: None, image }
     }
 
     /// The reasons and messages of the events to record.
     pub(crate) fn events(&self) -> Vec<(&'static str, String)> {
-        if self.is_volume_missing {
-            return vec![("FailedMount", self.message.clone())];
+        if let Some(reason) = self.waiting_event {
+            return vec![(reason, self.message.clone())];
         }
         let summary = ("Failed", format!("Error: {}", self.reason));
         match (self.reason, &self.image) {

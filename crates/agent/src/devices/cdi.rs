@@ -1,0 +1,134 @@
+//! The Container Device Interface: files in which drivers say what a device adds to a container.
+//!
+//! A device with an edit that Xebec cannot make is refused, so no container gets half a device.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use xebec_runtime::{BlockDevice, ContainerSpec, Mount};
+
+const MAX_SPEC_BYTES: u64 = 4 << 20;
+const SUPPORTED_EDITS: [&str; 4] = ["env", "deviceNodes", "mounts", "additionalGids"];
+
+/// Adds devices such as `example.com/gpu=0` to a container. The last folder with a device counts.
+pub(super) fn apply(
+    folders: &[PathBuf],
+    ids: &BTreeSet<&str>,
+    container: &mut ContainerSpec,
+) -> Result<(), String> {
+    if ids.is_empty() {
+        return Ok(());
+    }
+    let files = folders.iter().rev().flat_map(|folder| fs::read_dir(folder).into_iter().flatten().flatten());
+    let specs: Vec<Value> = files.filter_map(|file| read_spec(&file.path())).collect();
+    let mut used_specs = BTreeSet::new();
+    for id in ids {
+        let (index, device) =
+            find_device(&specs, id).ok_or_else(|| format!("no CDI file describes the device {id}"))?;
+        // The edits of a file apply once, for any number of its devices.
+        let holders = used_specs.insert(index).then_some(&specs[index]).into_iter().chain([device]);
+        for holder in holders {
+            apply_edits(&holder["containerEdits"], container)
+                .map_err(|error| format!("CDI device {id}: {error}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// A broken file hides only its own devices.
+fn read_spec(path: &Path) -> Option<Value> {
+    let is_small = fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= MAX_SPEC_BYTES);
+    match path.extension()?.to_str()? {
+        "json" if is_small => serde_json::from_slice(&fs::read(path).ok()?).ok(),
+        "yaml" if is_small => serde_yaml_ng::from_slice(&fs::read(path).ok()?).ok(),
+        _ => None,
+    }
+}
+
+fn find_device<'a>(specs: &'a [Value], id: &str) -> Option<(usize, &'a Value)> {
+    let (kind, name) = id.split_once('=')?;
+    let mut of_kind = specs.iter().enumerate().filter(|(_, spec)| spec["kind"] == kind);
+    of_kind.find_map(|(index, spec)| {
+        Some((index, items(&spec["devices"]).find(|device| device["name"] == name)?))
+    })
+}
+
+fn apply_edits(edits: &Value, container: &mut ContainerSpec) -> Result<(), String> {
+    let is_used = |value: &Value| value.is_object() || items(value).next().is_some();
+    let mut used = edits.as_object().into_iter().flatten().filter(|(_, value)| is_used(value));
+    if let Some((field, _)) = used.find(|(field, _)| !SUPPORTED_EDITS.contains(&field.as_str())) {
+        return Err(format!("containerEdits.{field} is not supported"));
+    }
+    for (name, value) in items(&edits["env"]).filter_map(|entry| entry.as_str()?.split_once('=')) {
+        container.env.retain(|(other, _)| other != name);
+        container.env.push((name.to_owned(), value.to_owned()));
+    }
+    for node in items(&edits["deviceNodes"]) {
+        let container_path = absolute_path(node, "path")?;
+        let host_path = absolute_path(node, "hostPath").unwrap_or_else(|_| container_path.clone());
+        let read_only = node["permissions"].as_str().is_some_and(|it| !it.is_empty() && !it.contains('w'));
+        container.devices.retain(|other| other.container_path != container_path);
+        container.devices.push(BlockDevice { host_path, container_path, read_only });
+    }
+    for mount in items(&edits["mounts"]) {
+        if let Some(kind) = mount["type"].as_str().filter(|kind| !matches!(*kind, "" | "bind" | "none")) {
+            return Err(format!("a mount of type {kind} is not supported"));
+        }
+        let (source, target) = (absolute_path(mount, "hostPath")?, absolute_path(mount, "containerPath")?);
+        container.mounts.retain(|other| other.target != target);
+        container.mounts.push(Mount::bind(
+            source,
+            target,
+            items(&mount["options"]).any(|option| option == "ro"),
+        ));
+    }
+    let groups = items(&edits["additionalGids"]).filter_map(|gid| u32::try_from(gid.as_u64()?).ok());
+    container.security.supplemental_groups.extend(groups.filter(|gid| *gid != 0));
+    Ok(())
+}
+
+fn absolute_path(parent: &Value, field: &str) -> Result<PathBuf, String> {
+    let path = parent[field].as_str().filter(|path| path.starts_with('/'));
+    path.map(PathBuf::from).ok_or_else(|| format!("{field} must be an absolute path"))
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SPEC: &str = "
+kind: example.com/gpu
+containerEdits: {mounts: [{hostPath: /opt/lib, containerPath: /lib/gpu, options: [ro, bind]}]}
+devices:
+  - {name: a, containerEdits: {env: [GPU=a], deviceNodes: [{path: /dev/gpu0, hostPath: /dev/null}]}}
+  - {name: b, containerEdits: {env: [GPU=b], additionalGids: [44], hooks: []}}
+  - {name: hooked, containerEdits: {hooks: [{hookName: createContainer, path: /bin/true}]}}
+";
+
+    #[test]
+    fn edits_are_made_or_the_device_is_refused() {
+        let folder = tempfile::tempdir().expect("a folder");
+        fs::write(folder.path().join("gpu.yaml"), SPEC).expect("written");
+        fs::write(folder.path().join("broken.json"), "{").expect("written");
+        let with = |ids: &[&str]| {
+            let mut spec = ContainerSpec::default();
+            apply(&[folder.path().to_owned()], &ids.iter().copied().collect(), &mut spec).map(|()| spec)
+        };
+        let spec = with(&["example.com/gpu=a", "example.com/gpu=b"]).expect("both are described");
+        assert_eq!(spec.env, [("GPU".to_owned(), "b".to_owned())]);
+        assert_eq!(spec.mounts, [Mount::bind("/opt/lib", "/lib/gpu", true)]);
+        assert_eq!(
+            (spec.devices[0].host_path.to_str(), spec.security.supplemental_groups),
+            (Some("/dev/null"), vec![44])
+        );
+        let refusal = |id| with(&[id]).expect_err(id);
+        assert_eq!(refusal("example.com/gpu=c"), "no CDI file describes the device example.com/gpu=c");
+        assert!(refusal("example.com/gpu=hooked").ends_with("containerEdits.hooks is not supported"));
+    }
+}
