@@ -23,7 +23,7 @@ use self::state::FakeState;
 use crate::image::{Credentials, PullError};
 use crate::{
     ContainerPhase, ContainerSpec, ContainerUsage, ExecEvent, ExecHandle, ExecInput, ExecOptions, ImageInfo,
-    NodeNetwork, PodUsage, Resources, Runtime, RuntimeError, RuntimeEvent, Sandbox, SandboxSpec,
+    LayerUsage, NodeNetwork, PodUsage, Resources, Runtime, RuntimeError, RuntimeEvent, Sandbox, SandboxSpec,
 };
 
 /// How the containers of an image behave.
@@ -120,6 +120,11 @@ impl FakeRuntime {
     /// Sets the memory usage of a running container.
     pub fn set_memory(&self, pod_uid: &str, id: &str, bytes: u64) {
         self.lock().memory.insert((pod_uid.to_owned(), id.to_owned()), bytes);
+    }
+
+    /// Sets the size of a container's writable layer.
+    pub fn set_layer_bytes(&self, pod_uid: &str, id: &str, bytes: u64) {
+        self.lock().layer_bytes.insert((pod_uid.to_owned(), id.to_owned()), bytes);
     }
 
     /// The spec that a container was started with, with its current resources.
@@ -245,6 +250,14 @@ impl Runtime for FakeRuntime {
         resources: Resources,
     ) -> Result<(), RuntimeError> {
         self.current_state().update_resources(pod_uid, id, resources)
+    }
+
+    async fn set_cpuset(&self, pod_uid: &str, id: &str, cpus: &str) -> Result<(), RuntimeError> {
+        self.current_state().set_cpuset(pod_uid, id, cpus)
+    }
+
+    async fn pod_layer_usage(&self, pod_uid: &str) -> Result<Vec<LayerUsage>, RuntimeError> {
+        Ok(self.current_state().layer_usage(pod_uid))
     }
 
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError> {

@@ -5,11 +5,13 @@
 //! the agent translates a pod to a [`SandboxSpec`] and several [`ContainerSpec`]s in which all
 //! references are resolved.
 
+mod app_armor;
 mod blocking;
 mod cgroup;
 mod disk;
 mod durable;
 mod error;
+mod id_range;
 mod mount_api;
 mod network;
 mod node;
@@ -26,6 +28,7 @@ pub mod fake;
 pub mod image;
 pub mod runtime;
 
+pub use app_armor::host_has_app_armor;
 pub use cgroup::{NodeCgroup, NodeLimits};
 pub use disk::{DiskUsage, disk_usage};
 pub use durable::write_durably;
@@ -41,8 +44,8 @@ pub use seccomp_profile::read_seccomp_profile;
 pub use shim::{check_overlay_support, shim_main};
 pub use signal::parse_signal;
 pub use spec::{
-    BlockDevice, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit, LogRotation, Mount, MountSource,
-    Resources, SandboxSpec,
+    AppArmorProfile, BlockDevice, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit, LogRotation,
+    Mount, MountSource, Resources, SandboxSpec,
 };
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
 pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, LayerUsage, PodUsage};

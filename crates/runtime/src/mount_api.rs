@@ -3,9 +3,13 @@
 #![allow(unsafe_code, reason = "the calls have no wrapper in our dependencies")]
 
 use std::ffi::{CStr, CString, OsStr};
+use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+
+use nix::mount::MsFlags;
 
 use crate::image::c_string;
 
@@ -18,6 +22,7 @@ const MOVE_MOUNT_F_EMPTY_PATH: u32 = 4;
 const OPEN_TREE_CLONE: u32 = 1;
 const MOUNT_ATTR_RDONLY: u64 = 1;
 const MOUNT_ATTR_NODEV: u64 = 4;
+const MOUNT_ATTR_IDMAP: u64 = 0x0010_0000;
 
 /// A file system that is being configured (`fsopen`).
 pub(crate) struct FilesystemContext {
@@ -79,23 +84,60 @@ pub(crate) fn attach(mount: &OwnedFd, target: &Path) -> io::Result<()> {
 
 /// Clones a file as a detached read-only mount.
 pub(crate) fn read_only_clone(path: &CStr) -> io::Result<OwnedFd> {
-    let flags = OPEN_TREE_CLONE | libc::O_CLOEXEC as u32;
+    let mount = open_tree(libc::AT_FDCWD, path, 0)?;
+    set_attributes(&mount, 0, &MountAttributes { set: MOUNT_ATTR_RDONLY, ..MountAttributes::default() })?;
+    Ok(mount)
+}
+
+/// Clones an open file or directory, with the mounts below it, as a detached mount. Clones of shared
+/// mounts are their peers.
+pub(crate) fn clone_tree(found: &OwnedFd) -> io::Result<OwnedFd> {
+    open_tree(found.as_raw_fd(), c"", libc::AT_EMPTY_PATH | libc::AT_RECURSIVE)
+}
+
+/// Makes a detached mount show the owners of its files as the ids of a user namespace.
+pub(crate) fn map_ids(mount: &OwnedFd, user_namespace: &File) -> io::Result<()> {
+    let user_namespace = user_namespace.as_raw_fd() as u64;
+    let attributes = MountAttributes { set: MOUNT_ATTR_IDMAP, user_namespace, ..MountAttributes::default() };
+    set_attributes(mount, libc::AT_RECURSIVE, &attributes)
+}
+
+/// Opens a file or directory only to refer to it.
+pub(crate) fn open_path(path: &Path) -> io::Result<OwnedFd> {
+    File::options().read(true).custom_flags(libc::O_PATH).open(path).map(OwnedFd::from)
+}
+
+/// Stops the mounts at and below a mount point from propagating their changes. They still receive those of
+/// their peers.
+pub(crate) fn make_slave(mount_point: &Path) -> nix::Result<()> {
+    nix::mount::mount(
+        None::<&str>,
+        mount_point,
+        None::<&str>,
+        MsFlags::MS_SLAVE | MsFlags::MS_REC,
+        None::<&str>,
+    )
+}
+
+fn open_tree(dir: RawFd, path: &CStr, flags: i32) -> io::Result<OwnedFd> {
+    let flags = OPEN_TREE_CLONE | (libc::O_CLOEXEC | flags) as u32;
     // SAFETY: the string outlives the call.
-    let mount =
-        unsafe { owned_fd(libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags)) }?;
-    let attributes = MountAttributes { set: MOUNT_ATTR_RDONLY, ..MountAttributes::default() };
+    unsafe { owned_fd(libc::syscall(libc::SYS_open_tree, dir, path.as_ptr(), flags)) }
+}
+
+fn set_attributes(mount: &OwnedFd, flags: i32, attributes: &MountAttributes) -> io::Result<()> {
     // SAFETY: the descriptor is open, both pointers outlive the call, and the size is the struct's.
     let set = unsafe {
         libc::syscall(
             libc::SYS_mount_setattr,
             mount.as_raw_fd(),
             c"".as_ptr(),
-            libc::AT_EMPTY_PATH,
-            &attributes,
+            libc::AT_EMPTY_PATH | flags,
+            attributes,
             size_of::<MountAttributes>(),
         )
     };
-    if set == 0 { Ok(mount) } else { Err(io::Error::last_os_error()) }
+    if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// The kernel's `struct mount_attr`.

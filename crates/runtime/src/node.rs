@@ -9,6 +9,7 @@ mod client;
 mod connect;
 mod exec_streams;
 mod failure;
+mod image_leases;
 mod launch;
 mod placement;
 mod purge;
@@ -33,6 +34,7 @@ use self::client::ShimClient;
 use self::sandboxes::SandboxEntry;
 use crate::blocking::run_blocking;
 use crate::cgroup::{CgroupHierarchies, NodeCgroup, NodeLimits, pod_cgroup};
+use crate::id_range::IdRange;
 use crate::image::{Credentials, ImagePuller, ImageStore, PullError, RegistriesConfig, private_dir};
 use crate::network::PodNetwork;
 use crate::shim::protocol::{Request, Response};
@@ -72,6 +74,8 @@ struct SharedState {
     hierarchies: CgroupHierarchies,
     node_cgroup: NodeCgroup,
     sandboxes: Mutex<BTreeMap<String, SandboxEntry>>,
+    /// The ids of the pods with a user namespace, until their processes are gone.
+    id_ranges: Mutex<BTreeMap<String, IdRange>>,
     /// Serializes the calls for each pod.
     locks: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
     /// Warnings that were already logged.
@@ -111,6 +115,7 @@ impl NodeRuntime {
                 store,
                 hierarchies: CgroupHierarchies::detect(),
                 sandboxes: Mutex::default(),
+                id_ranges: Mutex::default(),
                 locks: Mutex::default(),
                 warned: Mutex::default(),
                 events: broadcast::channel(256).0,
@@ -176,6 +181,10 @@ impl NodeRuntime {
 
     fn sandboxes(&self) -> MutexGuard<'_, BTreeMap<String, SandboxEntry>> {
         self.shared.sandboxes.lock().expect("lock is not poisoned")
+    }
+
+    fn id_ranges(&self) -> MutexGuard<'_, BTreeMap<String, IdRange>> {
+        self.shared.id_ranges.lock().expect("lock is not poisoned")
     }
 
     /// Logs each distinct warning once.
@@ -270,6 +279,12 @@ impl Runtime for NodeRuntime {
             Some(id) => self.resize_container(pod_uid, id, resources).await,
             None => self.resize_pod(pod_uid, resources).await,
         }
+    }
+
+    async fn set_cpuset(&self, pod_uid: &str, id: &str, cpus: &str) -> Result<(), RuntimeError> {
+        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.container_cgroup(pod_uid, id)?);
+        let cpus = cpus.to_owned();
+        run_blocking(move || hierarchies.set_cpuset(&cgroup, &cpus)).await
     }
 
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError> {
@@ -372,15 +387,13 @@ impl Runtime for NodeRuntime {
         .await
     }
 
-    async fn layer_usage(&self) -> Result<Vec<crate::LayerUsage>, RuntimeError> {
-        let sandboxes = self.list().await?;
-        let runtime = self.clone();
+    async fn pod_layer_usage(&self, pod_uid: &str) -> Result<Vec<crate::LayerUsage>, RuntimeError> {
+        let containers = self.sandbox(pod_uid).map(|sandbox| sandbox.containers).unwrap_or_default();
+        let (work_dir, pod_uid) = (self.work_dir(pod_uid), pod_uid.to_owned());
         run_blocking(move || {
-            let all =
-                sandboxes.iter().flat_map(|sandbox| sandbox.containers.iter().map(move |it| (sandbox, it)));
-            let usage = all.map(|(sandbox, container)| {
-                let disk = disk_usage(&runtime.work_dir(&sandbox.pod_uid).join(&container.id));
-                crate::LayerUsage { pod_uid: sandbox.pod_uid.clone(), id: container.id.clone(), disk }
+            let usage = containers.into_iter().map(|container| {
+                let disk = disk_usage(&work_dir.join(&container.id));
+                crate::LayerUsage { pod_uid: pod_uid.clone(), id: container.id, disk }
             });
             Ok(usage.collect())
         })
@@ -407,12 +420,6 @@ fn check_file_name(what: &str, id: &str) -> Result<(), RuntimeError> {
     Err(RuntimeError::Invalid(format!(
         "{what} {id:?} must be letters, digits, '-', '_' and '.' (at most 128)"
     )))
-}
-
-/// The owner of an image lease. Ids contain no `+`, so that the prefix of one pod never matches
-/// another.
-fn lease_owner(pod_uid: &str, id: &str) -> String {
-    format!("{pod_uid}+{id}")
 }
 
 /// The runtime kills everything in this cgroup, so it must not be a cgroup of the host.

@@ -39,8 +39,8 @@ pub trait Runtime: Send + Sync + 'static {
     /// its spec or its image. Succeeds if the container has already exited.
     async fn signal_container(&self, pod_uid: &str, id: &str, signal: i32) -> Result<(), RuntimeError>;
 
-    /// Replaces the limits of a container, or of the whole pod if `id` is `None`. An absent limit of CPU,
-    /// memory or processes is lifted; `oom_score_adj` and an absent `cpuset` stay as they are. Raise a pod's
+    /// Replaces the limits of a container, or of the whole pod if `id` is `None`. An absent limit of CPU
+    /// or memory is lifted; `oom_score_adj` and other absent values stay as they are. Raise a pod's
     /// limits before those of its containers, and lower them afterwards. A memory limit below the current
     /// use is [`RuntimeError::Invalid`], and changes nothing.
     async fn update_resources(
@@ -49,6 +49,9 @@ pub trait Runtime: Send + Sync + 'static {
         id: Option<&str>,
         resources: Resources,
     ) -> Result<(), RuntimeError>;
+
+    /// Moves a container to these CPUs, such as `0-2,5`.
+    async fn set_cpuset(&self, pod_uid: &str, id: &str, cpus: &str) -> Result<(), RuntimeError>;
 
     /// Kills and removes a container with its mounts and cgroup. Its log is kept. Idempotent.
     async fn remove_container(&self, pod_uid: &str, id: &str) -> Result<(), RuntimeError>;
@@ -113,10 +116,16 @@ pub trait Runtime: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// The disk usage of each container's writable layer. Scans all files, so call it rarely. Empty
-    /// if the runtime does not support it.
+    /// The disk usage of the writable layer of each container of a pod. Scans all files, so call it rarely.
+    async fn pod_layer_usage(&self, pod_uid: &str) -> Result<Vec<crate::LayerUsage>, RuntimeError>;
+
+    /// Like [`Runtime::pod_layer_usage`], for all pods.
     async fn layer_usage(&self) -> Result<Vec<crate::LayerUsage>, RuntimeError> {
-        Ok(Vec::new())
+        let mut all = Vec::new();
+        for sandbox in self.list().await? {
+            all.extend(self.pod_layer_usage(&sandbox.pod_uid).await?);
+        }
+        Ok(all)
     }
 
     /// Relieves disk pressure: deletes unnamed images, and pulled ones that were not used in the last

@@ -10,6 +10,7 @@
 //!
 //! It has a single thread, which must not block. Blocking operations run in a helper process.
 
+mod agent_mounts;
 mod attach;
 mod command;
 mod connection;
@@ -21,6 +22,7 @@ mod helper;
 mod log;
 mod overlay;
 mod paths;
+mod pod_init;
 pub(crate) mod protocol;
 mod reap;
 mod sandbox;
@@ -31,6 +33,7 @@ mod staging;
 mod stdin;
 mod sysctl;
 mod termination;
+mod user_namespace;
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -66,6 +69,7 @@ pub fn shim_main(args: impl Iterator<Item = OsString>, on_idle: fn()) -> i32 {
         [flag, dir, sealed] if flag == "--dir" && sealed == seal::FLAG => {
             launch(Path::new(dir), Vec::new(), on_idle)
         }
+        [flag] if flag == pod_init::FLAG => Err(pod_init::run()),
         _ => Err(io::Error::other("usage: shim --dir FOLDER (started by the node agent only)")),
     };
     let (text, code) = match launched {
@@ -126,7 +130,7 @@ fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<Str
     let mut warnings = sandbox::become_subreaper()?;
     detach_stdio()?;
     let config: ShimConfig = serde_json::from_slice(&fs::read(dir.join(CONFIG))?)?;
-    warnings.extend(sandbox::enter(&config)?);
+    let namespaces = sandbox::enter(&config, &mut warnings)?;
     // A relative path, since the absolute one can exceed the length limit of socket addresses.
     std::env::set_current_dir(dir)?;
     let listener = UnixListener::bind(SOCKET)?;
@@ -137,7 +141,7 @@ fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<Str
         version: VERSION,
     };
     write_atomically(&dir.join(IDENTITY), &serde_json::to_vec(&identity)?)?;
-    Ok((server::ShimServer::new(config, listener, on_idle)?, warnings))
+    Ok((server::ShimServer::new(config, namespaces, listener, on_idle)?, warnings))
 }
 
 /// Closes stdin, stdout and stderr, so that the agent's terminal or log is not kept open.

@@ -2,8 +2,7 @@
 
 use nix::sys::signal::Signal;
 
-/// The range of real-time signals as programs built with glibc see it, and as containerd names it. The
-/// C library of this executable reserves a different number of signals.
+/// The range of real-time signals as programs built with glibc see it, and as containerd names it.
 const SIGRTMIN: i32 = 34;
 const SIGRTMAX: i32 = 64;
 

@@ -53,6 +53,13 @@ pub struct SandboxSpec {
     pub termination_grace_seconds: u64,
 }
 
+impl SandboxSpec {
+    /// The name that `hostname` prints in the pod.
+    pub(crate) fn kernel_hostname(&self) -> &str {
+        self.fqdn.as_deref().filter(|_| self.hostname_as_fqdn).unwrap_or(&self.hostname)
+    }
+}
+
 /// An entry of /etc/hosts.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostAlias {
@@ -99,7 +106,7 @@ pub struct ContainerSpec {
     /// The id of a running container of the pod whose PID namespace this one joins.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pid_namespace_of: Option<String>,
-    /// The block devices of the host that the container can use.
+    /// The devices of the host that the container can use.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<BlockDevice>,
     /// Replaces the default rotation of the log. Shims of earlier versions keep the default.
@@ -117,7 +124,7 @@ impl ContainerSpec {
     }
 }
 
-/// A block device of the host in a container.
+/// A device of the host in a container. Character devices work too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockDevice {
     /// The device file on the host, or a link to it.
@@ -162,6 +169,9 @@ pub struct Mount {
     /// Also make mounts below the source read-only.
     #[serde(default, skip_serializing_if = "is_false")]
     pub recursive_read_only: bool,
+    /// Restrictions of the mount: `noexec`, `nodev` and `nosuid`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bind_options: Vec<String>,
 }
 
 /// Omits an unused field, since earlier versions do not know it.
@@ -181,6 +191,7 @@ impl Mount {
             propagate: false,
             bidirectional: false,
             recursive_read_only: false,
+            bind_options: Vec::new(),
         }
     }
 
@@ -251,6 +262,17 @@ pub struct HugePageLimit {
     pub limit_bytes: u64,
 }
 
+impl HugePageLimit {
+    /// The page size as the kernel names it, such as `2MB`.
+    pub(crate) fn page_size_name(self) -> String {
+        match self.page_size_bytes {
+            bytes if bytes >= 1 << 30 => format!("{}GB", bytes >> 30),
+            bytes if bytes >= 1 << 20 => format!("{}MB", bytes >> 20),
+            bytes => format!("{}KB", bytes >> 10),
+        }
+    }
+}
+
 /// The user and privileges of a container.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -281,4 +303,19 @@ pub struct ContainerSecurity {
     /// Ignore groups in the image's /etc/group (`supplementalGroupsPolicy: Strict`).
     #[serde(skip_serializing_if = "is_false")]
     pub only_given_groups: bool,
+    /// No masked or read-only paths in /proc and /sys (`procMount: Unmasked`).
+    #[serde(skip_serializing_if = "is_false")]
+    pub unmasked_proc: bool,
+    /// Confine the container with AppArmor. It does not start if the host cannot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub app_armor: Option<AppArmorProfile>,
+}
+
+/// The AppArmor profile of a container.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AppArmorProfile {
+    /// The runtime's own profile, which it loads when it is first needed.
+    RuntimeDefault,
+    /// The name of a profile that is loaded on the host.
+    Localhost(String),
 }

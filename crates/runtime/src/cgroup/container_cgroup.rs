@@ -29,6 +29,16 @@ impl CgroupHierarchies {
         failures.collect()
     }
 
+    /// Creates a cgroup, and moves a process into it for the limits of memory and processes.
+    pub(crate) fn add_process(&self, path: &str, pid: i32) -> std::io::Result<()> {
+        let mut folders =
+            ["memory", "pids"].into_iter().filter_map(|name| self.controller_folder(name, path));
+        folders.try_for_each(|folder| {
+            fs::create_dir_all(&folder)?;
+            fs::write(folder.join("cgroup.procs"), pid.to_string())
+        })
+    }
+
     /// The cgroup into which a container has moved its main process, relative to the container's own.
     /// systemd and Docker do this to enable controllers. After that, v2 lets no process join the
     /// container's own cgroup.

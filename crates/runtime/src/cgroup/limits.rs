@@ -31,13 +31,12 @@ pub(super) fn settings(resources: &Resources, unified: bool) -> Vec<CgroupSettin
     all
 }
 
-/// The settings that lift the limits that are absent.
+/// The settings that lift the absent limits of CPU and memory.
 pub(super) fn lifted_settings(resources: &Resources, unified: bool) -> Vec<CgroupSetting> {
     let lifted = [
         resources.memory_limit_bytes.is_none().then(|| memory_limit(None, unified)),
         resources.cpu_request_millis.is_none().then(|| cpu_weight(0, unified)),
         resources.cpu_limit_millis.is_none().then(|| cpu_limit(None, unified)),
-        resources.pids_limit.is_none().then(|| CgroupSetting::new("pids", "max", "max")),
     ];
     lifted.into_iter().flatten().collect()
 }
@@ -74,11 +73,7 @@ fn memory_limit(bytes: Option<u64>, unified: bool) -> CgroupSetting {
 }
 
 fn huge_page_limit(limit: HugePageLimit, unified: bool) -> CgroupSetting {
-    let size = match limit.page_size_bytes {
-        bytes if bytes >= 1 << 30 => format!("{}GB", bytes >> 30),
-        bytes if bytes >= 1 << 20 => format!("{}MB", bytes >> 20),
-        bytes => format!("{}KB", bytes >> 10),
-    };
+    let size = limit.page_size_name();
     CgroupSetting::new("hugetlb", &format!("{size}.{}", byte_limit_name(unified)), limit.limit_bytes)
 }
 
@@ -125,10 +120,7 @@ mod tests {
     #[test]
     fn absent_limits_are_lifted() {
         let lifted = |unified| show(lifted_settings(&Resources::default(), unified));
-        assert_eq!(lifted(true), "memory.max=max, cpu.weight=1, cpu.max=max 100000, pids.max=max");
-        assert_eq!(
-            lifted(false),
-            "memory.limit_in_bytes=-1, cpu.shares=2, cpu.cfs_quota_us=-1, pids.max=max"
-        );
+        assert_eq!(lifted(true), "memory.max=max, cpu.weight=1, cpu.max=max 100000");
+        assert_eq!(lifted(false), "memory.limit_in_bytes=-1, cpu.shares=2, cpu.cfs_quota_us=-1");
     }
 }

@@ -16,8 +16,11 @@ impl CgroupHierarchies {
         for setting in settings {
             self.write_existing(path, setting.controller, &setting.file, &setting.value)?;
         }
-        let cpuset = resources.cpuset.as_deref();
-        cpuset.map_or(Ok(()), |cpus| self.write_existing(path, "cpuset", "cpuset.cpus", cpus))
+        resources.cpuset.as_deref().map_or(Ok(()), |cpus| self.set_cpuset(path, cpus))
+    }
+
+    pub(crate) fn set_cpuset(&self, path: &str, cpus: &str) -> Result<(), RuntimeError> {
+        self.write_existing(path, "cpuset", "cpuset.cpus", cpus)
     }
 
     fn write_existing(

@@ -10,8 +10,8 @@ use super::Behavior;
 use super::pulls::FakeRegistry;
 use crate::cgroup::check_memory_limit;
 use crate::{
-    CgroupUsage, ContainerPhase, ContainerSpec, ContainerState, ContainerUsage, ImageInfo, NodeNetwork,
-    Resources, RuntimeError, Sandbox, SandboxSpec,
+    CgroupUsage, ContainerPhase, ContainerSpec, ContainerState, ContainerUsage, DiskUsage, ImageInfo,
+    LayerUsage, NodeNetwork, Resources, RuntimeError, Sandbox, SandboxSpec,
 };
 
 /// The digest of every image.
@@ -29,6 +29,8 @@ pub(super) struct FakeState {
     pub(super) fail_network: Option<String>,
     /// Memory usage in bytes, by pod and container id.
     pub(super) memory: BTreeMap<(String, String), u64>,
+    /// The size of writable layers, by pod and container id.
+    pub(super) layer_bytes: BTreeMap<(String, String), u64>,
     /// The number of assigned addresses. They are never reused.
     addresses: u8,
     /// The number of assigned process ids.
@@ -160,9 +162,33 @@ impl FakeState {
                 &mut entry.specs.get_mut(id).ok_or_else(missing)?.resources
             }
         };
-        let cpuset = resources.cpuset.or(current.cpuset.take());
-        *current = Resources { cpuset, oom_score_adj: current.oom_score_adj, ..resources };
+        let old = std::mem::take(current);
+        *current = Resources {
+            pids_limit: resources.pids_limit.or(old.pids_limit),
+            oom_score_adj: old.oom_score_adj,
+            cpuset: resources.cpuset.or(old.cpuset),
+            huge_pages: if resources.huge_pages.is_empty() { old.huge_pages } else { resources.huge_pages },
+            ..resources
+        };
         Ok(())
+    }
+
+    pub(super) fn set_cpuset(&mut self, pod_uid: &str, id: &str, cpus: &str) -> Result<(), RuntimeError> {
+        self.calls.push(format!("set_cpuset {pod_uid} {id} {cpus}"));
+        let missing = || RuntimeError::NoContainer { pod_uid: pod_uid.into(), id: id.into() };
+        let spec = self.sandboxes.get_mut(pod_uid).and_then(|entry| entry.specs.get_mut(id));
+        spec.ok_or_else(missing)?.resources.cpuset = Some(cpus.to_owned());
+        Ok(())
+    }
+
+    pub(super) fn layer_usage(&self, pod_uid: &str) -> Vec<LayerUsage> {
+        let containers = self.sandboxes.get(pod_uid).into_iter().flat_map(|entry| &entry.sandbox.containers);
+        let usage = containers.filter_map(|container| {
+            let key = (pod_uid.to_owned(), container.id.clone());
+            let disk = DiskUsage { bytes: *self.layer_bytes.get(&key)?, inodes: 1 };
+            Some(LayerUsage { pod_uid: key.0, id: key.1, disk })
+        });
+        usage.collect()
     }
 
     /// Kills all containers of a sandbox. The sandbox and its containers stay listed.

@@ -32,6 +32,11 @@ impl RootedDir {
         self.openat2(path, libc::O_RDONLY | libc::O_NONBLOCK).map(File::from)
     }
 
+    /// Opens an existing file or directory below this one, only to refer to it.
+    pub(crate) fn find(&self, path: &Path) -> io::Result<OwnedFd> {
+        self.openat2(path, libc::O_PATH)
+    }
+
     /// Returns the parent directory of `path`, and the file name. Creates missing directories.
     pub(crate) fn parent(&self, path: &Path) -> io::Result<(OwnedFd, CString)> {
         let clean = clean(path);

@@ -6,19 +6,24 @@ use std::net::IpAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
+use super::image_leases::{lease_images, release_images};
 use super::sandboxes::{READY, live_identity};
-use super::{NodeRuntime, lease_owner, run_blocking};
+use super::{NodeRuntime, run_blocking};
+use crate::id_range::IdRange;
 use crate::image::private_dir;
-use crate::shim::protocol::{CONFIG, Request, ShimConfig, StartRequest};
+use crate::shim::protocol::{CONFIG, Request, ShimConfig};
 use crate::shim::write_atomically;
 use crate::{ContainerSpec, RuntimeError, Sandbox, SandboxSpec};
 
 /// The timeout for the creation of a sandbox.
 const LAUNCH_TIMEOUT: Duration = Duration::from_secs(30);
+/// The kernel's limit for a host name.
+const MAX_HOSTNAME_BYTES: usize = 64;
 
 impl NodeRuntime {
     /// Creates a sandbox. The caller holds the pod's lock, and cleans up after a failure.
     pub(super) async fn launch(&self, spec: SandboxSpec) -> Result<Sandbox, RuntimeError> {
+        check_hostname(&spec)?;
         let uid = spec.pod_uid.clone();
         let ip = if spec.host_network { None } else { Some(self.shared.network.allocate(&uid).await?) };
         let config = ShimConfig {
@@ -26,6 +31,7 @@ impl NodeRuntime {
             cgroup: self.cgroup(&uid),
             run_dir: self.run_dir(&uid),
             work_dir: self.work_dir(&uid),
+            id_range: spec.user_namespace.then(|| self.allocate_ids(&uid)).transpose()?,
             spec,
         };
         prepare(&config).map_err(|error| RuntimeError::io("creating the sandbox's folders", error))?;
@@ -43,6 +49,17 @@ impl NodeRuntime {
         fs::write(config.run_dir.join(READY), "")
             .map_err(|error| RuntimeError::io("marking the sandbox as ready", error))?;
         self.add(&config, identity.pid as u32).await
+    }
+
+    fn allocate_ids(&self, uid: &str) -> Result<IdRange, RuntimeError> {
+        let mut ranges = self.id_ranges();
+        let range = IdRange::pick(uid, &ranges.values().copied().collect()).ok_or_else(|| {
+            RuntimeError::Invalid(
+                "this node has no user ids left for another pod with hostUsers: false".into(),
+            )
+        })?;
+        ranges.insert(uid.to_owned(), range);
+        Ok(range)
     }
 
     /// Runs `xebec shim` and waits until the sandbox is ready. The shim continues in the
@@ -67,39 +84,30 @@ impl NodeRuntime {
     /// Starts a container in an existing sandbox.
     pub(super) async fn start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         self.require_sandbox(uid)?;
-        let (store, name) = (self.shared.store.clone(), spec.image.clone());
-        let owner = lease_owner(uid, &spec.id);
-        let image = run_blocking(move || {
-            let missing = || RuntimeError::ImageNotFound { image: name.clone() };
-            let found = store.find(&name)?.ok_or_else(missing)?;
-            // The image was removed in the meantime.
-            if store.lease(&owner, &found)? {
-                Ok(found)
-            } else {
-                Err(RuntimeError::ImageNotFound { image: name })
-            }
-        });
-        let image = image.await?;
-        let id = spec.id.clone();
-        let request = StartRequest {
-            spec,
-            image_digest: image.digest.to_string(),
-            layers: image.layers,
-            process: image.process,
-        };
-        let request = Request::Start(Box::new(request));
-        let limitation = "does not support this container's settings: delete the pod to recreate it";
-        let started = match self.check_version(uid, &request, limitation) {
-            Ok(()) => self.call_shim(uid, request).await.map_err(|error| error.with_container(&id)),
-            too_old => too_old,
-        };
+        let (id, resources) = (spec.id.clone(), spec.resources.clone());
+        let started = self.request_start(uid, spec).await;
         self.restore_pod_limits(uid).await;
+        if started.is_ok() {
+            self.complete_limits(uid, &id, resources).await;
+        }
         // If the container exists or may still start, it keeps its lease and files.
-        if !matches!(started, Ok(()) | Err(RuntimeError::Exists { .. } | RuntimeError::NoAnswer { .. })) {
+        let is_listed = |sandbox: Sandbox| sandbox.containers.iter().any(|container| container.id == id);
+        let may_exist =
+            matches!(started, Ok(()) | Err(RuntimeError::Exists { .. } | RuntimeError::NoAnswer { .. }));
+        if !may_exist && !self.sandbox(uid).is_some_and(is_listed) {
             // Report the error of the start. Leftovers are removed with the sandbox.
             let _ = self.remove_container_files(uid, &id).await;
         }
         started
+    }
+
+    async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
+        let (store, pod_uid, id) = (self.shared.store.clone(), uid.to_owned(), spec.id.clone());
+        let request = run_blocking(move || lease_images(&store, &pod_uid, spec)).await?;
+        let request = Request::Start(Box::new(request));
+        let limitation = "does not support this container's settings: delete the pod to recreate it";
+        self.check_version(uid, &request, limitation)?;
+        self.call_shim(uid, request).await.map_err(|error| error.with_container(&id))
     }
 
     /// Kills and removes a container and its files, except its log.
@@ -117,10 +125,10 @@ impl NodeRuntime {
     }
 
     async fn remove_container_files(&self, uid: &str, id: &str) -> Result<(), RuntimeError> {
-        let (store, owner) = (self.shared.store.clone(), lease_owner(uid, id));
-        let work = self.work_dir(uid).join(id);
+        let (store, work) = (self.shared.store.clone(), self.work_dir(uid).join(id));
+        let (uid, id) = (uid.to_owned(), id.to_owned());
         run_blocking(move || {
-            store.release_one(&owner)?;
+            release_images(&store, &uid, &id)?;
             match fs::remove_dir_all(&work) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     Err(RuntimeError::io(format!("removing {}", work.display()), error))
@@ -130,6 +138,17 @@ impl NodeRuntime {
         })
         .await
     }
+}
+
+fn check_hostname(spec: &SandboxSpec) -> Result<(), RuntimeError> {
+    let name = spec.kernel_hostname();
+    if spec.host_network || name.len() <= MAX_HOSTNAME_BYTES {
+        return Ok(());
+    }
+    Err(RuntimeError::Invalid(format!(
+        "the host name {name:?} is longer than {MAX_HOSTNAME_BYTES} characters: shorten spec.hostname or \
+         spec.subdomain, or remove spec.setHostnameAsFQDN"
+    )))
 }
 
 fn prepare(config: &ShimConfig) -> io::Result<()> {

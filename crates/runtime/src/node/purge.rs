@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use super::image_leases::lease_owner;
+use super::run_blocking;
 use super::sandboxes::{folder_names, sandbox_uids};
 use super::teardown::{first_error, remove_cgroups, remove_dir, shut_down_shim};
-use super::{lease_owner, run_blocking};
 use crate::RuntimeError;
 use crate::cgroup::{CgroupHierarchies, SHIMS};
 use crate::image::ImageStore;

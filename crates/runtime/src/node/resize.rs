@@ -3,10 +3,14 @@
 
 use std::fs;
 
+use super::sandboxes::live_identity;
 use super::{NodeRuntime, run_blocking};
 use crate::shim::protocol::RESIZED;
 use crate::shim::write_atomically;
 use crate::{Resources, RuntimeError};
+
+/// Earlier shims ignore the CPU set and the huge pages of a container.
+const FIRST_VERSION_WITH_CPUSETS: u32 = 5;
 
 impl NodeRuntime {
     pub(super) async fn resize_pod(&self, uid: &str, resources: Resources) -> Result<(), RuntimeError> {
@@ -31,11 +35,27 @@ impl NodeRuntime {
         id: &str,
         resources: Resources,
     ) -> Result<(), RuntimeError> {
+        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.container_cgroup(uid, id)?);
+        run_blocking(move || hierarchies.resize(&cgroup, &resources)).await
+    }
+
+    /// The cgroup of an existing container.
+    pub(super) fn container_cgroup(&self, uid: &str, id: &str) -> Result<String, RuntimeError> {
         if !self.require_sandbox(uid)?.containers.iter().any(|container| container.id == id) {
             return Err(RuntimeError::NoContainer { pod_uid: uid.to_owned(), id: id.to_owned() });
         }
-        let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), format!("{}/{id}", self.cgroup(uid)));
-        run_blocking(move || hierarchies.resize(&cgroup, &resources)).await
+        Ok(format!("{}/{id}", self.cgroup(uid)))
+    }
+
+    /// Sets the limits of a new container that its shim does not know.
+    pub(super) async fn complete_limits(&self, uid: &str, id: &str, resources: Resources) {
+        let has_newer_limits = resources.cpuset.is_some() || !resources.huge_pages.is_empty();
+        if has_newer_limits
+            && live_identity(&self.run_dir(uid)).is_some_and(|shim| shim.version < FIRST_VERSION_WITH_CPUSETS)
+            && let Err(error) = self.resize_container(uid, id, resources).await
+        {
+            tracing::warn!(pod_uid = uid, id, %error, "cannot set the CPUs and huge pages of a container");
+        }
     }
 
     /// Restores the limits of a resized pod after the start of a container. On cgroup v1, shims of earlier

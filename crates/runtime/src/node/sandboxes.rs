@@ -66,6 +66,7 @@ impl NodeRuntime {
 
     async fn adopt_sandbox(&self, config: ShimConfig) {
         let uid = config.spec.pod_uid.clone();
+        self.id_ranges().extend(config.id_range.map(|range| (uid.clone(), range)));
         let identity = live_identity(&self.run_dir(&uid));
         let found = match &identity {
             Some(shim) => {

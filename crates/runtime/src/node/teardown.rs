@@ -9,8 +9,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::client::ShimClient;
+use super::image_leases::lease_owner;
 use super::sandboxes::{READY, live_identity};
-use super::{NodeRuntime, lease_owner, run_blocking};
+use super::{NodeRuntime, run_blocking};
 use crate::RuntimeError;
 use crate::cgroup::{CgroupHierarchies, pod_cgroup, shim_cgroup};
 use crate::shim::protocol::{CONFIG, Request, STATE};
@@ -58,6 +59,9 @@ impl NodeRuntime {
         let killed =
             run_blocking(move || remove_cgroups(&shared.hierarchies, &shared.config.cgroup_root, &pod_uid));
         let mut errors = Vec::from_iter(killed.await.err());
+        if errors.is_empty() {
+            self.id_ranges().remove(uid);
+        }
         errors.extend(self.shared.network.detach(uid).await.err());
         let (store, prefix, work) = (self.shared.store.clone(), lease_owner(uid, ""), self.work_dir(uid));
         let cleared = run_blocking(move || {

@@ -5,8 +5,6 @@ use std::io::{self, Read};
 use std::os::fd::{AsFd, BorrowedFd};
 
 use jiff::Timestamp;
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 
 use super::log::CriLog;
 use super::stdin::StdinWriter;
@@ -28,8 +26,10 @@ pub(super) struct ShimContainer {
     pub(super) stdin_once: bool,
     /// The attached connections.
     pub(super) attached: Vec<u64>,
-    /// The image's replacement for SIGTERM.
-    pub(super) stop_signal: Option<Signal>,
+    /// The replacement for SIGTERM.
+    pub(super) stop_signal: Option<i32>,
+    /// Whether the main process is the first of its PID namespace.
+    pub(super) owns_pid_namespace: bool,
     /// The connections that wait for the removal.
     pub(super) removing: Vec<u64>,
 }
@@ -53,6 +53,7 @@ impl ShimContainer {
             stdin_once: false,
             attached: Vec::new(),
             stop_signal: None,
+            owns_pid_namespace: false,
             removing: Vec::new(),
         }
     }
@@ -66,13 +67,14 @@ impl ShimContainer {
         self.state.phase == ContainerPhase::Running
     }
 
-    /// Signals the main process if it runs. The image may replace SIGTERM.
-    pub(super) fn signal(&self, signal: Signal) {
-        let signal = self.stop_signal.filter(|_| signal == Signal::SIGTERM).unwrap_or(signal);
+    /// Signals the main process if it runs. The stop signal replaces SIGTERM.
+    #[allow(unsafe_code, reason = "nix cannot send real-time signals")]
+    pub(super) fn signal(&self, signal: i32) {
+        let signal = self.stop_signal.filter(|_| signal == libc::SIGTERM).unwrap_or(signal);
         if self.is_running() {
-            // The process is a child that was not reaped, so its id cannot have been reused. It may have
-            // exited already.
-            let _ = kill(Pid::from_raw(self.state.pid as i32), signal);
+            // SAFETY: a call without pointers. The process is a child that was not reaped, so its id cannot
+            // have been reused. It may have exited already.
+            unsafe { libc::kill(self.state.pid as i32, signal) };
         }
     }
 
@@ -112,27 +114,5 @@ impl ShimContainer {
         self.stdin.close();
         self.state.pid = 0;
         self.state.phase = ContainerPhase::Exited { code, signal, finished_at: Timestamp::now(), oom_killed };
-    }
-}
-
-/// Parses an image's stop signal: `SIGQUIT`, `QUIT` or `3`. Invalid values are ignored.
-pub(super) fn parse_signal(text: &str) -> Option<Signal> {
-    if let Ok(number) = text.parse::<i32>() {
-        return Signal::try_from(number).ok();
-    }
-    let upper = text.to_ascii_uppercase();
-    let name = if upper.starts_with("SIG") { upper } else { format!("SIG{upper}") };
-    name.parse().ok()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn stop_signals_are_names_or_numbers() {
-        let parsed = ["SIGQUIT", "quit", "3", "", "SIGNOPE", "0", "-1"].map(parse_signal);
-        let quit = Some(Signal::SIGQUIT);
-        assert_eq!(parsed, [quit, quit, quit, None, None, None, None]);
     }
 }

@@ -6,18 +6,19 @@ use std::os::fd::{AsRawFd, OwnedFd};
 
 use jiff::Timestamp;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
-use nix::sys::signal::Signal;
 
+use super::agent_mounts::AgentMounts;
 use super::command::ExecCommand;
-use super::container::{ShimContainer, parse_signal};
+use super::container::ShimContainer;
 use super::frame::{Frame, FrameKind};
-use super::helper::{self, ContainerStdio, ExecJob};
+use super::helper::{self, ContainerStdio, ExecJob, StartJob};
 use super::log::CriLog;
 use super::protocol::{Request, RequestEnvelope, Response, ShimFailure, StartRequest, VERSION};
 use super::server::{HelperWork, PendingHelper, ShimServer};
 use super::session::kill_session;
 use super::stdin::StdinWriter;
-use crate::{ContainerPhase, ContainerState, TerminalSize};
+use crate::signal::{is_signal, parse_signal};
+use crate::{ContainerPhase, ContainerSpec, ContainerState, TerminalSize};
 
 impl ShimServer {
     pub(super) fn on_frame(&mut self, id: u64, frame: &Frame) {
@@ -114,7 +115,14 @@ impl ShimServer {
         if self.stopping.is_some() || self.kill_deadline.is_some() {
             return Err(ShimFailure::Other("the sandbox is being removed".into()));
         }
-        let log = CriLog::open(&request.spec.log_path).map_err(helper::io_failure("opening the log"))?;
+        let pid_namespace = self.joined_pid_namespace(&request.spec)?;
+        let stream =
+            self.connections.get(&connection).map(|it| &it.stream).ok_or(io::ErrorKind::NotConnected.into());
+        let agent_mounts = stream
+            .and_then(AgentMounts::from_connection)
+            .map_err(helper::io_failure("finding the agent's mounts"))?;
+        let log = CriLog::open(&request.spec.log_path, request.spec.log_rotation.unwrap_or_default())
+            .map_err(helper::io_failure("opening the log"))?;
         let serial = self.next_serial();
         let state = ContainerState {
             id: id.clone(),
@@ -125,22 +133,38 @@ impl ShimServer {
             phase: ContainerPhase::Running,
         };
         let mut container = ShimContainer::new(serial, state, log);
-        container.stop_signal = parse_signal(&request.process.stop_signal);
+        container.stop_signal =
+            request.spec.stop_signal.or_else(|| parse_signal(&request.process.stop_signal));
+        container.owns_pid_namespace = pid_namespace.is_none() && !self.config.spec.host_pid;
         (container.takes_stdin, container.stdin_once) = (request.spec.stdin, request.spec.stdin_once);
         let stdio =
             container_stdio(&request, &mut container).map_err(helper::io_failure("creating pipes"))?;
-        let config = &self.config;
-        let helper = helper::spawn(|| helper::start(config, &request, stdio))
-            .map_err(helper::io_failure("creating a helper"))?;
+        let (config, user_namespace) = (&self.config, self.namespaces.user.as_ref());
+        let job = StartJob { config, request: &request, agent_mounts, user_namespace, pid_namespace };
+        let helper =
+            helper::spawn(|| helper::start(&job, stdio)).map_err(helper::io_failure("creating a helper"))?;
         let work = HelperWork::Start { connection, container: Box::new(container) };
         self.helpers.insert(serial, PendingHelper { helper, work });
         Ok(())
     }
 
-    fn signal(&mut self, connection: u64, id: &str, signal: i32) {
-        let Ok(signal) = Signal::try_from(signal) else {
-            return self.fail(connection, ShimFailure::Invalid(format!("unknown signal {signal}")));
+    /// The PID namespace of another container or of the pod, if this container joins one.
+    fn joined_pid_namespace(&self, spec: &ContainerSpec) -> Result<Option<File>, ShimFailure> {
+        let opened = match &spec.pid_namespace_of {
+            Some(id) => {
+                let target = self.containers.iter().find(|it| it.state.id == *id && it.is_running());
+                let missing = || ShimFailure::Invalid(format!("the target container {id:?} is not running"));
+                Some(File::open(format!("/proc/{}/ns/pid", target.ok_or_else(missing)?.state.pid)))
+            }
+            None => self.namespaces.pod_init.as_ref().map(|init| init.pid_namespace.try_clone()),
         };
+        opened.transpose().map_err(helper::io_failure("opening the PID namespace"))
+    }
+
+    fn signal(&mut self, connection: u64, id: &str, signal: i32) {
+        if !is_signal(signal) {
+            return self.fail(connection, ShimFailure::Invalid(format!("unknown signal {signal}")));
+        }
         match self.containers.iter().find(|container| container.state.id == id) {
             None => self.fail(connection, ShimFailure::NoContainer),
             Some(container) => {
@@ -157,7 +181,7 @@ impl ShimServer {
                 container.removing.push(connection);
                 if container.is_running() {
                     // The removal continues when the process is reaped.
-                    container.signal(Signal::SIGKILL);
+                    container.signal(libc::SIGKILL);
                 } else {
                     self.finish_removals();
                 }
@@ -177,8 +201,8 @@ impl ShimServer {
         let mut command = ExecCommand::new(connection);
         let stdio =
             command_stdio(&mut command, stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
-        let config = &self.config;
-        let helper = helper::spawn(|| helper::exec(config, &job, nested_cgroup, stdio))
+        let (config, user_namespace) = (&self.config, self.namespaces.user.as_ref());
+        let helper = helper::spawn(|| helper::exec(config, user_namespace, &job, nested_cgroup, stdio))
             .map_err(helper::io_failure("creating a helper"))?;
         self.helpers.insert(serial, PendingHelper { helper, work: HelperWork::Exec { command: serial } });
         self.commands.insert(serial, command);
@@ -218,7 +242,7 @@ impl ShimServer {
     pub(super) fn stop(&mut self, connection: Option<u64>) {
         self.stopping = Some(connection);
         self.hierarchies.kill(&self.config.cgroup);
-        self.containers.iter().for_each(|container| container.signal(Signal::SIGKILL));
+        self.containers.iter().for_each(|container| container.signal(libc::SIGKILL));
     }
 
     /// Whether a shutdown was requested and all processes have exited.

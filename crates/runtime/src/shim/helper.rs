@@ -11,13 +11,16 @@ mod cgroup_view;
 mod device_filter;
 mod devices;
 mod exec;
+mod identity;
 pub(super) mod oci;
+mod own_dev;
 mod program;
 mod seccomp;
 mod start;
 mod sub_path;
 mod terminal;
 mod user;
+mod volumes;
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -28,7 +31,8 @@ use nix::unistd::ForkResult;
 use serde::{Deserialize, Serialize};
 
 pub(super) use exec::{ExecJob, exec};
-pub(super) use start::start;
+pub(super) use seccomp::default_seccomp_filter;
+pub(super) use start::{StartJob, start};
 pub(super) use terminal::set_size;
 
 use terminal::ConsoleSocket;

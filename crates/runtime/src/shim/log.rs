@@ -2,7 +2,7 @@
 //!
 //! Lines over 16 KiB are split into parts with the tag `P`, and a last part with the tag `F`. Each
 //! record is written with a single call, so that readers see only complete records, unless the disk
-//! is full. A file over 10 MiB is renamed to `<name>.1`, which replaces the previous one.
+//! is full. A full file is renamed to `<name>.1`, that one to `<name>.2`, and the oldest is replaced.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
+use crate::LogRotation;
+
 /// The maximum length of a record's content.
 const MAX_RECORD_BYTES: usize = 16 << 10;
-/// The size at which a new file is started.
-const MAX_FILE_BYTES: u64 = 10 << 20;
 
 /// The log of one container.
 #[derive(Debug)]
@@ -21,6 +21,7 @@ pub(super) struct CriLog {
     path: PathBuf,
     file: File,
     written: u64,
+    rotation: LogRotation,
     /// The incomplete line of each stream.
     partial: [Vec<u8>; 2],
 }
@@ -30,13 +31,13 @@ const STREAMS: [&str; 2] = ["stdout", "stderr"];
 
 impl CriLog {
     /// Opens the log. Creates the file and its directory if necessary.
-    pub(super) fn open(path: &Path) -> io::Result<CriLog> {
+    pub(super) fn open(path: &Path, rotation: LogRotation) -> io::Result<CriLog> {
         if let Some(parent) = path.parent() {
             fs::create_dir_all(parent)?;
         }
         let file = open_append(path)?;
         let written = file.metadata()?.len();
-        Ok(CriLog { path: path.to_owned(), file, written, partial: Default::default() })
+        Ok(CriLog { path: path.to_owned(), file, written, rotation, partial: Default::default() })
     }
 
     /// Adds output of a stream (0 is stdout, 1 is stderr) and writes all complete lines.
@@ -78,15 +79,28 @@ impl CriLog {
         if records.is_empty() {
             return Ok(());
         }
-        if self.written > MAX_FILE_BYTES {
-            let mut older = self.path.clone().into_os_string();
-            older.push(".1");
-            fs::rename(&self.path, older)?;
-            self.file = open_append(&self.path)?;
-            self.written = 0;
+        if self.written > self.rotation.max_file_bytes {
+            self.rotate()?;
         }
         self.file.write_all(records)?;
         self.written += records.len() as u64;
+        Ok(())
+    }
+
+    fn rotate(&mut self) -> io::Result<()> {
+        let older = |number: u32| {
+            let mut name = self.path.clone().into_os_string();
+            name.push(format!(".{number}"));
+            PathBuf::from(name)
+        };
+        let oldest = self.rotation.max_files.max(2) - 1;
+        let first_free = (1..oldest).find(|number| !older(*number).exists()).unwrap_or(oldest);
+        for number in (1..first_free).rev() {
+            fs::rename(older(number), older(number + 1))?;
+        }
+        fs::rename(&self.path, older(1))?;
+        self.file = open_append(&self.path)?;
+        self.written = 0;
         Ok(())
     }
 }
@@ -112,7 +126,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("tempdir");
         let path = dir.path().join("deep/0.log");
         let now = Timestamp::from_nanosecond(1_767_225_600_000_000_042).expect("in range");
-        let mut log = CriLog::open(&path).expect("opens");
+        let mut log = CriLog::open(&path, LogRotation::default()).expect("opens");
         log.push(0, b"one\ntw", now).expect("writes");
         log.push(1, b"other\n\n", now).expect("writes");
         log.push(0, b"o\nrest", now).expect("writes");
@@ -133,17 +147,19 @@ mod tests {
     }
 
     #[test]
-    fn a_large_log_is_rotated_once() {
-        let dir = tempfile::tempdir().expect("tempdir");
-        let path = dir.path().join("0.log");
-        let now = Timestamp::UNIX_EPOCH;
-        let mut log = CriLog::open(&path).expect("opens");
-        log.written = MAX_FILE_BYTES + 1;
-        log.push(0, b"late\n", now).expect("writes");
-        assert!(dir.path().join("0.log.1").exists());
-        assert_eq!(
-            fs::read_to_string(&path).expect("reads"),
-            "1970-01-01T00:00:00.000000000Z stdout F late\n"
-        );
+    fn rotation_keeps_the_newest_files() {
+        for (max_files, expected) in [(0, "ed"), (2, "ed"), (4, "edcb"), (9, "edcba")] {
+            let dir = tempfile::tempdir().expect("tempdir");
+            let rotation = LogRotation { max_file_bytes: 1, max_files };
+            let mut log = CriLog::open(&dir.path().join("0.log"), rotation).expect("opens");
+            for line in ["a\n", "b\n", "c\n", "d\n", "e\n"] {
+                log.push(0, line.as_bytes(), Timestamp::UNIX_EPOCH).expect("writes");
+            }
+            let names = ["0.log", "0.log.1", "0.log.2", "0.log.3", "0.log.4"];
+            let text: String =
+                names.iter().flat_map(|name| fs::read_to_string(dir.path().join(name))).collect();
+            let letters: String = text.lines().filter_map(|line| line.chars().last()).collect();
+            assert_eq!(letters, expected, "{max_files} files");
+        }
     }
 }

@@ -43,6 +43,11 @@ impl OverlayRoot {
         }
     }
 
+    /// Sets the user and group that own the root directory.
+    pub(super) fn set_owner(&self, id: u32) -> io::Result<()> {
+        std::os::unix::fs::chown(&self.merged, Some(id), Some(id))
+    }
+
     /// Unmounts the root lazily: existing users keep access.
     pub(super) fn unmount(&self) {
         // It may not be mounted.

@@ -4,17 +4,20 @@
 //! requests may be added, but never changed or removed. Each request carries the minimum version
 //! that it needs, and a shim rejects requests that are newer than itself.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use crate::id_range::IdRange;
 use crate::image::ProcessConfig;
 use crate::{ContainerSpec, ContainerState, MountSource, Resources, SandboxSpec, TerminalSize};
 
-/// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], and 4
-/// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts.
-pub(crate) const VERSION: u32 = 4;
+/// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], 4
+/// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts, and 5 stop
+/// signals, joined PID namespaces, devices, image volumes, mount options and AppArmor.
+pub(crate) const VERSION: u32 = 5;
 /// The name of the socket in the sandbox's directory.
 pub(crate) const SOCKET: &str = "shim.sock";
 /// The [`ShimConfig`], written by the agent.
@@ -39,6 +42,9 @@ pub(crate) struct ShimConfig {
     pub(crate) run_dir: PathBuf,
     /// The directory for the containers' writable layers.
     pub(crate) work_dir: PathBuf,
+    /// The ids of the pod's user namespace, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) id_range: Option<IdRange>,
 }
 
 impl ShimConfig {
@@ -160,7 +166,9 @@ fn needs_version_5(spec: &ContainerSpec) -> bool {
         spec.pid_namespace_of.is_some(),
         !spec.devices.is_empty(),
         spec.volume_images().next().is_some(),
-        spec.mounts.iter().any(|mount| mount.bidirectional),
+        spec.mounts.iter().any(|mount| mount.bidirectional || !mount.bind_options.is_empty()),
+        spec.security.unmasked_proc,
+        spec.security.app_armor.is_some(),
     ];
     needs.contains(&true)
 }
@@ -176,6 +184,9 @@ pub(crate) struct StartRequest {
     pub(crate) layers: Vec<PathBuf>,
     /// The process settings of the image.
     pub(crate) process: ProcessConfig,
+    /// The layers of the images that the container mounts, by their names in the spec.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) volume_layers: BTreeMap<String, Vec<PathBuf>>,
 }
 
 /// A response of the shim.
@@ -224,7 +235,7 @@ pub(crate) enum ShimFailure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ContainerSecurity, Mount};
+    use crate::{AppArmorProfile, BlockDevice, ContainerSecurity, Mount};
 
     #[test]
     fn version_1_request_still_parses() {
@@ -242,12 +253,39 @@ mod tests {
         assert_eq!(envelope.request.min_version(), 1);
     }
 
+    fn start(spec: ContainerSpec) -> Request {
+        let (image_digest, layers, process, volume_layers) = Default::default();
+        Request::Start(Box::new(StartRequest { spec, image_digest, layers, process, volume_layers }))
+    }
+
+    #[test]
+    fn settings_that_version_4_would_ignore_require_version_5() {
+        let changes: [fn(&mut ContainerSpec); 8] = [
+            |spec| spec.mounts[0].bind_options = vec!["noexec".into()],
+            |spec| spec.stop_signal = Some(libc::SIGQUIT),
+            |spec| spec.pid_namespace_of = Some("a-0".into()),
+            |spec| {
+                spec.devices.push(BlockDevice {
+                    host_path: "/a".into(),
+                    container_path: "/b".into(),
+                    read_only: false,
+                })
+            },
+            |spec| spec.mounts[0].source = MountSource::Image { image: "a".into(), sub_path: None },
+            |spec| spec.mounts[0].bidirectional = true,
+            |spec| spec.security.unmasked_proc = true,
+            |spec| spec.security.app_armor = Some(AppArmorProfile::RuntimeDefault),
+        ];
+        for change in changes {
+            let mut spec =
+                ContainerSpec { mounts: vec![Mount::bind("/a", "/b", true)], ..ContainerSpec::default() };
+            change(&mut spec);
+            assert_eq!(start(spec.clone()).min_version(), 5, "{spec:?}");
+        }
+    }
+
     #[test]
     fn newer_isolation_settings_require_version_4() {
-        let start = |spec: ContainerSpec| {
-            let (image_digest, layers, process) = Default::default();
-            Request::Start(Box::new(StartRequest { spec, image_digest, layers, process }))
-        };
         let with =
             |security: ContainerSecurity| start(ContainerSpec { security, ..ContainerSpec::default() });
         let mut mount = Mount::bind("/a", "/b", true);

@@ -2,10 +2,11 @@
 
 use std::fs::{self, File};
 use std::os::fd::OwnedFd;
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
 
 use jiff::Timestamp;
 use nix::sys::signal::{Signal, kill};
-use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
 use super::container::ShimContainer;
@@ -21,27 +22,34 @@ use super::session::kill_session;
 use super::staging::VolumeStaging;
 use super::stdin::StdinWriter;
 
+/// Reaps a child that has exited. nix would lose the status of one that a real-time signal ended.
+#[allow(unsafe_code, reason = "waitpid")]
+fn next_exit() -> Option<(i32, ExitStatus)> {
+    let mut status = 0;
+    // SAFETY: the status outlives the call.
+    let pid = unsafe { libc::waitpid(-1, &raw mut status, libc::WNOHANG | libc::__WALL) };
+    (pid > 0).then(|| (pid, ExitStatus::from_raw(status)))
+}
+
 impl ShimServer {
     /// Reaps all child processes that have exited.
     pub(super) fn reap(&mut self) {
-        let any = Pid::from_raw(-1);
-        while let Ok(status) = waitpid(any, Some(WaitPidFlag::WNOHANG | WaitPidFlag::__WALL)) {
-            let Some(pid) = status.pid() else { return };
-            self.on_exit(pid.as_raw(), status);
+        while let Some((pid, status)) = next_exit() {
+            self.on_exit(pid, status);
         }
     }
 
-    fn on_exit(&mut self, pid: i32, status: WaitStatus) {
-        let (code, signal) = match status {
-            WaitStatus::Exited(_, code) => (code, None),
-            WaitStatus::Signaled(_, signal, _) => (128 + signal as i32, Some(signal as i32)),
-            _ => return,
-        };
+    fn on_exit(&mut self, pid: i32, status: ExitStatus) {
+        let signal = status.signal();
+        let Some(code) = status.code().or(signal.map(|signal| 128 + signal)) else { return };
         let has_pid = |container: &ShimContainer| container.is_running() && container.state.pid == pid as u32;
         if let Some(index) = self.containers.iter().position(has_pid) {
             self.end_container(index, code, signal);
         } else if let Some(id) = self.commands.iter().find(|(_, it)| it.pid == pid).map(|(id, _)| *id) {
             self.end_command(id, code);
+        } else if self.namespaces.pod_init.take_if(|init| init.pid == pid).is_some() {
+            // No process can start in its PID namespace any more. The agent replaces a dead sandbox.
+            self.stop(self.stopping.flatten());
         } else if !self.helpers.is_empty() {
             self.exits.insert(pid, status);
         }
@@ -52,8 +60,8 @@ impl ShimServer {
         // The kernel may have killed another process of the container, after which the main process
         // exited by itself.
         let oom_killed = code != 0 && self.hierarchies.oom_kills(&cgroup) > 0;
-        if self.config.spec.host_pid {
-            // Without a PID namespace, the other processes do not exit with the main process.
+        if !self.containers[index].owns_pid_namespace {
+            // Without their own PID namespace, the other processes do not exit with the main process.
             self.hierarchies.kill(&cgroup);
         }
         self.end_streams(index, code);
@@ -149,7 +157,7 @@ impl ShimServer {
             // The container started during the shutdown.
             let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
         } else if let (Some(_), Some(started)) = (self.kill_deadline, self.containers.last()) {
-            started.signal(Signal::SIGTERM);
+            started.signal(libc::SIGTERM);
         }
     }
 

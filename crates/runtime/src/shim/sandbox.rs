@@ -15,36 +15,31 @@ use std::path::Path;
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
+use super::pod_init::{self, PodInit};
 use super::protocol::ShimConfig;
 use super::sysctl;
+use super::user_namespace::UserNamespace;
 use crate::SandboxSpec;
 use crate::cgroup::{self, CgroupHierarchies};
+use crate::mount_api::make_slave;
 
-/// Turns this process into the sandbox. Returns a warning for each setting that the host does not
+/// The namespaces that containers join without inheriting them from the shim.
+pub(super) struct SandboxNamespaces {
+    pub(super) user: Option<UserNamespace>,
+    /// The first process of the PID namespace, if the containers share one.
+    pub(super) pod_init: Option<PodInit>,
+}
+
+/// Turns this process into the sandbox. Adds a warning for each setting that the host does not
 /// permit.
-pub(super) fn enter(config: &ShimConfig) -> io::Result<Vec<String>> {
+pub(super) fn enter(config: &ShimConfig, warnings: &mut Vec<String>) -> io::Result<SandboxNamespaces> {
     let spec = &config.spec;
-    let mut flags = CloneFlags::CLONE_NEWNS;
-    if !spec.host_network {
-        flags |= CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWUTS;
-    }
-    if !spec.host_ipc {
-        flags |= CloneFlags::CLONE_NEWIPC;
-    }
-    with_context("creating namespaces", unshare(flags))?;
+    with_context("creating namespaces", unshare(CloneFlags::CLONE_NEWNS))?;
     // Mounts of the host still propagate to the sandbox, but not the reverse.
-    let slave = MsFlags::MS_SLAVE | MsFlags::MS_REC;
-    with_context("detaching mounts", mount(None::<&str>, "/", None::<&str>, slave, None::<&str>))?;
-    if !spec.host_network {
-        with_context("setting the host name", nix::unistd::sethostname(&spec.hostname))?;
-        loopback_up()?;
-        set_network_defaults();
-    }
+    with_context("detaching mounts", make_slave(Path::new("/")))?;
+    let user = create_namespaces(config)?;
     if !spec.host_ipc {
         mount_shared_memory(config)?;
-    }
-    for (name, value) in &spec.sysctls {
-        sysctl::set(name, value)?;
     }
     for dir in &spec.memory_dirs {
         mount_tmpfs(dir)?;
@@ -52,7 +47,35 @@ pub(super) fn enter(config: &ShimConfig) -> io::Result<Vec<String>> {
     write_files(config)?;
     cgroup::mount_missing()
         .map_err(|error| io::Error::new(error.kind(), format!("mounting cgroups: {error}")))?;
-    Ok(CgroupHierarchies::detect().create(&config.cgroup, &spec.resources))
+    let hierarchies = CgroupHierarchies::detect();
+    warnings.extend(hierarchies.create(&config.cgroup, &spec.resources));
+    let pod_init = (spec.share_pid_namespace && !spec.host_pid).then(PodInit::spawn).transpose()?;
+    if let Some(init) = &pod_init {
+        hierarchies.add_process(&config.container_cgroup(pod_init::CGROUP), init.pid)?;
+    }
+    Ok(SandboxNamespaces { user, pod_init })
+}
+
+/// Moves this process into the pod's network, UTS and IPC namespaces.
+fn create_namespaces(config: &ShimConfig) -> io::Result<Option<UserNamespace>> {
+    let spec = &config.spec;
+    if let Some(ids) = config.id_range {
+        return UserNamespace::create(ids, || configure_namespaces(spec)).map(Some);
+    }
+    let mut flags = CloneFlags::empty();
+    flags.set(CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWUTS, !spec.host_network);
+    flags.set(CloneFlags::CLONE_NEWIPC, !spec.host_ipc);
+    with_context("creating namespaces", unshare(flags))?;
+    configure_namespaces(spec).map(|()| None)
+}
+
+fn configure_namespaces(spec: &SandboxSpec) -> io::Result<()> {
+    if !spec.host_network {
+        with_context("setting the host name", nix::unistd::sethostname(spec.kernel_hostname()))?;
+        loopback_up()?;
+        set_network_defaults(spec);
+    }
+    spec.sysctls.iter().try_for_each(|(name, value)| sysctl::set(name, value))
 }
 
 fn with_context<T>(operation: &str, result: nix::Result<T>) -> io::Result<T> {
@@ -78,8 +101,9 @@ fn loopback_up() -> io::Result<()> {
 
 /// The defaults of containerd and Docker: every user may bind low ports and use ping within the
 /// pod's network.
-fn set_network_defaults() {
-    for (name, value) in [("ip_unprivileged_port_start", "0"), ("ping_group_range", "0 2147483647")] {
+fn set_network_defaults(spec: &SandboxSpec) {
+    let all_groups = if spec.user_namespace { "0 65535" } else { "0 2147483647" };
+    for (name, value) in [("ip_unprivileged_port_start", "0"), ("ping_group_range", all_groups)] {
         // Older kernels lack these settings.
         let _ = fs::write(format!("/proc/sys/net/ipv4/{name}"), value);
     }
@@ -107,12 +131,21 @@ fn mount_tmpfs(dir: &Path) -> io::Result<()> {
 fn write_files(config: &ShimConfig) -> io::Result<()> {
     let spec = &config.spec;
     let host = |path: &str| fs::read_to_string(path).unwrap_or_default();
-    let hosts = hosts_file(spec, &config.ips, &host("/etc/hosts"));
-    fs::write(config.run_dir.join("hosts"), hosts)?;
-    let hostname = if spec.host_network { host("/etc/hostname") } else { format!("{}\n", spec.hostname) };
-    fs::write(config.run_dir.join("hostname"), hostname)?;
-    let resolv = spec.resolv_conf.clone().unwrap_or_else(crate::host_resolv_conf);
-    fs::write(config.run_dir.join("resolv.conf"), resolv)
+    let hostname =
+        if spec.host_network { host("/etc/hostname") } else { format!("{}\n", spec.kernel_hostname()) };
+    let files = [
+        ("hosts", hosts_file(spec, &config.ips, &host("/etc/hosts"))),
+        ("hostname", hostname),
+        ("resolv.conf", spec.resolv_conf.clone().unwrap_or_else(crate::host_resolv_conf)),
+    ];
+    for (name, content) in files {
+        let path = config.run_dir.join(name);
+        fs::write(&path, content)?;
+        if let Some(ids) = config.id_range {
+            std::os::unix::fs::chown(path, Some(ids.first), Some(ids.first))?;
+        }
+    }
+    Ok(())
 }
 
 /// The content of /etc/hosts, identical to the kubelet's. With `hostNetwork`, it is based on the

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixListener;
+use std::process::ExitStatus;
 use std::time::Instant;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
-use nix::sys::wait::WaitStatus;
 
 use super::command::ExecCommand;
 use super::connection::Connection;
@@ -18,6 +18,7 @@ use super::container::ShimContainer;
 use super::frame::FrameKind;
 use super::helper::HelperProcess;
 use super::protocol::{Response, STATE, ShimConfig};
+use super::sandbox::SandboxNamespaces;
 use super::write_atomically;
 use crate::cgroup::CgroupHierarchies;
 
@@ -30,6 +31,7 @@ const IDLE_MS: u16 = 10_000;
 
 pub(super) struct ShimServer {
     pub(super) config: ShimConfig,
+    pub(super) namespaces: SandboxNamespaces,
     pub(super) hierarchies: CgroupHierarchies,
     listener: UnixListener,
     signals: SignalFd,
@@ -40,7 +42,7 @@ pub(super) struct ShimServer {
     pub(super) helpers: BTreeMap<u64, PendingHelper>,
     pub(super) commands: BTreeMap<u64, ExecCommand>,
     /// Exit statuses of processes whose helper has not reported yet. Empty without running helpers.
-    pub(super) exits: HashMap<i32, WaitStatus>,
+    pub(super) exits: HashMap<i32, ExitStatus>,
     /// Set during a shutdown, with the connection that requested it, if any.
     pub(super) stopping: Option<Option<u64>>,
     /// Set after SIGTERM: when the remaining containers are killed.
@@ -80,7 +82,12 @@ enum PollToken {
 }
 
 impl ShimServer {
-    pub(super) fn new(config: ShimConfig, listener: UnixListener, on_idle: fn()) -> io::Result<ShimServer> {
+    pub(super) fn new(
+        config: ShimConfig,
+        namespaces: SandboxNamespaces,
+        listener: UnixListener,
+        on_idle: fn(),
+    ) -> io::Result<ShimServer> {
         listener.set_nonblocking(true)?;
         let mut mask = SigSet::empty();
         mask.add(Signal::SIGCHLD);
@@ -89,6 +96,7 @@ impl ShimServer {
         let signals = SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC)?;
         Ok(ShimServer {
             config,
+            namespaces,
             hierarchies: CgroupHierarchies::detect(),
             listener,
             signals,

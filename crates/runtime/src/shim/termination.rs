@@ -5,8 +5,6 @@
 
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::Signal;
-
 use super::container::ShimContainer;
 use super::server::ShimServer;
 
@@ -21,7 +19,7 @@ impl ShimServer {
         }
         let grace = Duration::from_secs(self.config.spec.termination_grace_seconds).min(MAX_GRACE);
         self.kill_deadline = Some(Instant::now() + grace);
-        self.containers.iter().for_each(|container| container.signal(Signal::SIGTERM));
+        self.containers.iter().for_each(|container| container.signal(libc::SIGTERM));
     }
 
     /// Stops the shim if the grace period is over, or no container needs it any more.

@@ -12,9 +12,13 @@ mod limits;
 mod load;
 mod nesting;
 mod network;
+mod processes;
 mod recovery;
+mod resize;
 mod shims;
 mod tunnel;
+mod users;
+mod volumes;
 
 use libtest_mimic::Trial;
 
@@ -64,7 +68,23 @@ pub(crate) fn all() -> Vec<Trial> {
         isolation::localhost_seccomp_profile_is_enforced,
         isolation::recursive_read_only_covers_submounts,
         isolation::too_low_memory_limit_is_reported,
+        isolation::missing_app_armor_profile_prevents_the_start,
         devices::host_devices_require_privileges,
+        devices::block_device_is_usable_as_requested,
+        devices::volume_at_dev_is_left_unchanged,
+        processes::stop_signal_replaces_sigterm,
+        processes::container_joins_the_processes_of_its_target,
+        processes::shared_namespace_has_a_first_process_that_reaps,
+        processes::host_name_can_be_the_fqdn,
+        resize::limits_change_while_containers_run,
+        resize::containers_run_on_their_cpus,
+        users::pod_has_its_own_ids,
+        users::ranges_survive_the_agent,
+        users::only_unmasked_proc_shows_everything,
+        volumes::image_volumes_are_read_only_and_kept,
+        volumes::bind_options_restrict_a_mount,
+        volumes::later_mounts_of_the_host_reach_new_containers,
+        volumes::bidirectional_mounts_reach_the_host,
         containers::sub_path_mounts,
         containers::host_network_and_privileged,
         containers::host_processes,

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use xebec_runtime::image::{PackOptions, ProcessConfig, pack};
 use xebec_runtime::{
     ContainerPhase, ContainerSpec, ContainerState, NodeLimits, NodeNetwork, NodeRuntime, Runtime,
-    RuntimeConfig, SandboxSpec,
+    RuntimeConfig, RuntimeError, SandboxSpec,
 };
 
 /// The timeout of each wait.
@@ -150,6 +150,26 @@ impl TestNode {
         let command = vec!["sh".into(), "-c".into(), script.into()];
         let outcome = self.runtime.exec_sync(uid, id, command, TIMEOUT).await.expect("runs");
         (outcome.exit_code, String::from_utf8_lossy(&outcome.output).into_owned())
+    }
+
+    /// Starts a container that sleeps, after `change` has adjusted its spec.
+    pub(crate) async fn start_sleeper(
+        &self,
+        uid: &str,
+        id: &str,
+        change: impl FnOnce(&mut ContainerSpec),
+    ) -> Result<(), RuntimeError> {
+        let mut spec = self.container(id, "exec sleep 1000");
+        change(&mut spec);
+        self.runtime.start_container(uid, spec).await
+    }
+
+    /// Removes all pods, and checks that nothing is left of them.
+    pub(crate) async fn remove_pods(&self) {
+        for sandbox in self.runtime.list().await.expect("lists") {
+            self.runtime.remove_sandbox(&sandbox.pod_uid).await.expect("removes");
+        }
+        assert_eq!(self.leaked_resources(), Vec::<String>::new());
     }
 
     /// The folders of a cgroup below the node's, in the hierarchies that have it.

@@ -74,12 +74,6 @@ pub(super) struct GrantedCapabilities {
     pub(super) missing: Vec<&'static str>,
 }
 
-impl GrantedCapabilities {
-    pub(super) fn has(&self, name: &str) -> bool {
-        self.names.iter().any(|granted| granted.strip_prefix("CAP_") == Some(name))
-    }
-}
-
 /// Computes the capabilities. `available` is the bounding set of this process. If access to host
 /// devices cannot be restricted (`devices_restricted` is false), MKNOD is withheld, since it would
 /// give access to all devices.
@@ -140,6 +134,12 @@ pub(super) fn available() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl GrantedCapabilities {
+        fn has(&self, name: &str) -> bool {
+            self.names.contains(&format!("CAP_{name}"))
+        }
+    }
     use expect_test::expect;
 
     #[test]

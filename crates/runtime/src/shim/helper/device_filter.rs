@@ -181,7 +181,7 @@ fn compile_rule(rule: &DeviceRule) -> Vec<BpfInstruction> {
         if rule.allow { with(JUMP_UNLESS_SAME, ACCESS) } else { plain(JUMP_IF_EQUAL, CONTEXT, 0) },
     ];
     for (register, number) in [(MAJOR, rule.major), (MINOR, rule.minor)] {
-        block.extend(number.map(|number| plain(JUMP_UNLESS_EQUAL, register, number.into())));
+        block.extend(number.map(|number| plain(JUMP_UNLESS_EQUAL, register, number)));
     }
     block.extend([plain(SET, VERDICT, rule.allow.into()), plain(EXIT, 0, 0)]);
     let end = block.len() as i16;

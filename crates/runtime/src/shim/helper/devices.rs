@@ -3,6 +3,9 @@
 //! On cgroup v1, libcontainer writes them to the devices controller. On v2, they are compiled to a
 //! BPF program (see [`super::device_filter`]).
 
+use std::fs::Metadata;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+
 use serde::Serialize;
 
 /// A rule in the format of the OCI runtime configuration.
@@ -13,9 +16,9 @@ pub(super) struct DeviceRule {
     pub(super) kind: DeviceKind,
     /// `None` matches every number, here and below.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) major: Option<u16>,
+    pub(super) major: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) minor: Option<u16>,
+    pub(super) minor: Option<i32>,
     /// Letters of `rwm`: read, write, mknod.
     pub(super) access: &'static str,
 }
@@ -33,7 +36,7 @@ pub(super) enum DeviceKind {
 
 /// The devices of every container: null, zero, full, random, urandom, tty, console, ptmx, pts, and
 /// tun.
-const STANDARD_DEVICES: [(u16, Option<u16>); 10] = [
+const STANDARD_DEVICES: [(i32, Option<i32>); 10] = [
     (1, Some(3)),
     (1, Some(5)),
     (1, Some(7)),
@@ -65,4 +68,15 @@ pub(super) fn rules(privileged: bool) -> Vec<DeviceRule> {
         ..rule(true, DeviceKind::Character, "rwm")
     }));
     rules
+}
+
+/// Allows the device of a device file.
+pub(super) fn rule_for(file: &Metadata, read_only: bool) -> DeviceRule {
+    DeviceRule {
+        allow: true,
+        kind: if file.file_type().is_block_device() { DeviceKind::Block } else { DeviceKind::Character },
+        major: Some(libc::major(file.rdev()) as i32),
+        minor: Some(libc::minor(file.rdev()) as i32),
+        access: if read_only { "r" } else { "rw" },
+    }
 }

@@ -10,13 +10,15 @@ use libcontainer::syscall::syscall::SyscallType;
 use serde_json::Value;
 
 use super::causes::LoggedErrors;
+use super::identity::{PreparedIdentity, ProcessIdentity};
 use super::oci;
-use super::program::{ProcessIdentity, UserProgram};
+use super::program::{ProgramRole, UserProgram};
 use super::start::{OOM_SCORE, with_logged_cause};
 use super::{ConsoleSocket, ContainerStdio, StartedProcess, io_failure, status_pipe, wait_for_program};
 use crate::TerminalSize;
 use crate::shim::paths::ContainerPaths;
 use crate::shim::protocol::{ShimConfig, ShimFailure};
+use crate::shim::user_namespace::UserNamespace;
 use crate::shim::write_private;
 
 /// A command and its container.
@@ -34,6 +36,7 @@ pub(in crate::shim) struct ExecJob {
 /// program runs.
 pub(in crate::shim) fn exec(
     config: &ShimConfig,
+    user_namespace: Option<&UserNamespace>,
     job: &ExecJob,
     nested_cgroup: Option<String>,
     stdio: ContainerStdio,
@@ -44,10 +47,12 @@ pub(in crate::shim) fn exec(
     let paths = ContainerPaths::for_container(config, &job.container);
     let causes = LoggedErrors::collect().map_err(io_failure("capturing libcontainer's log"))?;
     inherit_oom_score(&paths);
+    let identity = ProcessIdentity::load(&paths.bundle).and_then(|identity| identity.prepare(user_namespace));
+    let identity = identity.map_err(io_failure("reading the container's identity"))?;
     let process = paths.bundle.join(format!("exec-{}.json", job.serial));
     let sockets = TenantSockets::share(paths.libcontainer.join(&job.container))
         .map_err(io_failure("locking the folder of the container's sockets"))?;
-    let ran = start_process(job, &paths, &process, nested_cgroup, stdio);
+    let ran = start_process(job, identity, &paths, &process, nested_cgroup, stdio);
     // Leftover files are removed with the container.
     let _ = fs::remove_file(&process);
     sockets.clear_if_unused();
@@ -68,6 +73,7 @@ fn inherit_oom_score(paths: &ContainerPaths) {
 
 fn start_process(
     job: &ExecJob,
+    identity: PreparedIdentity,
     paths: &ContainerPaths,
     process: &std::path::Path,
     nested_cgroup: Option<String>,
@@ -80,7 +86,7 @@ fn start_process(
         serde_json::from_slice(&text).map_err(|error| ShimFailure::Other(error.to_string()))?;
     let document = oci::exec_process(&configuration, &job.command, job.tty).to_string();
     write_private(process, document.as_bytes()).map_err(io_failure("writing the process document"))?;
-    let identity = ProcessIdentity::from_configuration(&configuration).map_err(ShimFailure::Other)?;
+    let role = ProgramRole::Command { terminal_size: job.size };
     let (status, reporter) = status_pipe()?;
     let console = match job.tty {
         true => Some(ConsoleSocket::listen(paths.bundle.join(format!("tty-{}.sock", job.serial)))?),
@@ -89,7 +95,7 @@ fn start_process(
     let mut builder = ContainerBuilder::new(job.container.clone(), SyscallType::Linux)
         .with_root_path(&paths.libcontainer)
         .map_err(fail)?
-        .with_executor(UserProgram { status: reporter.as_raw_fd(), identity: Some(identity), size: job.size })
+        .with_executor(UserProgram { status: reporter.as_raw_fd(), identity, role })
         .with_console_socket(console.as_ref().map(|console| console.path.clone()));
     builder.stdin = stdio.stdin;
     builder.stdout = stdio.stdout;

@@ -1,16 +1,16 @@
 //! Builds the OCI runtime configuration of a container, and the process document of a command.
 
 use std::fs;
+use std::os::fd::RawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::capabilities::GrantedCapabilities;
-use super::user::ContainerUser;
-use super::{devices, seccomp};
+use super::devices::DeviceRule;
+use super::volumes::StagedVolumes;
 use crate::shim::protocol::{ShimConfig, StartRequest};
-use crate::{Mount, MountSource, Resources};
+use crate::{Mount, MountSource, Resources, app_armor};
 
 /// The period of a CPU quota in microseconds.
 const CPU_PERIOD_US: u64 = 100_000;
@@ -18,6 +18,9 @@ const CPU_PERIOD_US: u64 = 100_000;
 const MAX_QUOTA_US: u64 = (1 << 44) - 1;
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
+/// The group of terminals in all common distributions.
+const TTY_GROUP: u32 = 5;
 
 const MASKED_PATHS: [&str; 12] = [
     "/proc/acpi",
@@ -40,11 +43,12 @@ const READ_ONLY_PATHS: [&str; 5] = ["/proc/bus", "/proc/fs", "/proc/irq", "/proc
 pub(super) struct ConfigurationInputs<'a> {
     pub(super) config: &'a ShimConfig,
     pub(super) request: &'a StartRequest,
-    /// The mounts of the request, with subpaths replaced by their staging paths.
-    pub(super) mounts: &'a [Mount],
+    pub(super) volumes: &'a StagedVolumes,
     pub(super) root: &'a Path,
-    pub(super) user: &'a ContainerUser,
-    pub(super) granted: &'a GrantedCapabilities,
+    /// The user's home directory.
+    pub(super) home: &'a str,
+    /// The PID namespace to join.
+    pub(super) pid_namespace: Option<RawFd>,
     /// The cgroup mounts, if libcontainer does not create them.
     pub(super) cgroups: &'a [Mount],
     /// Whether the host uses cgroup v2, which has cgroup namespaces.
@@ -80,26 +84,20 @@ pub(super) fn configuration(inputs: &ConfigurationInputs<'_>) -> Value {
     let mut linux = json!({
         "namespaces": namespaces(inputs),
         "cgroupsPath": inputs.config.container_cgroup(&spec.id),
-        "resources": resources(&inputs.resources, privileged),
+        "resources": resources(&inputs.resources, &inputs.volumes.device_rules),
     });
     if privileged {
-        linux["devices"] = host_devices();
-    } else {
-        linux["maskedPaths"] = json!(MASKED_PATHS);
+        linux["devices"] = host_devices(&inputs.volumes.mounts);
+    } else if !spec.security.unmasked_proc {
+        linux["maskedPaths"] = json!(masked_paths());
         linux["readonlyPaths"] = json!(READ_ONLY_PATHS);
     }
-    // Without no_new_privileges, only libcontainer still has the privilege to load a filter.
-    let mut annotations = json!({});
-    match seccomp::choose(&spec.security, inputs.granted) {
-        Some(profile) if spec.security.no_new_privileges => {
-            annotations[seccomp::LATE_PROFILE_ANNOTATION] = json!(profile.to_string());
-        }
-        Some(profile) => linux["seccomp"] = profile,
-        None => {}
+    if spec.mounts.iter().any(|mount| mount.bidirectional) {
+        // Otherwise libcontainer turns all mounts into slaves. Only the bidirectional ones have peers.
+        linux["rootfsPropagation"] = json!("shared");
     }
     json!({
         "ociVersion": "1.0.2",
-        "annotations": annotations,
         "root": { "path": inputs.root, "readonly": spec.security.read_only_root },
         "process": process(inputs),
         "mounts": mounts(inputs),
@@ -107,20 +105,23 @@ pub(super) fn configuration(inputs: &ConfigurationInputs<'_>) -> Value {
     })
 }
 
+/// The fixed paths, and the thermal counters of each CPU, which are a side channel.
+fn masked_paths() -> Vec<PathBuf> {
+    let cpus = fs::read_dir("/sys/devices/system/cpu").into_iter().flatten().flatten();
+    let counters = cpus.map(|cpu| cpu.path().join("thermal_throttle")).filter(|path| path.exists());
+    MASKED_PATHS.iter().map(PathBuf::from).chain(counters).collect()
+}
+
+/// The process starts as root; see [`super::identity`].
 fn process(inputs: &ConfigurationInputs<'_>) -> Value {
-    let (user, names) = (inputs.user, &inputs.granted.names);
-    let mut process = json!({
+    json!({
         "terminal": inputs.request.spec.tty,
-        "user": { "uid": user.uid, "gid": user.gid, "umask": 0o022, "additionalGids": user.groups },
+        "user": { "uid": 0, "gid": 0 },
         "args": command(inputs.request),
         "env": environment(inputs),
         "cwd": working_dir(inputs.request),
-        "capabilities": { "bounding": names, "effective": names, "permitted": names },
-    });
-    if inputs.request.spec.security.no_new_privileges {
-        process["noNewPrivileges"] = json!(true);
-    }
-    process
+        "apparmorProfile": app_armor::profile_name(&inputs.request.spec.security),
+    })
 }
 
 /// The environment of the image, overridden by that of the pod. PATH, HOME and HOSTNAME are always
@@ -131,9 +132,9 @@ fn environment(inputs: &ConfigurationInputs<'_>) -> Vec<String> {
         Some((_, old)) => *old = value.to_owned(),
         None => variables.push((name.to_owned(), value.to_owned())),
     };
-    set("HOME", &inputs.user.home);
+    set("HOME", inputs.home);
     if !inputs.config.spec.host_network {
-        set("HOSTNAME", &inputs.config.spec.hostname);
+        set("HOSTNAME", inputs.config.spec.kernel_hostname());
     }
     if inputs.request.spec.tty {
         set("TERM", "xterm");
@@ -151,14 +152,12 @@ fn environment(inputs: &ConfigurationInputs<'_>) -> Vec<String> {
 /// The network, IPC and UTS namespaces are inherited from the shim, which is in those of the
 /// sandbox.
 fn namespaces(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
-    let mut kinds = vec!["mount"];
-    if !inputs.config.spec.host_pid {
-        kinds.push("pid");
-    }
-    if inputs.unified {
-        kinds.push("cgroup");
-    }
-    kinds.into_iter().map(|kind| json!({ "type": kind })).collect()
+    let pid = match inputs.pid_namespace {
+        Some(fd) => Some(json!({ "type": "pid", "path": format!("/proc/self/fd/{fd}") })),
+        None => (!inputs.config.spec.host_pid).then(|| json!({ "type": "pid" })),
+    };
+    let cgroup = inputs.unified.then(|| json!({ "type": "cgroup" }));
+    [json!({ "type": "mount" })].into_iter().chain(pid).chain(cgroup).collect()
 }
 
 /// Converts a CPU request in millicores to cgroup v1 shares, as the kubelet does.
@@ -171,7 +170,7 @@ pub(crate) fn cpu_quota_us(millis: u64) -> u64 {
     (millis.saturating_mul(CPU_PERIOD_US) / 1000).clamp(1000, MAX_QUOTA_US)
 }
 
-fn resources(resources: &Resources, privileged: bool) -> Value {
+fn resources(resources: &Resources, devices: &[DeviceRule]) -> Value {
     let mut cpu = json!({});
     if let Some(millis) = resources.cpu_request_millis {
         cpu["shares"] = json!(cpu_shares(millis));
@@ -180,7 +179,15 @@ fn resources(resources: &Resources, privileged: bool) -> Value {
         cpu["quota"] = json!(cpu_quota_us(millis));
         cpu["period"] = json!(CPU_PERIOD_US);
     }
-    let mut value = json!({ "cpu": cpu, "devices": devices::rules(privileged) });
+    if let Some(cpus) = &resources.cpuset {
+        cpu["cpus"] = json!(cpus);
+    }
+    let mut value = json!({ "cpu": cpu, "devices": devices });
+    if !resources.huge_pages.is_empty() {
+        let limits = resources.huge_pages.iter();
+        value["hugepageLimits"] =
+            limits.map(|it| json!({ "pageSize": it.page_size_name(), "limit": it.limit_bytes })).collect();
+    }
     if let Some(bytes) = resources.memory_limit_bytes {
         value["memory"] = json!({ "limit": bytes });
     }
@@ -194,6 +201,7 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
     let privileged = inputs.request.spec.security.privileged;
     let sys = if privileged { "rw" } else { "ro" };
     let run = &inputs.config.run_dir;
+    let terminal_group = format!("gid={}", TTY_GROUP + inputs.config.id_range.map_or(0, |ids| ids.first));
     let mount = |to: &str, kind: &str, options: &[&str]| json!({ "destination": to, "type": kind, "source": kind, "options": options });
     let bind = |from: PathBuf, to: &str| json!({ "destination": to, "type": "bind", "source": from, "options": ["rbind", "rprivate", "rw"] });
     let mut all = vec![
@@ -202,7 +210,7 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
         mount(
             "/dev/pts",
             "devpts",
-            &["nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", "gid=5"],
+            &["nosuid", "noexec", "newinstance", "ptmxmode=0666", "mode=0620", &terminal_group],
         ),
         mount("/dev/mqueue", "mqueue", &["nosuid", "noexec", "nodev"]),
         mount("/sys", "sysfs", &["nosuid", "noexec", "nodev", sys]),
@@ -212,14 +220,14 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
         all.push(mount("/sys/fs/cgroup", "cgroup", &["nosuid", "noexec", "nodev", "relatime", sys]));
     }
     all.extend(inputs.cgroups.iter().map(user_mount));
-    let targets: Vec<&PathBuf> = inputs.mounts.iter().map(|mount| &mount.target).collect();
+    let targets: Vec<&PathBuf> = inputs.volumes.mounts.iter().map(|mount| &mount.target).collect();
     for name in ["hosts", "hostname", "resolv.conf"] {
         let target = format!("/etc/{name}");
         if !targets.iter().any(|path| path.as_os_str() == target.as_str()) {
             all.push(bind(run.join(name), &target));
         }
     }
-    all.extend(inputs.mounts.iter().map(user_mount));
+    all.extend(inputs.volumes.mounts.iter().map(user_mount));
     all
 }
 
@@ -227,8 +235,13 @@ fn user_mount(mount: &Mount) -> Value {
     let access = if mount.read_only { "ro" } else { "rw" };
     match &mount.source {
         MountSource::Bind(source) => {
-            let propagation = if mount.propagate { "rslave" } else { "rprivate" };
+            let propagation = match (mount.bidirectional, mount.propagate) {
+                (true, _) => "rshared",
+                (false, true) => "rslave",
+                (false, false) => "rprivate",
+            };
             let mut options = vec!["rbind", propagation, access];
+            options.extend(mount.bind_options.iter().map(String::as_str));
             if mount.recursive_read_only {
                 options.push("rro");
             }
@@ -239,19 +252,20 @@ fn user_mount(mount: &Mount) -> Value {
         }
         MountSource::Tmpfs { size_bytes } => {
             let mut options = vec!["nosuid".to_owned(), "nodev".into(), "mode=1777".into(), access.into()];
+            options.extend_from_slice(&mount.bind_options);
             options.extend(size_bytes.map(|bytes| format!("size={bytes}")));
             json!({ "destination": mount.target, "type": "tmpfs", "source": "tmpfs", "options": options })
         }
     }
 }
 
-/// The devices of the host, for privileged containers.
-fn host_devices() -> Value {
+/// The devices of the host, for privileged containers. Mounts take precedence.
+fn host_devices(mounts: &[Mount]) -> Value {
     let mut devices = Vec::new();
     let walk = walkdir::WalkDir::new("/dev").same_file_system(true).into_iter().filter_entry(|entry| {
         !matches!(entry.path().to_str(), Some("/dev/pts" | "/dev/shm" | "/dev/mqueue" | "/dev/console"))
     });
-    for entry in walk.flatten() {
+    for entry in walk.flatten().filter(|entry| mounts.iter().all(|mount| mount.target != entry.path())) {
         let Ok(metadata) = fs::symlink_metadata(entry.path()) else { continue };
         let kind = match metadata.file_type() {
             kind if kind.is_char_device() => "c",
@@ -267,24 +281,25 @@ fn host_devices() -> Value {
     json!(devices)
 }
 
-/// Builds the process document of a command from the container's configuration. The identity is set
-/// later by the executor (see [`super::program`]).
+/// Builds the process document of a command from the container's configuration.
 pub(super) fn exec_process(configuration: &Value, command: &[String], tty: bool) -> Value {
-    let process = &configuration["process"];
-    let mut env = process["env"].clone();
-    if let (true, Some(env)) = (tty, env.as_array_mut())
+    let mut process = configuration["process"].clone();
+    if let (true, Some(env)) = (tty, process["env"].as_array_mut())
         && !env.iter().any(|variable| variable.as_str().is_some_and(|text| text.starts_with("TERM=")))
     {
         env.push(json!("TERM=xterm"));
     }
-    json!({ "terminal": tty, "user": { "uid": 0, "gid": 0 }, "args": command, "env": env, "cwd": process["cwd"] })
+    process["terminal"] = json!(tty);
+    process["args"] = json!(command);
+    process
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::image::ProcessConfig;
-    use crate::{ContainerSecurity, ContainerSpec, SandboxSpec};
+    use crate::shim::helper::devices;
+    use crate::{AppArmorProfile, ContainerSecurity, ContainerSpec, SandboxSpec};
     use expect_test::expect;
 
     fn request(spec: ContainerSpec) -> StartRequest {
@@ -295,7 +310,13 @@ mod tests {
             working_dir: "/image".into(),
             ..ProcessConfig::default()
         };
-        StartRequest { spec, image_digest: String::new(), layers: Vec::new(), process }
+        StartRequest {
+            spec,
+            image_digest: String::new(),
+            layers: Vec::new(),
+            process,
+            volume_layers: Default::default(),
+        }
     }
 
     #[test]
@@ -327,6 +348,7 @@ mod tests {
             cgroup: "/xebec/n1/podu1".into(),
             run_dir: "/run/u1".into(),
             work_dir: "/work/u1".into(),
+            id_range: None,
         };
         let resources = Resources {
             cpu_request_millis: Some(500),
@@ -338,18 +360,21 @@ mod tests {
             id: "a-0".into(),
             env: vec![("B".into(), "pod".into())],
             mounts: vec![Mount::bind("/from", "/etc/hosts", true)],
-            security: ContainerSecurity { no_new_privileges: true, ..ContainerSecurity::default() },
+            security: ContainerSecurity {
+                app_armor: Some(AppArmorProfile::RuntimeDefault),
+                ..ContainerSecurity::default()
+            },
             ..ContainerSpec::default()
         });
-        let user = ContainerUser { uid: 1, gid: 2, groups: vec![3], home: "/home".into() };
-        let granted = GrantedCapabilities { names: vec!["CAP_KILL".into()], missing: Vec::new() };
+        let volumes =
+            StagedVolumes { mounts: request.spec.mounts.clone(), device_rules: devices::rules(false) };
         let inputs = ConfigurationInputs {
             config: &config,
             request: &request,
-            mounts: &request.spec.mounts,
+            volumes: &volumes,
             root: Path::new("/root"),
-            user: &user,
-            granted: &granted,
+            home: "/home",
+            pid_namespace: None,
             cgroups: &[],
             unified: true,
             resources,
@@ -362,7 +387,7 @@ mod tests {
             .filter_map(|it| it["destination"].as_str())
             .collect();
         expect![[r#"
-            {"args":["/entry","image","args"],"capabilities":{"bounding":["CAP_KILL"],"effective":["CAP_KILL"],"permitted":["CAP_KILL"]},"cwd":"/image","env":["PATH=/image","HOME=/home","HOSTNAME=web","A=image","B=pod"],"noNewPrivileges":true,"terminal":false,"user":{"additionalGids":[3],"gid":2,"uid":1,"umask":18}}
+            {"apparmorProfile":"xebec-default","args":["/entry","image","args"],"cwd":"/image","env":["PATH=/image","HOME=/home","HOSTNAME=web","A=image","B=pod"],"terminal":false,"user":{"gid":0,"uid":0}}
             {"cpu":{"period":100000,"quota":150000,"shares":512},"devices":[{"access":"rwm","allow":false,"type":"a"},{"access":"m","allow":true,"type":"c"},{"access":"m","allow":true,"type":"b"},{"access":"rwm","allow":true,"major":1,"minor":3,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":5,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":7,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":8,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":9,"type":"c"},{"access":"rwm","allow":true,"major":5,"minor":0,"type":"c"},{"access":"rwm","allow":true,"major":5,"minor":1,"type":"c"},{"access":"rwm","allow":true,"major":5,"minor":2,"type":"c"},{"access":"rwm","allow":true,"major":136,"type":"c"},{"access":"rwm","allow":true,"major":10,"minor":200,"type":"c"}],"memory":{"limit":67108864}}
             [{"type":"mount"},{"type":"pid"},{"type":"cgroup"}]
             "/xebec/n1/podu1/a-0"
@@ -374,6 +399,11 @@ mod tests {
             built["linux"]["namespaces"],
             built["linux"]["cgroupsPath"]
         ));
+        let command = exec_process(&built, &["sh".to_owned()], true);
+        assert_eq!(
+            (&command["apparmorProfile"], &command["args"]),
+            (&json!("xebec-default"), &json!(["sh"]))
+        );
         // libcontainer must be able to parse the result.
         serde_json::from_value::<libcontainer::oci_spec::runtime::Spec>(built)
             .expect("a runtime configuration");

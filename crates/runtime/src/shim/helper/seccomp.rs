@@ -1,102 +1,140 @@
-//! The default seccomp profile.
+//! The seccomp filter of a container: the default allow list, or a profile of the node.
 //!
-//! It lists the denied system calls, while Docker's profile lists the allowed ones. Both deny the
-//! same calls. The short list results in a short filter, which runs for every system call and loads
-//! in a tenth of the time. Calls that a capability of the container permits are allowed.
+//! libseccomp needs longer for the hundreds of rules of an allow list than the rest of a container's start
+//! takes. So it only names the calls here, and [`bpf`] builds the filter from their numbers.
 
-use serde_json::{Value, json};
+mod allow_list;
+mod bpf;
 
-use super::capabilities::GrantedCapabilities;
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::RangeInclusive;
+
+use libcontainer::oci_spec::runtime::LinuxSeccomp;
+use libseccomp::{ScmpArch, ScmpSyscall};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use self::bpf::CallVerdict;
 use crate::ContainerSecurity;
 
-/// The annotation with a profile that is loaded immediately before the program is executed. Such a
-/// profile only has to allow the calls of the program itself.
-pub(super) const LATE_PROFILE_ANNOTATION: &str = "xebec.seccomp";
+/// The newest call that the allow list knows. Later ones fail with ENOSYS, so that libraries fall back to
+/// older calls.
+const NEWEST_CALL: u32 = 466;
+/// Allowed calls that libseccomp may not know, from `cachestat` to `removexattrat`. They have the same
+/// numbers on all architectures.
+const RECENT_CALLS: RangeInclusive<u32> = 451..=NEWEST_CALL;
 
-/// Denied system calls, unless the container has the capability.
-const DENIED_SYSCALLS: [(&str, &[&str]); 10] = [
-    (
-        "SYS_ADMIN",
-        &[
-            "bpf",
-            "fanotify_init",
-            "fsconfig",
-            "fsmount",
-            "fsopen",
-            "fspick",
-            "lookup_dcookie",
-            "mount",
-            "mount_setattr",
-            "move_mount",
-            "open_tree",
-            "perf_event_open",
-            "pivot_root",
-            "quotactl",
-            "quotactl_fd",
-            "setdomainname",
-            "sethostname",
-            "setns",
-            "swapoff",
-            "swapon",
-            "umount",
-            "umount2",
-            "unshare",
-            "nfsservctl",
-            "uselib",
-            "userfaultfd",
-            "vm86",
-            "vm86old",
-            "ustat",
-            "sysfs",
-        ],
-    ),
-    ("SYS_MODULE", &["create_module", "delete_module", "finit_module", "init_module", "query_module"]),
-    ("SYS_BOOT", &["kexec_file_load", "kexec_load", "reboot"]),
-    ("SYS_TIME", &["adjtimex", "clock_adjtime", "clock_settime", "settimeofday", "stime"]),
-    ("SYS_RAWIO", &["ioperm", "iopl"]),
-    ("SYS_PACCT", &["acct"]),
-    ("SYS_NICE", &["mbind", "migrate_pages", "move_pages", "set_mempolicy"]),
-    ("SYSLOG", &["syslog"]),
-    ("DAC_READ_SEARCH", &["open_by_handle_at"]),
-    ("", &["add_key", "keyctl", "request_key", "io_uring_setup", "io_uring_enter", "io_uring_register"]),
+const NAMESPACE_FLAGS: i32 = libc::CLONE_NEWNS
+    | libc::CLONE_NEWCGROUP
+    | libc::CLONE_NEWUTS
+    | libc::CLONE_NEWIPC
+    | libc::CLONE_NEWUSER
+    | libc::CLONE_NEWPID
+    | libc::CLONE_NEWNET;
+/// Sockets that no namespace confines.
+const DENIED_SOCKET_FAMILIES: &[u32] = &[libc::AF_ALG as u32, libc::AF_VSOCK as u32];
+/// Linux and 32-bit Linux, each also with old version numbers, and the query.
+const ALLOWED_PERSONALITIES: &[u32] = &[0, 8, 0x2_0000, 0x2_0008, u32::MAX];
+
+/// A calling convention of the kernel.
+struct SyscallAbi {
+    arch: ScmpArch,
+    /// The kernel's `AUDIT_ARCH_…`.
+    audit_arch: u32,
+    socket_call: u32,
+    /// Allowed calls for which libseccomp returns no number.
+    unnamed_calls: &'static [RangeInclusive<u32>],
+}
+
+const ABIS: [SyscallAbi; 2] = [
+    // `uretprobe`.
+    SyscallAbi {
+        arch: ScmpArch::X8664,
+        audit_arch: 0xc000_003e,
+        socket_call: 41,
+        unnamed_calls: &[335..=335],
+    },
+    // The calls of sockets and System V IPC, which libseccomp knows as parts of `socketcall` and `ipc`.
+    SyscallAbi {
+        arch: ScmpArch::X86,
+        audit_arch: 0x4000_0003,
+        socket_call: 359,
+        unnamed_calls: &[337..=337, 345..=345, 360..=373, 393..=402],
+    },
 ];
 
-/// The flags of `clone` that create namespaces.
-const NAMESPACE_FLAGS: [u64; 8] =
-    [0x0000_0080, 0x0002_0000, 0x0200_0000, 0x0400_0000, 0x0800_0000, 0x1000_0000, 0x2000_0000, 0x4000_0000];
-
-/// Returns the seccomp profile of a container: the one from the node that it requests, or the
-/// default. Privileged containers have none.
-pub(super) fn choose(security: &ContainerSecurity, granted: &GrantedCapabilities) -> Option<Value> {
-    if security.privileged || security.seccomp_unconfined {
-        return None;
-    }
-    Some(security.seccomp_profile.clone().unwrap_or_else(|| default_profile(granted)))
+/// The profile that a container requests.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum SeccompProfile {
+    Default,
+    Localhost(Value),
 }
 
-fn default_profile(granted: &GrantedCapabilities) -> Value {
-    let refused: Vec<&str> = DENIED_SYSCALLS
-        .iter()
-        .filter(|(capability, _)| capability.is_empty() || !granted.has(capability))
-        .flat_map(|(_, calls)| calls.iter().copied())
-        .collect();
-    let mut rules = vec![json!({ "names": refused, "action": "SCMP_ACT_ERRNO", "errnoRet": libc::EPERM })];
-    if !granted.has("SYS_ADMIN") {
-        for flag in NAMESPACE_FLAGS {
-            rules.push(json!({
-                "names": ["clone"],
-                "action": "SCMP_ACT_ERRNO",
-                "errnoRet": libc::EPERM,
-                "args": [{ "index": 0, "value": flag, "valueTwo": flag, "op": "SCMP_CMP_MASKED_EQ" }],
-            }));
+/// A filter that is ready to be loaded.
+#[derive(Clone)]
+pub(in crate::shim) enum SeccompFilter {
+    Default(Vec<libc::sock_filter>),
+    Localhost(Box<LinuxSeccomp>),
+}
+
+impl SeccompProfile {
+    /// The profile of a container. Privileged containers have none.
+    pub(super) fn choose(security: &ContainerSecurity) -> Option<SeccompProfile> {
+        let is_confined = !security.privileged && !security.seccomp_unconfined;
+        is_confined.then(|| {
+            security.seccomp_profile.clone().map_or(SeccompProfile::Default, SeccompProfile::Localhost)
+        })
+    }
+
+    pub(super) fn to_filter(&self, capabilities: &[String]) -> serde_json::Result<SeccompFilter> {
+        match self {
+            SeccompProfile::Default => Ok(default_seccomp_filter(capabilities)),
+            SeccompProfile::Localhost(profile) => {
+                serde_json::from_value(profile.clone()).map(SeccompFilter::Localhost)
+            }
         }
-        // The flags of `clone3` are in memory, which a filter cannot read. Libraries fall back to
-        // `clone`.
-        rules.push(json!({ "names": ["clone3"], "action": "SCMP_ACT_ERRNO", "errnoRet": libc::ENOSYS }));
     }
-    json!({
-        "defaultAction": "SCMP_ACT_ALLOW",
-        "architectures": ["SCMP_ARCH_X86_64", "SCMP_ARCH_X86", "SCMP_ARCH_X32"],
-        "syscalls": rules,
-    })
 }
+
+impl SeccompFilter {
+    /// Applies the filter to this process. Requires SYS_ADMIN or no_new_privs.
+    pub(in crate::shim) fn load(&self) -> io::Result<()> {
+        match self {
+            SeccompFilter::Default(program) => bpf::load(program),
+            SeccompFilter::Localhost(profile) => {
+                libcontainer::seccomp::initialize_seccomp(profile).map(drop).map_err(io::Error::other)
+            }
+        }
+    }
+}
+
+/// The default filter for a process with these capabilities, named with the prefix `CAP_`.
+pub(in crate::shim) fn default_seccomp_filter(capabilities: &[String]) -> SeccompFilter {
+    SeccompFilter::Default(bpf::compile(
+        &ABIS.each_ref().map(|abi| (abi.audit_arch, verdicts(abi, capabilities))),
+    ))
+}
+
+/// The verdict of each call, indexed by its number.
+fn verdicts(abi: &SyscallAbi, capabilities: &[String]) -> Vec<CallVerdict> {
+    let number = |name: &str| {
+        u32::try_from(ScmpSyscall::from_name_by_arch(name, abi.arch).ok()?.as_raw_syscall()).ok()
+    };
+    let conditional = [
+        (number("clone"), CallVerdict::AllowWithoutFlags(NAMESPACE_FLAGS as u32)),
+        // Its flags are in memory, which a filter cannot read. Libraries fall back to `clone`.
+        (number("clone3"), CallVerdict::Fail(libc::ENOSYS)),
+        (number("personality"), CallVerdict::AllowOnly(ALLOWED_PERSONALITIES)),
+        (Some(abi.socket_call), CallVerdict::AllowExcept(DENIED_SOCKET_FAMILIES)),
+    ];
+    let mut listed: BTreeMap<u32, CallVerdict> =
+        conditional.into_iter().filter_map(|(number, verdict)| Some((number?, verdict))).collect();
+    let unnamed = abi.unnamed_calls.iter().cloned().flatten().chain(RECENT_CALLS);
+    let allowed = allow_list::allowed_calls(capabilities).filter_map(number).chain(unnamed);
+    listed.extend(allowed.map(|number| (number, CallVerdict::Allow)));
+    (0..=NEWEST_CALL).map(|number| listed.remove(&number).unwrap_or(CallVerdict::Fail(libc::EPERM))).collect()
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,28 +1,37 @@
 //! Starts a container: mounts its root, writes its configuration, and runs libcontainer.
 
 use std::collections::BTreeSet;
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 
 use libcontainer::container::builder::ContainerBuilder;
-use libcontainer::syscall::syscall::SyscallType;
+use libcontainer::syscall::syscall::{SyscallType, create_syscall};
+use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
 
 use super::causes::LoggedErrors;
+use super::devices::DeviceRule;
+use super::identity::{PreparedIdentity, ProcessIdentity};
 use super::oci::{self, ConfigurationInputs};
-use super::program::UserProgram;
+use super::own_dev::DevVolume;
+use super::program::{ProgramRole, UserProgram};
+use super::volumes::{StagedVolumes, VolumeStager};
 use super::{
-    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, device_filter, devices,
-    io_failure, status_pipe, sub_path, user, wait_for_program,
+    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, device_filter, io_failure,
+    status_pipe, user, wait_for_program,
 };
 use crate::cgroup::CgroupHierarchies;
+use crate::id_range::IdRange;
 use crate::image::RootedDir;
+use crate::shim::agent_mounts::AgentMounts;
 use crate::shim::overlay::OverlayRoot;
 use crate::shim::paths::ContainerPaths;
 use crate::shim::protocol::{ShimConfig, ShimFailure, StartRequest};
 use crate::shim::staging::VolumeStaging;
+use crate::shim::user_namespace::UserNamespace;
 use crate::shim::write_private;
-use crate::{Mount, MountSource, Resources};
+use crate::{Mount, MountSource, Resources, app_armor};
 
 /// The file in a bundle with the container's OOM score adjustment.
 pub(super) const OOM_SCORE: &str = "oom_score_adj";
@@ -34,26 +43,41 @@ const LOW_MEMORY_LIMIT_BYTES: u64 = 4 << 20;
 /// current usage.
 const OUT_OF_MEMORY_ERRORS: [&str; 2] = ["BrokenChannel", "unable to set memory limit"];
 
+/// A container to start, and the namespaces that it needs.
+pub(in crate::shim) struct StartJob<'a> {
+    pub(in crate::shim) config: &'a ShimConfig,
+    pub(in crate::shim) request: &'a StartRequest,
+    pub(in crate::shim) agent_mounts: AgentMounts,
+    pub(in crate::shim) user_namespace: Option<&'a UserNamespace>,
+    /// The PID namespace that the container joins instead of getting its own.
+    pub(in crate::shim) pid_namespace: Option<File>,
+}
+
 /// Starts the container. Returns once its program runs.
 pub(in crate::shim) fn start(
-    config: &ShimConfig,
-    request: &StartRequest,
+    job: &StartJob<'_>,
     stdio: ContainerStdio,
 ) -> Result<StartedProcess, ShimFailure> {
-    let paths = ContainerPaths::for_container(config, &request.spec.id);
+    let request = job.request;
+    let paths = ContainerPaths::for_container(job.config, &request.spec.id);
     let command = oci::command(request);
     if command.is_empty() {
         return Err(ShimFailure::Invalid("neither the pod nor the image names a command".into()));
     }
+    if let Some(profile) = app_armor::profile_name(&request.spec.security) {
+        app_armor::prepare_profile(profile).map_err(ShimFailure::Invalid)?;
+    }
     let causes = LoggedErrors::collect().map_err(io_failure("capturing libcontainer's log"))?;
-    let root = OverlayRoot::new(&paths.work);
-    root.mount(&request.layers, request.spec.security.privileged)
-        .map_err(io_failure("mounting the image"))?;
-    let staging = VolumeStaging::new(&paths.staging);
-    let staged = stage(&request.spec.mounts, &staging)?;
-    let warnings = configure(config, request, &staged, &paths, &root.merged)?;
-    fs::create_dir_all(&paths.libcontainer).map_err(io_failure("creating libcontainer's folder"))?;
-    let built = run(request, &paths, stdio, &command);
+    let (root, staging) = (OverlayRoot::new(&paths.work), VolumeStaging::new(&paths.staging));
+    let stager = VolumeStager { job, paths: &paths, staging: &staging };
+    let mounted = stager.mount_image(&root, &request.layers, request.spec.security.privileged);
+    mounted.map_err(io_failure("mounting the image"))?;
+    let mut volumes = stager.stage()?;
+    let role = ProgramRole::Main { dev_volume: DevVolume::postpone(&mut volumes.mounts) };
+    let mut warnings = Vec::new();
+    let identity = configure(job, &volumes, &paths, &root.merged, &mut warnings)?;
+    create_folders(job, &paths, &root.merged)?;
+    let built = run(request, &paths, stdio, identity, role);
     // The container has its own copies of these mounts.
     staging.clear();
     match built {
@@ -65,33 +89,36 @@ pub(in crate::shim) fn start(
     }
 }
 
+/// Creates libcontainer's folder and the working directory.
+fn create_folders(job: &StartJob<'_>, paths: &ContainerPaths, root: &Path) -> Result<(), ShimFailure> {
+    fs::create_dir_all(&paths.libcontainer).map_err(io_failure("creating libcontainer's folder"))?;
+    if let Some(namespace) = job.user_namespace {
+        create_files_as(namespace.ids).map_err(io_failure("acting for the pod's root"))?;
+    }
+    let created = RootedDir::open(root).and_then(|root| root.dir(Path::new(&oci::working_dir(job.request))));
+    created.map(drop).map_err(io_failure("creating the working directory"))
+}
+
+/// Makes the pod's root the owner of what this process and libcontainer create from now on, such as /dev
+/// and mount points. The container's cgroups must exist, or it would own them too.
+fn create_files_as(ids: IdRange) -> io::Result<()> {
+    setfsgid(Gid::from_raw(ids.first));
+    setfsuid(Uid::from_raw(ids.first));
+    // The change has turned off the capabilities that concern files.
+    libcontainer::capabilities::reset_effective(create_syscall().as_ref()).map_err(io::Error::other)
+}
+
 /// Finds a specific cause for a failed start in the request.
 fn diagnose_failure(request: &StartRequest, command: &[String], message: String) -> ShimFailure {
     let is_killed = OUT_OF_MEMORY_ERRORS.iter().any(|text| message.contains(text));
-    let (memory, security) = (request.spec.resources.memory_limit_bytes, &request.spec.security);
-    let message = match memory {
-        Some(bytes) if is_killed && bytes < LOW_MEMORY_LIMIT_BYTES => {
-            format!("its memory limit of {bytes} bytes is too low to start the container")
-        }
-        _ if security.seccomp_profile.is_some() && !security.no_new_privileges => format!(
-            "its seccomp profile may deny system calls that are needed to start it (set \
-             allowPrivilegeEscalation: false to apply the profile after them): {message}"
-        ),
-        _ => return ShimFailure::Other(message),
-    };
-    ShimFailure::Start { command: command.first().cloned().unwrap_or_default(), message, exit_code: 128 }
-}
-
-/// Replaces subpaths by staged mounts, whose paths no container can change.
-fn stage(mounts: &[Mount], staging: &VolumeStaging) -> Result<Vec<Mount>, ShimFailure> {
-    let stage = |(number, mount): (usize, &Mount)| {
-        let MountSource::Below { volume, path, written } = &mount.source else { return Ok(mount.clone()) };
-        let found =
-            sub_path::open(volume, path).map_err(|error| ShimFailure::Invalid(error.to_message(written)))?;
-        let mount_point = staging.mount(number, &found).map_err(io_failure("mounting a subPath"))?;
-        Ok(Mount { source: MountSource::Bind(mount_point), ..mount.clone() })
-    };
-    mounts.iter().enumerate().map(stage).collect()
+    match request.spec.resources.memory_limit_bytes {
+        Some(bytes) if is_killed && bytes < LOW_MEMORY_LIMIT_BYTES => ShimFailure::Start {
+            command: command.first().cloned().unwrap_or_default(),
+            message: format!("its memory limit of {bytes} bytes is too low to start the container"),
+            exit_code: 128,
+        },
+        _ => ShimFailure::Other(message),
+    }
 }
 
 /// Adds the logged cause to an error of libcontainer.
@@ -102,72 +129,97 @@ pub(super) fn with_logged_cause(message: String, causes: &LoggedErrors) -> Strin
     }
 }
 
-/// Writes the bundle. Returns a warning for each setting that the host does not support.
+/// Writes the bundle. Adds a warning for each setting that the host does not support.
 fn configure(
-    config: &ShimConfig,
-    request: &StartRequest,
-    mounts: &[Mount],
+    job: &StartJob<'_>,
+    volumes: &StagedVolumes,
     paths: &ContainerPaths,
     merged: &Path,
-) -> Result<Vec<String>, ShimFailure> {
-    let security = &request.spec.security;
+    warnings: &mut Vec<String>,
+) -> Result<PreparedIdentity, ShimFailure> {
+    let (config, request, security) = (job.config, job.request, &job.request.spec.security);
     let hierarchies = CgroupHierarchies::detect();
-    let unified = hierarchies.unified();
     let root = RootedDir::open(merged).map_err(io_failure("opening the image"))?;
     let user = user::resolve(&root, &request.process.user, security).map_err(ShimFailure::Invalid)?;
-    for mount in mounts {
-        check_mount(mount)?;
-    }
-    // On v1, a reload of systemd can remove the pod's cgroup while no container runs in it.
-    let mut warnings =
-        if unified { Vec::new() } else { hierarchies.create(&config.cgroup, &config.pod_resources()) };
-    let cgroup = config.container_cgroup(&request.spec.id);
-    warnings.extend(hierarchies.set_memory_policy(&cgroup));
-    let devices_restricted = security.privileged || restrict_devices(&hierarchies, &cgroup, &mut warnings);
+    volumes.mounts.iter().try_for_each(check_mount)?;
+    let cgroup = create_cgroup(job, &hierarchies, warnings).map_err(io_failure("creating the cgroup"))?;
+    let devices_restricted =
+        security.privileged || restrict_devices(&hierarchies, &cgroup, &volumes.device_rules, warnings);
     let granted = capabilities::grant(security, capabilities::available(), devices_restricted)
         .map_err(ShimFailure::Invalid)?;
-    root.dir(Path::new(&oci::working_dir(request))).map_err(io_failure("creating the working directory"))?;
-    let resources = supported_limits(&request.spec.resources, &hierarchies.controllers(), &mut warnings);
+    if !granted.missing.is_empty() && !security.privileged {
+        warnings.push(format!("this host does not have the capabilities {}", granted.missing.join(", ")));
+    }
+    let identity = ProcessIdentity::new(&user, granted.names, security);
+    if job.user_namespace.is_some() {
+        identity.check_ids_are_mapped().map_err(ShimFailure::Invalid)?;
+    }
     fs::create_dir_all(&paths.bundle).map_err(io_failure("creating the bundle"))?;
     let cgroups = if security.privileged { Vec::new() } else { hierarchies.legacy_folders(&cgroup) };
     let cgroups = cgroup_view::prepare(&paths.bundle, cgroups)
         .map_err(io_failure("creating the container's view of its cgroups"))?;
-    let (user, granted, cgroups) = (&user, &granted, &cgroups);
-    let inputs = ConfigurationInputs {
+    let configuration = oci::configuration(&ConfigurationInputs {
         config,
         request,
-        mounts,
+        volumes,
         root: merged,
-        user,
-        granted,
-        cgroups,
-        unified,
-        resources,
-    };
-    let bytes = oci::configuration(&inputs).to_string();
-    write_private(&paths.bundle.join("config.json"), bytes.as_bytes())
-        .map_err(io_failure("writing the bundle"))?;
+        home: &user.home,
+        pid_namespace: job.pid_namespace.as_ref().map(AsRawFd::as_raw_fd),
+        cgroups: &cgroups,
+        unified: hierarchies.unified(),
+        resources: supported_limits(&request.spec.resources, &hierarchies.controllers(), warnings),
+    });
+    write_private(&paths.bundle.join("config.json"), configuration.to_string().as_bytes())
+        .and_then(|()| set_oom_score(request, paths, warnings))
+        .and_then(|()| identity.save(&paths.bundle))
+        .and_then(|()| identity.prepare(job.user_namespace))
+        .map_err(io_failure("writing the bundle"))
+}
 
-    if !granted.missing.is_empty() && !security.privileged {
-        warnings.push(format!("this host does not have the capabilities {}", granted.missing.join(", ")));
+/// Creates the container's cgroup, whose limits libcontainer sets. Returns its path.
+fn create_cgroup(
+    job: &StartJob<'_>,
+    hierarchies: &CgroupHierarchies,
+    warnings: &mut Vec<String>,
+) -> io::Result<String> {
+    // On v1, a reload of systemd can remove the pod's cgroup while no container runs in it.
+    if !hierarchies.unified() {
+        warnings.extend(hierarchies.create(&job.config.cgroup, &job.config.pod_resources()));
     }
+    let cgroup = job.config.container_cgroup(&job.request.spec.id);
+    warnings.extend(hierarchies.set_memory_policy(&cgroup));
+    if job.user_namespace.is_some() {
+        hierarchies.folders(&cgroup).iter().try_for_each(fs::create_dir_all)?;
+    }
+    Ok(cgroup)
+}
+
+/// The container inherits the score from this process.
+fn set_oom_score(
+    request: &StartRequest,
+    paths: &ContainerPaths,
+    warnings: &mut Vec<String>,
+) -> io::Result<()> {
     let score = request.spec.resources.oom_score_adj.unwrap_or(0).to_string();
-    // For commands that run in the container later.
-    fs::write(paths.bundle.join(OOM_SCORE), &score).map_err(io_failure("writing the bundle"))?;
     // libcontainer would fail if the host does not permit it.
     if let Err(error) = fs::write("/proc/self/oom_score_adj", &score) {
         warnings.push(format!("oom_score_adj {score}: {error}"));
     }
-    Ok(warnings)
+    // For commands that run in the container later.
+    fs::write(paths.bundle.join(OOM_SCORE), &score)
 }
 
 /// Restricts access to host devices before anything runs in the cgroup. Returns whether this
 /// succeeded. On v1, libcontainer does it, and fails without the devices controller.
-fn restrict_devices(hierarchies: &CgroupHierarchies, cgroup: &str, warnings: &mut Vec<String>) -> bool {
+fn restrict_devices(
+    hierarchies: &CgroupHierarchies,
+    cgroup: &str,
+    rules: &[DeviceRule],
+    warnings: &mut Vec<String>,
+) -> bool {
     let CgroupHierarchies::Unified(_) = hierarchies else { return true };
     let folder = &hierarchies.folders(cgroup)[0];
-    let result =
-        fs::create_dir_all(folder).and_then(|()| device_filter::restrict(folder, &devices::rules(false)));
+    let result = fs::create_dir_all(folder).and_then(|()| device_filter::restrict(folder, rules));
     if let Err(error) = &result {
         warnings.push(format!("filtering devices: {error}: containers run without the capability MKNOD"));
     }
@@ -201,6 +253,12 @@ fn supported_limits(
     if is_unsupported("pids", requested.pids_limit.is_some()) {
         settable.pids_limit = None;
     }
+    if is_unsupported("cpuset", requested.cpuset.is_some()) {
+        settable.cpuset = None;
+    }
+    if is_unsupported("hugetlb", !requested.huge_pages.is_empty()) {
+        settable.huge_pages.clear();
+    }
     settable
 }
 
@@ -208,6 +266,13 @@ fn check_mount(mount: &Mount) -> Result<(), ShimFailure> {
     let target = mount.target.display();
     if !mount.target.is_absolute() {
         return Err(ShimFailure::Invalid(format!("the mount's target {target} is not an absolute path")));
+    }
+    if let Some(option) =
+        mount.bind_options.iter().find(|it| !matches!(it.as_str(), "noexec" | "nodev" | "nosuid"))
+    {
+        return Err(ShimFailure::Invalid(format!(
+            "the mount at {target}: the option {option:?} must be noexec, nodev or nosuid"
+        )));
     }
     match &mount.source {
         MountSource::Bind(source) if !source.exists() => {
@@ -223,14 +288,15 @@ fn run(
     request: &StartRequest,
     paths: &ContainerPaths,
     stdio: ContainerStdio,
-    command: &[String],
+    identity: PreparedIdentity,
+    role: ProgramRole,
 ) -> Result<StartedInit, ShimFailure> {
     let fail =
         |error: libcontainer::error::LibcontainerError| ShimFailure::Other(format!("libcontainer: {error}"));
     let (status, reporter) = status_pipe()?;
     let console =
         if request.spec.tty { Some(ConsoleSocket::listen(paths.bundle.join("tty.sock"))?) } else { None };
-    let program = UserProgram { status: reporter.as_raw_fd(), identity: None, size: None };
+    let program = UserProgram { status: reporter.as_raw_fd(), identity, role };
     let mut builder = ContainerBuilder::new(request.spec.id.clone(), SyscallType::Linux)
         .with_root_path(&paths.libcontainer)
         .map_err(fail)?
@@ -249,7 +315,7 @@ fn run(
     let terminal = console.map(ConsoleSocket::terminal).transpose()?;
     container.start().map_err(fail)?;
     drop(reporter);
-    wait_for_program(status, command)?;
+    wait_for_program(status, &oci::command(request))?;
     let pid =
         container.pid().ok_or_else(|| ShimFailure::Other("libcontainer returned no process id".into()))?;
     Ok((pid.as_raw(), terminal))

@@ -86,7 +86,7 @@ pub(super) async fn older_shim_reports_unsupported_requests() {
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     node.runtime.start_container("u1", node.container("a-0", "exec sleep 1000")).await.expect("starts");
     let identity = node.dir.join("run/u1/shim.json");
-    let text = fs::read_to_string(&identity).expect("reads").replace("\"version\":4", "\"version\":1");
+    let text = fs::read_to_string(&identity).expect("reads").replace("\"version\":5", "\"version\":1");
     fs::write(&identity, text).expect("writes");
     let error = node.runtime.attach("u1", "a-0", false).await.expect_err("too old").to_string();
     assert!(error.contains("older version") && error.contains("logs -f"), "{error}");

@@ -1,6 +1,9 @@
 //! Devices: a container has the standard ones, and no access to the host's.
 
-use xebec_runtime::{ContainerSecurity, Runtime};
+use std::fs;
+
+use nix::sys::stat::{Mode, SFlag, makedev, mknod};
+use xebec_runtime::{BlockDevice, ContainerSecurity, Mount, Runtime};
 
 use crate::test_node::TestNode;
 
@@ -26,4 +29,45 @@ pub(super) async fn host_devices_require_privileges() {
     assert!(text.contains("log opens") && text.contains("/null opens") && text.ends_with(usable), "{text}");
     node.runtime.remove_sandbox("u1").await.expect("removes");
     assert_eq!(node.leaked_resources(), Vec::<String>::new());
+}
+
+pub(super) async fn block_device_is_usable_as_requested() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    // A major number for local use, which has no driver: an open that the cgroup permits finds no device.
+    let disk = node.dir.join("disk");
+    mknod(&disk, SFlag::S_IFBLK, Mode::S_IRUSR | Mode::S_IWUSR, makedev(60, 70_000)).expect("root may");
+    let device =
+        |read_only| BlockDevice { host_path: disk.clone(), container_path: "/data/disk".into(), read_only };
+    let script = "(exec 3< /data/disk) 2>&1; (exec 3<> /data/disk) 2>&1; test -b /data/disk";
+    let (permitted, denied) = ("No such device or address", "Operation not permitted");
+    for (id, read_only, expected) in
+        [("a-0", false, [permitted, permitted]), ("b-0", true, [permitted, denied])]
+    {
+        node.start_sleeper("u1", id, |spec| spec.devices = vec![device(read_only)]).await.expect("starts");
+        let (code, text) = node.exec("u1", id, script).await;
+        let causes: Vec<&str> = text.lines().filter_map(|line| line.rsplit(": ").next()).collect();
+        assert_eq!((code, causes), (0, expected.to_vec()));
+    }
+    let folder = BlockDevice { host_path: node.dir.clone(), ..device(false) };
+    let error =
+        node.start_sleeper("u1", "c-0", |spec| spec.devices = vec![folder]).await.expect_err("a folder");
+    assert!(error.to_string().ends_with("is not a device"), "{error}");
+    node.remove_pods().await;
+}
+
+pub(super) async fn volume_at_dev_is_left_unchanged() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let (dev, message) = (node.dir.join("dev"), node.dir.join("message"));
+    fs::create_dir(&dev).expect("creates");
+    for (path, text) in [(dev.join("ptmx"), "kept\n"), (dev.join("log"), ""), (message.clone(), "above\n")] {
+        fs::write(path, text).expect("writes");
+    }
+    let below = ["/dev/log", "/dev/other"].map(|target| Mount::bind(&message, target, false));
+    let mounts = [Mount::bind(&dev, "/dev", false)].into_iter().chain(below).collect();
+    node.start_sleeper("u1", "a-0", |spec| spec.mounts = mounts).await.expect("starts");
+    let found = node.exec("u1", "a-0", "cd /dev; ls -A; cat ptmx log").await;
+    assert_eq!(found, (0, "log\nptmx\nkept\nabove\n".into()));
+    node.remove_pods().await;
 }

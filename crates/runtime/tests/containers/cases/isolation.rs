@@ -3,7 +3,9 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use xebec_runtime::{ContainerSecurity, Mount, MountSource, Resources, Runtime, SandboxSpec};
+use xebec_runtime::{
+    AppArmorProfile, ContainerSecurity, Mount, MountSource, Resources, Runtime, SandboxSpec,
+};
 
 use crate::test_node::{TestNode, eventually};
 
@@ -106,4 +108,14 @@ pub(super) async fn too_low_memory_limit_is_reported() {
     node.runtime.start_container("u1", spec).await.expect("4 MiB are enough");
     node.runtime.remove_sandbox("u1").await.expect("removes");
     assert_eq!(node.leaked_resources(), Vec::<String>::new());
+}
+
+pub(super) async fn missing_app_armor_profile_prevents_the_start() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let profile = Some(AppArmorProfile::Localhost("xebec-test-missing".into()));
+    let refused = node.start_sleeper("u1", "a-0", |spec| spec.security.app_armor = profile).await;
+    let error = refused.expect_err("no host has this profile").to_string();
+    assert!(error.starts_with("appArmorProfile: "), "{error}");
+    node.remove_pods().await;
 }

@@ -271,6 +271,8 @@ pub(super) async fn unified_cgroups() {
             "devices::",
             "own_cgroups",
             "leave_the_service",
+            "its_own_ids",
+            "that_reaps",
         ],
     );
 }
