@@ -1,5 +1,6 @@
 //! The checks that a pod must pass before this node creates its sandbox.
 
+pub(crate) mod app_armor;
 pub(crate) mod host_ports;
 pub(crate) mod isolation;
 pub(crate) mod node_pressure;

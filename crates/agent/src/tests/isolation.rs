@@ -22,7 +22,7 @@ async fn pod_with_unsupported_isolation_is_rejected_for_good() {
     let mut cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behavior::Run);
     let sysctls = |name: &str| json!({"securityContext": {"sysctls": [{"name": name, "value": "1"}]}});
-    let profile = json!({"securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}});
+    let profile = json!({"securityContext": {"appArmorProfile": {"type": "Localhost"}}});
     let pods = [
         ("sysctl", spec_with(sysctls("vm.swappiness"), json!({})), "SysctlForbidden"),
         ("apparmor", spec_with(json!({}), profile), "AppArmor"),
@@ -94,7 +94,7 @@ async fn pod_waits_for_its_runtime_handler_and_namespaces() {
     let pods = [
         ("other", json!({"runtimeClassName": "sandboxed"})),
         ("none", json!({"runtimeClassName": "later"})),
-        ("users", json!({"hostUsers": false})),
+        ("users", json!({"hostUsers": false, "hostPID": true})),
     ];
     let uids: Vec<String> = pods.map(|(name, pod)| cluster.bind(name, spec_with(pod, json!({})))).into();
     cluster.bind("usual", spec_with(json!({"runtimeClassName": "usual", "hostUsers": true}), json!({})));
@@ -111,7 +111,7 @@ async fn pod_waits_for_its_runtime_handler_and_namespaces() {
     expect![[r#"
         Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "later" does not exist: create it, or remove spec.runtimeClassName
         Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "sandboxed" has the handler "runsc", but this node has only "runc": remove spec.runtimeClassName
-        Warning FailedCreatePodSandBox Failed to create pod sandbox: spec.hostUsers is false, but this node does not support user namespaces: remove the field"#]].assert_eq(&events.join("\n"));
+        Warning FailedCreatePodSandBox Failed to create pod sandbox: spec.hostUsers is false, but spec.hostPID is true: remove one of the two"#]].assert_eq(&events.join("\n"));
     assert!(uids.iter().all(|uid| cluster.runtime.sandbox_spec(uid).is_none()));
     assert_eq!(cluster.container("users")["state"]["waiting"]["reason"], "ContainerCreating");
     cluster.put(class("later", "runc"));
@@ -157,6 +157,7 @@ async fn security_context_is_applied_or_refused() {
         seccomp("Localhost", ""),
         seccomp("Localhost", "../a.json"),
         seccomp("Localhost", "/etc/a.json"),
+        json!({"procMount": "Unmasked"}),
     ];
     let mut output = String::new();
     for (number, context) in refused.into_iter().enumerate() {
@@ -172,6 +173,7 @@ async fn security_context_is_applied_or_refused() {
         securityContext.seccompProfile.localhostProfile "" must be a path below DATA_DIR/seccomp
         securityContext.seccompProfile.localhostProfile "../a.json" must be a path below DATA_DIR/seccomp
         securityContext.seccompProfile.localhostProfile "/etc/a.json" must be a path below DATA_DIR/seccomp
+        securityContext.procMount Unmasked needs spec.hostUsers: false
     "#]]
     .assert_eq(&output);
     let accepted = [
@@ -225,5 +227,24 @@ async fn too_small_memory_limit_is_explained() {
     let message = cluster.container("a")["state"]["waiting"]["message"].as_str().expect("a text").to_owned();
     assert!(message.starts_with("resources.limits.memory \"128m\" is 0.128 bytes"), "{message}");
     assert!(message.ends_with("did you mean \"128Mi\"?"), "{message}");
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn namespaces_and_host_names_reach_the_runtime() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("nginx", Behavior::Run);
+    let pod = json!({"hostUsers": false, "shareProcessNamespace": true, "setHostnameAsFQDN": true});
+    let uid = cluster.bind("a", spec_with(pod, json!({"securityContext": {"procMount": "Unmasked"}})));
+    cluster.until_running("a").await;
+    let sandbox = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec");
+    assert!(sandbox.user_namespace && sandbox.share_pid_namespace && sandbox.hostname_as_fqdn);
+    assert!(cluster.runtime.container_spec(&uid, "web.0").expect("it runs").security.unmasked_proc);
+
+    let pod = json!({"hostnameOverride": "db.example", "hostname": "web", "subdomain": "shop"});
+    let uid = cluster.bind("b", spec_with(pod, json!({})));
+    cluster.until_running("b").await;
+    let sandbox = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec");
+    assert_eq!((sandbox.hostname.as_str(), sandbox.fqdn), ("db.example", None));
     cluster.stop().await;
 }

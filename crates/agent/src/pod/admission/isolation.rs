@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{AppArmorProfile, Pod, PodSpec};
+use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use xebec_runtime::host_has_app_armor;
 
-use super::sysctls;
+use super::{app_armor, sysctls};
 
-/// The older way to request an AppArmor profile: one annotation for each container.
-const APP_ARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";
 /// How long the rejection of a controller's pod is delayed. The controller replaces the pod at once, and the
 /// next one is rejected too.
 const CONTROLLED_POD_DELAY: Duration = Duration::from_secs(10);
@@ -27,7 +26,7 @@ pub(crate) fn find_rejection(pod: &Pod) -> Option<PodRejection> {
     let checks = [
         ("PodOSNotSupported", unsupported_os(spec)),
         ("SysctlForbidden", sysctls::forbidden_reason(spec)),
-        ("AppArmor", unsupported_app_armor(pod, spec)),
+        ("AppArmor", unsupported_app_armor(pod, spec, host_has_app_armor())),
     ];
     checks.into_iter().find_map(|(reason, message)| Some(PodRejection { reason, message: message? }))
 }
@@ -41,12 +40,16 @@ pub(crate) fn must_delay_rejection(pod: &Pod, now: Timestamp) -> bool {
     is_young && owners.any(|owner| owner.controller == Some(true))
 }
 
-/// Rejects a pod that requests its own user namespace.
+/// Rejects a user namespace in a pod that also uses a namespace of the host.
 pub(crate) fn check_user_namespace(pod: &Pod) -> Result<(), String> {
-    if pod.spec.as_ref().and_then(|spec| spec.host_users) != Some(false) {
-        return Ok(());
+    let Some(spec) = pod.spec.as_ref().filter(|spec| spec.host_users == Some(false)) else { return Ok(()) };
+    let shared = [("hostNetwork", spec.host_network), ("hostPID", spec.host_pid), ("hostIPC", spec.host_ipc)];
+    match shared.into_iter().find(|(_, is_shared)| *is_shared == Some(true)) {
+        Some((field, _)) => {
+            Err(format!("spec.hostUsers is false, but spec.{field} is true: remove one of the two"))
+        }
+        None => Ok(()),
     }
-    Err("spec.hostUsers is false, but this node does not support user namespaces: remove the field".into())
 }
 
 fn unsupported_os(spec: &PodSpec) -> Option<String> {
@@ -54,17 +57,9 @@ fn unsupported_os(spec: &PodSpec) -> Option<String> {
     (name != "linux").then(|| format!("spec.os.name is {name:?}, but this node runs linux"))
 }
 
-fn unsupported_app_armor(pod: &Pod, spec: &PodSpec) -> Option<String> {
-    let containers = spec.init_containers.iter().flatten().chain(&spec.containers);
-    let container_profiles =
-        containers.filter_map(|container| container.security_context.as_ref()?.app_armor_profile.as_ref());
-    let pod_profile = spec.security_context.iter().filter_map(|context| context.app_armor_profile.as_ref());
-    let mut profiles = container_profiles.chain(pod_profile);
-    let mut annotations = pod.metadata.annotations.iter().flatten();
-    let is_confined = profiles.any(|AppArmorProfile { type_, .. }| type_ != "Unconfined")
-        || annotations.any(|(key, value)| key.starts_with(APP_ARMOR_ANNOTATION) && value != "unconfined");
-    let message = "Cannot enforce AppArmor: this node does not apply profiles: remove appArmorProfile, or set its type to Unconfined";
-    is_confined.then(|| message.to_owned())
+fn unsupported_app_armor(pod: &Pod, spec: &PodSpec, host_has_app_armor: bool) -> Option<String> {
+    let mut containers = spec.init_containers.iter().flatten().chain(&spec.containers);
+    containers.find_map(|container| app_armor::resolve(pod, container, host_has_app_armor).err())
 }
 
 #[cfg(test)]
@@ -86,22 +81,16 @@ mod tests {
 
     #[test]
     fn unsupported_isolation_is_rejected() {
-        let profile = |kind: &str| json!({"appArmorProfile": {"type": kind}});
-        let container = |kind: &str| json!([{"name": "web", "securityContext": profile(kind)}]);
-        let annotated = |value: &str| json!({"annotations": {format!("{APP_ARMOR_ANNOTATION}web"): value}});
         let none = || json!({});
         let cases = [
             (none(), none(), None),
             (none(), json!({"os": {"name": "linux"}}), None),
             (none(), json!({"os": {"name": "windows"}}), Some("PodOSNotSupported")),
-            (none(), json!({"securityContext": profile("Unconfined")}), None),
-            (none(), json!({"securityContext": profile("RuntimeDefault")}), Some("AppArmor")),
-            (none(), json!({"containers": container("Unconfined")}), None),
-            (none(), json!({"containers": container("Localhost")}), Some("AppArmor")),
-            (none(), json!({"initContainers": container("RuntimeDefault")}), Some("AppArmor")),
-            (annotated("unconfined"), none(), None),
-            (annotated("runtime/default"), none(), Some("AppArmor")),
-            (json!({"annotations": {"note": "runtime/default"}}), none(), None),
+            (
+                none(),
+                json!({"securityContext": {"appArmorProfile": {"type": "Localhost"}}}),
+                Some("AppArmor"),
+            ),
             (
                 none(),
                 json!({"securityContext": {"sysctls": [{"name": "kernel.sem", "value": "1"}]}}),
@@ -115,10 +104,13 @@ mod tests {
     }
 
     #[test]
-    fn own_user_namespace_is_refused() {
-        let is_accepted =
-            |value: Value| check_user_namespace(&pod(json!({}), json!({"hostUsers": value}))).is_ok();
-        assert_eq!([json!(null), json!(true), json!(false)].map(is_accepted), [true, true, false]);
+    fn user_namespace_excludes_those_of_the_host() {
+        let is_accepted = |spec: Value| check_user_namespace(&pod(json!({}), spec)).is_ok();
+        assert!(is_accepted(json!({"hostUsers": false, "hostPID": false})));
+        for field in ["hostNetwork", "hostPID", "hostIPC"] {
+            assert!(is_accepted(json!({field: true})));
+            assert!(!is_accepted(json!({"hostUsers": false, field: true})));
+        }
     }
 
     #[test]

@@ -35,8 +35,12 @@ impl SandboxSpecBuilder {
     pub(crate) fn build(&self, bound: &BoundPod) -> SandboxSpec {
         let (object, default) = (&bound.object, PodSpec::default());
         let spec = bound.pod.spec.as_ref().unwrap_or(&default);
-        let hostname = hostname(spec.hostname.as_deref().unwrap_or(object.name()));
-        let subdomain = spec.subdomain.as_deref().filter(|subdomain| !subdomain.is_empty());
+        let names = [spec.hostname_override.as_deref(), spec.hostname.as_deref()];
+        let hostname =
+            hostname(names.into_iter().flatten().find(|name| !name.is_empty()).unwrap_or(object.name()));
+        // An overridden name has no domain. The cluster's DNS still uses `hostname` and `subdomain`.
+        let subdomain =
+            spec.subdomain.as_deref().filter(|name| !name.is_empty() && spec.hostname_override.is_none());
         let namespace = object.namespace();
         SandboxSpec {
             pod_uid: object.uid().to_owned(),
@@ -47,6 +51,9 @@ impl SandboxSpecBuilder {
             host_network: spec.host_network.unwrap_or(false),
             host_pid: spec.host_pid.unwrap_or(false),
             host_ipc: spec.host_ipc.unwrap_or(false),
+            share_pid_namespace: spec.share_process_namespace.unwrap_or(false),
+            user_namespace: spec.host_users == Some(false),
+            hostname_as_fqdn: spec.set_hostname_as_fqdn.unwrap_or(false),
             host_aliases: host_aliases(spec),
             resolv_conf: self.resolv_conf(spec, namespace),
             resources: resources::pod_resources(object, self.pids_limit),
@@ -54,7 +61,6 @@ impl SandboxSpecBuilder {
             sysctls: sysctls::requested_sysctls(spec),
             termination_grace_seconds: u64::try_from(spec_grace_seconds(&bound.pod)).unwrap_or_default(),
             log_dir: self.data_dir.pod_logs(object.uid()),
-            ..SandboxSpec::default()
         }
     }
 

@@ -5,9 +5,10 @@ use std::path::{Component, Path};
 
 use k8s_openapi::api::core::v1::{Container, Pod, SELinuxOptions, SeccompProfile};
 use serde_json::Value;
-use xebec_runtime::{ContainerSecurity, read_seccomp_profile};
+use xebec_runtime::{ContainerSecurity, host_has_app_armor, read_seccomp_profile};
 
 use crate::data_dir::DataDir;
+use crate::pod::admission::app_armor;
 
 /// The SELinux type of containers that are not confined.
 const UNCONFINED_TYPE: &str = "spc_t";
@@ -48,7 +49,20 @@ pub(super) fn resolve(
         no_new_privileges: context.allow_privilege_escalation == Some(false),
         seccomp_unconfined: seccomp == SeccompMode::Unconfined,
         seccomp_profile: if let SeccompMode::Profile(profile) = seccomp { Some(profile) } else { None },
+        unmasked_proc: is_proc_unmasked(pod, context.proc_mount.as_deref())?,
+        app_armor: app_armor::resolve(pod, container, host_has_app_armor())?,
     })
+}
+
+/// Without a user namespace, an unmasked /proc would let root change the host's kernel.
+fn is_proc_unmasked(pod: &Pod, proc_mount: Option<&str>) -> Result<bool, String> {
+    let has_user_namespace = pod.spec.as_ref().is_some_and(|spec| spec.host_users == Some(false));
+    match proc_mount {
+        None | Some("" | "Default") => Ok(false),
+        Some("Unmasked") if has_user_namespace => Ok(true),
+        Some("Unmasked") => Err("securityContext.procMount Unmasked needs spec.hostUsers: false".into()),
+        Some(other) => Err(format!("securityContext.procMount {other:?} must be Default or Unmasked")),
+    }
 }
 
 fn only_given_groups(policy: Option<&str>) -> Result<bool, String> {
