@@ -18,6 +18,7 @@ mod resource_list;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use futures::future::join_all;
 use xebec_api::object::Object;
 use xebec_state::State;
@@ -69,14 +70,14 @@ impl ApiServer {
             .await
     }
 
-    /// The paths of the remote APIs that have an OpenAPI 3 document, such as `apis/example.com/v1`.
-    pub(crate) async fn remote_openapi_paths(&self) -> Vec<String> {
+    /// The OpenAPI 3 documents of the remote APIs that have one, by a path such as `apis/example.com/v1`.
+    pub(crate) async fn remote_openapi_documents(&self) -> BTreeMap<String, Bytes> {
         let remotes = self.remote_apis(&self.state());
         let documents = join_all(remotes.values().map(|remote| remote.openapi(self))).await;
         remotes
             .values()
             .zip(documents)
-            .filter_map(|(remote, document)| document.map(|_| remote.path()))
+            .filter_map(|(remote, document)| Some((remote.path(), document?)))
             .collect()
     }
 

@@ -46,10 +46,19 @@ pub fn v3(rows: &[Arc<Resource>]) -> Value {
     document
 }
 
-/// The OpenAPI 2 document of these resources.
+/// The OpenAPI 2 document of these resources, with the schemas of other servers' OpenAPI 3 documents.
+/// Those never replace a schema of the resources.
 #[must_use]
-pub fn v2(rows: &[Arc<Resource>]) -> Value {
-    v2_document::convert(v3(rows))
+pub fn v2(rows: &[Arc<Resource>], remote_documents: &[Value]) -> Value {
+    let mut document = v3(rows);
+    let remote = remote_documents.iter().filter_map(|remote| remote["components"]["schemas"].as_object());
+    for (name, schema) in remote.flatten().filter(|(_, schema)| schema.is_object()) {
+        let entry = &mut document["components"]["schemas"][name];
+        if entry.is_null() {
+            *entry = schema.clone();
+        }
+    }
+    v2_document::convert(document)
 }
 
 #[cfg(test)]

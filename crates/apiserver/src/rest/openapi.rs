@@ -43,7 +43,8 @@ async fn v2_document(State(api): State<Arc<RestApi>>, request: Request) -> Respo
     } else {
         (DocumentFormat::V2Json, "application/json")
     };
-    match with_documents(&api, move |cache, kinds| cache.v2(kinds, format)).await {
+    let remote: Vec<_> = api.server.remote_openapi_documents().await.into_values().collect();
+    match with_documents(&api, move |cache, kinds| cache.v2(kinds, &remote, format)).await {
         Ok(document) => send(&document, media_type, &request),
         Err(error) => Reply::for_request(&request).fail(&error),
     }
@@ -59,7 +60,7 @@ async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     });
     match paths.await {
         Ok(mut paths) => {
-            for path in api.server.remote_openapi_paths().await {
+            for path in api.server.remote_openapi_documents().await.into_keys() {
                 let link = json!({"serverRelativeURL": format!("/openapi/v3/{path}")});
                 paths.insert(path, link);
             }

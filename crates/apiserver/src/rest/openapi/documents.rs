@@ -14,6 +14,7 @@ use xebec_kinds::openapi;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_schema::openapi_schemas::v2_protobuf;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The version and encoding of a document.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -31,10 +32,10 @@ pub(in crate::rest) struct DocumentCache {
 }
 
 impl DocumentCache {
-    /// The one document of all kinds.
-    pub(super) fn v2(&mut self, kinds: &KindRegistry, format: DocumentFormat) -> Document {
+    /// The one document of all kinds, with the schemas in the documents of aggregated APIs.
+    pub(super) fn v2(&mut self, kinds: &KindRegistry, remote: &[Bytes], format: DocumentFormat) -> Document {
         let rows: Vec<_> = openapi::resources_by_path(kinds).into_values().flatten().collect();
-        let document = Document::refresh(self.v2.remove(&format), &rows, format);
+        let document = Document::refresh(self.v2.remove(&format), &rows, remote, format);
         self.v2.entry(format).or_insert(document).clone()
     }
 
@@ -42,7 +43,7 @@ impl DocumentCache {
     pub(super) fn v3(&mut self, kinds: &KindRegistry) -> &BTreeMap<String, Document> {
         let mut cached = std::mem::take(&mut self.v3);
         for (path, rows) in openapi::resources_by_path(kinds) {
-            let document = Document::refresh(cached.remove(&path), &rows, DocumentFormat::V3Json);
+            let document = Document::refresh(cached.remove(&path), &rows, &[], DocumentFormat::V3Json);
             self.v3.insert(path, document);
         }
         &self.v3
@@ -55,21 +56,29 @@ pub(super) struct Document {
     /// The hash of the content, in hexadecimal.
     pub(super) hash: String,
     pub(super) gzip: Bytes,
-    /// The definitions of the custom kinds in it.
+    /// The definitions of the custom kinds in it, and the documents of other servers.
     fingerprints: Vec<u64>,
 }
 
 impl Document {
     /// The cached document if it still describes these resources, otherwise a new one.
-    fn refresh(cached: Option<Self>, rows: &[Arc<Resource>], format: DocumentFormat) -> Self {
+    fn refresh(
+        cached: Option<Self>,
+        rows: &[Arc<Resource>],
+        remote: &[Bytes],
+        format: DocumentFormat,
+    ) -> Self {
         let custom = rows.iter().filter_map(|row| row.custom.as_ref());
-        let fingerprints: Vec<u64> = custom.map(|custom| custom.definition.fingerprint).collect();
+        let custom = custom.map(|custom| custom.definition.fingerprint);
+        let fingerprints: Vec<u64> = custom.chain(remote.iter().map(|document| xxh3_64(document))).collect();
         if let Some(current) = cached.filter(|cached| cached.fingerprints == fingerprints) {
             return current;
         }
+        let remote: Vec<_> =
+            remote.iter().filter_map(|document| serde_json::from_slice(document).ok()).collect();
         let content = match format {
-            DocumentFormat::V2Json => openapi::v2(rows).to_string().into_bytes(),
-            DocumentFormat::V2Protobuf => v2_protobuf::encode(&openapi::v2(rows)),
+            DocumentFormat::V2Json => openapi::v2(rows, &remote).to_string().into_bytes(),
+            DocumentFormat::V2Protobuf => v2_protobuf::encode(&openapi::v2(rows, &remote)),
             DocumentFormat::V3Json => openapi::v3(rows).to_string().into_bytes(),
         };
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
@@ -127,7 +136,7 @@ mod tests {
     fn version_2_has_all_kinds_in_both_encodings() {
         let mut cache = DocumentCache::default();
         let kinds = boats(&json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true}));
-        let document = parse(&cache.v2(&kinds, DocumentFormat::V2Json));
+        let document = parse(&cache.v2(&kinds, &[], DocumentFormat::V2Json));
         let kind = json!({"group": "example.com", "version": "v1", "kind": "Boat"});
         let expected = json!({"type": "object", "x-kubernetes-group-version-kind": [kind]});
         assert_eq!(document["definitions"]["com.example.v1.Boat"], expected);
@@ -145,7 +154,7 @@ mod tests {
             #[prost(btree_map = "string, bytes", tag = "1")]
             by_name: BTreeMap<String, Vec<u8>>,
         }
-        let encoded = cache.v2(&kinds, DocumentFormat::V2Protobuf).plain();
+        let encoded = cache.v2(&kinds, &[], DocumentFormat::V2Protobuf).plain();
         let decoded: GnosticDocument = prost::Message::decode(encoded).expect("a message");
         assert!(
             decoded.definitions.by_name.keys().eq(document["definitions"].as_object().expect("a map").keys())

@@ -199,3 +199,22 @@ async fn openapi_lists_only_the_documents_that_a_server_has() {
         assert_eq!(rest.get(&path).await.text() == document, is_valid);
     }
 }
+
+#[tokio::test]
+async fn openapi_v2_gains_the_schemas_of_a_server_and_keeps_its_own() {
+    const DOCUMENT: &str = r##"{"openapi": "3.0.0", "components": {"schemas": {
+        "com.example.Boat": {"properties": {"pod": {"allOf": [{"$ref": "#/components/schemas/io.k8s.api.core.v1.Pod"}]}}},
+        "com.example.Broken": [], "io.k8s.api.core.v1.Pod": {"type": "string"}}}}"##;
+    let routes = Router::new().route(&format!("/openapi/v3{API}"), get(DOCUMENT)).fallback(echo);
+    let (rest, server) = registered_with(routes).await;
+    expose(&rest.api, server.port()).await;
+    assert!(rest.get("/openapi/v2").await.json()["definitions"]["com.example.Boat"].is_null());
+    assert_eq!(reason(&rest, NAME).await, "Passed");
+    let definitions = &rest.get("/openapi/v2").await.json()["definitions"];
+    assert_eq!(
+        definitions["com.example.Boat"]["properties"]["pod"]["$ref"],
+        "#/definitions/io.k8s.api.core.v1.Pod"
+    );
+    assert_eq!(definitions["io.k8s.api.core.v1.Pod"]["type"], "object");
+    assert!(definitions["com.example.Broken"].is_null());
+}
