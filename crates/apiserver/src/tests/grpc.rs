@@ -87,7 +87,7 @@ async fn responses_have_the_requested_encoding() {
 async fn responses_carry_warnings() {
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
-    let pod = json!({"metadata": {"name": "a"}, "spec": {"setHostnameAsFQDN": true,
+    let pod = json!({"metadata": {"name": "a"}, "spec": {"securityContext": {"windowsOptions": {"runAsUserName": "a"}},
         "containers": [{"name": "c", "image": "i"}]}});
     let create = v1::CreateRequest {
         target: target("pods", ""),
@@ -95,7 +95,10 @@ async fn responses_carry_warnings() {
         ..v1::CreateRequest::default()
     };
     let created = service.create(admin_request(create)).await.expect("created").into_inner();
-    assert_eq!(created.warnings, ["spec.setHostnameAsFQDN has no effect: the pod's host name has no domain"]);
+    assert_eq!(
+        created.warnings,
+        ["spec.securityContext.windowsOptions has no effect: every node runs Linux"]
+    );
     let get = v1::GetRequest { target: target("pods", "a"), ..v1::GetRequest::default() };
     assert_eq!(service.get(admin_request(get)).await.expect("exists").into_inner().warnings, [""; 0]);
 }

@@ -14,9 +14,9 @@ async fn create_warnings(
     context.warnings.take()
 }
 
-fn sharing_pod(name: &str) -> Object {
+fn windows_pod(name: &str) -> Object {
     let mut pod = pod(name);
-    pod.set(&["spec", "shareProcessNamespace"], true);
+    pod.set(&["spec", "securityContext", "windowsOptions", "runAsUserName"], "a");
     pod
 }
 
@@ -24,8 +24,8 @@ fn sharing_pod(name: &str) -> Object {
 async fn creates_and_updates_cause_warnings_for_new_values() {
     let api = api().await;
     let env = json!([{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]);
-    let container =
-        json!({"name": "a", "image": "b", "env": env, "resources": {"limits": {"ephemeral-storage": "1Gi"}}});
+    let windows = json!({"windowsOptions": {"runAsUserName": "a"}});
+    let container = json!({"name": "a", "image": "b", "env": env, "securityContext": windows});
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container]}});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
     let deployment = object(json!({"metadata": {"name": "web"}, "spec": spec}));
@@ -35,7 +35,7 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     for patch in [
         json!({"metadata": {"labels": {"a": "b"}}}),
         json!({"spec": {"replicas": 2}}),
-        json!({"spec": {"template": {"spec": {"setHostnameAsFQDN": true}}}}),
+        json!({"spec": {"template": {"spec": {"securityContext": windows}}}}),
     ] {
         let context = admin();
         api.0.patch(&context, &web, &Patch::Merge(patch.clone())).await.expect("patched");
@@ -44,14 +44,14 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     expect![[r#"
         create
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.containers[0].resources.limits[ephemeral-storage] has no effect: the limit is not enforced
+        spec.template.spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
         {"metadata":{"labels":{"a":"b"}}}
 
         {"spec":{"replicas":2}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        {"spec":{"template":{"spec":{"setHostnameAsFQDN":true}}}}
+        {"spec":{"template":{"spec":{"securityContext":{"windowsOptions":{"runAsUserName":"a"}}}}}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.setHostnameAsFQDN has no effect: the pod's host name has no domain
+        spec.template.spec.securityContext.windowsOptions has no effect: every node runs Linux
     "#]].assert_eq(&warnings);
 }
 
@@ -59,10 +59,10 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
 async fn system_components_and_status_writes_get_no_warnings() {
     let api = api().await;
     let pods = target("pods", "");
-    let expected = ["spec.shareProcessNamespace has no effect: each container has its own PID namespace"];
-    assert_eq!(create_warnings(&api, &admin(), &pods, sharing_pod("a")).await, expected);
+    let expected = ["spec.securityContext.windowsOptions has no effect: every node runs Linux"];
+    assert_eq!(create_warnings(&api, &admin(), &pods, windows_pod("a")).await, expected);
     let leader = RequestContext::system("replicaset-controller", 1);
-    assert_eq!(create_warnings(&api, &leader, &pods, sharing_pod("b")).await, [""; 0]);
+    assert_eq!(create_warnings(&api, &leader, &pods, windows_pod("b")).await, [""; 0]);
     let status = json!({"status": {"phase": "Running"}});
     let context = admin();
     let part = target("pods", "a").subresource("status");
@@ -89,7 +89,7 @@ async fn pull_secrets_of_an_account_reach_its_pods_without_a_warning() {
 #[tokio::test]
 async fn refused_writes_cause_no_warnings() {
     let api = api().await;
-    let mut invalid = sharing_pod("a");
+    let mut invalid = windows_pod("a");
     invalid.set(&["spec", "restartPolicy"], "Sometimes");
     let context = admin();
     api.0.create(&context, &target("pods", ""), invalid).await.expect_err("refused");

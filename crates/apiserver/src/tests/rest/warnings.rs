@@ -12,17 +12,12 @@ fn headers(response: &TestResponse) -> Vec<String> {
 #[tokio::test]
 async fn complete_manifests_apply_with_warnings() {
     let rest = RestFixture::new().await;
-    let template =
-        json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
-    let claim = json!({"metadata": {"name": "data"},
-        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}});
-    let spec = json!({"serviceName": "db", "selector": {"matchLabels": {"a": "b"}}, "template": template,
-        "volumeClaimTemplates": [claim]});
-    let path = "/apis/apps/v1/namespaces/default/statefulsets";
+    let spec = json!({"ports": [{"port": 80}], "trafficDistribution": "PreferSameZone"});
+    let path = "/api/v1/namespaces/default/services";
     let created = rest.send("POST", path, &json!({"metadata": {"name": "db"}, "spec": spec})).await;
     assert_eq!(created.code, 201);
-    let reason = "its claims get no volumes, and pods that mount them wait";
-    assert_eq!(headers(&created), [format!(r#"299 - "spec.volumeClaimTemplates has no effect: {reason}""#)]);
+    let reason = "traffic is spread evenly over all endpoints";
+    assert_eq!(headers(&created), [format!(r#"299 - "spec.trafficDistribution has no effect: {reason}""#)]);
 }
 
 #[tokio::test]
