@@ -15,7 +15,7 @@ pub(crate) struct ClusterTrustBundle;
 
 impl Strategy for ClusterTrustBundle {
     fn validate_name(&self, name: &str) -> Result<(), String> {
-        name.split(':').try_for_each(name::dns_subdomain)
+        bundle_name(name)
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
@@ -39,6 +39,10 @@ impl Strategy for ClusterTrustBundle {
     }
 }
 
+pub(super) fn bundle_name(name: &str) -> Result<(), String> {
+    name.split(':').try_for_each(name::dns_subdomain)
+}
+
 fn signer_name(object: &Object) -> &str {
     object.text(&["spec", "signerName"])
 }
@@ -60,7 +64,7 @@ fn validate_name_prefix(object: &Object) -> Option<FieldError> {
 }
 
 /// Unlike a signing request, a bundle may name any signer of `kubernetes.io`.
-fn qualified_signer(signer: &str) -> Result<(), String> {
+pub(super) fn qualified_signer(signer: &str) -> Result<(), String> {
     let (domain, path) = signer
         .split_once('/')
         .filter(|(domain, path)| domain.contains('.') && !path.contains('/'))

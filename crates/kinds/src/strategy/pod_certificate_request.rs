@@ -6,13 +6,13 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 
+use super::cluster_trust_bundle::qualified_signer;
 use super::columns_only::cell;
 use super::defaults::{set_default, set_empty_status, spec};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
 const DAY_SECONDS: i64 = 24 * 3600;
-const EXPIRATION_SECONDS: RangeInclusive<i64> = 3600..=91 * DAY_SECONDS;
 
 /// The strategy of PodCertificateRequests.
 pub(crate) struct PodCertificateRequest;
@@ -36,9 +36,12 @@ impl Strategy for PodCertificateRequest {
         for field in ["podName", "serviceAccountName", "nodeName"] {
             spec.key(field).require(name::dns_subdomain, &mut errors);
         }
-        let expiration = spec.key("maxExpirationSeconds");
-        if expiration.int().is_some_and(|seconds| !EXPIRATION_SECONDS.contains(&seconds)) {
-            let (min, max) = EXPIRATION_SECONDS.into_inner();
+        spec.key("signerName").validate_unless_empty(qualified_signer, &mut errors);
+        validate_user_annotations(&spec.key("unverifiedUserAnnotations"), &mut errors);
+        let (expiration, range) =
+            (spec.key("maxExpirationSeconds"), expiration_range(spec.text_of("signerName")));
+        if expiration.int().is_some_and(|seconds| !range.contains(&seconds)) {
+            let (min, max) = range.into_inner();
             errors.push(expiration.invalid(&format!("must be in the range [{min}, {max}]")));
         }
         errors
@@ -71,5 +74,23 @@ impl Strategy for PodCertificateRequest {
         ["podName", "serviceAccountName", "nodeName", "signerName"]
             .map(|field| cell(object, &["spec", field]))
             .into()
+    }
+}
+
+/// The values of `maxExpirationSeconds`. Kubernetes' own signers issue for a day at most.
+pub(super) fn expiration_range(signer: &str) -> RangeInclusive<i64> {
+    let domain = signer.split('/').next().unwrap_or_default();
+    let is_kubernetes = domain == "kubernetes.io" || domain.ends_with(".kubernetes.io");
+    3600..=if is_kubernetes { DAY_SECONDS } else { 91 * DAY_SECONDS }
+}
+
+/// Validates what a pod tells its signer. Each key has a prefix.
+pub(super) fn validate_user_annotations(annotations: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    for (key, value) in annotations.entries() {
+        if !key.contains('/') || name::qualified(&key.to_lowercase()).is_err() {
+            errors.push(
+                value.forbidden("the key must have a domain as its prefix, such as \"example.com/role\""),
+            );
+        }
     }
 }

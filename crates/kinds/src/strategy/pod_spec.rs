@@ -2,6 +2,7 @@
 //! validation is in the submodules.
 
 mod affinity;
+mod certificate_projections;
 mod containers;
 mod env;
 pub(super) mod ephemeral_containers;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 
+use super::certificate_projections::{validate_pod_certificate, validate_trust_bundle};
 use super::containers::validate_sub_path;
 use crate::field_ref::FieldRef;
 use crate::strategy::persistent_volume_claim;
@@ -49,7 +50,7 @@ fn validate_source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         "persistentVolumeClaim" => require_non_empty(&source.key("claimName"), errors),
         "ephemeral" => persistent_volume_claim::validate_template(&source.key("volumeClaimTemplate"), errors),
         "downwardAPI" => {
-            validate_mode(&source.key("defaultMode"), errors);
+            validate_default_access(source, errors);
             validate_downward_items(source, errors);
         }
         "projected" => validate_projected(source, errors),
@@ -58,7 +59,7 @@ fn validate_source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn require_non_empty(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn require_non_empty(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     if field.is_empty() {
         errors.push(field.required(""));
     }
@@ -85,12 +86,13 @@ fn validate_host_path(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 
 fn validate_key_items(source: &FieldRef<'_>, name_field: &str, errors: &mut Vec<FieldError>) {
     require_non_empty(&source.key(name_field), errors);
-    validate_mode(&source.key("defaultMode"), errors);
+    validate_default_access(source, errors);
     for item in source.items("items") {
         require_non_empty(&item.key("key"), errors);
         require_non_empty(&item.key("path"), errors);
         validate_local_path(&item.key("path"), errors);
         validate_mode(&item.key("mode"), errors);
+        validate_user(&item.key("user"), errors);
     }
 }
 
@@ -112,11 +114,12 @@ fn validate_downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
             _ => {}
         }
         validate_mode(&item.key("mode"), errors);
+        validate_user(&item.key("user"), errors);
     }
 }
 
 fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_mode(&volume.key("defaultMode"), errors);
+    validate_default_access(volume, errors);
     for source in volume.items("sources") {
         for kind in ["secret", "configMap"] {
             let projection = source.key(kind);
@@ -131,6 +134,13 @@ fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
             let path = FieldRef { path: volume.key("path").path, value: token.key("path").value };
             require_non_empty(&path, errors);
             validate_local_path(&path, errors);
+            validate_user(&token.key("user"), errors);
+        }
+        if source.key("clusterTrustBundle").is_set() {
+            validate_trust_bundle(&source.key("clusterTrustBundle"), errors);
+        }
+        if source.key("podCertificate").is_set() {
+            validate_pod_certificate(&source.key("podCertificate"), errors);
         }
         if PROJECTED.into_iter().filter(|kind| source.key(kind).is_set()).count() > 1 {
             errors.push(source.forbidden("may not specify more than 1 volume type per source"));
@@ -139,11 +149,23 @@ fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// Validates the path of a file in a volume. It must not collide with the agent's own files.
-fn validate_local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     validate_sub_path(path, errors);
     // The other rule has already reported a `..` segment.
     if path.text().starts_with("..") && !path.text().starts_with("../") {
         errors.push(path.invalid("must not start with '..'"));
+    }
+}
+
+fn validate_default_access(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    validate_mode(&volume.key("defaultMode"), errors);
+    validate_user(&volume.key("defaultUser"), errors);
+}
+
+/// Validates the owner of a file.
+pub(super) fn validate_user(user: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    if user.int().is_some_and(|id| id < 0 || id > i32::MAX.into()) {
+        errors.push(user.invalid("must be between 0 and 2147483647, inclusive"));
     }
 }
 

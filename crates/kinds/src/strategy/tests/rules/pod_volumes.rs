@@ -44,3 +44,17 @@ fn file_paths_stay_inside_the_volume() {
     "#]]
     .assert_eq(&create_errors(&pod));
 }
+
+#[test]
+fn trust_bundles_and_certificates_are_checked() {
+    let pod = pod(json!({"containers": [{"name": "a", "image": "b"}],
+        "volumes": [{"name": "p", "projected": {"defaultUser": -1, "sources": [
+            {"clusterTrustBundle": {"name": "a.io:b:c", "path": "a"}},
+            {"clusterTrustBundle": {"name": "a", "labelSelector": {}, "path": "/b"}},
+            {"clusterTrustBundle": {"path": "c"}},
+            {"podCertificate": {"signerName": "a.io/b", "keyType": "ED25519", "keyPath": "d", "maxExpirationSeconds": 3600}},
+            {"podCertificate": {"signerName": "a", "keyType": "DSA", "maxExpirationSeconds": 3599, "userAnnotations": {"k": ""}}},
+            {"podCertificate": {"signerName": "kubernetes.io/b", "keyType": "ED25519", "keyPath": "e",
+                "certificateChainPath": "e", "maxExpirationSeconds": 86401}}]}}]}));
+    expect![[r#""#]].assert_eq(&create_errors(&pod).replace("spec.volumes[0].projected.", ""));
+}
