@@ -4,4 +4,5 @@ pub(crate) mod allocation;
 pub(crate) mod depth;
 pub(crate) mod managed_fields;
 pub(crate) mod metadata;
+pub(crate) mod pod_certificate;
 pub(crate) mod trust_bundle;

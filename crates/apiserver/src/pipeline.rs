@@ -35,8 +35,9 @@ pub(crate) use propose::WriteDecision;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
-    external_ips, ingress_class, limits, node_restriction, param_access, pod_security, policy_expressions,
-    pull_secrets, requestor, resize, runtime_class, signer_access, signing_request, storage_class,
+    external_ips, ingress_class, limits, node_restriction, param_access, pod_certificates, pod_security,
+    policy_expressions, pull_secrets, requestor, resize, runtime_class, signer_access, signing_request,
+    storage_class,
 };
 use crate::object_rules::metadata;
 use crate::{ApiServer, RequestContext, Target, Verb};
@@ -66,6 +67,7 @@ pub(crate) async fn admit(
     limits::check(admission, new, old)?;
     resize::admit(admission, new, old)?;
     storage_class::check_expansion(admission, new, old)?;
+    pod_certificates::check(admission, new)?;
     param_access::check(admission, new, old)?;
     policy_expressions::check(admission, new, old)?;
     if let Some(dynamic) = &mut dynamic {

@@ -13,6 +13,7 @@ mod matrix;
 mod node_restriction;
 mod outbound;
 mod outcomes;
+mod pod_certificates;
 mod rbac;
 mod rest;
 mod runtime_class;

@@ -8,6 +8,7 @@ pub(super) mod memory_toleration;
 pub(super) mod node_restriction;
 pub(super) mod node_tolerations;
 pub(super) mod param_access;
+pub(super) mod pod_certificates;
 pub(super) mod pod_security;
 pub(super) mod policy_expressions;
 pub(super) mod priority;

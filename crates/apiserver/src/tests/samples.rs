@@ -2,14 +2,18 @@
 
 use std::sync::LazyLock;
 
+use rcgen::KeyPair;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 
 use super::object;
+use super::pod_certificates::encoded_stub;
 use crate::object_rules::trust_bundle::tests::certificate;
 
 static TRUST_ANCHOR: LazyLock<String> = LazyLock::new(|| certificate(true));
+static CERTIFICATE_STUB: LazyLock<String> =
+    LazyLock::new(|| encoded_stub(&KeyPair::generate().expect("a key")));
 
 /// A valid object of a kind. The fields that it needs besides metadata are defined below.
 pub(super) fn sample(row: &Resource, name: &str) -> Object {
@@ -132,7 +136,7 @@ fn body(row: &Resource) -> Value {
             json!({"spec": {"trustBundle": *TRUST_ANCHOR}})
         }
         "PodCertificateRequest" => {
-            json!({"spec": {"signerName": "example.com/s", "stubPKCS10Request": "MAA=",
+            json!({"spec": {"signerName": "example.com/s", "stubPKCS10Request": *CERTIFICATE_STUB,
             "podName": "p", "podUID": "1", "nodeName": "n", "nodeUID": "2",
             "serviceAccountName": "a", "serviceAccountUID": "3"}})
         }
@@ -149,7 +153,7 @@ pub(super) fn status(row: &Resource, name: &str) -> Value {
         json!({"observedGeneration": 7}),
         json!({"phase": "Failed"}),
         json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}),
-        json!({"conditions": [{"type": "T", "status": "True"}]}),
+        json!({"conditions": [{"type": "Failed", "status": "True"}]}),
         json!({"conditions": [{"type": "T", "status": "True", "reason": "R", "message": "",
             "lastTransitionTime": "2026-11-24T10:00:00Z"}]}),
         json!({"lastScheduleTime": "2026-11-24T10:00:00Z"}),

@@ -1,0 +1,112 @@
+//! The content of a PodCertificateRequest: the sender has the key, and the signer's answer is final and fits
+//! the request. Nodes mount an answer without checking it again.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+use x509_parser::error::X509Error;
+use x509_parser::prelude::{FromDer as _, X509CertificationRequest};
+use xebec_api::error::FieldError;
+use xebec_api::object::{self, Object};
+use xebec_api::{pem, time};
+
+use crate::certificate_request::decode_field;
+
+const STUB: &[&str] = &["spec", "stubPKCS10Request"];
+const MAX_STUB_BYTES: usize = 10 << 10;
+const MAX_CHAIN_BYTES: usize = 100 << 10;
+const MIN_LIFETIME_SECONDS: i64 = 3600;
+/// The least distance of the renewal from both ends of the certificate's life.
+const REFRESH_MARGIN: SignedDuration = SignedDuration::from_mins(10);
+const ANSWER_FIELDS: [&str; 4] = ["certificateChain", "notBefore", "notAfter", "beginRefreshAt"];
+
+/// A field of the status, and what is wrong with it.
+type StatusDefect = (&'static str, &'static str);
+
+/// The violation in a new request.
+pub(crate) fn check_request(request: &Object) -> Option<FieldError> {
+    let stub = decode_field(request, STUB);
+    // The kind's own rules report a missing one.
+    let detail = check_stub(&stub).err().filter(|_| !stub.is_empty())?;
+    Some(FieldError::invalid(STUB.join("."), format!("Invalid value: {detail}")))
+}
+
+/// The violation in a changed status.
+pub(crate) fn check_answer(new: &Object, old: &Object) -> Option<FieldError> {
+    if new.get(&["status"]) == old.get(&["status"]) {
+        return None;
+    }
+    let (field, detail) = check_status(new, old).err()?;
+    Some(FieldError::invalid(format!("status.{field}"), format!("Invalid value: {detail}")))
+}
+
+fn check_stub(stub: &[u8]) -> Result<(), &'static str> {
+    if stub.len() > MAX_STUB_BYTES {
+        return Err("may not be more than 10240 bytes");
+    }
+    let (_, request) = X509CertificationRequest::from_der(stub).or(Err("must be a valid PKCS#10 CSR"))?;
+    request.verify_signature().map_err(|error| match error {
+        X509Error::SignatureUnsupportedAlgorithm => "the key must be RSA, Ed25519, or ECDSA on P256 or P384",
+        _ => "invalid signature",
+    })
+}
+
+fn conditions(request: &Object) -> Vec<&Value> {
+    object::list(request, &["status", "conditions"]).collect()
+}
+
+fn check_status(new: &Object, old: &Object) -> Result<(), StatusDefect> {
+    if !conditions(old).is_empty() {
+        return Err(("conditions", "the status is immutable after the request is issued, denied, or failed"));
+    }
+    let verdict = match conditions(new)[..] {
+        [only] if only["status"] == "True" => only["type"].as_str(),
+        _ => None,
+    };
+    match verdict {
+        Some("Issued") => check_certificate(new),
+        Some("Denied" | "Failed") => {
+            let given = ANSWER_FIELDS.into_iter().find(|field| !new.text(&["status", field]).is_empty());
+            given.map_or(Ok(()), |field| Err((field, "must be empty when denying or failing the request")))
+        }
+        _ => Err(("conditions", "must be one true condition of the type Issued, Denied or Failed")),
+    }
+}
+
+fn check_certificate(request: &Object) -> Result<(), StatusDefect> {
+    const DAMAGED: StatusDefect =
+        ("certificateChain", "must be at most 102400 bytes of X.509 certificates in PEM");
+    let text =
+        Some(request.text(&["status", "certificateChain"])).filter(|text| text.len() <= MAX_CHAIN_BYTES);
+    let chain = text.and_then(|text| pem::certificates(text.as_bytes()).ok()).ok_or(DAMAGED)?;
+    let parsed = chain.iter().map(|der| x509_parser::parse_x509_certificate(der).map(|(_, parsed)| parsed));
+    let parsed = parsed.collect::<Result<Vec<_>, _>>().or(Err(DAMAGED))?;
+    let leaf = parsed.first().ok_or(DAMAGED)?;
+    let stub = decode_field(request, STUB);
+    let requested = X509CertificationRequest::from_der(&stub).ok();
+    if requested
+        .is_none_or(|(_, stub)| stub.certification_request_info.subject_pki.raw != leaf.public_key().raw)
+    {
+        return Err(("certificateChain", "leaf certificate was not issued to the requested public key"));
+    }
+    check_times(request, leaf.validity().not_before.timestamp(), leaf.validity().not_after.timestamp())
+}
+
+/// Compares the status with the validity of the leaf certificate, which is in Unix seconds.
+fn check_times(request: &Object, not_before: i64, not_after: i64) -> Result<(), StatusDefect> {
+    let read = |field| time::parse(request.text(&["status", field]));
+    let read_copy = |field, seconds| -> Result<Timestamp, StatusDefect> {
+        let copy = read(field).filter(|time| time.as_second() == seconds);
+        copy.ok_or((field, "must be the time that the leaf certificate has"))
+    };
+    let (begin, end) = (read_copy("notBefore", not_before)?, read_copy("notAfter", not_after)?);
+    let max_seconds =
+        request.get(&["spec", "maxExpirationSeconds"]).and_then(Value::as_i64).unwrap_or(i64::MAX);
+    if !(MIN_LIFETIME_SECONDS..=max_seconds).contains(&(not_after - not_before)) {
+        return Err(("certificateChain", "the lifetime must be from 1 hour to spec.maxExpirationSeconds"));
+    }
+    let margin = read("beginRefreshAt").map(|at| at.duration_since(begin).min(end.duration_since(at)));
+    if margin.is_none_or(|margin| margin < REFRESH_MARGIN) {
+        return Err(("beginRefreshAt", "must be at least 10 minutes after notBefore and before notAfter"));
+    }
+    Ok(())
+}
