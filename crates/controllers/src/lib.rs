@@ -42,6 +42,7 @@ mod node_ipam;
 mod node_lifecycle;
 mod owner;
 mod plan;
+mod pod_certificate_cleanup;
 mod pod_gc;
 mod pods;
 mod replica_set;
@@ -78,6 +79,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(account_secrets::AccountSecrets),
         Box::new(role_aggregation::RoleAggregation),
         Box::new(flow_schema_status::FlowSchemaStatus),
+        Box::new(pod_certificate_cleanup::PodCertificateCleanup),
         Box::new(node_ipam::NodeIpam),
         Box::new(node_lifecycle::NodeLifecycle),
         Box::new(taint_eviction::TaintEviction),
