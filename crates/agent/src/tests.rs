@@ -1,6 +1,7 @@
 //! Tests of whole pods, from the object to the status, with a runtime and an API in memory. Time is paused,
 //! and advances when every task waits.
 
+mod certificate_volumes;
 mod claims;
 mod container_options;
 mod csi;

@@ -4,19 +4,23 @@
 
 mod api_contents;
 mod atomic_writer;
+mod certificate_request;
 mod csi;
 mod empty_dir;
 mod empty_dir_usage;
 mod external;
+mod file_access;
 mod fs_group;
 mod host_path;
 mod mounts;
 mod ownership;
+mod pod_certificates;
 mod refresh;
 mod sandbox_writer;
 mod secret_memory;
 mod service_account;
 mod token;
+mod trust_bundles;
 mod unsupported;
 
 use std::path::{Path, PathBuf};
@@ -34,7 +38,6 @@ use self::mounts::ContainerVolumes;
 use self::sandbox_writer::SandboxWriter;
 pub(crate) use self::secret_memory::memory_dirs;
 use self::service_account::ServiceAccountVolume;
-use self::token::TokenCache;
 use super::model::BoundPod;
 use super::references::config_sources::{SourceCache, SourceFreshness};
 use crate::clock::Clock;
@@ -61,12 +64,12 @@ impl VolumeStore {
         sources: Arc<SourceCache>,
         resources: CapacityReader,
     ) -> Self {
-        let tokens = Arc::new(TokenCache::new(client.clone(), clock.clone()));
+        let contents = ApiContents::new(&client, &clock, sources, resources, data_dir.ca_certificate());
+        let tokens = contents.tokens.clone();
         let writer = Arc::new(SandboxWriter::new(data_dir.clone(), runtime, clock));
         let external = Arc::new(ExternalVolumes::new(node_name, &data_dir, client.clone(), tokens.clone()));
         let service_account =
-            ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens.clone(), writer.clone());
-        let contents = ApiContents { sources, tokens, resources, ca_certificate: data_dir.ca_certificate() };
+            ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens, writer.clone());
         Self { data_dir, contents, service_account, writer, external }
     }
 
@@ -207,7 +210,7 @@ impl VolumeStore {
 
     /// Removes a pod's volumes. No container of the pod may start again.
     pub(crate) fn remove_volumes(&self, uid: &str) {
-        self.contents.tokens.forget(uid);
+        self.contents.forget(uid);
         self.service_account.forget(uid);
         remove_folder(&self.data_dir.pod_volumes(uid));
     }

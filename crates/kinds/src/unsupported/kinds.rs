@@ -4,7 +4,7 @@
 /// Kinds that the cluster acts on, in all of their fields.
 pub(super) const SUPPORTED: &str = "\
     ConfigMap Endpoints LimitRange Namespace ResourceQuota Secret \
-    CustomResourceDefinition \
+    CustomResourceDefinition ClusterTrustBundle PodCertificateRequest \
     Ingress IngressClass EndpointSlice PodDisruptionBudget \
     ClusterRole ClusterRoleBinding Role RoleBinding \
     FlowSchema PriorityLevelConfiguration \
@@ -25,8 +25,6 @@ pub(super) const IGNORED: &[(&str, &str)] = &[
     ("PersistentVolume", "no claim is bound to it"),
     ("StorageClass VolumeAttributesClass", "no volumes are provisioned"),
     ("CSIDriver CSINode CSIStorageCapacity VolumeAttachment", "no CSI driver is called"),
-    ("ClusterTrustBundle", "pods cannot mount it"),
-    ("PodCertificateRequest", "the masters do not sign it, and pods cannot mount its certificate"),
     (
         "StorageVersionMigration",
         "no objects are rewritten; an update stores an object in the present version",

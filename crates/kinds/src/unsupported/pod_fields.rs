@@ -3,7 +3,6 @@
 use super::ReportedValues::{AllBut, Never, NonZero, Only};
 use super::{TypeSupport, ignored};
 
-const FILE_OWNER: &str = "the owner of the files is not changed; use fsGroup";
 const LINUX_ONLY: &str = "every node runs Linux";
 const UNSUPPORTED_VOLUME: &str = "volumes of this kind are not mounted, and the pod waits";
 
@@ -134,8 +133,8 @@ pub(super) const ROWS: &[TypeSupport] = &[
     },
     TypeSupport {
         types: "core.v1.Volume",
-        supported: "hostPath name",
-        partial: "configMap downwardAPI emptyDir projected secret",
+        supported: "configMap downwardAPI hostPath name secret",
+        partial: "emptyDir projected",
         ignored: &[
             ignored("csi ephemeral fc image iscsi nfs persistentVolumeClaim", NonZero, UNSUPPORTED_VOLUME),
             ignored(
@@ -162,58 +161,26 @@ pub(super) const ROWS: &[TypeSupport] = &[
     },
     TypeSupport {
         types: "core.v1.ProjectedVolumeSource",
-        supported: "defaultMode",
+        supported: "defaultMode defaultUser",
         partial: "sources",
-        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
+        ignored: &[],
     },
     TypeSupport {
         types: "core.v1.VolumeProjection",
-        supported: "",
-        partial: "configMap downwardAPI secret serviceAccountToken",
-        ignored: &[ignored("clusterTrustBundle podCertificate", NonZero, UNSUPPORTED_VOLUME)],
-    },
-    TypeSupport {
-        types: "core.v1.ConfigMapVolumeSource",
-        supported: "defaultMode name optional",
-        partial: "items",
-        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
-    },
-    TypeSupport {
-        types: "core.v1.SecretVolumeSource",
-        supported: "defaultMode optional secretName",
-        partial: "items",
-        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
-    },
-    TypeSupport {
-        types: "core.v1.DownwardAPIVolumeSource",
-        supported: "defaultMode",
-        partial: "items",
-        ignored: &[ignored("defaultUser", NonZero, FILE_OWNER)],
-    },
-    TypeSupport {
-        types: "core.v1.ConfigMapProjection core.v1.SecretProjection",
-        supported: "name optional",
-        partial: "items",
+        supported: "clusterTrustBundle configMap downwardAPI secret serviceAccountToken",
+        partial: "podCertificate",
         ignored: &[],
     },
-    TypeSupport { types: "core.v1.DownwardAPIProjection", supported: "", partial: "items", ignored: &[] },
     TypeSupport {
-        types: "core.v1.KeyToPath",
-        supported: "key mode path",
+        types: "core.v1.PodCertificateProjection",
+        supported: "\
+            certificateChainPath credentialBundlePath keyPath maxExpirationSeconds signerName user userAnnotations",
         partial: "",
-        ignored: &[ignored("user", NonZero, FILE_OWNER)],
-    },
-    TypeSupport {
-        types: "core.v1.DownwardAPIVolumeFile",
-        supported: "fieldRef mode path resourceFieldRef",
-        partial: "",
-        ignored: &[ignored("user", NonZero, FILE_OWNER)],
-    },
-    TypeSupport {
-        types: "core.v1.ServiceAccountTokenProjection",
-        supported: "audience expirationSeconds path",
-        partial: "",
-        ignored: &[ignored("user", NonZero, FILE_OWNER)],
+        ignored: &[ignored(
+            "keyType",
+            AllBut("ECDSAP256 ECDSAP384 ED25519"),
+            "nodes make only ECDSAP256, ECDSAP384 and ED25519 keys, and the pod waits",
+        )],
     },
     TypeSupport {
         types: "core.v1.Probe",

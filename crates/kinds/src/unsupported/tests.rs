@@ -130,7 +130,7 @@ fn pod() -> Value {
         }],
         "volumes": [
             {"name": "v", "nfs": {"server": "s", "path": "/"}}, {"name": "w", "emptyDir": {"medium": "HugePages"}},
-            {"name": "x", "projected": {"sources": [{"podCertificate": {"keyType": "ED25519"}}]}},
+            {"name": "x", "projected": {"sources": [{"podCertificate": {"keyType": "RSA4096"}}]}},
             {"name": "y", "gitRepo": {"repository": "r"}},
         ],
     }})
@@ -160,20 +160,22 @@ fn unsupported_pod_fields_cause_warnings() {
         spec.shareProcessNamespace has no effect: each container has its own PID namespace
         spec.volumes[0].nfs has no effect: volumes of this kind are not mounted, and the pod waits
         spec.volumes[1].emptyDir.medium has no effect: the volume is on the node's disk
-        spec.volumes[2].projected.sources[0].podCertificate has no effect: volumes of this kind are not mounted, and the pod waits
+        spec.volumes[2].projected.sources[0].podCertificate.keyType has no effect: nodes make only ECDSAP256, ECDSAP384 and ED25519 keys, and the pod waits
         spec.volumes[3].gitRepo has no effect: Kubernetes has removed this volume type, and the pod waits"#]],
     );
 }
 
 #[test]
 fn pod_templates_are_searched() {
-    let template = json!({"spec": {"hostnameOverride": "a", "containers": []}});
+    let template =
+        json!({"spec": {"securityContext": {"windowsOptions": {"runAsUserName": "a"}}, "containers": []}});
     let spec = json!({"template": template});
     for kind in ["deployments", "daemonsets", "replicasets", "replicationcontrollers"] {
-        let expected = "spec.template.spec.hostnameOverride has no effect: the host name is the hostname field, or else the pod's name";
+        let expected =
+            "spec.template.spec.securityContext.windowsOptions has no effect: every node runs Linux";
         assert_eq!(warning_text(kind, &json!({"spec": spec}), None), expected, "{kind}");
     }
-    let expected = "template.spec.hostnameOverride has no effect";
+    let expected = "template.spec.securityContext.windowsOptions has no effect";
     assert!(warning_text("podtemplates", &json!({"template": template}), None).starts_with(expected));
 }
 
@@ -242,9 +244,9 @@ fn updates_cause_warnings_only_for_changes() {
     assert_eq!(warning_text("pods", &old, Some(&old)), "");
     let mut new = old.clone();
     new["spec"]["containers"][0]["image"] = "b".into();
-    new["spec"]["containers"][0]["lifecycle"]["stopSignal"] = "SIGHUP".into();
+    new["spec"]["containers"][0]["securityContext"]["windowsOptions"]["hostProcess"] = true.into();
     new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
-    let expected = "spec.containers[0].lifecycle.stopSignal has no effect: a container gets the stop signal of its image";
+    let expected = "spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux";
     assert_eq!(warning_text("pods", &new, Some(&old)), expected);
 }
 

@@ -1,33 +1,51 @@
 //! Reads the files of volumes whose contents come from the API: ConfigMaps, Secrets, the downward API,
-//! tokens, and projections of these.
+//! tokens, certificates, and projections of these.
 
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{
-    DownwardAPIVolumeFile, KeyToPath, ServiceAccountTokenProjection, Volume, VolumeProjection,
+    DownwardAPIVolumeFile, KeyToPath, PodCertificateProjection, ServiceAccountTokenProjection, Volume,
+    VolumeProjection,
 };
 use xebec_api::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
+use xebec_client::Client;
 
-use super::atomic_writer::{VolumeFile, VolumeFiles};
+use super::atomic_writer::VolumeFiles;
+use super::file_access::FileAccess;
+use super::pod_certificates::PodCertificates;
 use super::token::{self, TokenCache};
+use super::trust_bundles::TrustBundles;
+use crate::clock::Clock;
 use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
 use crate::pod::references::config_sources::{SourceCache, SourceEntries, SourceFreshness, SourceRef};
 use crate::pod::references::downward_api;
 
-/// The default file mode of Kubernetes.
-const DEFAULT_MODE: u32 = 0o644;
-
 /// The sources of volume contents.
 pub(super) struct ApiContents {
-    pub(super) sources: Arc<SourceCache>,
     pub(super) tokens: Arc<TokenCache>,
-    pub(super) resources: CapacityReader,
-    pub(super) ca_certificate: PathBuf,
+    sources: Arc<SourceCache>,
+    trust_bundles: TrustBundles,
+    certificates: PodCertificates,
+    resources: CapacityReader,
+    ca_certificate: PathBuf,
 }
 
 impl ApiContents {
+    pub(super) fn new(
+        client: &Client,
+        clock: &Clock,
+        sources: Arc<SourceCache>,
+        resources: CapacityReader,
+        ca_certificate: PathBuf,
+    ) -> Self {
+        let tokens = Arc::new(TokenCache::new(client.clone(), clock.clone()));
+        let trust_bundles = TrustBundles::new(client.clone());
+        let certificates = PodCertificates::new(client.clone(), clock.clone());
+        Self { tokens, sources, trust_bundles, certificates, resources, ca_certificate }
+    }
+
     /// Returns the current files of a volume; `None` for other kinds of volumes.
     ///
     /// # Errors
@@ -40,30 +58,33 @@ impl ApiContents {
     ) -> Result<Option<VolumeFiles>, String> {
         let reader = ContentsReader { api: self, bound, freshness, volume: &volume.name };
         if let Some(map) = &volume.config_map {
-            let mode = mode(map.default_mode);
+            let access = FileAccess::DEFAULT.with(map.default_mode, map.default_user);
             let items = map.items.as_deref();
-            return reader.source_files("configmaps", &map.name, map.optional, items, mode).await.map(Some);
+            return reader.source_files("configmaps", &map.name, map.optional, items, access).await.map(Some);
         }
         if let Some(secret) = &volume.secret {
-            let name = secret.secret_name.clone().unwrap_or_default();
-            let (items, mode) = (secret.items.as_deref(), mode(secret.default_mode));
-            return reader.source_files("secrets", &name, secret.optional, items, mode).await.map(Some);
+            let access = FileAccess::DEFAULT.with(secret.default_mode, secret.default_user);
+            let (name, items) = (secret.secret_name.as_deref().unwrap_or_default(), secret.items.as_deref());
+            return reader.source_files("secrets", name, secret.optional, items, access).await.map(Some);
         }
         if let Some(fields) = &volume.downward_api {
-            let files = fields.items.as_deref().unwrap_or_default();
-            return reader.fields(files, mode(fields.default_mode)).map(Some);
+            let access = FileAccess::DEFAULT.with(fields.default_mode, fields.default_user);
+            return reader.fields(fields.items.as_deref().unwrap_or_default(), access).map(Some);
         }
         let Some(projected) = &volume.projected else { return Ok(None) };
+        let access = FileAccess::DEFAULT.with(projected.default_mode, projected.default_user);
         let mut files = VolumeFiles::new();
-        for source in projected.sources.iter().flatten() {
-            files.extend(reader.projection(source, mode(projected.default_mode)).await?);
+        for (index, source) in projected.sources.iter().flatten().enumerate() {
+            files.extend(reader.projection(source, index, access).await?);
         }
         Ok(Some(files))
     }
-}
 
-fn mode(mode: Option<i32>) -> u32 {
-    mode.and_then(|mode| u32::try_from(mode).ok()).unwrap_or(DEFAULT_MODE)
+    /// Removes the credentials of a pod that is gone.
+    pub(super) fn forget(&self, uid: &str) {
+        self.tokens.forget(uid);
+        self.certificates.forget(uid);
+    }
 }
 
 /// Reads the contents of one volume.
@@ -81,12 +102,12 @@ impl ContentsReader<'_> {
         name: &str,
         optional: Option<bool>,
         items: Option<&[KeyToPath]>,
-        default_mode: u32,
+        access: FileAccess,
     ) -> Result<VolumeFiles, String> {
         let optional = optional.unwrap_or(false);
         let reference = SourceRef { plural, namespace: self.bound.object.namespace(), name, optional };
         let entries = self.entries(reference).await?;
-        let files = select_items(entries, items, default_mode, optional);
+        let files = select_items(entries, items, access, optional);
         files.map_err(|cause| format!("volume {:?}: {plural} {name:?}: {cause}", self.volume))
     }
 
@@ -101,7 +122,7 @@ impl ContentsReader<'_> {
         Ok(SourceEntries::from([("ca.crt".to_owned(), ca)]))
     }
 
-    fn fields(&self, items: &[DownwardAPIVolumeFile], default_mode: u32) -> Result<VolumeFiles, String> {
+    fn fields(&self, items: &[DownwardAPIVolumeFile], access: FileAccess) -> Result<VolumeFiles, String> {
         let mut files = VolumeFiles::new();
         for item in items {
             let value = if let Some(field) = &item.field_ref {
@@ -112,66 +133,90 @@ impl ContentsReader<'_> {
             } else {
                 return Err(format!("volume {:?}: {:?} has no field reference", self.volume, item.path));
             };
-            let mode = item.mode.map_or(default_mode, |item_mode| mode(Some(item_mode)));
-            files.insert(path_in_volume(&item.path)?, VolumeFile { bytes: value.into_bytes(), mode });
+            files.insert(path_in_volume(&item.path)?, access.with(item.mode, item.user).file(value));
         }
         Ok(files)
     }
 
-    async fn projection(&self, source: &VolumeProjection, mode: u32) -> Result<VolumeFiles, String> {
+    async fn projection(
+        &self,
+        source: &VolumeProjection,
+        index: usize,
+        access: FileAccess,
+    ) -> Result<VolumeFiles, String> {
         if let Some(map) = &source.config_map {
-            return self
-                .source_files("configmaps", &map.name, map.optional, map.items.as_deref(), mode)
-                .await;
+            let items = map.items.as_deref();
+            return self.source_files("configmaps", &map.name, map.optional, items, access).await;
         }
         if let Some(secret) = &source.secret {
-            return self
-                .source_files("secrets", &secret.name, secret.optional, secret.items.as_deref(), mode)
-                .await;
+            let items = secret.items.as_deref();
+            return self.source_files("secrets", &secret.name, secret.optional, items, access).await;
         }
         if let Some(fields) = &source.downward_api {
-            return self.fields(fields.items.as_deref().unwrap_or_default(), mode);
+            return self.fields(fields.items.as_deref().unwrap_or_default(), access);
         }
         if let Some(token) = &source.service_account_token {
-            return self.token(token, mode).await;
+            return self.token(token, access.for_credential(token.user)).await;
         }
-        Err(format!("volume {:?}: this type of projected source is not supported yet", self.volume))
+        if let Some(bundle) = &source.cluster_trust_bundle {
+            let file = access.for_credential(bundle.user).file(self.api.trust_bundles.anchors(bundle).await?);
+            return Ok(VolumeFiles::from([(path_in_volume(&bundle.path)?, file)]));
+        }
+        let Some(certificate) = &source.pod_certificate else { return Ok(VolumeFiles::new()) };
+        // Few pods need this large future.
+        Box::pin(self.certificate(certificate, index, access.for_credential(certificate.user))).await
     }
 
     async fn token(
         &self,
         projection: &ServiceAccountTokenProjection,
-        mode: u32,
+        access: FileAccess,
     ) -> Result<VolumeFiles, String> {
         let audience = projection.audience.as_deref().unwrap_or_default();
         let seconds = projection.expiration_seconds.unwrap_or(token::DEFAULT_SECONDS);
         let token = self.api.tokens.current(&self.bound.object, audience, seconds).await?;
-        Ok(VolumeFiles::from([(
-            path_in_volume(&projection.path)?,
-            VolumeFile { bytes: token.into_bytes(), mode },
-        )]))
+        Ok(VolumeFiles::from([(path_in_volume(&projection.path)?, access.file(token))]))
+    }
+
+    async fn certificate(
+        &self,
+        projection: &PodCertificateProjection,
+        index: usize,
+        access: FileAccess,
+    ) -> Result<VolumeFiles, String> {
+        let issued =
+            self.api.certificates.current(&self.bound.object, (self.volume, index), projection).await?;
+        let contents = [
+            (&projection.credential_bundle_path, format!("{}{}", issued.key, issued.chain)),
+            (&projection.key_path, issued.key),
+            (&projection.certificate_chain_path, issued.chain),
+        ];
+        let wanted = contents.into_iter().filter_map(|(path, text)| Some((path.as_deref()?, text)));
+        wanted.map(|(path, text)| Ok((path_in_volume(path)?, access.file(text)))).collect()
     }
 }
 
 /// Returns every entry under its key, or the selected items under their paths.
 fn select_items(
-    mut entries: SourceEntries,
+    entries: SourceEntries,
     items: Option<&[KeyToPath]>,
-    default_mode: u32,
+    access: FileAccess,
     optional: bool,
 ) -> Result<VolumeFiles, String> {
     let Some(items) = items.filter(|items| !items.is_empty()) else {
-        let file = |(key, bytes): (String, Vec<u8>)| {
-            Ok((path_in_volume(&key)?, VolumeFile { bytes, mode: default_mode }))
-        };
-        return entries.into_iter().map(file).collect();
+        return entries
+            .into_iter()
+            .map(|(key, bytes)| Ok((path_in_volume(&key)?, access.file(bytes))))
+            .collect();
     };
     let mut files = VolumeFiles::new();
     for item in items {
-        match entries.get_mut(&item.key) {
+        match entries.get(&item.key) {
             Some(bytes) => {
-                let mode = item.mode.map_or(default_mode, |item_mode| mode(Some(item_mode)));
-                files.insert(path_in_volume(&item.path)?, VolumeFile { bytes: bytes.clone(), mode });
+                files.insert(
+                    path_in_volume(&item.path)?,
+                    access.with(item.mode, item.user).file(bytes.clone()),
+                );
             }
             None if optional => {}
             None => return Err(format!("references non-existent config key: {}", item.key)),
@@ -193,7 +238,12 @@ fn path_in_volume(path: &str) -> Result<PathBuf, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::pod::volumes::atomic_writer::VolumeFile;
     use serde_json::json;
+
+    fn access() -> FileAccess {
+        FileAccess::DEFAULT.with(Some(0o640), None)
+    }
 
     fn entries() -> SourceEntries {
         [("a", "1"), ("b", "2")].map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec())).into()
@@ -201,17 +251,17 @@ mod tests {
 
     fn choose(items: serde_json::Value, optional: bool) -> Result<VolumeFiles, String> {
         let items: Vec<KeyToPath> = serde_json::from_value(items).expect("items");
-        select_items(entries(), Some(&items), 0o640, optional)
+        select_items(entries(), Some(&items), access(), optional)
     }
 
     fn file(path: &str, text: &str, mode: u32) -> (PathBuf, VolumeFile) {
-        (path.into(), VolumeFile { bytes: text.into(), mode })
+        (path.into(), VolumeFile { bytes: text.into(), mode, owner: None })
     }
 
     #[test]
     fn items_select_names_and_modes() {
         let both = VolumeFiles::from([file("a", "1", 0o640), file("b", "2", 0o640)]);
-        assert_eq!(select_items(entries(), None, 0o640, false), Ok(both));
+        assert_eq!(select_items(entries(), None, access(), false), Ok(both));
         let selected =
             choose(json!([{"key": "a", "path": "x/y"}, {"key": "b", "path": "b", "mode": 256}]), false);
         assert_eq!(selected, Ok(VolumeFiles::from([file("x/y", "1", 0o640), file("b", "2", 0o400)])));

@@ -10,16 +10,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
-use std::os::unix::fs::{PermissionsExt, chown, symlink};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Component, Path, PathBuf};
 
 use jiff::Timestamp;
+use nix::unistd::geteuid;
 
 /// A file in a volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct VolumeFile {
     pub(crate) bytes: Vec<u8>,
     pub(crate) mode: u32,
+    /// `None` for the agent's own user.
+    pub(crate) owner: Option<u32>,
 }
 
 /// The files of a volume by relative path.
@@ -64,8 +67,8 @@ fn unused_version_name(dir: &Path, now: Timestamp) -> String {
 fn write_file(path: &Path, file: &VolumeFile, group: Option<u32>) -> io::Result<()> {
     fs::create_dir_all(path.parent().unwrap_or(path))?;
     fs::write(path, &file.bytes)?;
-    if group.is_some() {
-        chown(path, None, group)?;
+    if group.is_some() || file.owner.is_some() {
+        chown(path, file.owner, group)?;
     }
     fs::set_permissions(path, fs::Permissions::from_mode(file.mode))
 }
@@ -80,7 +83,8 @@ fn read_files(dir: &Path, below: &Path) -> io::Result<VolumeFiles> {
             files.extend(read_files(dir, &path)?);
         } else {
             let bytes = fs::read(dir.join(&path))?;
-            files.insert(path, VolumeFile { bytes, mode: metadata.permissions().mode() & 0o7777 });
+            let owner = Some(metadata.uid()).filter(|uid| *uid != geteuid().as_raw());
+            files.insert(path, VolumeFile { bytes, mode: metadata.mode() & 0o7777, owner });
         }
     }
     Ok(files)
@@ -137,7 +141,7 @@ mod tests {
     fn files(all: &[(&str, &str, u32)]) -> VolumeFiles {
         all.iter()
             .map(|(path, text, mode)| {
-                (PathBuf::from(path), VolumeFile { bytes: text.as_bytes().into(), mode: *mode })
+                (PathBuf::from(path), VolumeFile { bytes: text.as_bytes().into(), mode: *mode, owner: None })
             })
             .collect()
     }

@@ -96,7 +96,7 @@ impl ServiceAccountVolume {
         let ca = &self.ca_certificate;
         let ca = std::fs::read(ca).map_err(|error| format!("{}: {error}", ca.display()))?;
         let namespace = bound.object.namespace().as_bytes().to_vec();
-        let file = |name: &str, bytes| (PathBuf::from(name), VolumeFile { bytes, mode: 0o644 });
+        let file = |name: &str, bytes| (PathBuf::from(name), VolumeFile { bytes, mode: 0o644, owner: None });
         Ok(VolumeFiles::from([
             file("token", token.into_bytes()),
             file("ca.crt", ca),

@@ -1,0 +1,131 @@
+//! One PodCertificateRequest: its key, its object and the signer's answer.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::PodCertificateProjection;
+use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use serde_json::{Value, json};
+use xebec_api::object::{self, Object};
+use xebec_api::time;
+use xebec_client::Client;
+use xebec_rpc::pinned;
+
+use super::token::service_account_name;
+
+const REQUESTS: (&str, &str) = ("certificates.k8s.io", "podcertificaterequests");
+
+/// A key and its certificates, both in PEM.
+#[derive(Clone)]
+pub(super) struct PodCredentials {
+    pub(super) key: String,
+    pub(super) chain: String,
+    pub(super) refresh_at: Timestamp,
+    pub(super) expires_at: Timestamp,
+}
+
+pub(super) enum SignerAnswer {
+    Missing,
+    /// The request no longer exists.
+    Deleted,
+    /// The request is denied or has failed, with the signer's words.
+    Refused(String),
+    Issued(PodCredentials),
+}
+
+/// A request in the API, and the key that it is for.
+pub(super) struct PendingRequest {
+    namespace: String,
+    name: String,
+    key: String,
+}
+
+impl PendingRequest {
+    /// Makes a key and requests a certificate for it.
+    ///
+    /// # Errors
+    /// The key type is not supported, or the API refuses the request.
+    pub(super) async fn create(
+        client: &Client,
+        pod: &Object,
+        projection: &PodCertificateProjection,
+    ) -> Result<Self, String> {
+        let (key, stub) = generate_key(&projection.key_type)?;
+        let name = format!("pod-{:.20}", pinned::hash(&stub));
+        let (node, account) = (pod.text(&["spec", "nodeName"]), service_account_name(pod));
+        let node_uid = read_uid(client, "nodes", "", node).await?;
+        let account_uid = read_uid(client, "serviceaccounts", pod.namespace(), account).await?;
+        let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()});
+        let request = Object::from_typed(&json!({
+            "apiVersion": "certificates.k8s.io/v1", "kind": "PodCertificateRequest",
+            "metadata": {"name": name, "namespace": pod.namespace(), "ownerReferences": [owner]},
+            "spec": {
+                "signerName": projection.signer_name, "stubPKCS10Request": STANDARD.encode(stub),
+                "podName": pod.name(), "podUID": pod.uid(), "nodeName": node, "nodeUID": node_uid,
+                "serviceAccountName": account, "serviceAccountUID": account_uid,
+                "maxExpirationSeconds": projection.max_expiration_seconds,
+                "unverifiedUserAnnotations": projection.user_annotations,
+            },
+        }));
+        client.create(REQUESTS, &request).await.map_err(|error| error.message)?;
+        Ok(Self { namespace: pod.namespace().to_owned(), name, key })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// # Errors
+    /// The request cannot be read.
+    pub(super) async fn read_answer(&self, client: &Client) -> Result<SignerAnswer, String> {
+        let found =
+            client.find(REQUESTS, &self.namespace, &self.name).await.map_err(|error| error.message)?;
+        Ok(found.map_or(SignerAnswer::Deleted, |request| self.parse_answer(&request)))
+    }
+
+    fn parse_answer(&self, request: &Object) -> SignerAnswer {
+        // The API server allows one condition: Issued, Denied or Failed.
+        let Some(verdict) = object::list(request, &["status", "conditions"]).next() else {
+            return SignerAnswer::Missing;
+        };
+        let text = |field| verdict.get(field).and_then(Value::as_str).unwrap_or_default();
+        let read_time = |field| time::parse(request.text(&["status", field]));
+        match (text("type"), read_time("beginRefreshAt"), read_time("notAfter")) {
+            ("Issued", Some(refresh_at), Some(expires_at)) => {
+                let chain = request.text(&["status", "certificateChain"]).to_owned();
+                SignerAnswer::Issued(PodCredentials { key: self.key.clone(), chain, refresh_at, expires_at })
+            }
+            (kind, ..) => SignerAnswer::Refused(format!("{kind}, {}: {}", text("reason"), text("message"))),
+        }
+    }
+}
+
+async fn read_uid(
+    client: &Client,
+    plural: &'static str,
+    namespace: &str,
+    name: &str,
+) -> Result<String, String> {
+    let object = client.get(("", plural), namespace, name).await.map_err(|error| error.message)?;
+    Ok(object.uid().to_owned())
+}
+
+/// Returns a new key in PEM, and a PKCS #10 request without names that proves its possession.
+fn generate_key(key_type: &str) -> Result<(String, Vec<u8>), String> {
+    let algorithm = match key_type {
+        "ECDSAP256" => &rcgen::PKCS_ECDSA_P256_SHA256,
+        "ECDSAP384" => &rcgen::PKCS_ECDSA_P384_SHA384,
+        "ED25519" => &rcgen::PKCS_ED25519,
+        // ring cannot generate the others.
+        _ => {
+            return Err(format!(
+                "keyType {key_type:?} is not supported: use ECDSAP256, ECDSAP384 or ED25519"
+            ));
+        }
+    };
+    let key = KeyPair::generate_for(algorithm).map_err(|error| error.to_string())?;
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    let stub = params.serialize_request(&key).map_err(|error| error.to_string())?;
+    Ok((key.serialize_pem(), stub.der().to_vec()))
+}

@@ -1,0 +1,85 @@
+//! The trust anchors of ClusterTrustBundles, for projected volumes. The node watches the bundles from the
+//! first pod on that needs one, so containers restart without a master.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use k8s_openapi::api::core::v1::ClusterTrustBundleProjection;
+use pem::{EncodeConfig, LineEnding, Pem};
+use tokio::time::timeout;
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_client::{Cache, CacheSelection, Client};
+
+const BUNDLES: (&str, &str) = ("certificates.k8s.io", "clustertrustbundles");
+/// How long a start waits for the first list.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Reads the ClusterTrustBundles of the cluster.
+pub(super) struct TrustBundles {
+    client: Client,
+    cache: OnceLock<Arc<Cache>>,
+}
+
+impl TrustBundles {
+    pub(super) fn new(client: Client) -> Self {
+        Self { client, cache: OnceLock::new() }
+    }
+
+    /// The certificates of the selected bundles in PEM, sorted and each once.
+    ///
+    /// # Errors
+    /// The bundles cannot be read, or none matches a projection that is not optional.
+    pub(super) async fn anchors(&self, projection: &ClusterTrustBundleProjection) -> Result<Vec<u8>, String> {
+        let start = || Cache::start(self.client.clone(), CacheSelection::all(BUNDLES)).0;
+        let cache = self.cache.get_or_init(start);
+        if timeout(SYNC_TIMEOUT, cache.synced()).await != Ok(true) {
+            return Err("no master lists the ClusterTrustBundles: check that all masters are upgraded".into());
+        }
+        let selected = select(cache, projection);
+        if selected.is_empty() && projection.optional != Some(true) {
+            return Err(describe_missing(projection));
+        }
+        Ok(merge(&selected).into_bytes())
+    }
+}
+
+/// A signer without a label selector selects nothing.
+fn select(cache: &Cache, projection: &ClusterTrustBundleProjection) -> Vec<Arc<Object>> {
+    if let Some(name) = &projection.name {
+        return Vec::from_iter(cache.get("", name));
+    }
+    let (Some(signer), Some(selector)) = (&projection.signer_name, &projection.label_selector) else {
+        return Vec::new();
+    };
+    let selector = LabelSelector::from_object(&Object::from_typed(selector).into_value());
+    let mut bundles = cache.list();
+    bundles.retain(|bundle| bundle.text(&["spec", "signerName"]) == signer && selector.matches(bundle));
+    bundles
+}
+
+fn describe_missing(projection: &ClusterTrustBundleProjection) -> String {
+    let signer = projection.signer_name.as_deref().unwrap_or_default();
+    match &projection.name {
+        Some(name) => format!("ClusterTrustBundle {name:?} not found: create it, or set optional"),
+        None => format!(
+            "no ClusterTrustBundle of the signer {signer:?} matches the labelSelector: \
+             use `labelSelector: {{}}` for all of them, or set optional"
+        ),
+    }
+}
+
+fn merge(bundles: &[Arc<Object>]) -> String {
+    let anchors: BTreeSet<Vec<u8>> = bundles
+        .iter()
+        // The API server has checked the text.
+        .filter_map(|bundle| {
+            xebec_api::pem::certificates(bundle.text(&["spec", "trustBundle"]).as_bytes()).ok()
+        })
+        .flatten()
+        .map(|anchor| anchor.to_vec())
+        .collect();
+    let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
+    anchors.into_iter().map(|anchor| pem::encode_config(&Pem::new("CERTIFICATE", anchor), config)).collect()
+}
