@@ -3,12 +3,11 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::{self, Object};
+use xebec_api::well_known::MIRROR_POD;
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::codec;
-
-const MIRROR_POD: &str = "kubernetes.io/config.mirror";
 
 /// Refuses a node's PodCertificateRequest that does not match one of its pods.
 pub(crate) fn check(admission: &AdmissionContext<'_>, request: &Object) -> Result<(), ApiError> {
