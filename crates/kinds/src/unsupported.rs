@@ -1,13 +1,14 @@
 //! The kinds and fields that have an effect in this cluster.
 //!
 //! The others are stored and returned as in Kubernetes, and the sender gets a warning. The table is
-//! in `kinds`, `pod_fields` and `fields`. To implement a field, remove its row. A test walks the
-//! API's schema and fails for a field that the table does not cover.
+//! in `kinds`, `pod_fields`, `storage_fields` and `fields`. To implement a field, remove its row. A test
+//! walks the API's schema and fails for a field that the table does not cover.
 
 mod fields;
 mod kinds;
 mod pod_fields;
 mod search;
+mod storage_fields;
 #[cfg(test)]
 mod tests;
 
@@ -20,22 +21,23 @@ use crate::resource::Resource;
 
 /// Which fields of the listed types are supported.
 struct TypeSupport {
-    /// Names of types in the schema table without the prefix `api.`. A map with rules for its keys is
-    /// listed as `TYPE.FIELD`.
+    /// Names of types in the schema table without the prefix `api.`.
     types: &'static str,
     /// Fields that are supported, including all fields below them.
     supported: &'static str,
     /// Partly supported fields. Their types have their own rows.
     partial: &'static str,
-    /// Fields without effect.
-    ignored: &'static [UnsupportedFields],
+    /// Fields that are refused or have no effect.
+    unsupported: &'static [UnsupportedFields],
 }
 
-/// Fields that have no effect.
+/// Fields that the cluster does not honor.
 struct UnsupportedFields {
     fields: &'static str,
     /// The values that cause a warning.
     values: ReportedValues,
+    /// The verb of the warning.
+    outcome: &'static str,
     /// What happens instead, or what to use.
     reason: &'static str,
 }
@@ -54,7 +56,12 @@ enum ReportedValues {
 }
 
 const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values, reason }
+    UnsupportedFields { fields, values, outcome: "has no effect", reason }
+}
+
+/// Fields that are stored, and that the node or controller then refuses to act on.
+const fn refused(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
+    UnsupportedFields { fields, values, outcome: "is not supported", reason }
 }
 
 /// The level of support for a field.
@@ -91,14 +98,18 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
 /// The row of a type.
 fn find_row(type_name: &str) -> Option<&'static TypeSupport> {
     let name = type_name.strip_prefix("api.").unwrap_or(type_name);
-    pod_fields::ROWS.iter().chain(fields::ROWS).find(|row| has_word(row.types, name))
+    all_rows().find(|row| has_word(row.types, name))
+}
+
+fn all_rows() -> impl Iterator<Item = &'static TypeSupport> {
+    pod_fields::ROWS.iter().chain(fields::ROWS).chain(storage_fields::ROWS)
 }
 
 impl TypeSupport {
     /// The level of support for a field, or `None` if the row does not list it.
     fn field_support(&self, field: &str) -> Option<FieldSupport> {
-        if let Some(ignored) = self.ignored.iter().find(|ignored| has_word(ignored.fields, field)) {
-            return Some(FieldSupport::Unsupported(ignored));
+        if let Some(entry) = self.unsupported.iter().find(|entry| has_word(entry.fields, field)) {
+            return Some(FieldSupport::Unsupported(entry));
         }
         if has_word(self.partial, field) {
             return Some(FieldSupport::Partial);

@@ -1,7 +1,7 @@
-//! The fields of partly supported kinds, except pods.
+//! The fields of partly supported kinds, except pods, volumes and devices.
 
 use super::ReportedValues::{AllBut, Never, NonZero, Only};
-use super::{TypeSupport, ignored};
+use super::{TypeSupport, ignored, refused};
 
 pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
@@ -10,50 +10,51 @@ pub(super) const ROWS: &[TypeSupport] = &[
             apps.v1.DaemonSet apps.v1.Deployment apps.v1.ReplicaSet certificates.v1.CertificateSigningRequest",
         supported: "",
         partial: "spec",
-        ignored: &[],
+        unsupported: &[],
     },
-    TypeSupport { types: "core.v1.PodTemplate", supported: "", partial: "template", ignored: &[] },
+    TypeSupport { types: "core.v1.PodTemplate", supported: "", partial: "template", unsupported: &[] },
     TypeSupport {
         types: "apps.v1.DaemonSetSpec",
         supported: "minReadySeconds revisionHistoryLimit selector updateStrategy",
         partial: "template",
-        ignored: &[],
+        unsupported: &[],
     },
-    TypeSupport { types: "apps.v1.StatefulSet", supported: "", partial: "spec", ignored: &[] },
+    TypeSupport { types: "apps.v1.StatefulSet", supported: "", partial: "spec", unsupported: &[] },
     TypeSupport {
         types: "apps.v1.StatefulSetSpec",
         supported: "\
             minReadySeconds ordinals persistentVolumeClaimRetentionPolicy podManagementPolicy replicas \
-            revisionHistoryLimit selector serviceName updateStrategy",
+            revisionHistoryLimit selector serviceName updateStrategy volumeClaimTemplates",
         partial: "template",
-        ignored: &[ignored(
-            "volumeClaimTemplates",
-            NonZero,
-            "its claims get no volumes, and pods that mount them wait",
-        )],
+        unsupported: &[],
     },
     TypeSupport {
         types: "apps.v1.DeploymentSpec",
         supported: "\
             minReadySeconds paused progressDeadlineSeconds replicas revisionHistoryLimit selector strategy",
         partial: "template",
-        ignored: &[],
+        unsupported: &[],
     },
     TypeSupport {
         types: "apps.v1.ReplicaSetSpec core.v1.ReplicationControllerSpec",
         supported: "minReadySeconds replicas selector",
         partial: "template",
-        ignored: &[],
+        unsupported: &[],
     },
-    TypeSupport { types: "batch.v1.CronJob batch.v1.Job", supported: "", partial: "spec", ignored: &[] },
-    TypeSupport { types: "batch.v1.JobTemplateSpec", supported: "metadata", partial: "spec", ignored: &[] },
+    TypeSupport { types: "batch.v1.CronJob batch.v1.Job", supported: "", partial: "spec", unsupported: &[] },
+    TypeSupport {
+        types: "batch.v1.JobTemplateSpec",
+        supported: "metadata",
+        partial: "spec",
+        unsupported: &[],
+    },
     TypeSupport {
         types: "batch.v1.CronJobSpec",
         supported: "\
             concurrencyPolicy failedJobsHistoryLimit schedule startingDeadlineSeconds \
             successfulJobsHistoryLimit suspend timeZone",
         partial: "jobTemplate",
-        ignored: &[],
+        unsupported: &[],
     },
     TypeSupport {
         types: "batch.v1.JobSpec",
@@ -62,7 +63,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             manualSelector maxFailedIndexes parallelism podFailurePolicy podReplacementPolicy selector \
             successPolicy suspend ttlSecondsAfterFinished",
         partial: "template",
-        ignored: &[ignored("scheduling", NonZero, "each pod is scheduled on its own")],
+        unsupported: &[ignored("scheduling", NonZero, "each pod is scheduled on its own")],
     },
     // As in Kubernetes, `loadBalancerIP` is for load balancers that can choose their address.
     TypeSupport {
@@ -72,7 +73,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             loadBalancerClass loadBalancerIP loadBalancerSourceRanges publishNotReadyAddresses selector \
             sessionAffinity sessionAffinityConfig type",
         partial: "ports",
-        ignored: &[
+        unsupported: &[
             ignored("allocateLoadBalancerNodePorts", Only("false"), "the Service still gets node ports"),
             ignored("healthCheckNodePort", NonZero, "nodes do not serve health checks on this port"),
             ignored("ipFamilies", AllBut("IPv4"), "Services have IPv4 addresses only"),
@@ -84,25 +85,29 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.ServicePort",
         supported: "appProtocol name nodePort port targetPort",
         partial: "",
-        ignored: &[ignored("protocol", AllBut("TCP UDP"), "Services forward TCP and UDP only")],
+        unsupported: &[ignored("protocol", AllBut("TCP UDP"), "Services forward TCP and UDP only")],
     },
     TypeSupport {
         types: "node.v1.RuntimeClass",
         supported: "overhead scheduling",
         partial: "",
-        ignored: &[ignored("handler", AllBut("runc"), "nodes have only runc, and pods of this class wait")],
+        unsupported: &[refused(
+            "handler",
+            AllBut("runc"),
+            "nodes have only runc, and pods of this class wait",
+        )],
     },
     TypeSupport {
         types: "core.v1.ServiceAccount",
         supported: "automountServiceAccountToken imagePullSecrets secrets",
         partial: "",
-        ignored: &[],
+        unsupported: &[],
     },
     TypeSupport {
         types: "core.v1.NodeSpec",
         supported: "podCIDR podCIDRs providerID taints unschedulable",
         partial: "",
-        ignored: &[
+        unsupported: &[
             ignored("configSource externalID", NonZero, "Kubernetes no longer uses it"),
             ignored("podPreemptionPolicy", Never, "a resize never preempts pods"),
         ],
@@ -111,12 +116,12 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "scheduling.v1.PriorityClass",
         supported: "description globalDefault preemptionPolicy value",
         partial: "",
-        ignored: &[],
+        unsupported: &[],
     },
     TypeSupport {
         types: "certificates.v1.CertificateSigningRequestSpec",
         supported: "expirationSeconds extra groups request signerName uid usages username",
         partial: "",
-        ignored: &[],
+        unsupported: &[],
     },
 ];

@@ -1,4 +1,4 @@
-//! The kinds that are fully supported, and those that have no effect. `fields` and `pod_fields`
+//! The kinds that are fully supported, and those that have no effect. The sibling modules
 //! list the fields of the others.
 
 /// Kinds that the cluster acts on, in all of their fields.
@@ -12,26 +12,14 @@ pub(super) const SUPPORTED: &str = "\
     ValidatingWebhookConfiguration ValidatingAdmissionPolicy ValidatingAdmissionPolicyBinding \
     SelfSubjectReview TokenReview TokenRequest \
     LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview \
+    HorizontalPodAutoscaler ServiceCIDR IPAddress StorageVersionMigration \
+    PersistentVolumeClaim StorageClass VolumeAttributesClass CSINode CSIStorageCapacity VolumeAttachment \
+    ResourceClaim ResourceClaimTemplate ResourceSlice \
     APIService Binding Eviction";
 
 /// Kinds that only need to be stored, as in Kubernetes.
 pub(super) const PLAIN_DATA: &str = "ControllerRevision Event Lease";
 
 /// Kinds without effect, and the reason.
-pub(super) const IGNORED: &[(&str, &str)] = &[
-    ("NetworkPolicy", "it is not enforced, so all traffic is allowed"),
-    ("HorizontalPodAutoscaler", "workloads are not scaled automatically"),
-    ("PersistentVolumeClaim", "it gets no volume, and pods that mount it wait"),
-    ("PersistentVolume", "no claim is bound to it"),
-    ("StorageClass VolumeAttributesClass", "no volumes are provisioned"),
-    ("CSIDriver CSINode CSIStorageCapacity VolumeAttachment", "no CSI driver is called"),
-    (
-        "StorageVersionMigration",
-        "no objects are rewritten; an update stores an object in the present version",
-    ),
-    (
-        "DeviceClass DeviceTaintRule ResourceClaim ResourceClaimTemplate ResourceSlice",
-        "no devices are allocated",
-    ),
-    ("ServiceCIDR IPAddress", "Service addresses come from the range in the masters' configuration"),
-];
+pub(super) const IGNORED: &[(&str, &str)] =
+    &[("NetworkPolicy", "it is not enforced, so all traffic is allowed")];

@@ -34,16 +34,12 @@ impl UnsupportedFieldSearch {
             }
             let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
             match row.field_support(name) {
-                Some(FieldSupport::Unsupported(ignored)) if ignored.values.include(value) => {
-                    self.add(&path, ignored.reason);
+                Some(FieldSupport::Unsupported(entry)) if entry.values.include(value) => {
+                    self.warnings.push(format!("{path} {}: {}", entry.outcome, entry.reason));
                 }
                 Some(FieldSupport::Partial) => {
                     let Some(field) = schema.field(name) else { continue };
-                    if let Shape::Map(_) = field.shape {
-                        self.visit_keys(&format!("{}.{name}", schema.name), value, before, &path);
-                    } else {
-                        self.visit(&field.shape, value, before, &path);
-                    }
+                    self.visit(&field.shape, value, before, &path);
                 }
                 _ => {}
             }
@@ -67,23 +63,5 @@ impl UnsupportedFieldSearch {
             }
             _ => {}
         }
-    }
-
-    /// Visits a map whose keys have a row.
-    fn visit_keys(&mut self, row_name: &str, new: &Value, old: Option<&Value>, path: &str) {
-        let Some(row) = find_row(row_name) else { return };
-        for (key, value) in new.as_object().into_iter().flatten() {
-            let is_new = old.and_then(|old| old.get(key)) != Some(value);
-            if let Some(FieldSupport::Unsupported(ignored)) = row.field_support(key)
-                && is_new
-                && ignored.values.include(value)
-            {
-                self.add(&format!("{path}[{key}]"), ignored.reason);
-            }
-        }
-    }
-
-    fn add(&mut self, path: &str, reason: &str) {
-        self.warnings.push(format!("{path} has no effect: {reason}"));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use expect_test::{Expect, expect};
 use serde_json::{Value, json};
-use xebec_schema::schema_table::{Shape, TypeSchema};
+use xebec_schema::schema_table::TypeSchema;
 
 use super::*;
 use crate::resource_table;
@@ -40,18 +40,17 @@ impl SchemaWalk {
             if !has_word(row.partial, field.name) {
                 continue;
             }
-            match (&field.shape, field.shape.reference().and_then(schema_table::get)) {
-                (Shape::Map(_), _) => drop(self.visited.insert(format!("{name}.{}", field.name))),
-                (_, Some(schema)) => self.visit(schema),
-                (_, None) => self.problems.push(format!("{name}.{} has no nested fields", field.name)),
+            match field.shape.reference().and_then(schema_table::get) {
+                Some(schema) => self.visit(schema),
+                None => self.problems.push(format!("{name}.{} has no nested fields", field.name)),
             }
         }
     }
 }
 
 fn listed_fields(row: &TypeSupport) -> impl Iterator<Item = &'static str> {
-    let ignored = row.ignored.iter().map(|ignored| ignored.fields);
-    [row.supported, row.partial].into_iter().chain(ignored).flat_map(str::split_ascii_whitespace)
+    let unsupported = row.unsupported.iter().map(|entry| entry.fields);
+    [row.supported, row.partial].into_iter().chain(unsupported).flat_map(str::split_ascii_whitespace)
 }
 
 #[test]
@@ -75,10 +74,10 @@ fn every_field_is_listed_once() {
     }
     assert_eq!(walk.problems, [""; 0]);
 
-    for row in pod_fields::ROWS.iter().chain(fields::ROWS) {
+    for row in all_rows() {
         for name in row.types.split_ascii_whitespace() {
             assert!(walk.visited.contains(name), "{name}: not reachable from any kind");
-            let Some(schema) = schema_table::get(&format!("api.{name}")) else { continue };
+            let schema = schema_table::get(&format!("api.{name}")).expect("it was visited");
             for word in listed_fields(row) {
                 assert!(schema.field(word).is_some(), "{name} has no field {word}");
             }
@@ -109,7 +108,7 @@ fn only_a_handler_that_nodes_lack_causes_a_warning() {
     );
 }
 
-/// A pod with many fields without effect.
+/// A pod with many rare fields.
 fn pod() -> Value {
     json!({"spec": {
         "shareProcessNamespace": true, "setHostnameAsFQDN": true,
