@@ -104,7 +104,7 @@ fn only_a_handler_that_nodes_lack_causes_a_warning() {
     check(
         "runtimeclasses",
         json!({"handler": "runsc"}),
-        &expect!["handler has no effect: nodes have only runc, and pods of this class wait"],
+        &expect!["handler is not supported: nodes have only runc, and pods of this class wait"],
     );
 }
 
@@ -141,26 +141,11 @@ fn unsupported_pod_fields_cause_warnings() {
         "pods",
         pod(),
         &expect![[r#"
-        spec.containers[0].env[0].valueFrom.fileKeyRef has no effect: variables are not read from files, and the container waits
-        spec.containers[0].lifecycle.preStop.tcpSocket has no effect: TCP hooks are not supported; use exec or httpGet
-        spec.containers[0].lifecycle.stopSignal has no effect: a container gets the stop signal of its image
-        spec.containers[0].resizePolicy[0].restartPolicy has no effect: containers are not resized while they run
-        spec.containers[0].resources.claims has no effect: no devices are allocated
-        spec.containers[0].resources.limits[ephemeral-storage] has no effect: the limit is not enforced
-        spec.containers[0].securityContext.procMount has no effect: the default paths in /proc stay masked
-        spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
-        spec.containers[0].volumeDevices has no effect: the container gets no block devices
-        spec.containers[0].volumeMounts[0].mountPropagation has no effect: the container's mounts do not propagate to the node
-        spec.ephemeralContainers has no effect: ephemeral containers are not started
-        spec.initContainers[0].restartPolicyRules has no effect: only restartPolicy applies
-        spec.resourceClaims has no effect: no devices are allocated
-        spec.securityContext.windowsOptions has no effect: every node runs Linux
-        spec.setHostnameAsFQDN has no effect: the pod's host name has no domain
-        spec.shareProcessNamespace has no effect: each container has its own PID namespace
-        spec.volumes[0].nfs has no effect: volumes of this kind are not mounted, and the pod waits
-        spec.volumes[1].emptyDir.medium has no effect: the volume is on the node's disk
-        spec.volumes[2].projected.sources[0].podCertificate.keyType has no effect: nodes make only ECDSAP256, ECDSAP384 and ED25519 keys, and the pod waits
-        spec.volumes[3].gitRepo has no effect: Kubernetes has removed this volume type, and the pod waits"#]],
+            spec.containers[0].lifecycle.preStop.tcpSocket is not supported: the hook fails, as in Kubernetes; use exec or httpGet
+            spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
+            spec.securityContext.windowsOptions has no effect: every node runs Linux
+            spec.volumes[2].projected.sources[0].podCertificate.keyType is not supported: the pod waits; use ECDSAP256, ECDSAP384 or ED25519
+            spec.volumes[3].gitRepo is not supported: the pod waits; clone in an init container"#]],
     );
 }
 

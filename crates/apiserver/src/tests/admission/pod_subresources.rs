@@ -95,9 +95,9 @@ async fn ephemeral_containers_are_only_added() {
         log += &outcome(&api, EPHEMERAL, spec).await;
     }
     expect![[r#"
-        generation 2 ["spec.ephemeralContainers has no effect: ephemeral containers are not started"]
         generation 2 []
-        generation 3 ["spec.ephemeralContainers has no effect: ephemeral containers are not started"]
+        generation 2 []
+        generation 3 []
         Pod "web" is invalid: spec.ephemeralContainers: Forbidden: existing ephemeral containers "a" may not be changed
         Pod "web" is invalid: spec.ephemeralContainers: Forbidden: existing ephemeral containers "a" may not be removed
         Pod "web" is invalid: spec.ephemeralContainers[0].name: Duplicate value: "main"

@@ -56,5 +56,17 @@ fn trust_bundles_and_certificates_are_checked() {
             {"podCertificate": {"signerName": "a", "keyType": "DSA", "maxExpirationSeconds": 3599, "userAnnotations": {"k": ""}}},
             {"podCertificate": {"signerName": "kubernetes.io/b", "keyType": "ED25519", "keyPath": "e",
                 "certificateChainPath": "e", "maxExpirationSeconds": 86401}}]}}]}));
-    expect![[r#""#]].assert_eq(&create_errors(&pod).replace("spec.volumes[0].projected.", ""));
+    expect![[r#"
+        defaultUser: Invalid value: -1: must be between 0 and 2147483647, inclusive
+        sources[1].clusterTrustBundle.labelSelector: Forbidden: labelSelector must be unset if name is specified
+        sources[1].clusterTrustBundle.path: Invalid value: "/b": must be a relative path
+        sources[2].clusterTrustBundle: Required value: either name or signerName must be specified
+        sources[4].podCertificate.signerName: Invalid value: "a": must be a fully qualified domain and path of the form 'example.com/signer-name'
+        sources[4].podCertificate.keyType: Unsupported value: "DSA": supported values: "RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"
+        sources[4].podCertificate.userAnnotations[k]: Forbidden: the key must have a domain as its prefix, such as "example.com/role"
+        sources[4].podCertificate.maxExpirationSeconds: Invalid value: 3599: if provided, maxExpirationSeconds must be >= 3600
+        sources[4].podCertificate: Required value: specify at least one of credentialBundlePath, keyPath, and certificateChainPath
+        sources[5].podCertificate.maxExpirationSeconds: Invalid value: 86401: if provided, maxExpirationSeconds must be <= 86400
+        sources[5].podCertificate.certificateChainPath: Invalid value: "e": conflicting duplicate paths
+    "#]].assert_eq(&create_errors(&pod).replace("spec.volumes[0].projected.", ""));
 }
