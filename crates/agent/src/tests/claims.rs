@@ -206,6 +206,23 @@ async fn first_writer_of_a_local_volume_sets_its_group() {
     cluster.stop().await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn exclusive_volume_passes_to_the_next_pod_only_after_the_first() {
+    let cluster = TestCluster::start().await;
+    let folder = cluster.config.data_dir.join("pki");
+    put_bound_claim(
+        &cluster,
+        "data",
+        json!({"local": {"path": folder}, "accessModes": ["ReadWriteOncePod"]}),
+    );
+    run_pod(&cluster, spec_with_claim("data")).await;
+    cluster.bind("b", spec_with_claim("data"));
+    until_refused(&cluster, "b", "whose access mode is ReadWriteOncePod").await;
+    delete_pod(&cluster, "a").await;
+    cluster.until_running("b").await;
+    cluster.stop().await;
+}
+
 /// NFS takes the same way through the host's `mount`. Time is real, because a program runs.
 #[tokio::test]
 async fn mount_options_take_effect_and_the_unmount_keeps_the_data() {

@@ -59,6 +59,29 @@ fn volumes_in_use(cluster: &TestCluster) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
+async fn csi_node_follows_the_registration_socket() {
+    let Some((cluster, driver, _tasks)) = start(json!({})).await else { return };
+    let drivers = |cluster: &TestCluster| {
+        stored(cluster, "storage.k8s.io/csinodes", "", "n1")["spec"]["drivers"].clone()
+    };
+    let metadata = |cluster: &TestCluster| stored(cluster, "nodes", "", "n1")["metadata"].clone();
+    cluster.until("a label", |cluster| metadata(cluster)["labels"]["example.com/rack"] == "r7").await;
+    let entry = json!({"name": DRIVER, "nodeID": "host-1", "topologyKeys": ["example.com/rack"], "allocatable": {"count": 9}});
+    assert_eq!(drivers(&cluster), json!([entry]));
+    assert_eq!(
+        metadata(&cluster)["annotations"]["csi.volume.kubernetes.io/nodeid"],
+        r#"{"disks.example.com":"host-1"}"#
+    );
+
+    fs::remove_file(driver.registration_socket()).expect("removed");
+    cluster.until("no driver", |cluster| drivers(cluster) == json!([])).await;
+    cluster.bind("a", spec_with_claim("data"));
+    until_refused(&cluster, "a", "is not registered on this node").await;
+    delete_pod(&cluster, "a").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn volume_is_attached_staged_and_published_and_the_last_pod_unstages_it() {
     let Some((cluster, driver, _tasks)) = start(json!({"podInfoOnMount": true})).await else { return };
     let mut spec = spec_with_claim("data");

@@ -13,7 +13,7 @@ mod node_fields;
 pub(super) mod records;
 pub(super) mod request;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use k8s_openapi::api::core::v1::Volume;
 use xebec_client::Client;
@@ -44,6 +44,8 @@ pub(crate) struct ExternalVolumes {
     local_path: LocalPathRoot,
     pub(super) records: Arc<VolumeRecords>,
     csi: CsiVolumes,
+    /// Of two pods that set up an exclusive volume at once, only one may finish.
+    ready_lock: Mutex<()>,
 }
 
 impl ExternalVolumes {
@@ -52,7 +54,15 @@ impl ExternalVolumes {
         let kubelet_dir = data_dir.kubelet_dir();
         let csi = CsiVolumes::new(node_name, client.clone(), kubelet_dir.clone(), records.clone(), tokens);
         let local_path = LocalPathRoot::new(data_dir);
-        Self { node_name: node_name.to_owned(), client, kubelet_dir, local_path, records, csi }
+        Self {
+            node_name: node_name.to_owned(),
+            client,
+            kubelet_dir,
+            local_path,
+            records,
+            csi,
+            ready_lock: Mutex::default(),
+        }
     }
 
     /// The handler that registers CSI drivers.
@@ -68,6 +78,7 @@ impl ExternalVolumes {
         }
         let request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
         request.check_node(&self.client, &self.node_name).await?;
+        self.check_sole_user(&request)?;
         self.release_if_replaced(&request).await?;
         let (record, gets_group) = match request.csi_driver() {
             Some(_) => self.csi.set_up(&request).await?,
@@ -76,7 +87,20 @@ impl ExternalVolumes {
         if gets_group && !record.read_only && !record.is_block {
             ownership::assign_volume(&record.path, &bound.pod).await?;
         }
+        let _turn = self.ready_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        self.check_sole_user(&request)?;
         self.records.mark_ready(uid, name)
+    }
+
+    /// The scheduler does not see pods that name their node, or that were deleted by force and still run.
+    fn check_sole_user(&self, request: &VolumeRequest) -> Result<(), String> {
+        let is_exclusive = request.spec_list("accessModes").iter().any(|mode| mode == "ReadWriteOncePod");
+        if is_exclusive && !self.records.other_users(request.pod.uid(), request.volume.uid())?.is_empty() {
+            return Err(
+                "another pod on this node uses the volume, whose access mode is ReadWriteOncePod".to_owned()
+            );
+        }
+        Ok(())
     }
 
     /// A claim whose finalizer was removed by hand can return with another volume.
@@ -99,8 +123,7 @@ impl ExternalVolumes {
             let describe = |cause| format!("UnmountVolume.TearDown failed for volume {name:?} : {cause}");
             outcome = outcome.and(released.map_err(describe));
         }
-        self.records.remove_pod_if_empty(uid);
-        outcome
+        outcome.and_then(|()| self.records.remove_pod(uid))
     }
 
     async fn release_volume(&self, uid: &str, name: &str, record: VolumeRecord) -> Result<(), String> {

@@ -42,20 +42,9 @@ impl ExternalVolumes {
             mount.mount_at(&record.path).await?;
         }
         // As in Kubernetes, a second pod does not take the files from the group of the first.
-        let gets_group = is_local && !self.is_ready_elsewhere(&record)?;
+        let gets_group =
+            is_local && self.records.other_users(uid, volume.uid())?.iter().all(|other| other.read_only);
         Ok((record, gets_group))
-    }
-
-    fn is_ready_elsewhere(&self, record: &VolumeRecord) -> Result<bool, String> {
-        for uid in self.records.pods()? {
-            for (name, other) in self.records.list_pod(&uid)? {
-                let is_writer = other.volume_uid == record.volume_uid && !other.read_only;
-                if is_writer && self.records.get_ready(&uid, &name)?.is_some() {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
     }
 
     fn find_source<'a>(&self, request: &'a VolumeRequest) -> Result<HostSource<'a>, String> {

@@ -118,9 +118,10 @@ impl VolumeRecords {
         Ok(())
     }
 
-    pub(super) fn remove_pod_if_empty(&self, uid: &str) {
-        // An error means that a record is left, or that the pod has none.
-        let _ = fs::remove_dir(self.root.join(uid));
+    /// Removes the folder of a pod that has no records, with what an interrupted write has left.
+    pub(super) fn remove_pod(&self, uid: &str) -> Result<(), String> {
+        let folder = self.root.join(uid);
+        unless_missing(&folder, fs::remove_dir_all(&folder)).map(drop)
     }
 
     /// The UIDs of the pods that have records.
@@ -135,6 +136,19 @@ impl VolumeRecords {
             records.extend(self.get(uid, name)?.map(|record| (name.to_owned(), record)));
         }
         Ok(records)
+    }
+
+    /// The records of the other pods for which a PersistentVolume is set up.
+    pub(super) fn other_users(&self, uid: &str, volume_uid: &str) -> Result<Vec<VolumeRecord>, String> {
+        let mut users = Vec::new();
+        for other in self.pods()?.iter().filter(|other| *other != uid) {
+            for (name, record) in self.list_pod(other)? {
+                if record.volume_uid == volume_uid && self.file(other, &name, "ready").exists() {
+                    users.push(record);
+                }
+            }
+        }
+        Ok(users)
     }
 
     /// The records of all pods.
