@@ -7,11 +7,14 @@
 //!                                           └─► shortage ─► pod usage ─► victim, rank (pure) ─► pod worker
 //! ```
 //!
-//! The pressure is forgotten when the agent ends, as in the kubelet.
+//! The pressure is forgotten when the agent ends, as in the kubelet. A pod that exceeds its own
+//! `ephemeral-storage` limit is evicted without any pressure.
 
+mod limit_loop;
 mod monitor;
 mod pod_usage;
 mod rank;
+mod storage_limits;
 mod victim;
 
 use std::collections::BTreeSet;
@@ -25,6 +28,7 @@ use xebec_api::pod::is_terminal;
 use xebec_client::Cache;
 use xebec_runtime::Runtime;
 
+use self::limit_loop::StorageLimitLoop;
 use self::monitor::{PressureMonitor, ResourceShortage};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
@@ -32,12 +36,12 @@ use crate::node::eviction_signal::StarvedResource;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::host_resources::HostMonitor;
 use crate::node::pressure::NodePressure;
-use crate::pod::container_run::is_running;
-use crate::pod::model::EvictionVictim;
+use crate::pod::container_run::has_running_containers;
+use crate::pod::model::{EvictionCause, EvictionVictim};
 
 /// How often the node is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// How long an evicted pod may take to end before another one is chosen.
+/// How long an evicted pod may take to end, after its grace period, before another one is chosen.
 const EVICTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often an evicted pod is checked.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,6 +55,8 @@ pub(crate) struct EvictionLoop {
     /// The pods that are bound to this node.
     pods: Arc<Cache>,
     monitor: PressureMonitor,
+    /// The longest grace period after a soft threshold.
+    max_grace_seconds: i64,
     pressure: watch::Sender<NodePressure>,
     /// Evicted pods that have ended, until the API shows it.
     ended: BTreeSet<String>,
@@ -69,7 +75,8 @@ impl EvictionLoop {
         let initial = PressureMonitor::new(config).observe(&host.measure(), clock.now());
         let pressure = watch::Sender::new(initial.pressure);
         let monitor = PressureMonitor::new(config);
-        Self { host, runtime, data_dir, clock, pods, monitor, pressure, ended: BTreeSet::new() }
+        let (max_grace_seconds, ended) = (config.max_pod_grace_seconds(), BTreeSet::new());
+        Self { host, runtime, data_dir, clock, pods, monitor, max_grace_seconds, pressure, ended }
     }
 
     /// Subscribes to the node's pressure.
@@ -79,8 +86,21 @@ impl EvictionLoop {
 
     /// Monitors the node until the agent stops, and sends the pods to evict to `victims`, one at a time.
     pub(crate) async fn run(mut self, victims: mpsc::Sender<EvictionVictim>, stop: CancellationToken) {
-        while stop.run_until_cancelled(self.evict_on_shortage(&victims)).await.is_some() {
-            stop.run_until_cancelled(tokio::time::sleep(CHECK_INTERVAL)).await;
+        let limits = StorageLimitLoop {
+            runtime: self.runtime.clone(),
+            data_dir: self.data_dir.clone(),
+            pods: self.pods.clone(),
+        };
+        let relieve_pressure = async {
+            loop {
+                self.evict_on_shortage(&victims).await;
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
+        };
+        tokio::select! {
+            () = relieve_pressure => {}
+            () = limits.run(&victims) => {}
+            () = stop.cancelled() => {}
         }
     }
 
@@ -95,13 +115,14 @@ impl EvictionLoop {
         });
         let candidates =
             pods.iter().map(|pod| victim::eviction_candidate(pod, resource, usage.get(pod.uid())));
-        let Some(victim) = victim::choose_victim(&shortage, candidates.collect()) else {
+        let Some(victim) = victim::choose_victim(&shortage, candidates.collect(), self.max_grace_seconds)
+        else {
             tracing::warn!(?shortage, "node is low on resources, but no pod can be evicted");
             return;
         };
         tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");
-        let uid = victim.uid.clone();
-        if victims.send(victim).await.is_ok() && self.wait_until_ended(&uid).await {
+        let (uid, cause) = (victim.uid.clone(), victim.cause);
+        if victims.send(victim).await.is_ok() && self.wait_until_ended(&uid, cause).await {
             self.ended.insert(uid);
         }
     }
@@ -143,19 +164,26 @@ impl EvictionLoop {
         pods
     }
 
-    /// Waits until no container of the pod runs. Returns `false` after a timeout.
-    async fn wait_until_ended(&self, uid: &str) -> bool {
+    /// Waits until no container of the pod runs. Returns `false` after a timeout, or when a hard threshold is
+    /// crossed during a graceful stop.
+    async fn wait_until_ended(&mut self, uid: &str, cause: EvictionCause) -> bool {
+        let grace = match cause {
+            EvictionCause::SoftThreshold { grace_seconds } => grace_seconds.max(0).unsigned_abs(),
+            EvictionCause::HardThreshold | EvictionCause::OwnLimit => 0,
+        };
         let ended = async {
             loop {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;
+                if grace > 0 && self.update_pressure().is_some_and(|shortage| !shortage.is_soft) {
+                    return false;
+                }
                 let Ok(sandboxes) = self.runtime.list().await else { continue };
-                let pod_sandboxes =
-                    sandboxes.iter().filter(|sandbox| sandbox.pod_uid == uid && sandbox.alive);
-                if !pod_sandboxes.flat_map(|sandbox| &sandbox.containers).any(is_running) {
-                    return;
+                if !sandboxes.iter().any(|sandbox| sandbox.pod_uid == uid && has_running_containers(sandbox))
+                {
+                    return true;
                 }
             }
         };
-        tokio::time::timeout(EVICTION_TIMEOUT, ended).await.is_ok()
+        tokio::time::timeout(Duration::from_secs(grace) + EVICTION_TIMEOUT, ended).await.unwrap_or(false)
     }
 }

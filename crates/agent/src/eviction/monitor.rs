@@ -1,6 +1,6 @@
 //! Turns the host's resource levels over time into shortages and node pressure. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -19,6 +19,8 @@ pub(crate) struct ResourceShortage {
     pub(crate) threshold: Quantity,
     /// The amount that is available.
     pub(crate) available: Quantity,
+    /// The threshold is a soft one, so the pod may stop gracefully.
+    pub(crate) is_soft: bool,
 }
 
 /// The result of one observation.
@@ -26,64 +28,79 @@ pub(crate) struct ResourceShortage {
 pub(crate) struct PressureReport {
     /// The node's conditions.
     pub(crate) pressure: NodePressure,
-    /// The shortage to resolve first.
+    /// The shortage to resolve first, among those that have outlasted their grace period.
     pub(crate) shortage: Option<ResourceShortage>,
 }
 
 /// The thresholds, and the state of earlier observations.
 #[derive(Debug)]
 pub(crate) struct PressureMonitor {
-    thresholds: Vec<EvictionThreshold>,
+    thresholds: Vec<WatchedThreshold>,
     transition_period: Duration,
-    /// Signals that were below their threshold at the last observation: they need their minimum reclaim on
-    /// top of the threshold.
-    short: BTreeSet<EvictionSignal>,
     /// The time of the last shortage, by condition.
     last_short: BTreeMap<PressureKind, Timestamp>,
 }
 
 impl PressureMonitor {
     pub(crate) fn new(eviction: &EvictionConfig) -> Self {
+        let watch = |threshold| WatchedThreshold { threshold, short_since: None };
         Self {
-            thresholds: eviction.thresholds(),
+            thresholds: eviction.thresholds().into_iter().map(watch).collect(),
             transition_period: eviction.transition_period(),
-            short: BTreeSet::new(),
             last_short: BTreeMap::new(),
         }
     }
 
-    /// Evaluates the current levels.
+    /// Evaluates the current levels. A soft threshold sets its condition at once, as in the kubelet.
     pub(crate) fn observe(&mut self, resources: &HostResources, now: Timestamp) -> PressureReport {
-        let short: Vec<ResourceShortage> =
-            self.thresholds.iter().filter_map(|threshold| self.find_shortage(threshold, resources)).collect();
-        self.short = short.iter().map(|shortage| shortage.signal).collect();
-        self.last_short.extend(self.short.iter().map(|signal| (signal.kind(), now)));
+        let mut first = None;
+        for watched in &mut self.thresholds {
+            let Some(shortage) = watched.observe(resources, now) else { continue };
+            self.last_short.insert(shortage.signal.kind(), now);
+            if watched.is_grace_over(now) {
+                first.get_or_insert(shortage);
+            }
+        }
         // If the clock is set back, the pressure ends.
         self.last_short.retain(|_, last_short| {
             *last_short == now || now.duration_since(*last_short).unsigned_abs() < self.transition_period
         });
-        PressureReport {
-            pressure: self.last_short.keys().copied().collect(),
-            shortage: short.first().copied(),
-        }
+        PressureReport { pressure: self.last_short.keys().copied().collect(), shortage: first }
+    }
+}
+
+#[derive(Debug)]
+struct WatchedThreshold {
+    threshold: EvictionThreshold,
+    /// When the current shortage began. It needs the minimum reclaim on top of the threshold to end.
+    short_since: Option<Timestamp>,
+}
+
+impl WatchedThreshold {
+    fn observe(&mut self, resources: &HostResources, now: Timestamp) -> Option<ResourceShortage> {
+        let shortage = self.find_shortage(resources);
+        // If the clock is set back, the grace period begins anew.
+        self.short_since = shortage.map(|_| self.short_since.map_or(now, |since| since.min(now)));
+        shortage
     }
 
-    fn find_shortage(
-        &self,
-        threshold: &EvictionThreshold,
-        resources: &HostResources,
-    ) -> Option<ResourceShortage> {
-        let EvictionThreshold { signal, min_available, reclaim } = *threshold;
+    fn is_grace_over(&self, now: Timestamp) -> bool {
+        let grace_period = self.threshold.grace_period.unwrap_or_default();
+        self.short_since.is_some_and(|since| now.duration_since(since).unsigned_abs() >= grace_period)
+    }
+
+    fn find_shortage(&self, resources: &HostResources) -> Option<ResourceShortage> {
+        let EvictionThreshold { signal, min_available, reclaim, grace_period } = self.threshold;
         let ResourceLevel { available, capacity } = *resources.get(&signal)?;
-        let limit = min_available.for_capacity(capacity);
+        let threshold = min_available.for_capacity(capacity);
         let extra = reclaim
-            .filter(|_| self.short.contains(&signal))
+            .filter(|_| self.short_since.is_some())
             .map_or(0, |extra| extra.for_capacity(capacity).value());
-        let is_short = i128::from(available) < limit.value() + extra;
+        let is_short = i128::from(available) < threshold.value() + extra;
         let remaining = i64::try_from(available).unwrap_or(i64::MAX);
         let available =
             if signal.is_bytes() { Quantity::from_bytes(remaining) } else { Quantity::from_value(remaining) };
-        is_short.then_some(ResourceShortage { signal, threshold: limit, available })
+        is_short.then_some(ResourceShortage { signal, threshold, available, is_soft: grace_period.is_some() })
     }
 }
 
@@ -194,6 +211,28 @@ mod tests {
             80 s, 120: []
         "#]]
         .assert_eq(&output);
+    }
+
+    #[test]
+    fn soft_shortage_counts_after_an_unbroken_grace_period() {
+        let mut monitor = PressureMonitor::new(&eviction(
+            "soft.'memory.available' = '300Mi'\nsoft_grace_seconds.'memory.available' = 60",
+        ));
+        let levels = [(0, 200), (50, 300), (60, 200), (119, 200), (120, 200), (130, 99), (140, 200)];
+        let output = levels.map(|(second, remaining)| {
+            let report = monitor.observe(&resources(&[(EvictionSignal::Memory, remaining)]), at(second));
+            format!("{second} s, {remaining}: {}", format_report(&report))
+        });
+        expect![[r#"
+            0 s, 200: ["MemoryPressure"]
+            50 s, 300: ["MemoryPressure"]
+            60 s, 200: ["MemoryPressure"]
+            119 s, 200: ["MemoryPressure"]
+            120 s, 200: ["MemoryPressure"]: Memory 200Mi < 300Mi
+            130 s, 99: ["MemoryPressure"]: Memory 99Mi < 100Mi
+            140 s, 200: ["MemoryPressure"]: Memory 200Mi < 300Mi
+        "#]]
+        .assert_eq(&output.concat());
     }
 
     #[test]

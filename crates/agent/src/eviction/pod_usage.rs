@@ -1,5 +1,5 @@
-//! Measures how much pods use of a resource. Only done before an eviction: the disk usage takes a walk over
-//! all files.
+//! Measures how much pods use of a resource. The disk usage takes a walk over all files, so it is measured
+//! only before an eviction, and for pods with a limit.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use tokio::task::spawn_blocking;
 use xebec_api::object::Object;
-use xebec_runtime::{DiskUsage, Runtime, RuntimeError, disk_usage};
+use xebec_runtime::{DiskUsage, LayerUsage, Runtime, RuntimeError, disk_usage};
 
 use super::victim::PodUsage;
 use crate::data_dir::DataDir;
@@ -57,7 +57,6 @@ async fn measure_memory(runtime: &dyn Runtime) -> Result<UsageByPod, RuntimeErro
     Ok(by_pod)
 }
 
-/// Volumes on the disk, logs, and the writable layers of containers.
 async fn measure_disk(
     runtime: &dyn Runtime,
     data_dir: &DataDir,
@@ -65,24 +64,33 @@ async fn measure_disk(
     amount: fn(DiskUsage) -> u64,
 ) -> Result<UsageByPod, RuntimeError> {
     let mut by_pod = UsageByPod::new();
-    for pod in pods {
-        let Some(bound) = BoundPod::parse(pod) else { continue };
-        let (volumes, logs) = (volumes::disk_folders(data_dir, &bound), data_dir.pod_logs(pod.uid()));
-        // A failed walk counts as no usage.
-        let (volumes, logs) =
-            spawn_blocking(move || measure_folders(&volumes, &logs)).await.unwrap_or_default();
-        let mut usage = PodUsage { total: amount(volumes), ..PodUsage::default() };
-        for (container, used) in logs {
-            add_container_usage(&mut usage, &container, amount(used));
-        }
-        by_pod.insert(pod.uid().to_owned(), usage);
-    }
-    for layer in runtime.layer_usage().await? {
-        if let (Some(usage), Some((name, _))) = (by_pod.get_mut(&layer.pod_uid), parse_run_id(&layer.id)) {
-            add_container_usage(usage, name, amount(layer.disk));
-        }
+    for bound in pods.iter().filter_map(BoundPod::parse) {
+        let layers = runtime.pod_layer_usage(bound.object.uid()).await?;
+        by_pod.insert(bound.object.uid().to_owned(), pod_disk_usage(data_dir, &bound, &layers, amount).await);
     }
     Ok(by_pod)
+}
+
+/// A pod's volumes on the disk, its logs, and these writable layers of its containers.
+pub(super) async fn pod_disk_usage(
+    data_dir: &DataDir,
+    bound: &BoundPod,
+    layers: &[LayerUsage],
+    amount: fn(DiskUsage) -> u64,
+) -> PodUsage {
+    let (volumes, logs) = (volumes::disk_folders(data_dir, bound), data_dir.pod_logs(bound.object.uid()));
+    // A failed walk counts as no usage.
+    let (volumes, logs) = spawn_blocking(move || measure_folders(&volumes, &logs)).await.unwrap_or_default();
+    let mut usage = PodUsage { total: amount(volumes), ..PodUsage::default() };
+    for (container, used) in logs {
+        add_container_usage(&mut usage, &container, amount(used));
+    }
+    for layer in layers {
+        if let Some((container, _)) = parse_run_id(&layer.id) {
+            add_container_usage(&mut usage, container, amount(layer.disk));
+        }
+    }
+    usage
 }
 
 fn add_container_usage(usage: &mut PodUsage, container: &str, used: u64) {

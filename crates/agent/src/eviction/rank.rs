@@ -15,6 +15,8 @@ pub(crate) struct EvictionCandidate {
     pub(crate) priority: i64,
     /// Critical pods are never evicted.
     pub(crate) is_critical: bool,
+    /// The pod's `terminationGracePeriodSeconds`, if it has them.
+    pub(crate) grace_seconds: Option<i64>,
     /// The amount that the pod requests.
     pub(crate) request: i128,
     /// The amount that the pod uses; `None` if it is unknown.

@@ -12,7 +12,7 @@ use xebec_api::quantity::Quantity;
 use super::monitor::ResourceShortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
 use crate::node::eviction_signal::StarvedResource;
-use crate::pod::model::EvictionVictim;
+use crate::pod::model::{EvictionCause, EvictionVictim};
 use crate::pod::priority::{is_critical, priority};
 
 /// The usage of one resource by a pod, in total and by container.
@@ -26,11 +26,17 @@ pub(crate) struct PodUsage {
 pub(crate) fn choose_victim(
     shortage: &ResourceShortage,
     mut candidates: Vec<EvictionCandidate>,
+    max_grace_seconds: i64,
 ) -> Option<EvictionVictim> {
     rank(shortage.signal.resource(), &mut candidates);
     let chosen = candidates.into_iter().find(|candidate| !candidate.is_critical)?;
     let message = message(shortage, &chosen.excess_usage);
-    Some(EvictionVictim { uid: chosen.uid, name: chosen.name, message })
+    let grace_seconds = chosen.grace_seconds.unwrap_or(i64::MAX).min(max_grace_seconds);
+    let cause = match shortage.is_soft {
+        true => EvictionCause::SoftThreshold { grace_seconds },
+        false => EvictionCause::HardThreshold,
+    };
+    Some(EvictionVictim { uid: chosen.uid, name: chosen.name, message, cause })
 }
 
 /// A pod with its request and usage.
@@ -50,6 +56,7 @@ pub(crate) fn eviction_candidate(
         name: format!("{}/{}", pod.namespace(), pod.name()),
         priority: priority(pod),
         is_critical: is_critical(pod),
+        grace_seconds: pod.get(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_i64),
         request,
         usage: usage.map(|usage| usage.total.into()),
         excess_usage: usage.map(|usage| excess_usage(pod, resource, usage)).unwrap_or_default(),
@@ -81,7 +88,7 @@ fn memory_or_disk_request(container: &Value, resource: StarvedResource) -> Quant
 }
 
 fn message(shortage: &ResourceShortage, excess_usage: &[ExcessUsage]) -> String {
-    let ResourceShortage { signal, threshold, available } = shortage;
+    let ResourceShortage { signal, threshold, available, .. } = shortage;
     let resource = signal.resource().name();
     let mut message = format!(
         "The node was low on resource: {resource}. Threshold quantity: {threshold}, available: {available}. "
@@ -127,14 +134,19 @@ mod tests {
 
     fn shortage(signal: EvictionSignal, threshold: &str, available: &str) -> ResourceShortage {
         let quantity = |text| Quantity::parse(text).expect("a quantity");
-        ResourceShortage { signal, threshold: quantity(threshold), available: quantity(available) }
+        ResourceShortage {
+            signal,
+            threshold: quantity(threshold),
+            available: quantity(available),
+            is_soft: false,
+        }
     }
 
     fn chosen(shortage: &ResourceShortage, pods: &[(Object, Option<PodUsage>)]) -> String {
         let to_candidate = |(pod, pod_usage): &(Object, Option<PodUsage>)| {
             eviction_candidate(pod, shortage.signal.resource(), pod_usage.as_ref())
         };
-        match choose_victim(shortage, pods.iter().map(to_candidate).collect()) {
+        match choose_victim(shortage, pods.iter().map(to_candidate).collect(), 0) {
             Some(victim) => format!("{}: {}\n", victim.name, victim.message),
             None => "no victim\n".to_owned(),
         }

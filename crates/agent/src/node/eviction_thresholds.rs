@@ -43,6 +43,12 @@ pub struct EvictionConfig {
     /// The amount that must be available, by signal: a quantity such as `"100Mi"`, or a percentage such as
     /// `"10%"`. `"0%"` disables a signal.
     hard: BTreeMap<EvictionSignal, ThresholdAmount>,
+    /// Like `hard`, but pods are evicted only after the signal's grace period.
+    soft: BTreeMap<EvictionSignal, ThresholdAmount>,
+    /// How long a signal must stay below its soft threshold.
+    soft_grace_seconds: BTreeMap<EvictionSignal, u64>,
+    /// The longest grace period of a pod that is evicted for a soft threshold.
+    max_pod_grace_seconds: u32,
     /// The additional amount that must be available before a shortage is over, by signal.
     minimum_reclaim: BTreeMap<EvictionSignal, ThresholdAmount>,
     /// How long a condition stays after its threshold was last crossed.
@@ -51,8 +57,14 @@ pub struct EvictionConfig {
 
 impl Default for EvictionConfig {
     fn default() -> Self {
-        let (hard, minimum_reclaim) = Default::default();
-        Self { hard, minimum_reclaim, pressure_transition_seconds: DEFAULT_TRANSITION_SECONDS }
+        Self {
+            hard: BTreeMap::new(),
+            soft: BTreeMap::new(),
+            soft_grace_seconds: BTreeMap::new(),
+            max_pod_grace_seconds: 0,
+            minimum_reclaim: BTreeMap::new(),
+            pressure_transition_seconds: DEFAULT_TRANSITION_SECONDS,
+        }
     }
 }
 
@@ -77,29 +89,41 @@ impl EvictionConfig {
     pub(crate) fn check(&self) -> Result<(), String> {
         let is_zero =
             |limit: &ThresholdAmount| matches!(limit, ThresholdAmount::Amount(amount) if amount.is_zero());
-        if self.hard.values().any(is_zero) {
-            return Err("eviction.hard: an amount must be positive; \"0%\" disables a signal".to_owned());
+        for (key, amounts) in [("hard", &self.hard), ("soft", &self.soft)] {
+            if amounts.values().any(is_zero) {
+                return Err(format!("eviction.{key}: an amount must be positive; \"0%\" disables a signal"));
+            }
+        }
+        if !self.soft.keys().eq(self.soft_grace_seconds.keys()) {
+            return Err("eviction.soft_grace_seconds: list the same signals as in eviction.soft".to_owned());
         }
         Ok(())
     }
 
-    /// All active thresholds, in the order of [`EvictionSignal`].
+    /// All active thresholds: the hard ones, then the soft ones, each in the order of [`EvictionSignal`].
     pub(crate) fn thresholds(&self) -> Vec<EvictionThreshold> {
-        let threshold = |(signal, min_available): (EvictionSignal, DefaultLimit)| {
-            let min_available = self.hard.get(&signal).copied().unwrap_or_else(|| min_available.limit());
+        let threshold = |signal, min_available, grace_period| {
             let reclaim = self.minimum_reclaim.get(&signal).copied();
-            EvictionThreshold { signal, min_available, reclaim }
+            EvictionThreshold { signal, min_available, reclaim, grace_period }
         };
-        DEFAULTS
-            .map(threshold)
-            .into_iter()
-            .filter(|threshold| !threshold.min_available.is_disabled())
-            .collect()
+        let hard = DEFAULTS.map(|(signal, default)| {
+            threshold(signal, self.hard.get(&signal).copied().unwrap_or_else(|| default.limit()), None)
+        });
+        let soft = self.soft.iter().map(|(signal, amount)| {
+            let seconds = self.soft_grace_seconds.get(signal).copied().unwrap_or_default();
+            threshold(*signal, *amount, Some(Duration::from_secs(seconds)))
+        });
+        hard.into_iter().chain(soft).filter(|threshold| !threshold.min_available.is_disabled()).collect()
     }
 
-    /// The amount of a resource that must stay available.
+    pub(crate) fn max_pod_grace_seconds(&self) -> i64 {
+        self.max_pod_grace_seconds.into()
+    }
+
+    /// The amount of a resource that must stay available. Soft thresholds reserve nothing.
     pub(crate) fn reserved_amount(&self, signal: EvictionSignal, capacity: u64) -> u64 {
-        let threshold = self.thresholds().into_iter().find(|threshold| threshold.signal == signal);
+        let mut hard = self.thresholds().into_iter().filter(|threshold| threshold.grace_period.is_none());
+        let threshold = hard.find(|threshold| threshold.signal == signal);
         let min_available =
             threshold.map_or(0, |threshold| threshold.min_available.for_capacity(capacity).value());
         u64::try_from(min_available).unwrap_or(u64::MAX)
@@ -118,6 +142,8 @@ pub(crate) struct EvictionThreshold {
     pub(crate) min_available: ThresholdAmount,
     /// The additional amount that ends a shortage.
     pub(crate) reclaim: Option<ThresholdAmount>,
+    /// How long a shortage may last without an eviction. `None` for a hard threshold.
+    pub(crate) grace_period: Option<Duration>,
 }
 
 /// An amount, or a share of the capacity.
@@ -232,6 +258,14 @@ mod tests {
     }
 
     #[test]
+    fn soft_thresholds_reserve_nothing() {
+        let text = "hard.'memory.available' = '0%'\nsoft.'memory.available' = '1Gi'\n\
+                    soft_grace_seconds.'memory.available' = 9";
+        let eviction = parse(text).expect("a valid configuration");
+        assert_eq!(eviction.reserved_amount(EvictionSignal::Memory, 8 << 30), 0);
+    }
+
+    #[test]
     fn invalid_values_are_named_in_errors() {
         let output: String = [
             "[hard]\n\"memory.free\" = \"1Mi\"",
@@ -243,6 +277,7 @@ mod tests {
             "[hard]\n\"nodefs.available\" = \"101%\"",
             "[hard]\n\"nodefs.available\" = \"ten%\"",
             "[soft]\n\"memory.available\" = \"1Mi\"",
+            "[soft]\n\"memory.available\" = \"0\"",
             "pressure_transition_seconds = -1",
         ]
         .iter()
@@ -257,7 +292,8 @@ mod tests {
             eviction.hard: an amount must be positive; "0%" disables a signal
             "101%" is not a valid percentage: use a value from "0%" to "100%", such as "10%"
             "ten%" is not a valid percentage: use a value from "0%" to "100%", such as "10%"
-            unknown field `soft`, expected one of `hard`, `minimum_reclaim`, `pressure_transition_seconds`
+            eviction.soft_grace_seconds: list the same signals as in eviction.soft
+            eviction.soft: an amount must be positive; "0%" disables a signal
             invalid value: integer `-1`, expected u64
         "#]]
         .assert_eq(&output);

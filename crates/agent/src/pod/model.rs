@@ -66,6 +66,8 @@ pub(crate) enum WorkerMessage {
     /// The pod must be evicted. `is_disruption` is true when the node is under pressure, false when the pod
     /// exceeds its own limit.
     Evict { message: String, is_disruption: bool },
+    /// The pod must be evicted for a soft threshold, and may take this long to stop.
+    EvictGracefully { message: String, grace_seconds: i64 },
 }
 
 /// The pod to evict, and the reason in the words of the kubelet.
@@ -74,6 +76,18 @@ pub(crate) struct EvictionVictim {
     pub(crate) uid: String,
     pub(crate) name: String,
     pub(crate) message: String,
+    pub(crate) cause: EvictionCause,
+}
+
+/// Why a pod is evicted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EvictionCause {
+    HardThreshold,
+    SoftThreshold {
+        grace_seconds: i64,
+    },
+    /// The pod exceeds its own limit.
+    OwnLimit,
 }
 
 /// Finds an init container or a main container by name.

@@ -13,7 +13,7 @@ use xebec_api::object::Object;
 use xebec_client::{Cache, Change};
 use xebec_runtime::Runtime;
 
-use super::model::{DesiredPod, EvictionVictim, WorkerMessage};
+use super::model::{DesiredPod, EvictionCause, EvictionVictim, WorkerMessage};
 use super::static_pods::{is_static_pod, is_static_uid};
 use super::status::reporter::StatusReporter;
 use super::worker::factory::WorkerFactory;
@@ -93,7 +93,14 @@ impl PodSupervisor {
 
     fn evict(&self, victim: EvictionVictim) {
         let Some(worker) = self.workers.get(&victim.uid) else { return };
-        let message = WorkerMessage::Evict { message: victim.message, is_disruption: true };
+        let message = victim.message;
+        let message = match victim.cause {
+            EvictionCause::HardThreshold => WorkerMessage::Evict { message, is_disruption: true },
+            EvictionCause::OwnLimit => WorkerMessage::Evict { message, is_disruption: false },
+            EvictionCause::SoftThreshold { grace_seconds } => {
+                WorkerMessage::EvictGracefully { message, grace_seconds }
+            }
+        };
         if worker.messages.try_send(message).is_err() {
             tracing::warn!(pod = victim.name, "failed to evict pod: its worker's queue is full");
         }

@@ -1,11 +1,14 @@
-//! A node under pressure evicts pods and rejects new ones.
+//! A node under pressure evicts pods and rejects new ones. Any node evicts pods that exceed their limits.
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
+use crate::data_dir::DataDir;
 use crate::node::eviction_signal::EvictionSignal;
+use crate::pod::container_run::has_running_containers;
 
 const MIB: u64 = 1 << 20;
 
@@ -168,5 +171,91 @@ async fn evicted_pod_of_a_stateful_set_fails_only_after_it_has_stopped() {
     assert_eq!(phases(&cluster, &["db-0"]), ["Running"]);
     cluster.until("failed", |cluster| cluster.status("db-0")["phase"] == "Failed").await;
     assert!(cluster.container("db-0")["state"]["terminated"].is_object());
+    cluster.stop().await;
+}
+
+/// Starts an agent whose soft threshold is crossed, with two pods that ignore SIGTERM. Returns when the first
+/// one is evicted.
+async fn start_soft_eviction() -> TestCluster {
+    let text = "soft.'memory.available' = '500Mi'\nsoft_grace_seconds.'memory.available' = 60\n\
+                max_pod_grace_seconds = 90";
+    let cluster = TestCluster::start_with(toml::from_str(text).expect("a configuration")).await;
+    cluster.runtime.add_image("stubborn", Behavior::IgnoreSignals);
+    let mut slow = single_container("stubborn", "Always");
+    slow["terminationGracePeriodSeconds"] = 600.into();
+    run_pods_with_memory(&cluster, &[("a", slow.clone(), 300), ("b", slow, 200)]).await;
+    cluster.set_host_resource(EvictionSignal::Memory, 400 * MIB, 2000 * MIB);
+    cluster.advance_seconds(55).await;
+    assert_eq!(phases(&cluster, &["a", "b"]), ["Running", "Running"], "the grace period still runs");
+    cluster.until("evicted", |cluster| cluster.status("a")["reason"] == "Evicted").await;
+    cluster
+}
+
+async fn is_running_on_node(cluster: &TestCluster, name: &str) -> bool {
+    let sandboxes = cluster.runtime.list().await.expect("a list");
+    sandboxes.iter().any(|sandbox| sandbox.name == name && has_running_containers(sandbox))
+}
+
+#[tokio::test(start_paused = true)]
+async fn soft_threshold_gives_the_pod_a_capped_grace_period() {
+    let cluster = start_soft_eviction().await;
+    cluster.advance_seconds(60).await;
+    assert!(is_running_on_node(&cluster, "a").await);
+    assert_eq!(phases(&cluster, &["b"]), ["Running"], "the first pod may free enough");
+    cluster.advance_seconds(35).await;
+    assert!(!is_running_on_node(&cluster, "a").await);
+    assert_eq!(cluster.condition("a", "DisruptionTarget"), "True");
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn hard_threshold_does_not_wait_for_a_graceful_stop() {
+    let cluster = start_soft_eviction().await;
+    cluster.set_host_resource(EvictionSignal::Memory, MIB, 2000 * MIB);
+    cluster.advance_seconds(20).await;
+    assert!(!is_running_on_node(&cluster, "b").await);
+    cluster.stop().await;
+}
+
+fn spec_with_storage_limit() -> Value {
+    let mut spec = single_container("nginx", "Always");
+    spec["containers"][0]["resources"] = json!({"limits": {"ephemeral-storage": "1Mi"}});
+    spec
+}
+
+#[tokio::test(start_paused = true)]
+async fn layer_of_an_ended_run_does_not_count_for_the_storage_limit() {
+    let cluster = TestCluster::start().await;
+    let uid = &run_pods_with_memory(&cluster, &[("a", spec_with_storage_limit(), 1)]).await[0];
+    cluster.runtime.set_layer_bytes(uid, "web.0", MIB * 3 / 4);
+    cluster.runtime.exit(uid, "web.0", 1, false);
+    cluster.until("the next run", |cluster| cluster.runtime.container_spec(uid, "web.1").is_some()).await;
+    cluster.runtime.set_layer_bytes(uid, "web.1", MIB * 3 / 4);
+    cluster.advance_seconds(30).await;
+    assert_eq!(phases(&cluster, &["a"]), ["Running"]);
+    cluster.runtime.set_layer_bytes(uid, "web.1", 2 * MIB);
+    cluster.until("evicted", |cluster| cluster.status("a")["phase"] == "Failed").await;
+    let message = "Pod ephemeral local storage usage exceeds the total limit of containers 1Mi. ";
+    assert_eq!(cluster.status("a")["message"], message);
+    assert_eq!(cluster.condition("a", "DisruptionTarget"), Value::Null, "the pod is at fault");
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn empty_dirs_and_logs_count_for_the_storage_limit() {
+    let cluster = TestCluster::start().await;
+    let mut spec = spec_with_storage_limit();
+    spec["volumes"] = json!([{"name": "scratch", "emptyDir": {}}]);
+    let pods = [("volume", spec.clone(), 1), ("log", spec.clone(), 1), ("modest", spec, 1)];
+    let uids = run_pods_with_memory(&cluster, &pods).await;
+    let data_dir = DataDir::new(&cluster.config.data_dir);
+    // Some file systems compress what repeats.
+    let noise: Vec<u8> = (0..MIB / 4).flat_map(|_| rand::random::<u64>().to_le_bytes()).collect();
+    for folder in [data_dir.volume(&uids[0], "scratch"), data_dir.container_logs(&uids[1], "web")] {
+        std::fs::create_dir_all(&folder).expect("a folder");
+        std::fs::write(folder.join("0.log.1"), &noise).expect("written");
+    }
+    let expected = ["Failed", "Failed", "Running"];
+    cluster.until("evicted", |cluster| phases(cluster, &["volume", "log", "modest"]) == expected).await;
     cluster.stop().await;
 }

@@ -16,7 +16,7 @@ use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_re
 use crate::pod::priority::drain_stage;
 use crate::pod::{machine, probe, termination_message};
 
-/// The grace period of an evicted pod. It is short because the node needs the resources now.
+/// The shortest grace period of an evicted pod, for a node that needs the resources now.
 const EVICTION_GRACE_SECONDS: i64 = 1;
 
 impl PodWorker {
@@ -262,7 +262,10 @@ impl PodWorker {
             WorkerMessage::RunFailed { run, check, grace_seconds } => {
                 self.stop_failed_run(bound, run, check, grace_seconds);
             }
-            WorkerMessage::Evict { message, is_disruption } => self.evict(bound, message, is_disruption),
+            WorkerMessage::Evict { message, is_disruption } => self.evict(bound, message, is_disruption, 0),
+            WorkerMessage::EvictGracefully { message, grace_seconds } => {
+                self.evict(bound, message, true, grace_seconds);
+            }
         }
     }
 
@@ -290,7 +293,7 @@ impl PodWorker {
         self.events.normal(&bound.object, &name, "Killing", message);
     }
 
-    fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool) {
+    fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool, grace_seconds: i64) {
         // A pod that has already failed keeps its first reason.
         let has_ended =
             self.history.failure.is_some() || bound.is_some_and(|bound| has_final_phase(&bound.pod));
@@ -300,7 +303,7 @@ impl PodWorker {
         if let Some(bound) = bound {
             self.events.warning(&bound.object, "", "Evicted", message.clone());
         }
-        let grace_seconds = Some(EVICTION_GRACE_SECONDS);
+        let grace_seconds = Some(grace_seconds.max(EVICTION_GRACE_SECONDS));
         self.history.failure = Some(PodFailure { reason: "Evicted", message, grace_seconds, is_disruption });
     }
 }
