@@ -11,6 +11,8 @@ use xebec_api::{config_text, name};
 use xebec_runtime::image::RegistriesConfig;
 
 use crate::kubelet_port::port_config::KubeletConfig;
+use crate::logs::rotation_config::ContainerLogsConfig;
+use crate::node::cpu_topology::CpuManagerPolicy;
 use crate::node::eviction_thresholds::EvictionConfig;
 use crate::node::network_config::NetworkConfig;
 use crate::node::system_reserved::SystemReserved;
@@ -67,6 +69,12 @@ pub struct AgentConfig {
     /// Sysctls that pods may set besides the safe ones: dotted names, or prefixes that end in `*`.
     #[serde(default)]
     pub allowed_unsafe_sysctls: Vec<String>,
+    /// How much of each container's log the node keeps.
+    #[serde(default)]
+    pub container_logs: ContainerLogsConfig,
+    /// Whether containers can get CPUs of their own.
+    #[serde(default)]
+    pub cpu_manager_policy: CpuManagerPolicy,
 }
 
 fn default_pids_limit() -> i64 {
@@ -100,6 +108,8 @@ impl AgentConfig {
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
         self.eviction.check()?;
+        self.container_logs.check()?;
+        self.cpu_manager_policy.check(self.system_reserved)?;
         self.allowed_unsafe_sysctls.iter().try_for_each(|pattern| unsafe_sysctls::check_pattern(pattern))?;
         if self.pod_pids_limit != -1 && self.pod_pids_limit < 1 {
             let limit = self.pod_pids_limit;
@@ -146,6 +156,9 @@ mod tests {
             (format!("{valid}[system_reserved]\ncpu = \"-1\"\n"), "(cpu = \"-1\"): \"-1\" is out of range"),
             (format!("{valid}[system_reserved]\nmemory = \"512m\"\n"), "use an amount such as \"512Mi\""),
             (format!("{valid}allowed_unsafe_sysctls = ['vm.*']\n"), "allowed_unsafe_sysctls: \"vm.*\" would"),
+            (format!("{valid}container_logs.max_files = 1\n"), "container_logs.max_files = 1: use 2 to 100"),
+            (format!("{valid}container_logs.max_size_mib = 0\n"), "container_logs.max_size_mib = 0: use"),
+            (format!("{valid}cpu_manager_policy = 'static'\n"), "also set system_reserved.cpu"),
             (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: set the maximum"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"0\"\n"),

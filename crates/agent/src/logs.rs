@@ -4,6 +4,7 @@
 //! rotated file. Its files stay open, so a rotation during the read loses and repeats nothing.
 
 mod rotated_files;
+pub(crate) mod rotation_config;
 
 use std::collections::VecDeque;
 use std::fs::File;

@@ -1,11 +1,13 @@
 //! This node: its resources, its pressure, its pod network, and the Node object that reports them.
 
 pub(crate) mod capacity;
+pub(crate) mod cpu_topology;
 pub(crate) mod drain_order;
 pub(crate) mod eviction_signal;
 pub(crate) mod eviction_thresholds;
 pub(crate) mod host_resources;
 pub(crate) mod host_usage;
+pub(crate) mod huge_pages;
 pub(crate) mod meminfo;
 pub(crate) mod network;
 pub(crate) mod network_config;

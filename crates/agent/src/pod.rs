@@ -4,6 +4,7 @@
 mod admission;
 pub(crate) mod api_status;
 pub(crate) mod container_run;
+pub(crate) mod cpu_pinning;
 mod ephemeral;
 pub(crate) mod images;
 pub(crate) mod machine;

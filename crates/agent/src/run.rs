@@ -38,11 +38,13 @@ use crate::node::pressure::NodePressure;
 use crate::node::reporter::NodeReporter;
 use crate::node::system_pods;
 use crate::plugins::PluginWatcher;
+use crate::pod::cpu_pinning::CpuPinning;
 use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
 use crate::pod::resize::allocator::ResizeAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
+use crate::pod::runtime_spec::node_policy::NodePolicy;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::static_pods::runner::StaticPodRunner;
 use crate::pod::supervisor::PodSupervisor;
@@ -178,6 +180,7 @@ pub(crate) fn spawn_pod_tasks(
     };
     let container_specs = container_spec_builder(config, client, runtime, clock, host, services, &pods);
     let devices = container_specs.devices.clone();
+    let cpu_pinning = container_specs.node_policy.cpu_pinning.clone();
     let volumes = container_specs.volumes.external.clone();
     let sandbox_specs = SandboxSpecBuilder {
         data_dir: data_dir.clone(),
@@ -217,6 +220,9 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
     tasks.spawn(static_pods.run());
+    if let Some(pinning) = cpu_pinning {
+        tasks.spawn(pinning.run(stop.clone()));
+    }
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
     tasks.spawn(drain_loop.run(stop.clone()));
     PodTasks { tasks, pressure, drains, drain_orders, volumes, devices }
@@ -260,6 +266,11 @@ fn container_spec_builder(
     let data_dir = DataDir::new(&config.data_dir);
     let sources = Arc::new(SourceCache::new(client.clone()));
     let resources = CapacityReader::new(config, host);
+    let node_policy = NodePolicy {
+        capacity: resources.clone(),
+        cpu_pinning: CpuPinning::open(config, host, runtime, pods),
+        log_rotation: config.container_logs.rotation(),
+    };
     let environment = EnvResolver {
         node_name: config.name.clone(),
         node_address: config.address,
@@ -284,6 +295,7 @@ fn container_spec_builder(
         devices,
         environment,
         volumes: Arc::new(volumes),
+        node_policy,
     }
 }
 

@@ -90,7 +90,7 @@ mod tests {
     #[test]
     fn packaged_files_show_every_key() {
         let cluster_tables = ["", "oidc.", "token_webhook.", "audit.", "cluster.", "cluster.pod_security."];
-        let node_tables = ["", "eviction.", "kubelet.", "network.", "system_reserved."];
+        let node_tables = ["", "container_logs.", "eviction.", "kubelet.", "network.", "system_reserved."];
         let up = include_str!("../../../packaging/config/xebec.toml");
         let master = include_str!("../../../packaging/config/master.toml");
         let node = include_str!("../../../packaging/config/node.toml");

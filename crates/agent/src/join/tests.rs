@@ -157,6 +157,8 @@ impl TestNode {
             kubelet: Default::default(),
             static_pods_dir: None,
             allowed_unsafe_sysctls: Vec::new(),
+            container_logs: Default::default(),
+            cpu_manager_policy: Default::default(),
             system_reserved: Default::default(),
             eviction: Default::default(),
         };

@@ -1,6 +1,8 @@
 //! The resources of a node, and the part that pods may request. The rest is reserved, so that pods within
 //! their requests do not put the node under pressure.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 use xebec_api::quantity::Quantity;
 use xebec_runtime::NodeLimits;
@@ -8,6 +10,7 @@ use xebec_runtime::NodeLimits;
 use super::eviction_signal::EvictionSignal;
 use super::eviction_thresholds::EvictionConfig;
 use super::host_resources::HostMonitor;
+use super::huge_pages;
 use super::meminfo::total_memory_bytes;
 use super::system_reserved::SystemReserved;
 use crate::config::AgentConfig;
@@ -66,6 +69,7 @@ fn kibibytes(bytes: u64) -> String {
 pub(crate) struct DefaultLimits {
     pub(crate) cpu_millis: i64,
     pub(crate) memory_bytes: i64,
+    pub(crate) disk_bytes: i64,
 }
 
 /// Reads the node's capacity from the host.
@@ -90,9 +94,26 @@ impl CapacityReader {
         }
     }
 
-    /// The resources that pods may request.
+    /// The resources that pods may request. Huge pages are not available as ordinary memory.
     pub(crate) fn allocatable(&self) -> NodeResources {
-        self.capacity().allocatable(self.reserved, &self.eviction)
+        let left = self.capacity().allocatable(self.reserved, &self.eviction);
+        let memory_bytes = left.memory_bytes.saturating_sub(self.huge_pages().values().sum());
+        NodeResources { memory_bytes, ..left }
+    }
+
+    /// The bytes of the host's huge pages, by page size. Pods may request all of them.
+    pub(crate) fn huge_pages(&self) -> BTreeMap<u64, u64> {
+        huge_pages::read_pools(&self.host.sysfs)
+    }
+
+    /// The lists `capacity` and `allocatable` of the node's status.
+    pub(crate) fn status_lists(&self) -> [Value; 2] {
+        let mut lists = [self.capacity().to_json(), self.allocatable().to_json()];
+        for (page_size_bytes, pool_bytes) in self.huge_pages() {
+            let (name, amount) = huge_pages::status_entry(page_size_bytes, pool_bytes);
+            lists.iter_mut().for_each(|list| list[&name] = amount.as_str().into());
+        }
+        lists
     }
 
     /// The limits of all pods together. They exceed the allocatable memory by the eviction threshold, so
@@ -111,8 +132,12 @@ impl CapacityReader {
 
     /// The resources that containers without limits may use.
     pub(crate) fn default_limits(&self) -> DefaultLimits {
-        let NodeResources { cpu_millis, memory_bytes, .. } = self.allocatable();
-        DefaultLimits { cpu_millis: signed(cpu_millis), memory_bytes: signed(memory_bytes) }
+        let NodeResources { cpu_millis, memory_bytes, disk_bytes } = self.allocatable();
+        DefaultLimits {
+            cpu_millis: signed(cpu_millis),
+            memory_bytes: signed(memory_bytes),
+            disk_bytes: signed(disk_bytes.unwrap_or_default()),
+        }
     }
 }
 

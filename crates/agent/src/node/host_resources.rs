@@ -23,7 +23,11 @@ pub(crate) type HostResources = BTreeMap<EvictionSignal, ResourceLevel>;
 
 /// Measures the host. Tests replace it.
 #[derive(Clone)]
-pub(crate) struct HostMonitor(Arc<dyn Fn() -> HostResources + Send + Sync>);
+pub(crate) struct HostMonitor {
+    levels: Arc<dyn Fn() -> HostResources + Send + Sync>,
+    /// Where the kernel describes the CPUs and the huge pages.
+    pub(crate) sysfs: Arc<Path>,
+}
 
 impl HostMonitor {
     /// Measures this host, with the node's files in `data_dir`.
@@ -33,7 +37,7 @@ impl HostMonitor {
     }
 
     pub(crate) fn new(resources: impl Fn() -> HostResources + Send + Sync + 'static) -> Self {
-        Self(Arc::new(resources))
+        Self { levels: Arc::new(resources), sysfs: Path::new("/sys").into() }
     }
 
     /// Counts memory as available only if the pods may also use it within their common limit.
@@ -42,18 +46,20 @@ impl HostMonitor {
         limit_bytes: u64,
         used_bytes: impl Fn() -> u64 + Send + Sync + 'static,
     ) -> Self {
-        Self::new(move || {
+        let sysfs = self.sysfs.clone();
+        let levels = Arc::new(move || {
             let mut resources = self.measure();
             if let Some(memory) = resources.get_mut(&EvictionSignal::Memory) {
                 memory.available = memory.available.min(limit_bytes.saturating_sub(used_bytes()));
             }
             resources
-        })
+        });
+        Self { levels, sysfs }
     }
 
     /// The current levels.
     pub(crate) fn measure(&self) -> HostResources {
-        (self.0)()
+        (self.levels)()
     }
 }
 

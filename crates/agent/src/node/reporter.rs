@@ -147,9 +147,10 @@ impl NodeReporter {
     }
 
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
+        let [capacity, allocatable] = self.resources.status_lists();
         json!({
-            "capacity": self.resources.capacity().to_json(),
-            "allocatable": with_extended_resources(self.resources.allocatable().to_json(), stored),
+            "capacity": capacity,
+            "allocatable": with_extended_resources(allocatable, stored),
             "addresses": [
                 {"type": "InternalIP", "address": self.address},
                 {"type": "Hostname", "address": self.name},

@@ -28,6 +28,11 @@ impl SystemReserved {
         }
     }
 
+    /// The reserved CPU, rounded up to whole ones.
+    pub(crate) fn whole_cpus(self) -> usize {
+        usize::try_from(self.cpu.0.div_ceil(1000)).unwrap_or(usize::MAX)
+    }
+
     pub(crate) fn has_memory(self) -> bool {
         self.memory.0 > 0
     }

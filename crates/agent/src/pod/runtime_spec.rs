@@ -2,6 +2,7 @@
 
 pub(crate) mod container;
 mod dns;
+pub(crate) mod node_policy;
 mod oom;
 pub(super) mod resources;
 pub(crate) mod sandbox;

@@ -74,6 +74,8 @@ impl TestCluster {
             kubelet: Default::default(),
             static_pods_dir: None,
             allowed_unsafe_sysctls: Vec::new(),
+            container_logs: Default::default(),
+            cpu_manager_policy: Default::default(),
         };
         std::fs::create_dir(dir.path().join("pki")).expect("a folder");
         std::fs::write(dir.path().join("pki/ca.crt"), "the CA").expect("a file");
@@ -82,7 +84,8 @@ impl TestCluster {
         let clock = Clock::new(move || base + started.elapsed());
         let resources = Arc::new(Mutex::new(HostResources::new()));
         let measured = resources.clone();
-        let host = HostMonitor::new(move || measured.lock().expect("lock is not poisoned").clone());
+        let mut host = HostMonitor::new(move || measured.lock().expect("lock is not poisoned").clone());
+        host.sysfs = dir.path().join("sys").into();
         let (services, stop) = (run::watch_services(&client), CancellationToken::new());
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
         let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &services, &stop);

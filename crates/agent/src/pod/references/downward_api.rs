@@ -1,5 +1,7 @@
 //! The downward API: fields of a pod and resources of its containers, as values for variables and files.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::api::core::v1::{Pod, ResourceFieldSelector};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
@@ -51,7 +53,7 @@ pub(crate) fn resource_field(
     let unsupported = || format!("resourceFieldRef: {:?} is not supported for containers", field.resource);
     let (kind, resource) = field.resource.split_once('.').ok_or_else(unsupported)?;
     let amount = match kind {
-        "limits" => resources.limits,
+        "limits" => Some(pod_limits(pod).into_iter().chain(resources.limits.unwrap_or_default()).collect()),
         "requests" => resources.requests,
         _ => return Err(unsupported()),
     };
@@ -63,6 +65,7 @@ pub(crate) fn resource_field(
     let amount = amount.unwrap_or_else(|| match resource {
         "cpu" => fallback(Quantity::from_millis(capacity.cpu_millis)),
         "memory" => fallback(Quantity::from_bytes(capacity.memory_bytes)),
+        "ephemeral-storage" => fallback(Quantity::from_bytes(capacity.disk_bytes)),
         _ => Quantity::from_value(0),
     });
     let divisor = match field.divisor.as_ref().map(|QuantityText(text)| text.as_str()) {
@@ -79,6 +82,11 @@ pub(crate) fn resource_field(
         return Err(format!("resourceFieldRef: the divisor of {:?} must be positive", field.resource));
     }
     Ok((amount.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
+}
+
+/// The limits in `spec.resources`, which apply to containers without their own.
+fn pod_limits(pod: &Pod) -> BTreeMap<String, QuantityText> {
+    pod.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.limits.clone()).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -100,12 +108,12 @@ mod tests {
 
     #[test]
     fn resources_are_rounded_up_to_the_divisor() {
-        let pod: Pod = serde_json::from_value(json!({"spec": {"containers": [
+        let pod: Pod = serde_json::from_value(json!({"spec": {"resources": {"limits": {"cpu": "3"}}, "containers": [
             {"name": "web", "resources": {"limits": {"cpu": "1500m", "memory": "100Mi"}, "requests": {"cpu": "250m"}}},
             {"name": "free"},
         ]}}))
         .expect("a pod");
-        let capacity = DefaultLimits { cpu_millis: 4000, memory_bytes: 1 << 30 };
+        let capacity = DefaultLimits { cpu_millis: 4000, memory_bytes: 1 << 30, disk_bytes: 7 };
         for (container, field, divisor, expected) in [
             ("web", "limits.cpu", "", Ok("2")),
             ("web", "limits.cpu", "1m", Ok("1500")),
@@ -113,7 +121,8 @@ mod tests {
             ("web", "limits.memory", "1Mi", Ok("100")),
             ("web", "limits.memory", "", Ok("104857600")),
             ("web", "requests.memory", "", Ok("0")),
-            ("free", "limits.cpu", "", Ok("4")),
+            ("free", "limits.cpu", "", Ok("3")),
+            ("free", "limits.ephemeral-storage", "", Ok("7")),
             ("free", "limits.memory", "1Gi", Ok("1")),
             (
                 "free",

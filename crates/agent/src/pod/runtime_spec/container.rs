@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Container;
-use xebec_runtime::{ContainerSpec, Resources, Sandbox, parse_signal};
+use xebec_runtime::{ContainerSpec, Sandbox, parse_signal};
 
+use super::node_policy::NodePolicy;
 use super::start_error::StartError;
-use super::{oom, resources, security_context};
+use super::{resources, security_context};
 use crate::data_dir::DataDir;
 use crate::devices::DeviceClaims;
-use crate::node::meminfo::total_memory_bytes;
 use crate::pod::container_run::run_id;
 use crate::pod::model::BoundPod;
 use crate::pod::references::environment::{EnvResolver, expand, find_variable};
@@ -23,6 +23,7 @@ pub(crate) struct ContainerSpecBuilder {
     pub(crate) environment: EnvResolver,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) devices: Arc<DeviceClaims>,
+    pub(crate) node_policy: NodePolicy,
 }
 
 impl ContainerSpecBuilder {
@@ -56,6 +57,7 @@ impl ContainerSpecBuilder {
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
+        let resources = self.node_policy.resources(bound, container).await?;
         let expand_all =
             |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
         let mut spec = ContainerSpec {
@@ -66,7 +68,8 @@ impl ContainerSpecBuilder {
             working_dir: container.working_dir.clone(),
             mounts,
             devices: self.volumes.devices(bound, container).map_err(StartError::invalid_config)?,
-            resources: limits_with_oom_score(bound, container),
+            resources,
+            log_rotation: self.node_policy.log_rotation,
             security,
             log_path: self.data_dir.run_log(object.uid(), name, attempt),
             pid_namespace_of,
@@ -87,9 +90,4 @@ fn stop_signal(container: &Container) -> Result<Option<i32>, String> {
     let unknown =
         |name: &str| format!("lifecycle.stopSignal {name:?} is not a signal: use one such as SIGQUIT");
     name.map(|name| parse_signal(name).ok_or_else(|| unknown(name))).transpose()
-}
-
-fn limits_with_oom_score(bound: &BoundPod, container: &Container) -> Resources {
-    let score = oom::oom_score_adj(&bound.object, &bound.pod, container, total_memory_bytes());
-    Resources { oom_score_adj: i32::try_from(score).ok(), ..resources::container_resources(container) }
 }

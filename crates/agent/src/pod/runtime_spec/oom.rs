@@ -1,9 +1,9 @@
 //! Computes `oom_score_adj`: which containers the kernel kills first when the host runs out of memory. The
 //! score follows the pod's QoS class and requests, as in the kubelet. Pure.
 
-use k8s_openapi::api::core::v1::{Container, Pod};
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use xebec_api::object::Object;
-use xebec_api::pod::qos_class;
+use xebec_api::pod::{self, container_requests, qos_class, sum_containers};
 use xebec_api::quantity::Quantity;
 
 use crate::pod::model::is_sidecar;
@@ -21,16 +21,16 @@ pub(super) fn oom_score_adj(object: &Object, pod: &Pod, container: &Container, m
     match qos_class(object) {
         "Guaranteed" => GUARANTEED_SCORE,
         "BestEffort" => BEST_EFFORT_SCORE,
-        _ => burstable_score(pod, container, memory_bytes),
+        _ => burstable_score(pod, container, spare_request(object, pod), memory_bytes),
     }
 }
 
 /// The more memory a container requests, the lower its score, always between the two other classes. A
 /// sidecar's score is not above that of the main containers.
-fn burstable_score(pod: &Pod, container: &Container, memory_bytes: u64) -> i64 {
+fn burstable_score(pod: &Pod, container: &Container, spare_bytes: i128, memory_bytes: u64) -> i64 {
     let score_for = |container: &Container| {
-        let requested = i128::from(memory_request(container)) * i128::from(BEST_EFFORT_SCORE)
-            / i128::from(memory_bytes.max(1));
+        let bytes = i128::from(memory_request(container.resources.as_ref())) + spare_bytes;
+        let requested = bytes * i128::from(BEST_EFFORT_SCORE) / i128::from(memory_bytes.max(1));
         BEST_EFFORT_SCORE - i64::try_from(requested).unwrap_or(BEST_EFFORT_SCORE)
     };
     let main_score = pod.spec.iter().flat_map(|spec| &spec.containers).map(score_for).max();
@@ -41,8 +41,17 @@ fn burstable_score(pod: &Pod, container: &Container, memory_bytes: u64) -> i64 {
     score.clamp(BEST_EFFORT_SCORE + GUARANTEED_SCORE, BEST_EFFORT_SCORE - 1)
 }
 
-fn memory_request(container: &Container) -> i64 {
-    let requests = container.resources.as_ref().and_then(|resources| resources.requests.as_ref());
+/// Each container's equal share of the memory that the pod requests beyond its containers.
+fn spare_request(object: &Object, pod: &Pod) -> i128 {
+    let Some(spec) = &pod.spec else { return 0 };
+    let claimed = sum_containers(object, container_requests, pod::Resources::add, pod::Resources::raise_to);
+    let spare = i128::from(memory_request(spec.resources.as_ref())) - claimed.memory_bytes;
+    let count = spec.init_containers.iter().flatten().chain(&spec.containers).count();
+    spare.max(0) / count.max(1) as i128
+}
+
+fn memory_request(resources: Option<&ResourceRequirements>) -> i64 {
+    let requests = resources.and_then(|resources| resources.requests.as_ref());
     let memory = requests.and_then(|requests| requests.get("memory"));
     let bytes = memory.and_then(|text| Quantity::parse(&text.0).ok()).map(|bytes| bytes.value());
     bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or_default()
@@ -83,6 +92,13 @@ mod tests {
             .map(|memory| container("a", json!({"memory": memory})));
         assert_eq!(scores(json!({"containers": requests})), [999, 900, 600, 3, 3]);
         assert_eq!(scores(json!({"containers": [container("a", json!({"cpu": "1"}))]})), [999]);
+    }
+
+    #[test]
+    fn containers_share_the_rest_of_the_pods_request() {
+        let containers = [container("a", json!({"memory": "100Mi"})), container("b", json!({}))];
+        let spec = json!({"containers": containers, "resources": {"requests": {"memory": "500Mi"}}});
+        assert_eq!(scores(spec), [700, 800]);
     }
 
     #[test]

@@ -3,23 +3,43 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::Container;
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
 use xebec_api::pod;
 use xebec_api::quantity::Quantity;
-use xebec_runtime::Resources;
+use xebec_runtime::{HugePageLimit, Resources};
+
+use crate::node::huge_pages::page_size_bytes;
 
 /// No process starts with less memory. The runtime detects limits that are only slightly too low.
 const MIN_MEMORY_BYTES: i128 = 64 << 10;
 /// Larger numbers were probably not meant as mebibytes.
 const MAX_SUGGESTED_MEBIBYTES: u32 = 32 << 10;
 
-/// The resources of one container. The CPU request defaults to the CPU limit.
+/// The resources of a container in its pod. Where it has no limit, it gets that of `spec.resources`: programs
+/// size their heaps and thread pools by the limits of their own cgroup.
+pub(crate) fn effective_resources(pod: &Pod, container: &Container) -> Resources {
+    let mut own = container_resources(container);
+    let shared = convert(pod.spec.as_ref().and_then(|spec| spec.resources.as_ref()));
+    own.cpu_limit_millis = own.cpu_limit_millis.or(shared.cpu_limit_millis);
+    own.memory_limit_bytes = own.memory_limit_bytes.or(shared.memory_limit_bytes);
+    for pages in shared.huge_pages {
+        if !own.huge_pages.iter().any(|own| own.page_size_bytes == pages.page_size_bytes) {
+            own.huge_pages.push(pages);
+        }
+    }
+    own
+}
+
+/// The resources that one container names. The CPU request defaults to the CPU limit.
 pub(crate) fn container_resources(container: &Container) -> Resources {
+    convert(container.resources.as_ref())
+}
+
+fn convert(resources: Option<&ResourceRequirements>) -> Resources {
     let quantity =
         |list: Option<&BTreeMap<String, QuantityText>>, key: &str| Quantity::parse(&list?.get(key)?.0).ok();
-    let resources = container.resources.as_ref();
     let requests = resources.and_then(|resources| resources.requests.as_ref());
     let limits = resources.and_then(|resources| resources.limits.as_ref());
     let cpu_limit_millis = quantity(limits, "cpu").and_then(|cpu| limit(cpu.millis()));
@@ -28,6 +48,9 @@ pub(crate) fn container_resources(container: &Container) -> Resources {
         cpu_request_millis: Some(cpu_request.or(cpu_limit_millis).unwrap_or_default()),
         cpu_limit_millis,
         memory_limit_bytes: quantity(limits, "memory").and_then(|memory| limit(memory.value())),
+        huge_pages: (limits.into_iter().flatten())
+            .filter_map(|(name, amount)| huge_page_limit(name, Quantity::parse(&amount.0).ok()?.value()))
+            .collect(),
         ..Resources::default()
     }
 }
@@ -40,8 +63,14 @@ pub(crate) fn pod_resources(object: &Object, pids_limit: Option<u64>) -> Resourc
         cpu_limit_millis: limit(limits.cpu_millis),
         memory_limit_bytes: limit(limits.memory_bytes),
         pids_limit,
+        // Requests of huge pages equal their limits.
+        huge_pages: requests.other.iter().filter_map(|(name, bytes)| huge_page_limit(name, *bytes)).collect(),
         ..Resources::default()
     }
+}
+
+fn huge_page_limit(resource: &str, bytes: i128) -> Option<HugePageLimit> {
+    Some(HugePageLimit { page_size_bytes: page_size_bytes(resource)?, limit_bytes: limit(bytes)? })
 }
 
 /// Zero means no limit, as in Kubernetes. The largest value is the largest that a runtime configuration can
@@ -146,6 +175,19 @@ mod tests {
             (found.memory_limit_bytes, found.cpu_limit_millis),
             (largest, Some(1_000_000_000_000_000_000))
         );
+    }
+
+    #[test]
+    fn container_without_a_limit_gets_that_of_its_pod() {
+        let limits = json!({"cpu": "2", "memory": "1Gi", "hugepages-2Mi": "8Mi", "hugepages-1Gi": "1Gi"});
+        let own = container(json!({"cpu": "1", "hugepages-2Mi": "2Mi"}), json!({}));
+        let pod =
+            serde_json::from_value(json!({"spec": {"containers": [], "resources": {"limits": limits}}}));
+        let found =
+            effective_resources(&pod.expect("a pod"), &serde_json::from_value(own).expect("a container"));
+        assert_eq!((found.cpu_limit_millis, found.memory_limit_bytes), (Some(1000), Some(1 << 30)));
+        let pages: Vec<u64> = found.huge_pages.iter().map(|pages| pages.limit_bytes).collect();
+        assert_eq!(pages, [2 << 20, 1 << 30]);
     }
 
     #[test]
