@@ -58,10 +58,11 @@ impl Strategy for Pod {
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let node = spec.key("nodeName");
-        if node.is_empty() || spec.key("schedulingGates").is_empty() {
-            return Vec::new();
+        let mut errors = pod_spec::pod_resources::validate(object);
+        if !node.is_empty() && !spec.key("schedulingGates").is_empty() {
+            errors.push(node.forbidden("cannot be set until all schedulingGates have been cleared"));
         }
-        vec![node.forbidden("cannot be set until all schedulingGates have been cleared")]
+        errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {

@@ -7,6 +7,7 @@ mod containers;
 mod env;
 pub(super) mod ephemeral_containers;
 mod network;
+pub(super) mod pod_resources;
 mod probes;
 pub(super) mod resize;
 mod resources;

@@ -33,7 +33,7 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
 }
 
 /// A pod's own requests are counted instead of those of its containers, so they must cover them.
-fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
     let requests = FieldRef::field(pod, "spec").key("resources").key("requests");
     let own = Resources::from_quantities(Some(requests.value));
     let sum = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);

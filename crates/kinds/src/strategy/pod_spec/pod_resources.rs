@@ -1,0 +1,107 @@
+//! Validates `spec.resources` and huge pages. Only new pods are checked: those that earlier versions
+//! stored must stay writable.
+
+use xebec_api::error::FieldError;
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+
+use super::{resize, resources};
+use crate::admission::pod_resize::CONTAINER_LISTS;
+use crate::field_ref::FieldRef;
+
+const HUGE_PAGES_PREFIX: &str = "hugepages-";
+
+/// All violations of a new pod.
+pub(in crate::strategy) fn validate(pod: &Object) -> Vec<FieldError> {
+    let (spec, mut errors) = (FieldRef::field(pod, "spec"), Vec::new());
+    let own = spec.key("resources");
+    if own.is_set() {
+        resources::validate(&own, &mut errors);
+        validate_names(&own, &mut errors);
+        validate_huge_pages(&own, &mut errors);
+        resize::validate_pod_requests(pod, &mut errors);
+        for container in spec.items("containers") {
+            validate_within_pod(&container.key("resources").key("limits"), &own.key("limits"), &mut errors);
+        }
+    }
+    for container in CONTAINER_LISTS.into_iter().flat_map(|list| spec.items(list)) {
+        validate_huge_pages(&container.key("resources"), &mut errors);
+    }
+    errors
+}
+
+fn validate_names(own: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    if !own.key("claims").is_empty() {
+        errors.push(own.key("claims").forbidden("claims may not be set for Resources at pod-level"));
+    }
+    for (name, amount) in ["limits", "requests"].into_iter().flat_map(|list| own.key(list).entries()) {
+        if !matches!(name, "cpu" | "memory") && !name.starts_with(HUGE_PAGES_PREFIX) {
+            errors.push(FieldError::not_supported(amount.path, name, &["cpu", HUGE_PAGES_PREFIX, "memory"]));
+        }
+    }
+}
+
+fn validate_within_pod(limits: &FieldRef<'_>, pod_limits: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    for (name, limit) in limits.entries() {
+        if let Some(max) = pod_limits.key(name).quantity()
+            && limit.quantity().is_some_and(|amount| amount > max)
+        {
+            errors.push(limit.invalid(&format!("must be less than or equal to pod limits of {max}")));
+        }
+    }
+}
+
+/// Huge pages come whole and are never overcommitted. Requests default to the limits, so they name all sizes.
+fn validate_huge_pages(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    for (name, request) in resources.key("requests").entries() {
+        let Some(size) = name.strip_prefix(HUGE_PAGES_PREFIX) else { continue };
+        let limit = resources.key("limits").key(name);
+        if !limit.is_set() {
+            errors.push(limit.required("Limit must be set for non overcommitable resources"));
+        }
+        let size_bytes = Quantity::parse(size).ok().map(|size| size.value()).filter(|bytes| *bytes > 0);
+        let Some(amount) = request.quantity() else { continue };
+        if size_bytes.is_none_or(|size_bytes| amount.value() % size_bytes != 0) {
+            errors.push(request.invalid(&format!("{amount} is not positive integer multiple of {name}")));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn check(own: Value, container: Value) -> String {
+        let mut pod = Object::default();
+        pod.set(&["spec"], json!({"resources": own, "containers": [{"name": "a", "resources": container}]}));
+        validate(&pod).iter().map(|error| format!("{}: {}\n", error.field, error.message)).collect()
+    }
+
+    fn fixed(amounts: Value) -> Value {
+        json!({"requests": amounts, "limits": amounts})
+    }
+
+    #[test]
+    fn containers_must_fit_into_the_resources_of_their_pod() {
+        let amounts = json!({"cpu": "1", "hugepages-2Mi": "4Mi"});
+        assert_eq!(check(fixed(amounts.clone()), fixed(amounts)), "");
+        let output = [
+            check(fixed(json!({"cpu": "1"})), fixed(json!({"cpu": "2"}))),
+            check(json!({"limits": {"ephemeral-storage": "1Gi"}, "claims": [{"name": "gpu"}]}), json!({})),
+            check(Value::Null, json!({"requests": {"hugepages-2Mi": "3Mi"}})),
+            check(Value::Null, fixed(json!({"hugepages-0": "2Mi"}))),
+        ];
+        expect![[r#"
+            spec.resources.requests.cpu: Invalid value: "1": must be greater than or equal to aggregate container requests
+            spec.containers[0].resources.limits[cpu]: Invalid value: "2": must be less than or equal to pod limits of 1
+            spec.resources.claims: Forbidden: claims may not be set for Resources at pod-level
+            spec.resources.limits[ephemeral-storage]: Unsupported value: "ephemeral-storage": supported values: "cpu", "hugepages-", "memory"
+            spec.containers[0].resources.limits.hugepages-2Mi: Required value: Limit must be set for non overcommitable resources
+            spec.containers[0].resources.requests[hugepages-2Mi]: Invalid value: "3Mi": 3Mi is not positive integer multiple of hugepages-2Mi
+            spec.containers[0].resources.requests[hugepages-0]: Invalid value: "2Mi": 2Mi is not positive integer multiple of hugepages-0
+        "#]].assert_eq(&output.concat());
+    }
+}
