@@ -30,6 +30,7 @@ use crate::pod::api_status::{container_statuses, is_reported_running};
 use crate::pod::container_run::{has_running_containers, is_running};
 use crate::pod::machine::deletion_grace_seconds;
 use crate::pod::priority::drain_stage;
+use crate::pod::static_pods::mirrored_uid;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a drain waits for a master: for the first list of pods, and to store their last status.
@@ -159,7 +160,9 @@ impl DrainLoop {
         Duration::from_secs(deletion_grace_seconds(&pod).max(0).unsigned_abs())
     }
 
+    /// The pod of a sandbox, or the mirror of a static pod.
     fn find_pod(&self, sandbox: &Sandbox) -> Option<Arc<Object>> {
-        self.pods.get(&sandbox.namespace, &sandbox.name).filter(|pod| pod.uid() == sandbox.pod_uid)
+        let pod = self.pods.get(&sandbox.namespace, &sandbox.name);
+        pod.filter(|pod| mirrored_uid(pod).unwrap_or(pod.uid()) == sandbox.pod_uid)
     }
 }
