@@ -120,11 +120,6 @@ impl AgentConfig {
         Ok(())
     }
 
-    /// The folder that contains the volumes of the StorageClass `local-path`.
-    pub(crate) fn local_path_root(&self) -> PathBuf {
-        self.data_dir.join("local-path")
-    }
-
     /// The limit of processes in each pod, if there is one.
     pub(crate) fn pids_limit(&self) -> Option<u64> {
         u64::try_from(self.pod_pids_limit).ok()

@@ -313,7 +313,7 @@ pub(crate) fn node_reporter(
         address: config.address,
         kubelet_port,
         routing: config.network.routing,
-        local_path_root: config.local_path_root(),
+        local_path_root: DataDir::new(&config.data_dir).local_path_root(),
         configured_labels: config.labels.clone(),
         client: client.clone(),
         clock: clock.clone(),
