@@ -195,7 +195,7 @@ fn outdated_labels(stored: &Object, mut expected: BTreeMap<String, String>) -> B
 
 /// The default handler, and the same one under its name.
 fn runtime_handlers() -> Value {
-    let features = json!({"recursiveReadOnlyMounts": true, "userNamespaces": false});
+    let features = json!({"recursiveReadOnlyMounts": true, "userNamespaces": true});
     ["", RUNTIME_HANDLER].map(|name| json!({"name": name, "features": features})).into_iter().collect()
 }
 
