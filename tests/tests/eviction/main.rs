@@ -1,6 +1,8 @@
 //! Node-pressure eviction on the demo cluster. The tests do not exhaust the machine's memory: the node
 //! `n2` gets an eviction threshold that is higher than any machine's capacity.
 
+mod resources;
+
 use std::fs;
 use std::path::Path;
 use std::process::ExitCode;
@@ -54,7 +56,9 @@ fn main() -> ExitCode {
             evicted_pod_is_replaced_on_another_node,
             tainted_node_rejects_best_effort_pods,
             system_pods_are_not_evicted,
-            condition_and_taint_end_with_the_pressure
+            condition_and_taint_end_with_the_pressure,
+            resources::pod_over_its_storage_limit_is_evicted,
+            resources::node_pins_cpus_and_rotates_logs_as_configured
         ],
     )
 }
