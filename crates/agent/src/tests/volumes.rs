@@ -309,3 +309,16 @@ async fn volume_without_a_driver_is_refused_in_the_status() {
     }
     cluster.stop().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn options_and_propagation_of_a_mount_reach_the_runtime() {
+    let cluster = TestCluster::start().await;
+    let mut spec = spec_with_volume(json!({"emptyDir": {}}));
+    let mount = &mut spec["containers"][0]["volumeMounts"][0];
+    mount["bindMountOptions"] = json!(["noexec"]);
+    mount["mountPropagation"] = "Bidirectional".into();
+    let uid = run_pod(&cluster, spec).await;
+    let mount = mounts(&cluster, &uid).remove(0);
+    assert_eq!((mount.bind_options, mount.bidirectional), (vec!["noexec".to_owned()], true));
+    cluster.stop().await;
+}

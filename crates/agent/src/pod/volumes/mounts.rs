@@ -39,6 +39,7 @@ impl ContainerVolumes<'_> {
             bidirectional: propagation == Some("Bidirectional"),
             recursive_read_only: read_only
                 && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible")),
+            bind_options: mount.bind_mount_options.clone().unwrap_or_default(),
             ..Mount::from_source(source, &mount.mount_path, read_only)
         })
     }
