@@ -32,13 +32,18 @@ pub(crate) struct VolumeRecord {
 impl VolumeRecord {
     /// Whether the path leads to the volume. In a bare mount point, a claim's data would end up on the node.
     pub(crate) fn is_in_place(&self) -> bool {
-        let Ok(found) = fs::symlink_metadata(&self.path) else { return false };
-        let may_be_unmounted = match self.backend {
-            VolumeBackend::HostPath => true,
-            VolumeBackend::MountProgram { .. } => false,
-            VolumeBackend::Csi(_) => self.volume_uid.is_empty() || !(found.is_dir() || found.is_file()),
-        };
-        may_be_unmounted || host_mounts::is_mount_point(&self.path).unwrap_or(false)
+        // The mount table comes first, because a look at a share whose server is down would block the agent.
+        let is_mounted = || host_mounts::is_mount_point(&self.path).unwrap_or(false);
+        // A driver may also provide a link or a device file, and write the files of an inline volume.
+        let needs_no_mount =
+            |found: fs::Metadata| self.volume_uid.is_empty() || !(found.is_dir() || found.is_file());
+        match self.backend {
+            VolumeBackend::HostPath => fs::symlink_metadata(&self.path).is_ok(),
+            VolumeBackend::MountProgram { .. } => is_mounted(),
+            VolumeBackend::Csi(_) => {
+                is_mounted() || fs::symlink_metadata(&self.path).is_ok_and(needs_no_mount)
+            }
+        }
     }
 }
 
