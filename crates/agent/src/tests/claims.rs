@@ -110,6 +110,22 @@ async fn data_outlives_its_pod_and_a_lost_folder_is_not_replaced() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn node_that_was_installed_anew_does_not_replace_an_older_folder() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("nginx", Behavior::Run);
+    let folder = cluster.config.data_dir.join("local-path/pv-data");
+    put_local_path_claim(&cluster, "data", &folder);
+    update(&cluster, "pv-data", |volume| {
+        volume.set(&["metadata", "creationTimestamp"], "2001-01-01T00:00:00Z")
+    });
+    cluster.bind("a", spec_with_claim("data"));
+    until_refused(&cluster, "a", "of PersistentVolume \"pv-data\" is gone: restore it").await;
+    fs::create_dir_all(&folder).expect("mkdir");
+    cluster.until_running("a").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn container_restarts_without_a_master_also_after_a_restart_of_the_agent() {
     let mut cluster = TestCluster::start().await;
     let (uid, folder) = run_with_local_path(&cluster).await;

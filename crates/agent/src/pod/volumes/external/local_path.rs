@@ -6,12 +6,19 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_api::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_api::time::parse;
 use xebec_runtime::write_durably;
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;
+
+/// The file among the marks that dates the data folder. No volume's name starts with a dot.
+const FIRST_START: &str = ".first-start";
+/// How far the node's clock may be ahead of the leader's.
+const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The folder with this node's local-path volumes.
 #[derive(Clone)]
@@ -39,17 +46,31 @@ impl LocalPathRoot {
     pub(super) fn provide(&self, volume: &Object) -> Result<(), String> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
         let mark = self.marks.join(volume.name());
-        match (folder.exists(), mark.exists()) {
-            (true, true) => Ok(()),
-            (false, true) => Err(format!(
-                "folder {} of PersistentVolume {:?} is gone: restore it, or create it to start without the data",
-                folder.display(),
-                volume.name()
-            )),
-            (_, false) => {
-                self.create(&folder, &mark).map_err(|error| format!("{}: {error}", folder.display()))
-            }
+        let describe = |error: io::Error| format!("{}: {error}", folder.display());
+        if !folder.exists() && (mark.exists() || self.is_from_earlier_install(volume).map_err(describe)?) {
+            let (folder, name) = (folder.display(), volume.name());
+            return Err(format!(
+                "folder {folder} of PersistentVolume {name:?} is gone: restore it, or create it to start without the data"
+            ));
         }
+        if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
+    }
+
+    /// When an agent first ran in this data folder. The first call records it.
+    pub(super) fn first_start(&self) -> io::Result<Timestamp> {
+        let stamp = self.marks.join(FIRST_START);
+        if !stamp.exists() {
+            fs::create_dir_all(&self.marks)?;
+            File::create(&stamp)?;
+        }
+        Timestamp::try_from(fs::metadata(&stamp)?.modified()?).map_err(io::Error::other)
+    }
+
+    /// A node that is installed anew under its old name has lost the marks together with the folders.
+    fn is_from_earlier_install(&self, volume: &Object) -> io::Result<bool> {
+        let (created, started) =
+            (parse(volume.text(&["metadata", "creationTimestamp"])), self.first_start()?);
+        Ok(created.is_some_and(|created| started.duration_since(created) > MAX_CLOCK_SKEW))
     }
 
     fn create(&self, folder: &Path, mark: &Path) -> io::Result<()> {

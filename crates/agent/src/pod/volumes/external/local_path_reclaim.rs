@@ -22,6 +22,9 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 impl ExternalVolumes {
     /// Runs until the agent stops.
     pub(crate) async fn reclaim_local_paths(self: Arc<Self>, stop: CancellationToken) {
+        if let Err(error) = self.local_path.first_start() {
+            tracing::warn!(%error, "failed to record the node's first start");
+        }
         let selector = format!("{LOCAL_PATH_NODE}={}", local_path_node_label(&self.node_name));
         let selection = CacheSelection { label_selector: selector.clone(), ..CacheSelection::all(VOLUMES) };
         let extract = |volume: Object| is_to_be_deleted(&volume).then_some(volume);

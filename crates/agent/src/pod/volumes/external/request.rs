@@ -43,12 +43,9 @@ impl VolumeRequest {
     /// A pod that names its node has not passed the scheduler, and the same path on another node has other data.
     pub(super) async fn check_node(&self, client: &Client, node_name: &str) -> Result<(), String> {
         let Some(required) = self.volume.get(&["spec", "nodeAffinity", "required"]) else { return Ok(()) };
-        let mut pod = Object::default();
-        pod.set(
-            &["spec", "affinity", "nodeAffinity", "requiredDuringSchedulingIgnoredDuringExecution"],
-            required.clone(),
-        );
-        if NodeAffinity::from_pod(&pod).matches_node(&get(client, "nodes", "", node_name).await?) {
+        if NodeAffinity::from_node_selector(required)
+            .matches_node(&get(client, "nodes", "", node_name).await?)
+        {
             return Ok(());
         }
         let name = self.volume.name();
