@@ -33,8 +33,12 @@ impl Controller for ClaimBinder {
         match resource {
             VOLUME_CLAIMS => vec![ObjectKey::from_object(resource, object)],
             VOLUMES => {
+                let class = class_name(object).unwrap_or_default();
                 let takers = match volume::CLAIM_NAME.get(object) {
-                    "" => linked(StorageLink::UnboundClaims(class_name(object).unwrap_or_default().into())),
+                    "" if view.get(STORAGE_CLASSES, "", class).as_ref().is_some_and(waits_for_consumer) => {
+                        Vec::new()
+                    }
+                    "" => linked(StorageLink::UnboundClaims(class.into())),
                     name => vec![ObjectKey::new(VOLUME_CLAIMS, volume::CLAIM_NAMESPACE.get(object), name)],
                 };
                 [takers, linked(StorageLink::ClaimsOfVolume(name()))].concat()

@@ -44,6 +44,10 @@ impl Controller for VolumePhase {
                 set_phase(&volume, "Available", "", now, &mut plan)
             }
             None => release(&volume, now, &mut plan),
+            // A user rescues the volume for a new claim, so its provisioner must no longer delete it.
+            Some("") if matches!(volume::PHASE.get(&volume), "Released" | "Failed") => {
+                set_phase(&volume, "Available", "", now, &mut plan);
+            }
             // The binding is half done.
             Some("") => {}
             Some(name) if name == volume.name() => set_phase(&volume, "Bound", "", now, &mut plan),

@@ -1,5 +1,7 @@
 //! A node's access to storage: the claims and volumes of its pods, their Secrets, and its local-path volumes.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
@@ -37,8 +39,16 @@ pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str
             (text("namespace"), text("name")) == (namespace, name)
         })
     };
-    objects_containing(state, VOLUMES, None, format!("\"name\":{}", Value::from(name)))
-        .any(|volume| names_secret(&volume) && uses_volume(state, node, &volume))
+    // All volumes of a driver may share one Secret, so the pods of a namespace are read only once.
+    let mut claims: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    let needle = format!("\"name\":{}", Value::from(name));
+    for volume in objects_containing(state, VOLUMES, None, needle).filter(names_secret) {
+        let claim = |key| volume.text(&["spec", "claimRef", key]).to_owned();
+        claims.entry(claim("namespace")).or_default().insert(claim("name"));
+    }
+    claims.iter().any(|(namespace, names)| {
+        pods(state, node, namespace).any(|pod| claim_names(&pod).any(|claim| names.contains(&claim)))
+    })
 }
 
 /// Only the volume's own reference counts, because any user can name a volume in a claim.

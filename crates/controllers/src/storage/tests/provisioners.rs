@@ -40,6 +40,20 @@ fn local_path_provisions_on_the_selected_node_expands_and_releases() {
     assert_eq!(phase(&cluster, &name), "Released");
 }
 
+#[test]
+fn a_volume_that_is_given_to_a_new_claim_is_no_longer_to_be_deleted() {
+    let mut cluster = with_local_path(cluster());
+    put_claim(&mut cluster, "data", &json!({}));
+    edit_claim(&mut cluster, &SELECTED_NODE, "n1");
+    delete(&mut cluster, VOLUME_CLAIMS, "data");
+    put_claim(&mut cluster, "data", &json!({"resources": {"requests": {"storage": "9Gi"}}}));
+    let (volume, heir) = (only_volume(&cluster), stored_claim(&cluster, "data"));
+    assert_eq!(phase(&cluster, volume.name()), "Released");
+    cluster.edit(VOLUMES, "", volume.name(), |volume| volume.set(&["spec", "claimRef", "uid"], heir.uid()));
+    settle(&mut cluster);
+    assert_eq!(phase(&cluster, volume.name()), "Available", "it is too small to be bound");
+}
+
 /// Release 0.1.0 bound pods without regard to their claims, and masters are upgraded before nodes.
 #[test]
 fn a_claim_from_before_the_upgrade_gets_a_volume_on_the_node_of_its_pod() {
