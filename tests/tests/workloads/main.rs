@@ -10,6 +10,7 @@ mod rollouts;
 mod secrets;
 mod service_account;
 mod stateful_sets;
+mod volumes;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -48,7 +49,9 @@ fn main() -> ExitCode {
             configuration::volumes_belong_to_the_fs_group_and_follow_the_api,
             configuration::immutable_config_map_cannot_be_changed,
             secrets::values_reach_pods_and_appear_nowhere_else,
-            service_account::pod_calls_the_api_with_its_own_permissions
+            service_account::pod_calls_the_api_with_its_own_permissions,
+            volumes::stateful_set_says_why_its_claim_is_pending,
+            volumes::database_keeps_its_data_until_its_claim_is_deleted
         ],
     )
 }

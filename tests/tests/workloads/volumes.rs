@@ -1,0 +1,103 @@
+//! PostgreSQL as a tutorial runs it: a StatefulSet with a claim of the default class.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::ensure;
+use xebec_tests::demo::Demo;
+use xebec_tests::programs;
+use xebec_tests::waiting::eventually;
+
+use super::{TIMEOUT, exec_shell, wait_for_object};
+
+const DATABASE: &str = r#"
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: pg}
+spec:
+  selector: {matchLabels: {app: pg}}
+  template:
+    metadata: {labels: {app: pg}}
+    spec:
+      containers:
+      - name: main
+        image: xebec.local/postgres:1
+        volumeMounts: [{name: data, mountPath: /var/lib/postgresql/data}]
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+"#;
+
+fn xctl(demo: &Demo, line: &str) -> String {
+    demo.xctl(&line.split(' ').collect::<Vec<_>>()).expect("the command succeeds")
+}
+
+fn import_postgres(demo: &Demo) {
+    let archive = demo.dir().join("postgres.tar");
+    let mut pack = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/postgres-image.sh"));
+    pack.arg(&archive).env("XEBEC_BIN", programs::xebec());
+    let mut import = Command::new(programs::xebec());
+    import.args(["image", "import"]).arg(&archive).arg("--data-dir").arg(demo.dir().join("single/data"));
+    for mut command in [pack, import] {
+        let output = command.output().expect("the program starts");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+/// Runs SQL as soon as the server answers. It may run more than once.
+fn query(demo: &Demo, sql: &str) -> String {
+    eventually(sql, TIMEOUT, || exec_shell(demo, "pg-0", &format!("psql -U postgres -qAtc '{sql}'")))
+}
+
+pub(crate) fn stateful_set_says_why_its_claim_is_pending(demo: &Demo) {
+    demo.apply(&DATABASE.replace("pg", "lost").replace("accessModes", "storageClassName: fast, accessModes"));
+    eventually("the explanation", TIMEOUT, || {
+        let why = String::from_utf8(demo.xctl_output(&["why", "sts/lost"])?.stdout)?;
+        ensure!(why.contains("its StorageClass fast does not exist"), "{why}");
+        Ok(())
+    });
+    xctl(demo, "delete sts/lost");
+    xctl(demo, "delete pvc/data-lost-0");
+}
+
+pub(crate) fn database_keeps_its_data_until_its_claim_is_deleted(demo: &Demo) {
+    import_postgres(demo);
+    demo.apply(DATABASE);
+    query(demo, "create table if not exists steps (step int primary key)");
+    let disruptions: [&dyn Fn(); 4] = [
+        &|| drop(xctl(demo, "delete pod pg-0")),
+        &|| {
+            [&[][..], &["--resume"]]
+                .iter()
+                .for_each(|flags| demo.drain("single", flags).expect("the agent obeys"))
+        },
+        &|| {
+            demo.kill_component("single");
+            demo.run_up_script();
+        },
+        &|| {
+            demo.cut_power("single");
+            demo.run_up_script();
+        },
+    ];
+    for (step, disrupt) in disruptions.iter().enumerate() {
+        query(demo, &format!("insert into steps values ({step}) on conflict do nothing"));
+        disrupt();
+        assert_eq!(query(demo, "select count(*) from steps").trim(), (step + 1).to_string(), "step {step}");
+    }
+
+    let larger = r#"{"spec":{"resources":{"requests":{"storage":"2Gi"}}}}"#;
+    xctl(demo, &format!("patch pvc data-pg-0 -p {larger}"));
+    let claim =
+        wait_for_object(demo, "pvc", "data-pg-0", |claim| claim["status"]["capacity"]["storage"] == "2Gi");
+    let volume = claim["spec"]["volumeName"].as_str().expect("the claim is bound");
+    let folder =
+        PathBuf::from(xctl(demo, &format!("get pv {volume} -o jsonpath={{.spec.local.path}}")).trim());
+    xctl(demo, "delete sts/pg");
+    assert!(folder.join("PG_VERSION").exists(), "the data outlives the set");
+    xctl(demo, "delete pvc/data-pg-0");
+    eventually("the volume and its folder to go", TIMEOUT, || {
+        ensure!(!folder.exists() && !demo.xctl(&["get", "pv", "-o", "name"])?.contains(volume));
+        Ok(())
+    });
+}
