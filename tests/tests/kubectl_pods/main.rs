@@ -3,6 +3,7 @@
 
 mod auth;
 mod commands;
+mod live_changes;
 mod logs;
 mod metrics;
 mod port_forward;
@@ -47,10 +48,14 @@ fn main() -> ExitCode {
             metrics::kubelet_port_verifies_after_an_approval,
             metrics::node_proxy_shows_containers,
             metrics::system_pods_have_named_ports,
+            live_changes::debug_opens_a_shell_in_a_pod_without_one,
+            live_changes::xctl_debug_returns_output_and_exit_code,
+            live_changes::resize_changes_the_limit_of_a_running_container,
             rollout_commands_work,
             describe_shows_objects_and_events,
             drain_empties_a_node,
-            deleting_a_deployment_deletes_its_pods
+            deleting_a_deployment_deletes_its_pods,
+            live_changes::static_pod_has_a_mirror_with_logs
         ],
     )
 }
