@@ -1,6 +1,7 @@
 //! Restart rules, stop signals, variables from files, and the files of old runs.
 
 use std::fs;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use xebec_runtime::fake::Behavior;
@@ -172,5 +173,28 @@ async fn files_of_a_pod_without_sandbox_and_object_are_removed() {
     cluster
         .until("removed", |_| folders.each_ref().map(|folder| folder.exists()) == [false, false, true])
         .await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn image_volume_is_pulled_before_its_container_starts() {
+    let cluster = start_cluster().await;
+    cluster.runtime.add_remote_image("app", Behavior::Run, Duration::from_secs(1));
+    cluster.bind(
+        "a",
+        json!({
+            "volumes": [{"name": "model", "image": {"reference": "weights", "pullPolicy": "Always"}}],
+            "containers": [{
+                "name": "web", "image": "app", "imagePullPolicy": "Always",
+                "volumeMounts": [{"name": "model", "mountPath": "/model"}],
+            }],
+        }),
+    );
+    cluster.until_state("a", "waiting", "ImagePullBackOff").await;
+    cluster.runtime.add_remote_image("weights", Behavior::Run, Duration::from_secs(1));
+    cluster.runtime.take_calls();
+    cluster.until_running("a").await;
+    let expected = ["pull_image weights", "pull_image app", "start_container uid-1 web.0 app"];
+    assert_eq!(cluster.runtime.take_calls(), expected);
     cluster.stop().await;
 }
