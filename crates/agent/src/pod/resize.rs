@@ -15,7 +15,7 @@ pub(crate) mod totals;
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{Container, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use xebec_runtime::{Resources, Sandbox};
 
 use self::allocator::ResizeRefusal;
@@ -24,7 +24,7 @@ use self::totals::PodTotals;
 use super::api_status::reported_running;
 use super::container_run::{is_running, newest_run};
 use super::model::{BoundPod, regular_containers};
-use super::runtime_spec::resources::container_resources;
+use super::runtime_spec::resources::effective_resources;
 
 /// What a worker knows about the size of its pod.
 #[derive(Default)]
@@ -60,9 +60,9 @@ struct RunSize {
 }
 
 impl RunSize {
-    fn from_spec(id: &str, container: &Container) -> Self {
+    fn from_spec(id: &str, pod: &Pod, container: &Container) -> Self {
         let requirements = container.resources.clone().unwrap_or_default();
-        Self { id: id.to_owned(), requirements, cgroup: Some(container_resources(container)) }
+        Self { id: id.to_owned(), requirements, cgroup: Some(effective_resources(pod, container)) }
     }
 }
 
@@ -73,8 +73,8 @@ impl PodSizing {
     }
 
     /// Records that a run was given the size of its container.
-    pub(crate) fn record_run(&mut self, id: &str, container: &Container) {
-        self.runs.insert(container.name.clone(), RunSize::from_spec(id, container));
+    pub(crate) fn record_run(&mut self, id: &str, pod: &Pod, container: &Container) {
+        self.runs.insert(container.name.clone(), RunSize::from_spec(id, pod, container));
     }
 
     /// Takes the sizes of what an earlier agent has started from the status. That agent may have ended
@@ -92,7 +92,7 @@ impl PodSizing {
             else {
                 continue;
             };
-            let mut size = RunSize::from_spec(&run.id, container);
+            let mut size = RunSize::from_spec(&run.id, &bound.pod, container);
             if has_changed {
                 let reported = reported_running(&bound.pod, &sandbox.pod_uid, &run.id);
                 size.requirements =

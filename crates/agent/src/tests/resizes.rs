@@ -180,6 +180,6 @@ async fn pod_level_resources_are_resized() {
     assert_eq!(limits(&cluster, &uid, "web.0")[0], (200, 64));
     resize_pod(&cluster, 3, size("100m", "96Mi"));
     cluster.until("resized", |cluster| cluster.status("a")["resources"] == size("100m", "96Mi")).await;
-    assert_eq!(limits(&cluster, &uid, "web.0")[0], (100, 96));
+    assert_eq!(limits(&cluster, &uid, "web.0"), [(100, 96); 2], "the container has the limits of its pod");
     cluster.stop().await;
 }

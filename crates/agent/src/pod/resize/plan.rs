@@ -1,7 +1,7 @@
 //! Plans the steps from a pod's actual size to its allocated size. Pure. The pod's cgroup has room for its
 //! containers at all times: it grows before them, and shrinks after them.
 
-use k8s_openapi::api::core::v1::{Container, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use xebec_runtime::{Resources, Sandbox};
 
 use super::totals::PodTotals;
@@ -35,7 +35,10 @@ pub(crate) fn plan_resize<'a>(
     if widened != actual || sizing.is_unverified {
         steps.push(ResizeStep::WidenPod(widened));
     }
-    steps.extend(regular_containers(&bound.pod).filter_map(|container| plan_run(container, sandbox, sizing)));
+    steps.extend(
+        regular_containers(&bound.pod)
+            .filter_map(|container| plan_run(&bound.pod, container, sandbox, sizing)),
+    );
     let awaits_restart = steps.iter().any(|step| matches!(step, ResizeStep::Restart { .. }));
     if widened != wanted && !awaits_restart {
         steps.push(ResizeStep::NarrowPod(wanted));
@@ -45,27 +48,36 @@ pub(crate) fn plan_resize<'a>(
 
 /// A container that is not running gets its size when it starts.
 fn plan_run<'a>(
+    pod: &Pod,
     container: &'a Container,
     sandbox: &'a Sandbox,
     sizing: &PodSizing,
 ) -> Option<ResizeStep<'a>> {
     let (_, state) = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state))?;
     let run = state.id.as_str();
-    let (actual, wanted) = (sizing.run_size(&container.name, run)?, RunSize::from_spec(run, container));
+    let (actual, wanted) = (sizing.run_size(&container.name, run)?, RunSize::from_spec(run, pod, container));
     if (&actual.requirements, &actual.cgroup) == (&wanted.requirements, &wanted.cgroup) {
         return None;
     }
-    let mut policies = container.resize_policy.iter().flatten();
-    let must_restart = policies.any(|policy| {
+    let must_restart = container.resize_policy.iter().flatten().any(|policy| {
         policy.restart_policy == "RestartContainer"
-            && amounts(&actual.requirements, &policy.resource_name)
-                != amounts(&wanted.requirements, &policy.resource_name)
+            && changes_resource(actual, &wanted, &policy.resource_name)
     });
     Some(if must_restart {
         ResizeStep::Restart { container, run }
     } else {
         ResizeStep::Update { container, run, cgroup: wanted.cgroup? }
     })
+}
+
+/// Whether the container's own amounts of a resource change, or the limit that it has from its pod.
+fn changes_resource(actual: &RunSize, wanted: &RunSize, resource: &str) -> bool {
+    let limit = |size: &RunSize| {
+        let cgroup = size.cgroup.as_ref()?;
+        Some(if resource == "cpu" { cgroup.cpu_limit_millis } else { cgroup.memory_limit_bytes })
+    };
+    amounts(&actual.requirements, resource) != amounts(&wanted.requirements, resource)
+        || limit(actual).is_some_and(|actual| Some(actual) != limit(wanted))
 }
 
 /// The request and the limit of one resource. The API stores each amount in one spelling.

@@ -32,7 +32,7 @@ impl PodWorker {
         if !is_active(pod) {
             return unchanged;
         }
-        if let Err(refusal) = self.allocator.allocate(&unchanged, pod) {
+        if let Err(refusal) = self.request_size(&unchanged, pod) {
             self.record_refusal(pod, refusal, previous_refusal.as_ref());
             return unchanged;
         }
@@ -40,6 +40,14 @@ impl PodWorker {
         self.sizing.progress = Some(ResizeProgress { generation: pod.generation(), error: None });
         self.events.normal(pod, "", "ResizeStarted", "Pod resize started".to_owned());
         pod.clone()
+    }
+
+    fn request_size(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
+        if self.container_specs.node_policy.changes_exclusive_cpus(allocated, desired) {
+            let message = "The number of a container's exclusive CPUs cannot change: replace the pod";
+            return Err(ResizeRefusal::Infeasible(message.to_owned()));
+        }
+        self.allocator.allocate(allocated, desired)
     }
 
     fn record_refusal(&mut self, pod: &Object, refusal: ResizeRefusal, previous: Option<&ResizeRefusal>) {
@@ -86,7 +94,7 @@ impl PodWorker {
             }
             ResizeStep::Update { container, run, cgroup } => {
                 self.runtime.update_resources(&self.uid, Some(run), cgroup).await?;
-                self.sizing.record_run(run, container);
+                self.sizing.record_run(run, &bound.pod, container);
             }
             ResizeStep::Restart { container, run } => {
                 self.replace(bound, &container.name, run, "was resized")
