@@ -186,6 +186,7 @@ pub(crate) fn spawn_pod_tasks(
         data_dir: data_dir.clone(),
         services: services.clone(),
         pids_limit: config.pids_limit(),
+        allowed_unsafe_sysctls: config.allowed_unsafe_sysctls.clone(),
     };
     let factory = WorkerFactory {
         node_address: config.address,

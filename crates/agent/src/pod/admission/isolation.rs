@@ -21,11 +21,11 @@ pub(crate) struct PodRejection {
 }
 
 /// Finds a requested feature that this node does not have.
-pub(crate) fn find_rejection(pod: &Pod) -> Option<PodRejection> {
+pub(crate) fn find_rejection(pod: &Pod, allowed_unsafe_sysctls: &[String]) -> Option<PodRejection> {
     let spec = pod.spec.as_ref()?;
     let checks = [
         ("PodOSNotSupported", unsupported_os(spec)),
-        ("SysctlForbidden", sysctls::forbidden_reason(spec)),
+        ("SysctlForbidden", sysctls::forbidden_reason(spec, allowed_unsafe_sysctls)),
         ("AppArmor", unsupported_app_armor(pod, spec, host_has_app_armor())),
     ];
     checks.into_iter().find_map(|(reason, message)| Some(PodRejection { reason, message: message? }))
@@ -76,7 +76,7 @@ mod tests {
     }
 
     fn reason(metadata: Value, spec: Value) -> Option<&'static str> {
-        find_rejection(&pod(metadata, spec)).map(|rejection| rejection.reason)
+        find_rejection(&pod(metadata, spec), &[]).map(|rejection| rejection.reason)
     }
 
     #[test]

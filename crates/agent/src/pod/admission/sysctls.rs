@@ -1,5 +1,5 @@
-//! Checks the sysctls that a pod sets. Only those that Kubernetes calls safe are allowed: they are
-//! namespaced, and do not affect other pods. Pure.
+//! Checks the sysctls that a pod sets. Those that Kubernetes calls safe are allowed: they are
+//! namespaced, and do not affect other pods. The node's configuration can allow more namespaced ones. Pure.
 
 use k8s_openapi::api::core::v1::{PodSpec, Sysctl};
 
@@ -22,10 +22,15 @@ const SAFE_SYSCTLS: [&str; 14] = [
 ];
 
 /// Why a pod may not set one of its sysctls.
-pub(super) fn forbidden_reason(spec: &PodSpec) -> Option<String> {
+pub(super) fn forbidden_reason(spec: &PodSpec, allowed_unsafe: &[String]) -> Option<String> {
     requested_sysctls(spec).into_iter().find_map(|(name, _)| {
-        if !SAFE_SYSCTLS.contains(&name.as_str()) {
-            return Some(format!("forbidden sysctl {name:?}: a pod may set {}", SAFE_SYSCTLS.join(", ")));
+        if !SAFE_SYSCTLS.contains(&name.as_str())
+            && !allowed_unsafe.iter().any(|pattern| is_match(pattern, &name))
+        {
+            return Some(format!(
+                "forbidden sysctl {name:?}: a pod may set the node's allowed_unsafe_sysctls and {}",
+                SAFE_SYSCTLS.join(", ")
+            ));
         }
         let (field, is_shared) = match name.starts_with("net.") {
             true => ("hostNetwork", spec.host_network),
@@ -36,6 +41,11 @@ pub(super) fn forbidden_reason(spec: &PodSpec) -> Option<String> {
         );
         (is_shared == Some(true)).then_some(message)
     })
+}
+
+/// A pattern is a name, or a prefix that ends in `*`.
+fn is_match(pattern: &str, name: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
 }
 
 /// The pod's sysctls: dotted names and values.
@@ -74,11 +84,11 @@ mod tests {
 
     #[test]
     fn only_safe_sysctls_are_allowed() {
-        assert_eq!(forbidden_reason(&spec(&SAFE_SYSCTLS, json!({}))), None);
-        assert_eq!(forbidden_reason(&spec(&["net/ipv4/tcp_rmem"], json!({}))), None);
+        assert_eq!(forbidden_reason(&spec(&SAFE_SYSCTLS, json!({})), &[]), None);
+        assert_eq!(forbidden_reason(&spec(&["net/ipv4/tcp_rmem"], json!({})), &[]), None);
         let (net, ipc) = ("net.ipv4.tcp_rmem", "kernel.shm_rmid_forced");
-        assert_eq!(forbidden_reason(&spec(&[net], json!({"hostIPC": true}))), None);
-        assert_eq!(forbidden_reason(&spec(&[ipc], json!({"hostNetwork": true}))), None);
+        assert_eq!(forbidden_reason(&spec(&[net], json!({"hostIPC": true})), &[]), None);
+        assert_eq!(forbidden_reason(&spec(&[ipc], json!({"hostNetwork": true})), &[]), None);
         let cases = [
             spec(&[ipc, "kernel.msgmax"], json!({})),
             spec(&["vm.swappiness"], json!({})),
@@ -86,15 +96,25 @@ mod tests {
             spec(&[net], json!({"hostNetwork": true})),
             spec(&["kernel/shm_rmid_forced"], json!({"hostIPC": true})),
         ];
-        let refusals = cases.map(|spec| forbidden_reason(&spec).expect("it is forbidden"));
+        let refusals = cases.map(|spec| forbidden_reason(&spec, &[]).expect("it is forbidden"));
         let output = refusals.map(|text| text.replace(&SAFE_SYSCTLS.join(", "), "SAFE")).join("\n");
         expect![[r#"
-            forbidden sysctl "kernel.msgmax": a pod may set SAFE
-            forbidden sysctl "vm.swappiness": a pod may set SAFE
-            forbidden sysctl "net.ipv4.tcp_rmem.x": a pod may set SAFE
+            forbidden sysctl "kernel.msgmax": a pod may set the node's allowed_unsafe_sysctls and SAFE
+            forbidden sysctl "vm.swappiness": a pod may set the node's allowed_unsafe_sysctls and SAFE
+            forbidden sysctl "net.ipv4.tcp_rmem.x": a pod may set the node's allowed_unsafe_sysctls and SAFE
             forbidden sysctl "net.ipv4.tcp_rmem": with hostNetwork it would apply to the host: remove one of the two
             forbidden sysctl "kernel.shm_rmid_forced": with hostIPC it would apply to the host: remove one of the two"#]]
         .assert_eq(&output);
+    }
+
+    #[test]
+    fn the_node_can_allow_unsafe_sysctls() {
+        let allowed = ["net.core.somaxconn", "kernel.msg*"].map(str::to_owned);
+        let is_allowed = |name, fields| forbidden_reason(&spec(&[name], fields), &allowed).is_none();
+        assert!(is_allowed("net/core/somaxconn", json!({})) && is_allowed("kernel.msgmax", json!({})));
+        assert!(!is_allowed("net.core.somaxconn2", json!({})) && !is_allowed("kernel.sem", json!({})));
+        assert!(!is_allowed("net.core.somaxconn", json!({"hostNetwork": true})));
+        assert!(!is_allowed("kernel.msgmax", json!({"hostIPC": true})));
     }
 
     #[test]

@@ -23,13 +23,13 @@ pub(crate) struct SandboxSpecBuilder {
     /// All Services of the cluster, among them the DNS server.
     pub(crate) services: Arc<Cache>,
     pub(crate) pids_limit: Option<u64>,
+    pub(crate) allowed_unsafe_sysctls: Vec<String>,
 }
 
 impl SandboxSpecBuilder {
     /// Finds a requested feature that this node does not have.
-    #[allow(dead_code, clippy::unused_self, reason = "the worker calls it once it needs the node's settings")]
     pub(crate) fn find_rejection(&self, pod: &Pod) -> Option<PodRejection> {
-        isolation::find_rejection(pod)
+        isolation::find_rejection(pod, &self.allowed_unsafe_sysctls)
     }
 
     pub(crate) fn build(&self, bound: &BoundPod) -> SandboxSpec {
