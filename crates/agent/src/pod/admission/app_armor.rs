@@ -31,7 +31,8 @@ pub(crate) fn resolve(
         (None, None, None) => None,
     };
     if profile.is_some() && !host_has_app_armor {
-        return Err("Cannot enforce AppArmor: it is not enabled on this node: remove appArmorProfile, or set its type to Unconfined".into());
+        let fix = "remove appArmorProfile, or set its type to Unconfined";
+        return Err(format!("Cannot enforce AppArmor: it is not enabled on this node: {fix}"));
     }
     Ok(profile)
 }

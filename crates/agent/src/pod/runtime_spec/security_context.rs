@@ -49,12 +49,13 @@ pub(super) fn resolve(
         no_new_privileges: context.allow_privilege_escalation == Some(false),
         seccomp_unconfined: seccomp == SeccompMode::Unconfined,
         seccomp_profile: if let SeccompMode::Profile(profile) = seccomp { Some(profile) } else { None },
-        unmasked_proc: is_proc_unmasked(pod, context.proc_mount.as_deref())?,
+        unmasked_proc: !privileged && is_proc_unmasked(pod, context.proc_mount.as_deref())?,
         app_armor: app_armor::resolve(pod, container, host_has_app_armor())?,
     })
 }
 
-/// Without a user namespace, an unmasked /proc would let root change the host's kernel.
+/// Without a user namespace, an unmasked /proc would let root change the host's kernel. Privileged
+/// containers have no masks in the first place.
 fn is_proc_unmasked(pod: &Pod, proc_mount: Option<&str>) -> Result<bool, String> {
     let has_user_namespace = pod.spec.as_ref().is_some_and(|spec| spec.host_users == Some(false));
     match proc_mount {
