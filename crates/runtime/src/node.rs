@@ -11,9 +11,9 @@ mod exec_streams;
 mod failure;
 mod image_leases;
 mod launch;
+mod limit_updates;
 mod placement;
 mod purge;
-mod resize;
 mod sandboxes;
 mod teardown;
 

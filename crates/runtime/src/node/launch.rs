@@ -84,12 +84,11 @@ impl NodeRuntime {
     /// Starts a container in an existing sandbox.
     pub(super) async fn start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         self.require_sandbox(uid)?;
-        let (id, resources) = (spec.id.clone(), spec.resources.clone());
-        let started = self.request_start(uid, spec).await;
-        self.restore_pod_limits(uid).await;
-        if started.is_ok() {
-            self.complete_limits(uid, &id, resources).await;
-        }
+        let id = spec.id.clone();
+        let started = match self.must_correct_limits(uid, &spec.resources) {
+            true => self.start_and_correct_limits(uid, spec).await,
+            false => self.request_start(uid, spec).await,
+        };
         // If the container exists or may still start, it keeps its lease and files.
         let is_listed = |sandbox: Sandbox| sandbox.containers.iter().any(|container| container.id == id);
         let may_exist =
@@ -101,7 +100,7 @@ impl NodeRuntime {
         started
     }
 
-    async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
+    pub(super) async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         let (store, pod_uid, id) = (self.shared.store.clone(), uid.to_owned(), spec.id.clone());
         let request = run_blocking(move || lease_images(&store, &pod_uid, spec)).await?;
         let request = Request::Start(Box::new(request));

@@ -1,16 +1,15 @@
 //! Changes the limits of running pods. The agent writes the cgroups itself, so that it also works for the
 //! shims of earlier versions.
 
-use std::fs;
-
-use super::sandboxes::live_identity;
+use super::sandboxes::{live_identity, read_json};
 use super::{NodeRuntime, run_blocking};
 use crate::shim::protocol::RESIZED;
 use crate::shim::write_atomically;
-use crate::{Resources, RuntimeError};
+use crate::{ContainerSpec, Resources, RuntimeError};
 
-/// Earlier shims ignore the CPU set and the huge pages of a container.
-const FIRST_VERSION_WITH_CPUSETS: u32 = 5;
+/// Earlier shims ignore the CPU set and the huge pages of a container. On cgroup v1, they also reset the
+/// pod's limits to those of its creation whenever a container starts.
+const FIRST_RESIZING_VERSION: u32 = 5;
 
 impl NodeRuntime {
     pub(super) async fn resize_pod(&self, uid: &str, resources: Resources) -> Result<(), RuntimeError> {
@@ -47,25 +46,38 @@ impl NodeRuntime {
         Ok(format!("{}/{id}", self.cgroup(uid)))
     }
 
-    /// Sets the limits of a new container that its shim does not know.
-    pub(super) async fn complete_limits(&self, uid: &str, id: &str, resources: Resources) {
-        let has_newer_limits = resources.cpuset.is_some() || !resources.huge_pages.is_empty();
-        if has_newer_limits
-            && live_identity(&self.run_dir(uid)).is_some_and(|shim| shim.version < FIRST_VERSION_WITH_CPUSETS)
-            && let Err(error) = self.resize_container(uid, id, resources).await
-        {
-            tracing::warn!(pod_uid = uid, id, %error, "cannot set the CPUs and huge pages of a container");
-        }
+    /// Whether the pod's shim is too old to start a container with the right limits.
+    pub(super) fn must_correct_limits(&self, uid: &str, resources: &Resources) -> bool {
+        let dir = self.run_dir(uid);
+        let is_affected =
+            resources.cpuset.is_some() || !resources.huge_pages.is_empty() || dir.join(RESIZED).exists();
+        is_affected && live_identity(&dir).is_some_and(|shim| shim.version < FIRST_RESIZING_VERSION)
     }
 
-    /// Restores the limits of a resized pod after the start of a container. On cgroup v1, shims of earlier
-    /// versions reset them to those of the pod's creation.
-    pub(super) async fn restore_pod_limits(&self, uid: &str) {
-        let Ok(bytes) = fs::read(self.run_dir(uid).join(RESIZED)) else { return };
-        if let Ok(resources) = serde_json::from_slice(&bytes)
-            && let Err(error) = self.resize_pod(uid, resources).await
-        {
-            tracing::warn!(pod_uid = uid, %error, "cannot restore the limits of a resized pod");
+    /// Starts a container with such a shim, and sets the limits afterwards.
+    pub(super) async fn start_and_correct_limits(
+        &self,
+        uid: &str,
+        mut spec: ContainerSpec,
+    ) -> Result<(), RuntimeError> {
+        let (id, resources) = (spec.id.clone(), spec.resources.clone());
+        // cgroup v1 would reject a quota above the one to which the shim resets the pod.
+        spec.resources.cpu_limit_millis = None;
+        let started = self.request_start(uid, spec).await;
+        let mut corrected = self.restore_pod_limits(uid).await;
+        if started.is_ok() {
+            corrected = corrected.and(self.resize_container(uid, &id, resources).await);
+        }
+        if let Err(error) = corrected {
+            tracing::warn!(pod_uid = uid, id, %error, "cannot correct the limits of a pod with an older shim");
+        }
+        started
+    }
+
+    async fn restore_pod_limits(&self, uid: &str) -> Result<(), RuntimeError> {
+        match read_json(&self.run_dir(uid).join(RESIZED)) {
+            Some(resources) => self.resize_pod(uid, resources).await,
+            None => Ok(()),
         }
     }
 }

@@ -235,7 +235,7 @@ pub(super) fn live_identity(dir: &Path) -> Option<ShimIdentity> {
 
 /// Reads a JSON document. `None` if it is missing or damaged, which happens after an interrupted
 /// start or a reboot.
-fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
+pub(super) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
     serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 

@@ -25,10 +25,12 @@ impl AgentMounts {
         Ok(AgentMounts { namespace: File::open(process.join("ns/mnt"))?, root: process.join("root") })
     }
 
-    /// Whether a path leads to another file for the agent than for this process.
-    pub(super) fn differs_at(&self, path: &Path) -> bool {
-        let identity = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino())).ok();
-        identity(&self.root.join(path.strip_prefix("/").unwrap_or(path))) != identity(path)
+    /// Whether the agent has a mount at or above a path that this process lacks.
+    pub(super) fn is_newer_at(&self, path: &Path) -> bool {
+        let agents_path = self.root.join(path.strip_prefix("/").unwrap_or(path));
+        // An agent that restarts in a new mount namespace has lost mounts that its pods still use.
+        let is_lost = is_mount_point(path) && !is_mount_point(&agents_path);
+        !is_lost && file_identity(&agents_path) != file_identity(path)
     }
 
     /// Runs `work` in the agent's mount namespace. After an error, this process must exit, since it may
@@ -41,4 +43,14 @@ impl AgentMounts {
         std::env::set_current_dir(here)?;
         Ok(result)
     }
+}
+
+/// The device and the inode of a file.
+fn file_identity(path: &Path) -> Option<(u64, u64)> {
+    fs::metadata(path).map(|found| (found.dev(), found.ino())).ok()
+}
+
+fn is_mount_point(path: &Path) -> bool {
+    let device = |path: &Path| Some(file_identity(path)?.0);
+    device(path).zip(path.parent().and_then(device)).is_some_and(|(own, parents)| own != parents)
 }

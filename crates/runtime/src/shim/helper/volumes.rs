@@ -92,7 +92,7 @@ impl VolumeStager<'_> {
     /// Whether the shim's own copy of the host's mounts will not do.
     fn is_taken_from_agent(&self, mount: &Mount, source: &Path) -> bool {
         let is_private = self.job.config.spec.memory_dirs.iter().any(|dir| source.starts_with(dir));
-        !is_private && (mount.bidirectional || self.job.agent_mounts.differs_at(source))
+        !is_private && (mount.bidirectional || self.job.agent_mounts.is_newer_at(source))
     }
 
     fn stage_host_path(

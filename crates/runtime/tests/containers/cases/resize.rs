@@ -1,5 +1,7 @@
 //! Limits that change while a pod runs, and the CPUs of a container.
 
+use std::fs;
+
 use xebec_runtime::{Resources, Runtime, SandboxSpec};
 
 use crate::test_node::{TestNode, is_unified};
@@ -43,6 +45,22 @@ pub(super) async fn limits_change_while_containers_run() {
     node.runtime.update_resources("u1", Some("a-0"), Resources::default()).await.expect("lifts");
     assert_eq!(read_limits(&node, "podu1/a-0"), [None, None]);
     node.runtime.update_resources("u1", Some("c-0"), limits(200, 32)).await.expect_err("no such container");
+    node.remove_pods().await;
+}
+
+pub(super) async fn resized_limits_outlast_an_older_shim() {
+    let node = TestNode::new().await;
+    node.runtime
+        .run_sandbox(SandboxSpec { resources: limits(500, 32), ..node.sandbox("u1") })
+        .await
+        .expect("runs");
+    let identity = node.dir.join("run/u1/shim.json");
+    let text = fs::read_to_string(&identity).expect("reads").replace("\"version\":5", "\"version\":4");
+    fs::write(&identity, text).expect("writes");
+    node.runtime.update_resources("u1", None, limits(900, 64)).await.expect("raises");
+    node.start_sleeper("u1", "a-0", |spec| spec.resources = limits(800, 48)).await.expect("starts");
+    assert_eq!(read_limits(&node, "podu1"), [Some(90_000), Some(64 << 20)]);
+    assert_eq!(read_limits(&node, "podu1/a-0"), [Some(80_000), Some(48 << 20)]);
     node.remove_pods().await;
 }
 

@@ -77,6 +77,19 @@ pub(super) async fn later_mounts_of_the_host_reach_new_containers() {
     node.remove_pods().await;
 }
 
+pub(super) async fn pod_keeps_a_mount_that_the_agent_has_lost() {
+    let node = TestNode::new().await;
+    let private = HostTmpfs::mount(&node.dir.join("private"), MsFlags::MS_PRIVATE);
+    let lost = HostTmpfs::mount(&private.0.join("lost"), MsFlags::MS_PRIVATE);
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let mounts = vec![Mount::bind(&lost.0, "/v", false)];
+    drop(lost);
+    node.start_sleeper("u1", "a-0", |spec| spec.mounts = mounts).await.expect("starts");
+    assert_eq!(node.exec("u1", "a-0", "cat /v/file").await, (0, "mounted\n".into()));
+    drop(private);
+    node.remove_pods().await;
+}
+
 pub(super) async fn bidirectional_mounts_reach_the_host() {
     let node = TestNode::new().await;
     let shared = HostTmpfs::mount(&node.dir.join("shared"), MsFlags::MS_SHARED);
