@@ -82,8 +82,9 @@ impl NodeRuntime {
     }
 
     /// Starts a container in an existing sandbox.
-    pub(super) async fn start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
+    pub(super) async fn start(&self, uid: &str, mut spec: ContainerSpec) -> Result<(), RuntimeError> {
         self.require_sandbox(uid)?;
+        self.keep_earlier_behavior(uid, &mut spec);
         let id = spec.id.clone();
         let started = match self.must_correct_limits(uid, &spec.resources) {
             true => self.start_and_correct_limits(uid, spec).await,
@@ -98,6 +99,20 @@ impl NodeRuntime {
             let _ = self.remove_container_files(uid, &id).await;
         }
         started
+    }
+
+    /// Earlier versions ran pods with a stop signal or a bidirectional mount, without these effects. Such a
+    /// pod stays as it was, since its containers could otherwise never restart.
+    fn keep_earlier_behavior(&self, uid: &str, spec: &mut ContainerSpec) {
+        let is_affected = spec.stop_signal.is_some() || spec.mounts.iter().any(|mount| mount.bidirectional);
+        if is_affected && self.has_shim_before(uid, 5) {
+            tracing::warn!(
+                pod_uid = uid,
+                "an older shim ignores stopSignal and Bidirectional: delete the pod"
+            );
+            spec.stop_signal = None;
+            spec.mounts.iter_mut().for_each(|mount| mount.bidirectional = false);
+        }
     }
 
     pub(super) async fn request_start(&self, uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {

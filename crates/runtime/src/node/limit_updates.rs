@@ -1,7 +1,7 @@
 //! Changes the limits of running pods. The agent writes the cgroups itself, so that it also works for the
 //! shims of earlier versions.
 
-use super::sandboxes::{live_identity, read_json};
+use super::sandboxes::read_json;
 use super::{NodeRuntime, run_blocking};
 use crate::shim::protocol::RESIZED;
 use crate::shim::write_atomically;
@@ -51,7 +51,7 @@ impl NodeRuntime {
         let dir = self.run_dir(uid);
         let is_affected =
             resources.cpuset.is_some() || !resources.huge_pages.is_empty() || dir.join(RESIZED).exists();
-        is_affected && live_identity(&dir).is_some_and(|shim| shim.version < FIRST_RESIZING_VERSION)
+        is_affected && self.has_shim_before(uid, FIRST_RESIZING_VERSION)
     }
 
     /// Starts a container with such a shim, and sets the limits afterwards.

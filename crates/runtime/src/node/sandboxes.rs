@@ -207,6 +207,11 @@ impl NodeRuntime {
         self.sandbox(uid).ok_or_else(|| RuntimeError::NoSandbox { pod_uid: uid.to_owned() })
     }
 
+    /// Whether the pod's shim runs, and has a protocol version below this one.
+    pub(super) fn has_shim_before(&self, uid: &str, version: u32) -> bool {
+        live_identity(&self.run_dir(uid)).is_some_and(|shim| shim.version < version)
+    }
+
     /// Checks that the pod's shim supports a request. A shim keeps the version with which its pod
     /// was started. `limitation` completes the error message: what the version does not support, and how
     /// to solve it.
@@ -216,9 +221,8 @@ impl NodeRuntime {
         request: &Request,
         limitation: &str,
     ) -> Result<(), RuntimeError> {
-        let shim = live_identity(&self.run_dir(uid));
         // If the shim is gone, connecting to it reports the error.
-        if shim.is_none_or(|shim| shim.version >= request.min_version()) {
+        if !self.has_shim_before(uid, request.min_version()) {
             return Ok(());
         }
         let message = format!("it runs an older version, which {limitation}");

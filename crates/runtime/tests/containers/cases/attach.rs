@@ -96,6 +96,11 @@ pub(super) async fn older_shim_reports_unsupported_requests() {
     with_sub_path.mounts.push(Mount::from_source(source, "/v", false));
     let error = node.runtime.start_container("u1", with_sub_path).await.expect_err("too old").to_string();
     assert!(error.contains("older version") && error.contains("delete the pod"), "{error}");
+    let restarted = node.start_sleeper("u1", "c-0", |spec| {
+        spec.stop_signal = Some(libc::SIGQUIT);
+        spec.mounts = vec![Mount { bidirectional: true, ..Mount::bind(node.dir.join("logs"), "/v", false) }];
+    });
+    restarted.await.expect("what the older version ignored does not prevent a restart");
     let plain = node.container("b-0", "exec sleep 1000");
     node.runtime.start_container("u1", plain).await.expect("a supported spec starts with the same id");
     assert_eq!(node.exec("u1", "a-0", "echo still").await, (0, "still\n".into()));

@@ -1,5 +1,6 @@
 //! The system calls that the default profile allows without a condition. They are those that containerd
-//! allows.
+//! allows, and four more, since here the profile also applies to pods that name none: `get_mempolicy` only
+//! reads, and `pivot_root`, `migrate_pages` and `move_pages` need a capability.
 
 /// Files, directories and descriptors.
 const FILES: &str = "\
@@ -19,7 +20,7 @@ const FILES: &str = "\
 /// The memory of the process.
 const MEMORY: &str = "\
     brk madvise membarrier memfd_create memfd_secret mincore mlock mlock2 mlockall mmap mmap2 \
-    mprotect mremap msync munlock munlockall munmap pkey_alloc pkey_free pkey_mprotect \
+    mprotect mremap msync munlock munlockall munmap get_mempolicy pkey_alloc pkey_free pkey_mprotect \
     remap_file_pages";
 
 /// Processes, threads and their scheduling.
@@ -75,12 +76,12 @@ const BY_CAPABILITY: [(&str, &str); 14] = [
         "CAP_SYS_ADMIN",
         "bpf clone clone3 fanotify_init fsconfig fsmount fsopen fspick lookup_dcookie mount mount_setattr \
          move_mount open_tree perf_event_open quotactl quotactl_fd setdomainname sethostname setns syslog \
-         umount umount2 unshare",
+         pivot_root umount umount2 unshare",
     ),
     ("CAP_SYS_BOOT", "reboot"),
     ("CAP_SYS_CHROOT", "chroot"),
     ("CAP_SYS_MODULE", "delete_module finit_module init_module"),
-    ("CAP_SYS_NICE", "get_mempolicy mbind set_mempolicy set_mempolicy_home_node"),
+    ("CAP_SYS_NICE", "mbind migrate_pages move_pages set_mempolicy set_mempolicy_home_node"),
     ("CAP_SYS_PACCT", "acct"),
     ("CAP_SYS_PTRACE", "kcmp pidfd_getfd process_madvise"),
     ("CAP_SYS_RAWIO", "ioperm iopl"),
