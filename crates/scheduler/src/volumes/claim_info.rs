@@ -105,6 +105,16 @@ impl ClaimInfo {
         Some(claim)
     }
 
+    /// Whether an empty folder on one node is all that the claim asks for.
+    pub(super) fn fits_in_folder(&self) -> bool {
+        let has_field =
+            |field: &str| self.unbound.as_ref().is_some_and(|it| it.get(&["spec", field]).is_some());
+        !self.terms.is_block
+            && self.terms.attributes_class.is_empty()
+            && !self.terms.access_modes.iter().any(|mode| mode.ends_with("Many"))
+            && !["selector", "dataSource", "dataSourceRef"].into_iter().any(has_field)
+    }
+
     /// Whether only one pod at a time may use the claim.
     pub(super) fn is_exclusive(&self) -> bool {
         self.terms.access_modes.iter().any(|mode| mode == "ReadWriteOncePod")

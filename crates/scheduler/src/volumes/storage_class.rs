@@ -7,6 +7,7 @@ use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
 use xebec_api::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
 
+use super::claim_info::ClaimInfo;
 use crate::node_info::NodeInfo;
 
 #[derive(Debug)]
@@ -28,11 +29,11 @@ impl StorageClassInfo {
         }
     }
 
-    pub(super) fn provisions_on(&self, node: &NodeInfo) -> bool {
+    pub(super) fn provisions_on(&self, claim: &ClaimInfo, node: &NodeInfo) -> bool {
         let has_provisioner = match self.provisioner.as_str() {
             NO_PROVISIONER => false,
             // Agents of earlier releases have no folder for volumes.
-            LOCAL_PATH_PROVISIONER => node.has_local_path,
+            LOCAL_PATH_PROVISIONER => node.has_local_path && claim.fits_in_folder(),
             _ => true,
         };
         has_provisioner && self.allowed_topologies.matches(&node.name, &node.labels)

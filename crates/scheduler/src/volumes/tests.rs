@@ -192,6 +192,17 @@ fn local_path_needs_an_agent_with_a_folder() {
 }
 
 #[test]
+fn a_pod_holds_no_room_for_a_claim_that_nobody_will_bind() {
+    let shared = with(claim("data", "1Gi"), "spec.accessModes", json!(["ReadWriteMany"]));
+    let unfit =
+        with(volume("v", "1Gi", "n2"), "spec.claimRef", json!({"namespace": "default", "name": "data"}));
+    let upgraded = with(node("n2", "b"), "metadata.annotations", json!({"xebec.io/local-path-root": "/v"}));
+    let mut scheduler = cluster(class("xebec.io/local-path"));
+    scheduler.put("nodes", upgraded).put(CLAIMS, shared).put(VOLUMES, unfit);
+    assert!(scheduler.put("pods", user("db", "0", &["data"])).pass().contains("2 node(s) didn't find"));
+}
+
+#[test]
 fn one_pod_at_a_time_uses_a_read_write_once_pod_claim() {
     let mut scheduler = TestScheduler::with_two_nodes();
     scheduler

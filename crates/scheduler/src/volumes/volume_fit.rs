@@ -172,7 +172,7 @@ impl<'a> VolumeOptions<'a> {
             return Ok(Some(volume));
         }
         let is_elsewhere = claim.selected_node.as_ref().is_some_and(|selected| *selected != node.name);
-        if is_elsewhere || !self.class.provisions_on(node) {
+        if is_elsewhere || !self.class.provisions_on(claim, node) {
             return Err(VolumeConflict::NoVolume(claim.key.name.clone()));
         }
         if self.capacities.as_ref().is_some_and(|all| !all.iter().any(|it| it.is_reachable_from(node))) {

@@ -60,15 +60,14 @@ impl VolumeInfo {
 
     /// Whether the volume is free and has all that the claim asks for.
     pub(super) fn is_free_for(&self, claim: &ClaimInfo) -> bool {
-        self.free.as_ref().is_some_and(|volume| claim.selector.matches(volume))
-            && self.can_hold(claim)
-            && claim.terms.access_modes.iter().all(|mode| self.terms.access_modes.contains(mode))
+        self.free.as_ref().is_some_and(|volume| claim.selector.matches(volume)) && self.can_hold(claim)
     }
 
     fn can_hold(&self, claim: &ClaimInfo) -> bool {
         let (offered, wanted) = (&self.terms, &claim.terms);
         !self.is_terminating
             && offered.bytes >= wanted.bytes
+            && wanted.access_modes.iter().all(|mode| offered.access_modes.contains(mode))
             && offered.is_block == wanted.is_block
             && offered.attributes_class == wanted.attributes_class
     }
