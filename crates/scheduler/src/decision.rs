@@ -30,6 +30,11 @@ pub enum SchedulingOutcome {
         /// The writes that tie the claims to the node. Empty once they are made.
         updates: Vec<ObjectUpdate>,
     },
+    /// No node fits while the pod's devices are where they are. They are freed, and the pod is tried again.
+    Deallocate {
+        /// The ResourceClaims without their allocation.
+        updates: Vec<ObjectUpdate>,
+    },
     /// No node fits at present.
     Unschedulable {
         /// The text for the `PodScheduled` condition and the `FailedScheduling` event, in
@@ -46,6 +51,7 @@ impl SchedulingOutcome {
     pub fn node(&self) -> Option<&str> {
         match self {
             Self::Bind { node } | Self::Reserve { node, .. } => Some(node),
+            Self::Deallocate { .. } => None,
             Self::Unschedulable { nomination, .. } => nomination.as_ref().map(|it| it.node.as_str()),
         }
     }
@@ -54,7 +60,7 @@ impl SchedulingOutcome {
     #[must_use]
     pub fn updates(&self) -> &[ObjectUpdate] {
         match self {
-            Self::Reserve { updates, .. } => updates,
+            Self::Reserve { updates, .. } | Self::Deallocate { updates } => updates,
             Self::Bind { .. } | Self::Unschedulable { .. } => &[],
         }
     }

@@ -4,6 +4,7 @@
 //! so a new leader needs nothing else.
 
 mod allocation_result;
+mod deallocation;
 mod device_search;
 mod device_selector;
 mod inventory;

@@ -17,7 +17,7 @@ use crate::devices::DeviceInventory;
 use crate::volumes::VolumeFit;
 use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache, SchedulingOutcome};
 
-pub(crate) use devices::DEVICE_CLAIMS;
+pub(crate) use devices::{DEVICE_CLAIMS, deallocate};
 use inter_pod_affinity::InterPodAffinity;
 use topology_spread::TopologySpread;
 

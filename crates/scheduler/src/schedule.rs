@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 
 use crate::cluster_event::{awaited_events, helpful_events};
 use crate::disruption_budgets::DisruptionBudgets;
-use crate::filter::PodFilters;
+use crate::filter::{PodFilters, deallocate};
 use crate::filter_failure::summarize;
 use crate::node_sample::sample_nodes;
 use crate::preemption::preempt;
@@ -97,6 +97,10 @@ fn make_room(
     budgets: &mut DisruptionBudgets<'_>,
 ) -> (SchedulingOutcome, Vec<ClusterEvent>) {
     let (message, awaited) = (summarize_failures(cache, failures), helpful_events(pod, failures.iter()));
+    let updates = deallocate(pod, failures, &cache.devices);
+    if !updates.is_empty() {
+        return (SchedulingOutcome::Deallocate { updates }, awaited);
+    }
     let may_help = cache.nodes.iter().any(|node| node.has_pods_below(pod.priority));
     if !may_help || failures.iter().any(FilterFailure::rejects_every_node) {
         return (SchedulingOutcome::Unschedulable { message, nomination: None }, awaited);
@@ -127,9 +131,9 @@ fn assume(pod: &Arc<PodInfo>, outcome: &SchedulingOutcome, cache: &mut Schedulin
         cache.report_placed(pod);
         return cache.place(node, pod.clone());
     }
-    if let Some(node) = outcome.node() {
-        cache.place(node, Arc::new(PodInfo { is_placeholder: true, ..PodInfo::clone(pod) }));
-    }
+    // Devices count as free only once that is stored.
+    let Some(node) = outcome.node() else { return };
+    cache.place(node, Arc::new(PodInfo { is_placeholder: true, ..PodInfo::clone(pod) }));
     for update in outcome.updates() {
         cache.apply(update.resource, &update.object, false);
     }

@@ -35,6 +35,7 @@ pub(crate) fn describe(decision: &SchedulingDecision) -> String {
             let names: Vec<&str> = updates.iter().map(|update| update.object.name()).collect();
             format!("{name} waits on {node}, writes {names:?}\n")
         }
+        SchedulingOutcome::Deallocate { .. } => format!("{name} frees its devices\n"),
         SchedulingOutcome::Unschedulable { message, .. } => format!("{name}: {message}\n"),
     }
 }

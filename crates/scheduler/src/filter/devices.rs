@@ -1,5 +1,7 @@
 //! The node must have devices for the pod's ResourceClaims.
 
+use xebec_api::object::Object;
+
 use crate::devices::DeviceInventory;
 use crate::{FilterFailure, NodeInfo, ObjectUpdate, PodInfo};
 
@@ -16,8 +18,23 @@ pub(super) fn allocate(
     }
     let claims =
         inventory.allocate(&pod.device_claims, &node.name, &node.labels).map_err(FilterFailure::Devices)?;
-    let update = |object| ObjectUpdate { resource: DEVICE_CLAIMS, object, includes_status: true };
-    Ok(claims.into_iter().map(update).collect())
+    Ok(claims.into_iter().map(claim_update).collect())
+}
+
+/// The writes that free the pod's devices, if those keep it from a node that suits it otherwise.
+pub(crate) fn deallocate(
+    pod: &PodInfo,
+    failures: &[FilterFailure],
+    inventory: &DeviceInventory,
+) -> Vec<ObjectUpdate> {
+    if !failures.iter().any(|failure| matches!(failure, FilterFailure::Devices(_))) {
+        return Vec::new();
+    }
+    inventory.deallocate(&pod.device_claims).into_iter().map(claim_update).collect()
+}
+
+fn claim_update(object: Object) -> ObjectUpdate {
+    ObjectUpdate { resource: DEVICE_CLAIMS, object, includes_status: true }
 }
 
 #[cfg(test)]
@@ -25,7 +42,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::tests::{TestScheduler, pod, with};
+    use crate::tests::{TestScheduler, node, pod, with};
 
     fn claim(name: &str) -> Value {
         json!({"metadata": {"namespace": "default", "name": name}, "spec": {"devices": {"requests": [
@@ -57,6 +74,17 @@ mod tests {
         );
         assert_eq!(scheduler.pass(), "a -> n2");
         assert_eq!(scheduler.put(DEVICE_CLAIMS, claim("x")).pass(), r#"b waits on n2, writes ["y"]"#);
+    }
+
+    #[test]
+    fn devices_on_a_cordoned_node_are_given_up() {
+        let mut scheduler = cluster();
+        scheduler.put(DEVICE_CLAIMS, claim("x")).put("pods", user("a", "x")).pass();
+        scheduler.put("nodes", with(node("n2", "b"), "spec.unschedulable", true));
+        assert_eq!(scheduler.pass(), "a frees its devices");
+        let freed = scheduler.decisions[0].outcome.updates()[0].object.clone().into_value();
+        assert_eq!(freed["status"], json!({}));
+        assert!(scheduler.put(DEVICE_CLAIMS, freed).pass().contains("1 cannot allocate all claims"));
     }
 
     #[test]

@@ -53,7 +53,9 @@ fn decide(nodes: &[&[Object]], pending: &[Object]) -> Vec<SchedulingDecision> {
 
 fn plan(nodes: &[&[Object]], pending: &[Object]) -> String {
     let describe = |SchedulingDecision { pod: PodReference { name, .. }, outcome, .. }| match outcome {
-        SchedulingOutcome::Reserve { .. } => unreachable!("no pod has a claim"),
+        SchedulingOutcome::Reserve { .. } | SchedulingOutcome::Deallocate { .. } => {
+            unreachable!("no pod has a claim")
+        }
         SchedulingOutcome::Bind { node } => format!("{name} on {node}"),
         SchedulingOutcome::Unschedulable { nomination: None, .. } => format!("{name} waits"),
         SchedulingOutcome::Unschedulable { nomination: Some(Nomination { node, victims }), .. } => {
@@ -185,7 +187,8 @@ proptest! {
         let pods: Vec<_> = sizes.iter().enumerate().map(|(i, size)| pod(&i.to_string(), size.0, size.1)).collect();
         let demand = |lowest| cpu + sizes.iter().filter(|size| size.0 >= lowest).map(|size| size.1).sum::<u32>();
         match decide(&[&pods], &[pod("p", 3, cpu)]).remove(0).outcome {
-            SchedulingOutcome::Bind { .. } | SchedulingOutcome::Reserve { .. } => prop_assert!(demand(0) <= 10),
+            SchedulingOutcome::Reserve { .. } | SchedulingOutcome::Deallocate { .. } => unreachable!("no claims"),
+            SchedulingOutcome::Bind { .. } => prop_assert!(demand(0) <= 10),
             SchedulingOutcome::Unschedulable { nomination: None, .. } => prop_assert!(demand(3) > 10),
             SchedulingOutcome::Unschedulable { nomination: Some(Nomination { victims, .. }), .. } => {
                 let mut victims = victims.iter().map(|victim| sizes[victim.name.parse::<usize>().expect("an index")]);

@@ -46,6 +46,9 @@ impl DecisionWriter {
             (SchedulingOutcome::Reserve { node, updates }, Some(pod)) => {
                 Box::pin(self.reserve(&pod, node, updates)).await
             }
+            (SchedulingOutcome::Deallocate { updates }, Some(pod)) => {
+                Box::pin(self.update_all(&pod, updates)).await
+            }
             (SchedulingOutcome::Unschedulable { message, nomination }, Some(pod)) => {
                 Box::pin(self.write_unschedulable(&pod, message, nomination.as_ref())).await
             }
@@ -87,6 +90,13 @@ impl DecisionWriter {
 
     /// Ties the pod's claims to a node, and nominates it, so that the next leader keeps the room as well.
     async fn reserve(&self, pod: &Object, node: &str, updates: &[ObjectUpdate]) -> bool {
+        let status = PendingStatus { message: None, nominated_node: node };
+        self.update_all(pod, updates).await
+            && (status.is_shown_by(pod)
+                || self.write_status(pod, status).await.map_or_else(is_final, |()| true))
+    }
+
+    async fn update_all(&self, pod: &Object, updates: &[ObjectUpdate]) -> bool {
         for update in updates {
             if let Err(error) = Box::pin(self.update(update)).await {
                 if is_refusal(&error) {
@@ -96,8 +106,7 @@ impl DecisionWriter {
                 return false;
             }
         }
-        let status = PendingStatus { message: None, nominated_node: node };
-        status.is_shown_by(pod) || self.write_status(pod, status).await.map_or_else(is_final, |()| true)
+        true
     }
 
     async fn update(&self, update: &ObjectUpdate) -> Result<(), ApiError> {
