@@ -138,7 +138,10 @@ async fn send_join_request(
             };
             match NodesClient::new(channel).join(request.clone()).await {
                 Ok(response) => return Ok(response.into_inner()),
-                Err(status) if status.code() == tonic::Code::Unavailable => {
+                // A master takes only a few joins at once from one address.
+                Err(status)
+                    if matches!(status.code(), tonic::Code::Unavailable | tonic::Code::ResourceExhausted) =>
+                {
                     last_error = format!("{master}: {}", status.message());
                 }
                 Err(status) => return Err(AgentError::Join(format!("{master}: {}", status.message()))),
