@@ -8,9 +8,11 @@ mod dns;
 mod endpoints;
 mod etcd;
 mod failover;
+mod hollow;
 mod hosts;
 mod images;
 mod ingress;
+mod jobs;
 mod masters;
 mod memory;
 mod node;
@@ -20,6 +22,7 @@ mod process;
 mod proxy;
 mod report;
 mod sandbox;
+mod scale;
 mod service_account;
 mod startup;
 mod stats;
@@ -53,6 +56,11 @@ pub(crate) struct BenchOptions {
     /// The number of objects that `api` lists.
     #[arg(long, default_value_t = 30_000, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     objects: usize,
+    /// The number of Jobs for `jobs`.
+    #[arg(long, default_value_t = 500, value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
+    jobs: usize,
+    #[command(flatten)]
+    scale: scale::ScaleOptions,
     #[command(flatten)]
     kubernetes: api::KubernetesPrograms,
     /// Internal: the process already runs in the sandbox.
@@ -72,6 +80,10 @@ enum Subject {
     Memory,
     /// Time from creation to Ready, for one pod and for 50 replicas.
     Pods,
+    /// Time until many Jobs of one pod each are complete.
+    Jobs,
+    /// Pods scheduled per second on many hollow nodes.
+    Scale,
     /// Time from the leader's kill -9 to the next accepted write.
     Failover,
     /// TCP and UDP through a node's proxy, compared with haproxy, nginx and DNAT.
@@ -86,10 +98,12 @@ enum Subject {
     Images,
 }
 
-const ALL_SUBJECTS: [Subject; 11] = [
+const ALL_SUBJECTS: [Subject; 13] = [
     Subject::Start,
     Subject::Memory,
     Subject::Pods,
+    Subject::Jobs,
+    Subject::Scale,
     Subject::Failover,
     Subject::Writes,
     Subject::Api,
@@ -135,6 +149,8 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Start => startup::measure(options, &mut report).await?,
             Subject::Memory => memory::measure(options, &mut report).await?,
             Subject::Pods => pods::measure(options, &mut report).await?,
+            Subject::Jobs => jobs::measure(options, &mut report).await?,
+            Subject::Scale => scale::measure(options, &mut report).await?,
             Subject::Failover => failover::measure(options, &mut report).await?,
             Subject::Proxy => proxy::measure(options, &mut report).await?,
             Subject::Dns => dns::measure(options, &mut report).await?,

@@ -24,15 +24,23 @@ pub(crate) struct MasterGroup {
     pub(crate) processes: Vec<ChildProcess>,
     dir: TempDir,
     xebec: PathBuf,
+    /// Further tables for each master's configuration.
+    extra_config: &'static str,
 }
 
 impl MasterGroup {
     /// Starts `count` masters and waits until all are voters.
     pub(crate) async fn boot(xebec: &Path, count: usize) -> Result<Self> {
+        Self::boot_with(xebec, count, "").await
+    }
+
+    /// Like [`MasterGroup::boot`], with further tables for each master's configuration.
+    pub(crate) async fn boot_with(xebec: &Path, count: usize, extra_config: &'static str) -> Result<Self> {
         let mut masters = Self {
             processes: Vec::new(),
             dir: TempDir::with_prefix("xebec-bench-")?,
             xebec: xebec.to_owned(),
+            extra_config,
         };
         for index in 0..count {
             if index > 0 {
@@ -68,7 +76,7 @@ impl MasterGroup {
         } else {
             text += &format!("join = [\"{}\"]\ntoken_file = \"{dir}/{name}.token\"\n", client_address(0));
         }
-        text
+        text + self.extra_config
     }
 
     /// The administrator's kubeconfig, which the first master writes.

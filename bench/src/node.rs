@@ -18,7 +18,7 @@ use crate::process::ChildProcess;
 use crate::sandbox::HOST_ADDRESS;
 
 /// The image of all benchmark pods.
-const IMAGE: &str = "xebec.local/bench:1";
+pub(crate) const IMAGE: &str = "xebec.local/bench:1";
 /// Disables disk eviction, so that benchmarks also run on a nearly full disk.
 const EVICTION_CONFIG: &str =
     "[eviction.hard]\n\"nodefs.available\" = \"0%\"\n\"nodefs.inodesFree\" = \"0%\"\n";

@@ -4,19 +4,29 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use xebec_api::object::Object;
-use xebec_client::Client;
+use xebec_client::{Client, Reason};
 use xebec_kinds::resource_table;
+
+use crate::wait::{is_overload, retry_overload};
 
 /// The number of concurrent creates.
 const WRITERS: usize = 32;
 
-/// Creates an object of any kind.
+/// Creates an object of any kind, also if an answer is lost.
 pub(crate) async fn create(client: &Client, object: &Value) -> Result<()> {
     let text = |key: &str| object[key].as_str().unwrap_or_default();
     let resource = resource_table::by_kind(text("apiVersion"), text("kind"))
         .context("the object has an unknown kind")?;
-    client.create(resource, &Object::from_json(object.to_string().as_bytes())?).await?;
-    Ok(())
+    let object = Object::from_json(object.to_string().as_bytes())?;
+    match client.create(resource, &object).await {
+        Err(error) if is_overload(&error) => {
+            match retry_overload(|| client.create(resource, &object)).await {
+                Err(error) if error.reason != Reason::AlreadyExists => Err(error.into()),
+                _ => Ok(()),
+            }
+        }
+        created => Ok(created.map(drop)?),
+    }
 }
 
 /// Creates `object(number)` for each number below `count`.

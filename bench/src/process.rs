@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::signal::{Signal, kill};
 use nix::sys::time::TimeValLike as _;
+use nix::unistd::Pid;
 
 /// A running process. Dropping it kills the process.
 pub(crate) struct ChildProcess {
@@ -48,6 +50,11 @@ impl ChildProcess {
             .context("the process has exited")?
             .parse()?;
         Ok(kib / 1024.0)
+    }
+
+    /// Sends a signal to the process.
+    pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
+        Ok(kill(Pid::from_raw(self.child.id().try_into()?), signal)?)
     }
 
     /// Kills the process and waits for it to exit.

@@ -1,0 +1,74 @@
+//! Hollow nodes: real agents on the fake runtime, all in one process.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use tempfile::TempDir;
+use xebec_api::object::Object;
+use xebec_api::taint::taints;
+use xebec_client::{Client, ListParams};
+use xebec_kinds::resource_table;
+use xebec_rpc::v1::create_token_request::Use as TokenUse;
+
+use crate::masters::{MasterGroup, client_address};
+use crate::node::{IMAGE, has_condition};
+use crate::process::ChildProcess;
+use crate::wait::retry_overload;
+
+const ZONES: usize = 3;
+const TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The running nodes. Dropping this kills them.
+pub(crate) struct HollowNodes {
+    pub(crate) process: ChildProcess,
+    dir: TempDir,
+}
+
+impl HollowNodes {
+    /// Joins nodes and waits until all take pods. `program` is the agent's example `hollow_nodes`.
+    pub(crate) async fn join(program: &Path, masters: &MasterGroup, count: usize) -> Result<Self> {
+        let dir = TempDir::with_prefix("xebec-bench-hollow-")?;
+        fs::write(dir.path().join("token"), masters.create_token(TokenUse::Node).await?)?;
+        let mut command = Command::new(program);
+        command.arg(IMAGE);
+        for index in 0..count {
+            let path = dir.path().join(format!("{index}.toml"));
+            fs::write(&path, node_config(dir.path(), index, masters.processes.len()))?;
+            command.arg(path);
+        }
+        let nodes = Self { process: ChildProcess::start(&mut command, &dir.path().join("log"))?, dir };
+        nodes.wait_until_schedulable(&masters.client(0)?, count).await?;
+        Ok(nodes)
+    }
+
+    async fn wait_until_schedulable(&self, client: &Client, count: usize) -> Result<()> {
+        let resource = resource_table::find("", "nodes").expect("the resource is built in");
+        let takes_pods = |node: &&Object| has_condition(node, "Ready") && taints(node).is_empty();
+        let (params, deadline) = (ListParams::default(), Instant::now() + TIMEOUT);
+        loop {
+            let nodes = retry_overload(|| client.list(resource, "", &params)).await?.items;
+            let ready = nodes.iter().filter(takes_pods).count();
+            if ready == count {
+                return Ok(());
+            }
+            let log = fs::read_to_string(self.dir.path().join("log"))?;
+            ensure!(log.is_empty(), "the hollow nodes failed: {log}");
+            ensure!(Instant::now() < deadline, "only {ready} of {count} hollow nodes became Ready");
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Nothing listens on a hollow node's address.
+fn node_config(dir: &Path, index: usize, masters: usize) -> String {
+    let (dir, master, zone) = (dir.display(), client_address(index % masters), index % ZONES);
+    let address = format!("10.97.{}.{}", index / 250, index % 250 + 1);
+    format!(
+        "name = \"hollow-{index}\"\ndata_dir = \"{dir}/{index}\"\naddress = \"{address}\"\nmasters = [\"{master}\"]\n\
+         token_file = \"{dir}/token\"\n[labels]\n\"topology.kubernetes.io/zone\" = \"zone-{zone}\"\n"
+    )
+}
