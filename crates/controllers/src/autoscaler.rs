@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_kinds::resource_table;
 
 use self::decision::{ScalingDecision, ScalingRound};
 pub use self::memory::{AutoscalerMemory, AutoscalerTask, Measurement, MeasurementRequest, ScalingHistory};
@@ -51,10 +52,14 @@ impl Controller for Autoscaler {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let autoscaler = view.get(AUTOSCALERS, &key.namespace, &key.name);
-        let Some(autoscaler) = autoscaler.filter(|autoscaler| !autoscaler.is_terminating()) else {
+        let Some(mut autoscaler) = autoscaler.filter(|autoscaler| !autoscaler.is_terminating()) else {
             plan.autoscaler_task = Some(AutoscalerTask::Forget);
             return plan;
         };
+        // Release 0.1.0 stored a behavior without its default policies.
+        if let Some(row) = resource_table::by_storage_name(AUTOSCALERS) {
+            row.strategy.default_fields(&mut autoscaler);
+        }
         let mut report = StatusReport::new(&autoscaler, now);
         match ScaleTarget::find(view, &autoscaler) {
             Ok(target) => sync(view, key, &target, report, &mut plan),

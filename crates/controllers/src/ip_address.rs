@@ -15,6 +15,9 @@ use crate::plan::Plan;
 use crate::resources::{IP_ADDRESSES, SERVICES};
 use crate::view::ClusterView;
 
+/// The name of the key that checks every address.
+const ALL_ADDRESSES: &str = "";
+
 /// The IPAddress controller. The key of a Service creates, and the key of an address deletes.
 pub(crate) struct IpAddress;
 
@@ -23,10 +26,12 @@ impl Controller for IpAddress {
         "ip-address"
     }
 
-    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+    fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             // It may have had an address, which the changed Service no longer names.
-            SERVICES if service::TYPE.get(object) == "ExternalName" => address_keys(view).collect(),
+            SERVICES if service::TYPE.get(object) == "ExternalName" => {
+                vec![ObjectKey::new(IP_ADDRESSES, "", ALL_ADDRESSES)]
+            }
             SERVICES if cluster_ip(object).is_some() => {
                 vec![
                     ObjectKey::new(IP_ADDRESSES, "", service::CLUSTER_IP.get(object)),
@@ -45,6 +50,11 @@ impl Controller for IpAddress {
         match view.get(&key.resource, &key.namespace, &key.name) {
             Some(service) if key.resource == SERVICES => publish(view, &service, &mut plan),
             Some(address) if is_stale(view, &address) => plan.delete(IP_ADDRESSES, &address),
+            None if key.name == ALL_ADDRESSES => {
+                for address in view.list(IP_ADDRESSES, None).iter().filter(|it| is_stale(view, it)) {
+                    plan.delete(IP_ADDRESSES, address);
+                }
+            }
             _ => {}
         }
         plan

@@ -22,6 +22,8 @@ const BATCH_OBJECTS: usize = 500;
 /// How long a migration waits for the definition of an unknown resource.
 const DEFINITION_WAIT: SignedDuration = SignedDuration::from_secs(60);
 const DEFINITION_POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The pause after a refused update. A webhook may be down only for a moment.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The StorageVersionMigration controller.
 pub(crate) struct StorageMigration;
@@ -55,7 +57,11 @@ impl Controller for StorageMigration {
             (None, _) => {
                 end(&mut new, "Failed", format!("resource {plural} does not exist in group \"{group}\""), now)
             }
-            (Some(_), Some(error)) => end(&mut new, "Failed", error, now),
+            (Some(_), Some(message)) => {
+                let refused = Condition { kind: "Running", status: "True", reason: "UpdateRefused", message };
+                conditions::set(&mut new, &refused, now);
+                plan.requeue(RETRY_INTERVAL);
+            }
             (Some(row), None) => migrate(view, &row, &mut new, now, &mut plan),
         }
         plan.update_status(&migration, new);

@@ -231,6 +231,13 @@ fn policies_and_windows_hold_over_a_change_of_leader() {
 }
 
 #[test]
+fn a_behavior_that_was_stored_without_defaults_gets_them() {
+    let mut web = ScaledWorkload::new(4, json!({}));
+    web.cluster.edit_unchecked(AUTOSCALERS, "default", "web", |it| it.set(&["spec", "behavior"], at_once()));
+    assert_eq!(web.round(100), 2);
+}
+
+#[test]
 fn only_a_target_that_it_scaled_to_zero_is_woken() {
     let spec =
         json!({"minReplicas": 0, "metrics": [queue(json!({"averageValue": "1"}))], "behavior": at_once()});
