@@ -1,7 +1,7 @@
 //! How fast one master creates and schedules pods on many hollow nodes.
 //!
-//! The agents share the machine's cores with the master. One case therefore pauses them until every pod is
-//! bound, which compares with kube-scheduler's own benchmarks: those have no kubelets.
+//! The agents share the machine's cores with the master. One case therefore pauses them, which
+//! compares with kube-scheduler's own benchmarks: those have no kubelets.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -85,14 +85,15 @@ async fn measure_case(options: &BenchOptions, pauses_agents: bool) -> Result<[St
     let created = start.elapsed();
     wait_for_pods(&client, "default", &SCHEDULED).await?;
     let (scheduled, cpu_time) = (start.elapsed(), master.cpu_time() - cpu_before);
-    agents.process.signal(Signal::SIGCONT)?;
-    wait_for_pods(&client, "default", &RUNNING).await?;
+    if !pauses_agents {
+        wait_for_pods(&client, "default", &RUNNING).await?;
+    }
     let seconds = |time: Duration| format!("{:.1}", time.as_secs_f64());
     Ok([
-        if pauses_agents { "paused until scheduled" } else { "running" }.to_owned(),
+        if pauses_agents { "paused" } else { "running" }.to_owned(),
         seconds(created),
         seconds(scheduled),
-        seconds(start.elapsed()),
+        if pauses_agents { String::new() } else { seconds(start.elapsed()) },
         seconds(cpu_time),
         format!("{:.0}", master.rss_mib()?),
         format!("{:.0}", *pods as f64 / scheduled.as_secs_f64()),
