@@ -78,7 +78,6 @@ impl ContainerSpecBuilder {
             stdin: container.stdin.unwrap_or(false),
             stdin_once: container.stdin_once.unwrap_or(false),
             env,
-            ..ContainerSpec::default()
         };
         self.devices.attach(object, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         Ok(spec)
