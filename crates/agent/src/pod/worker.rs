@@ -265,13 +265,16 @@ impl PodWorker {
         {
             let (name, run) = (container["name"].as_str().unwrap_or_default(), &container["restartCount"]);
             let waiting = &container["state"]["waiting"];
-            let image = container["image"].as_str().unwrap_or_default();
             let (kind, message) = match waiting["reason"].as_str() {
                 Some("CrashLoopBackOff") => {
                     let pod = status::full_name(&bound.object);
                     ("Warning", format!("Back-off restarting failed container {name} in pod {pod}"))
                 }
-                Some("ImagePullBackOff") => ("Normal", format!("Back-off pulling image {image:?}")),
+                Some("ImagePullBackOff") => {
+                    // The message begins with the image, which may be that of a volume.
+                    let message = waiting["message"].as_str().unwrap_or_default();
+                    ("Normal", message.split(": ").next().unwrap_or_default().to_owned())
+                }
                 _ => continue,
             };
             let run = run.as_u64().unwrap_or_default();
