@@ -45,7 +45,7 @@ impl ExternalVolumes {
                 }
             }
         };
-        stop.run_until_cancelled(futures::future::join(release, refresh)).await;
+        stop.run_until_cancelled(Box::pin(futures::future::join(release, refresh))).await;
     }
 
     async fn release_unused(&self, pods: &Cache, runtime: &dyn Runtime) -> Result<(), String> {
