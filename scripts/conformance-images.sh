@@ -68,6 +68,12 @@ nautilus_root() {
     echo '{"image": "nautilus.jpg"}' >"$1/data.json"
 }
 
+# Only mounted as a volume. The test reads these two files of the original.
+kitten_root() {
+    echo '{"image": "kitten.jpg"}' >"$1/data.json"
+    echo 'NAME="Alpine Linux"' >"$1/etc/os-release"
+}
+
 nginx_root() {
     shell_root "$1"
     add_program "$1" "$(command -v nginx)" /bin/nginx
@@ -87,6 +93,7 @@ suite_image nonroot shell_root --user 1234 --cmd sh
 suite_image glibc-dns-testing network_tools_root --cmd sh
 suite_image e2e-test-images/agnhost agnhost_root --entrypoint /agnhost --cmd pause
 suite_image nautilus nautilus_root --entrypoint /agnhost --cmd test-webserver
+suite_image kitten kitten_root
 suite_image nginx nginx_root --cmd nginx
 suite_image nonewprivs nonewprivs_root --cmd /nonewprivs
 suite_image sample-apiserver sample_apiserver_root --entrypoint /sample-apiserver

@@ -16,15 +16,26 @@ pub(super) fn is_expected_failure(name: &str) -> bool {
 /// The tests to run. Expected failures run only if `names` asks for them, because most of them wait for
 /// many minutes.
 pub(super) fn select<'a>(all: &'a [String], names: &[String], quick: bool) -> Result<Vec<&'a str>> {
+    select_except(all, names, quick, EXPECTED_FAILURES)
+}
+
+fn select_except<'a>(
+    all: &'a [String],
+    names: &[String],
+    quick: bool,
+    failures: &str,
+) -> Result<Vec<&'a str>> {
     let parts: Vec<&str> =
         if quick { entries(QUICK_TESTS).collect() } else { names.iter().map(String::as_str).collect() };
-    let mut named = parts.iter().copied().chain(entries(EXPECTED_FAILURES));
+    let mut named = parts.iter().copied().chain(entries(failures));
     if let Some(unknown) = named.find(|part| !all.iter().any(|name| name.contains(part))) {
         bail!("no conformance test has {unknown:?} in its name");
     }
     let is_named = |name: &&str| parts.is_empty() || parts.iter().any(|part| name.contains(part));
     let selected = all.iter().map(String::as_str).filter(is_named);
-    Ok(selected.filter(|name| !names.is_empty() || !is_expected_failure(name)).collect())
+    Ok(selected
+        .filter(|name| !names.is_empty() || entries(failures).all(|failure| failure != *name))
+        .collect())
 }
 
 #[cfg(test)]
@@ -33,10 +44,11 @@ mod tests {
 
     #[test]
     fn expected_failures_run_only_by_name() {
-        let all: Vec<String> = entries(EXPECTED_FAILURES).chain(["works"]).map(String::from).collect();
-        assert_eq!(select(&all, &[], false).expect("selected"), ["works"]);
-        assert_eq!(select(&all, &all[..1], false).expect("selected"), [&all[0]]);
-        assert!(select(&all, &["misspelled".into()], false).is_err());
+        let all = ["fails", "works"].map(String::from);
+        let select = |names: &[String]| select_except(&all, names, false, "# A reason.\nfails\n");
+        assert_eq!(select(&[]).expect("selected"), ["works"]);
+        assert_eq!(select(&all[..1]).expect("selected"), ["fails"]);
+        assert!(select(&["misspelled".into()]).is_err());
     }
 
     /// The list cannot grow without lowering the published number.
