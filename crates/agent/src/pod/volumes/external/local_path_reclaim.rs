@@ -65,8 +65,13 @@ impl ExternalVolumes {
             return Ok(());
         }
         let (name, uid, root) = (volume.name().to_owned(), volume.uid().to_owned(), self.local_path.clone());
+        let is_terminating = volume.is_terminating();
         let removed = tokio::task::spawn_blocking(move || root.remove(&volume)).await;
         removed.map_err(io::Error::other).flatten().map_err(|error| error.to_string())?;
+        if is_terminating {
+            // It only waits for its finalizer, and a node may not delete a volume that is gone.
+            return Ok(());
+        }
         match self.client.delete(VOLUMES, "", &name, &DeleteParams { uid, ..DeleteParams::default() }).await {
             Err(error) if error.reason != Reason::NotFound => return Err(error.message),
             _ => tracing::info!(volume = name, "deleted a released volume and its folder"),
