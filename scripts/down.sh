@@ -33,8 +33,8 @@ if [ -d "$DEMO_DIR/single" ]; then
     # pod's link at the same moment, so it is retried.
     eventually 10 "the routes of its pods are gone" ip route flush proto 118
     eventually 10 "the links of its pods are gone" remove_pod_links
-    # The removal of the folder must not descend into a share or a CSI volume.
-    findmnt --raw --noheadings --output TARGET | awk -v dir="$DEMO_DIR/single/data/node/kubelet" 'index($0, dir) == 1' |
+    # The removal of the folder must not descend into a mounted volume.
+    findmnt --raw --noheadings --output TARGET | awk -v dir="$DEMO_DIR/single/data/node/" 'index($0, dir) == 1' |
         sort --reverse | xargs --no-run-if-empty umount --lazy
 fi
 for host in "${HOSTS[@]}"; do remove_host "$host"; done
