@@ -149,11 +149,14 @@ fn body(row: &Resource) -> Value {
 
 /// A valid status for the kind.
 pub(super) fn status(row: &Resource, name: &str) -> Value {
+    if row.kind() == "PodCertificateRequest" {
+        return json!({"conditions": [{"type": "Failed", "status": "True"}]});
+    }
     let candidates = [
         json!({"observedGeneration": 7}),
         json!({"phase": "Failed"}),
         json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}}),
-        json!({"conditions": [{"type": "Failed", "status": "True"}]}),
+        json!({"conditions": [{"type": "T", "status": "True"}]}),
         json!({"conditions": [{"type": "T", "status": "True", "reason": "R", "message": "",
             "lastTransitionTime": "2026-11-24T10:00:00Z"}]}),
         json!({"lastScheduleTime": "2026-11-24T10:00:00Z"}),
