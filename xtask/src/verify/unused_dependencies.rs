@@ -8,7 +8,12 @@ use cargo_metadata::Metadata;
 use super::{fail_if_any, source_files};
 
 /// Dependencies that only generated code uses, as (package, dependency).
-const USED_BY_GENERATED_CODE: &[(&str, &str)] = &[("xebec-rpc", "prost"), ("xebec-rpc", "tonic-prost")];
+const USED_BY_GENERATED_CODE: &[(&str, &str)] = &[
+    ("xebec-agent", "prost"),
+    ("xebec-agent", "tonic-prost"),
+    ("xebec-rpc", "prost"),
+    ("xebec-rpc", "tonic-prost"),
+];
 
 /// Checks the manifests of the workspace and of its packages.
 ///
