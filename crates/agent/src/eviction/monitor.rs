@@ -72,13 +72,14 @@ impl PressureMonitor {
 #[derive(Debug)]
 struct WatchedThreshold {
     threshold: EvictionThreshold,
-    /// When the current shortage began. It needs the minimum reclaim on top of the threshold to end.
+    /// When the current shortage began. After the grace period, it needs the minimum reclaim on top of the
+    /// threshold to end.
     short_since: Option<Timestamp>,
 }
 
 impl WatchedThreshold {
     fn observe(&mut self, resources: &HostResources, now: Timestamp) -> Option<ResourceShortage> {
-        let shortage = self.find_shortage(resources);
+        let shortage = self.find_shortage(resources, now);
         // If the clock is set back, the grace period begins anew.
         self.short_since = shortage.map(|_| self.short_since.map_or(now, |since| since.min(now)));
         shortage
@@ -89,12 +90,12 @@ impl WatchedThreshold {
         self.short_since.is_some_and(|since| now.duration_since(since).unsigned_abs() >= grace_period)
     }
 
-    fn find_shortage(&self, resources: &HostResources) -> Option<ResourceShortage> {
+    fn find_shortage(&self, resources: &HostResources, now: Timestamp) -> Option<ResourceShortage> {
         let EvictionThreshold { signal, min_available, reclaim, grace_period } = self.threshold;
         let ResourceLevel { available, capacity } = *resources.get(&signal)?;
         let threshold = min_available.for_capacity(capacity);
         let extra = reclaim
-            .filter(|_| self.short_since.is_some())
+            .filter(|_| self.is_grace_over(now))
             .map_or(0, |extra| extra.for_capacity(capacity).value());
         let is_short = i128::from(available) < threshold.value() + extra;
         let remaining = i64::try_from(available).unwrap_or(i64::MAX);
@@ -233,6 +234,18 @@ mod tests {
             140 s, 200: ["MemoryPressure"]: Memory 200Mi < 300Mi
         "#]]
         .assert_eq(&output.concat());
+    }
+
+    #[test]
+    fn minimum_reclaim_does_not_prolong_a_brief_soft_shortage() {
+        let mut monitor = PressureMonitor::new(&eviction(
+            "soft.'memory.available' = '300Mi'\nsoft_grace_seconds.'memory.available' = 60\n\
+             minimum_reclaim.'memory.available' = '200Mi'",
+        ));
+        for (second, remaining) in [(0, 290), (10, 400), (70, 400)] {
+            let report = monitor.observe(&resources(&[(EvictionSignal::Memory, remaining)]), at(second));
+            assert_eq!(report.shortage, None, "{second} s");
+        }
     }
 
     #[test]
