@@ -46,6 +46,14 @@ const EVICTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often an evicted pod is checked.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Why the wait for an evicted pod is over.
+enum EvictionProgress {
+    Ended,
+    /// A hard threshold was crossed during a graceful stop.
+    HardShortage,
+    TimedOut,
+}
+
 /// Monitors the node's resources and chooses the pods to evict.
 pub(crate) struct EvictionLoop {
     host: HostMonitor,
@@ -121,9 +129,21 @@ impl EvictionLoop {
             return;
         };
         tracing::warn!(pod = victim.name, reason = victim.message, "evicting pod");
-        let (uid, cause) = (victim.uid.clone(), victim.cause);
-        if victims.send(victim).await.is_ok() && self.wait_until_ended(&uid, cause).await {
-            self.ended.insert(uid);
+        self.evict(victim, victims).await;
+    }
+
+    /// Has a pod stopped and waits for it. A hard threshold cuts its grace period short: the pod still holds
+    /// what is missing, so evicting another one would not help.
+    async fn evict(&mut self, mut victim: EvictionVictim, victims: &mpsc::Sender<EvictionVictim>) {
+        while victims.send(victim.clone()).await.is_ok() {
+            match self.wait_until_ended(&victim.uid, victim.cause).await {
+                EvictionProgress::Ended => {
+                    self.ended.insert(victim.uid);
+                    return;
+                }
+                EvictionProgress::HardShortage => victim.cause = EvictionCause::HardThreshold,
+                EvictionProgress::TimedOut => return,
+            }
         }
     }
 
@@ -164,9 +184,8 @@ impl EvictionLoop {
         pods
     }
 
-    /// Waits until no container of the pod runs. Returns `false` after a timeout, or when a hard threshold is
-    /// crossed during a graceful stop.
-    async fn wait_until_ended(&mut self, uid: &str, cause: EvictionCause) -> bool {
+    /// Waits until no container of the pod runs.
+    async fn wait_until_ended(&mut self, uid: &str, cause: EvictionCause) -> EvictionProgress {
         let grace = match cause {
             EvictionCause::SoftThreshold { grace_seconds } => grace_seconds.max(0).unsigned_abs(),
             EvictionCause::HardThreshold | EvictionCause::OwnLimit => 0,
@@ -175,15 +194,16 @@ impl EvictionLoop {
             loop {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;
                 if grace > 0 && self.update_pressure().is_some_and(|shortage| !shortage.is_soft) {
-                    return false;
+                    return EvictionProgress::HardShortage;
                 }
                 let Ok(sandboxes) = self.runtime.list().await else { continue };
                 if !sandboxes.iter().any(|sandbox| sandbox.pod_uid == uid && has_running_containers(sandbox))
                 {
-                    return true;
+                    return EvictionProgress::Ended;
                 }
             }
         };
-        tokio::time::timeout(Duration::from_secs(grace) + EVICTION_TIMEOUT, ended).await.unwrap_or(false)
+        let limit = Duration::from_secs(grace) + EVICTION_TIMEOUT;
+        tokio::time::timeout(limit, ended).await.unwrap_or(EvictionProgress::TimedOut)
     }
 }

@@ -209,11 +209,11 @@ async fn soft_threshold_gives_the_pod_a_capped_grace_period() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn hard_threshold_does_not_wait_for_a_graceful_stop() {
+async fn hard_threshold_cuts_a_graceful_stop_short() {
     let cluster = start_soft_eviction().await;
     cluster.set_host_resource(EvictionSignal::Memory, MIB, 2000 * MIB);
-    cluster.advance_seconds(20).await;
-    assert!(!is_running_on_node(&cluster, "b").await);
+    cluster.advance_seconds(5).await;
+    assert!(!is_running_on_node(&cluster, "a").await && is_running_on_node(&cluster, "b").await);
     cluster.stop().await;
 }
 

@@ -294,16 +294,18 @@ impl PodWorker {
     }
 
     fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool, grace_seconds: i64) {
-        // A pod that has already failed keeps its first reason.
-        let has_ended =
-            self.history.failure.is_some() || bound.is_some_and(|bound| has_final_phase(&bound.pod));
-        if has_ended {
+        let grace_seconds = Some(grace_seconds.max(EVICTION_GRACE_SECONDS));
+        // A pod that has already failed keeps its first reason, but may have to hurry.
+        if let Some(failure) = &mut self.history.failure {
+            failure.grace_seconds = failure.grace_seconds.min(grace_seconds);
+            return;
+        }
+        if bound.is_some_and(|bound| has_final_phase(&bound.pod)) {
             return;
         }
         if let Some(bound) = bound {
             self.events.warning(&bound.object, "", "Evicted", message.clone());
         }
-        let grace_seconds = Some(grace_seconds.max(EVICTION_GRACE_SECONDS));
         self.history.failure = Some(PodFailure { reason: "Evicted", message, grace_seconds, is_disruption });
     }
 }
