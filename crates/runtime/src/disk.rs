@@ -26,15 +26,19 @@ impl std::ops::AddAssign for DiskUsage {
     }
 }
 
-/// Measures everything below a directory. Files with several hard links count once. Blocks on disk
-/// I/O.
+/// Measures everything below a directory. Files with several hard links count once, and other file
+/// systems that are mounted there not at all. Blocks on disk I/O.
 pub fn disk_usage(root: &Path) -> DiskUsage {
     let (mut used, mut seen, mut folders) = (DiskUsage::default(), BTreeSet::new(), vec![root.to_owned()]);
+    let device = fs::metadata(root).map(|root| root.dev()).ok();
     while let Some(folder) = folders.pop() {
         // Files that disappear during the scan do not count.
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
             let Ok(metadata) = entry.metadata() else { continue };
             if metadata.is_dir() {
+                if Some(metadata.dev()) != device {
+                    continue;
+                }
                 folders.push(entry.path());
             }
             if seen.len() < MAX_FILES && seen.insert((metadata.dev(), metadata.ino())) {
