@@ -17,6 +17,7 @@ const MAX_CHAIN_BYTES: usize = 100 << 10;
 const MIN_LIFETIME_SECONDS: i64 = 3600;
 /// The least distance of the renewal from both ends of the certificate's life.
 const REFRESH_MARGIN: SignedDuration = SignedDuration::from_mins(10);
+const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 const ANSWER_FIELDS: [&str; 4] = ["certificateChain", "notBefore", "notAfter", "beginRefreshAt"];
 
 /// A field of the status, and what is wrong with it.
@@ -31,11 +32,11 @@ pub(crate) fn check_request(request: &Object) -> Option<FieldError> {
 }
 
 /// The violation in a changed status.
-pub(crate) fn check_answer(new: &Object, old: &Object) -> Option<FieldError> {
+pub(crate) fn check_answer(new: &Object, old: &Object, now: Timestamp) -> Option<FieldError> {
     if new.get(&["status"]) == old.get(&["status"]) {
         return None;
     }
-    let (field, detail) = check_status(new, old).err()?;
+    let (field, detail) = check_status(new, old, now).err()?;
     Some(FieldError::invalid(format!("status.{field}"), format!("Invalid value: {detail}")))
 }
 
@@ -54,7 +55,7 @@ fn conditions(request: &Object) -> Vec<&Value> {
     object::list(request, &["status", "conditions"]).collect()
 }
 
-fn check_status(new: &Object, old: &Object) -> Result<(), StatusDefect> {
+fn check_status(new: &Object, old: &Object, now: Timestamp) -> Result<(), StatusDefect> {
     if !conditions(old).is_empty() {
         return Err(("conditions", "the status is immutable after the request is issued, denied, or failed"));
     }
@@ -63,7 +64,7 @@ fn check_status(new: &Object, old: &Object) -> Result<(), StatusDefect> {
         _ => None,
     };
     match verdict {
-        Some("Issued") => check_certificate(new),
+        Some("Issued") => check_certificate(new).and_then(|()| check_fresh(new, now)),
         Some("Denied" | "Failed") => {
             let given = ANSWER_FIELDS.into_iter().find(|field| !new.text(&["status", field]).is_empty());
             given.map_or(Ok(()), |field| Err((field, "must be empty when denying or failing the request")))
@@ -89,6 +90,15 @@ fn check_certificate(request: &Object) -> Result<(), StatusDefect> {
         return Err(("certificateChain", "leaf certificate was not issued to the requested public key"));
     }
     check_times(request, leaf.validity().not_before.timestamp(), leaf.validity().not_after.timestamp())
+}
+
+/// A node would renew a backdated certificate again and again.
+fn check_fresh(request: &Object, now: Timestamp) -> Result<(), StatusDefect> {
+    let begin = time::parse(request.text(&["status", "notBefore"]));
+    if begin.is_none_or(|begin| begin.duration_since(now).abs() > MAX_CLOCK_SKEW) {
+        return Err(("notBefore", "must be within 5 minutes of the API server's time"));
+    }
+    Ok(())
 }
 
 /// Compares the status with the validity of the leaf certificate, which is in Unix seconds.

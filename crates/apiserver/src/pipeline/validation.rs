@@ -51,7 +51,7 @@ pub(crate) fn check_subresource(
     if admission.target.subresource == "status" {
         causes.extend(row.strategy.validate_status(new, old));
         if row.built_in_kind() == Some("PodCertificateRequest") {
-            causes.extend(pod_certificate::check_answer(new, old));
+            causes.extend(pod_certificate::check_answer(new, old, admission.now));
         }
     }
     if causes.is_empty() {

@@ -1,5 +1,7 @@
 //! Who may request a pod's certificate, and which answers of a signer are accepted.
 
+use std::time::Duration;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{CertificateParams, KeyPair, date_time_ymd};
@@ -67,10 +69,11 @@ async fn node_requests_only_what_its_pod_asks_for() {
     }
 }
 
-/// A certificate from 2026-01-01 on.
-fn certificate(key: &KeyPair, days: u8) -> String {
+/// A certificate between two hours of 2026-11-24. The server's clock shows 10:00.
+fn certificate(key: &KeyPair, hours: [u64; 2]) -> String {
     let mut params = CertificateParams::default();
-    (params.not_before, params.not_after) = (date_time_ymd(2026, 1, 1), date_time_ymd(2026, 1, 1 + days));
+    [params.not_before, params.not_after] =
+        hours.map(|hour| date_time_ymd(2026, 11, 24) + Duration::from_secs(hour * 3600));
     params.self_signed(key).expect("signed").pem()
 }
 
@@ -79,23 +82,31 @@ async fn answer_fits_the_request_and_is_final() {
     let api = api().await;
     let [key, other_key] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
     api.create(REQUESTS, object(json!({"metadata": {"name": "a"}, "spec": request_spec(&key)}))).await;
-    let verdict = |kind: &str| json!({"type": kind, "status": "True", "reason": "R", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z"});
-    let issued = json!({"conditions": [verdict("Issued")], "certificateChain": certificate(&key, 1),
-        "notBefore": "2026-01-01T00:00:00Z", "beginRefreshAt": "2026-01-01T12:00:00Z", "notAfter": "2026-01-02T00:00:00Z"});
+    let verdict = |kind: &str| json!({"type": kind, "status": "True", "reason": "R", "message": "", "lastTransitionTime": "2026-11-24T10:00:00Z"});
+    let issued = json!({"conditions": [verdict("Issued")], "certificateChain": certificate(&key, [10, 34]),
+        "notBefore": "2026-11-24T10:00:00Z", "beginRefreshAt": "2026-11-24T12:00:00Z", "notAfter": "2026-11-25T10:00:00Z"});
     for (changes, expected) in [
         (json!({"conditions": []}), "must be one true condition"),
         (json!({"conditions": [verdict("Issued"), verdict("Failed")]}), "must be one true condition"),
         (json!({"conditions": [verdict("Denied")]}), "must be empty when denying"),
         (json!({"certificateChain": "text"}), "X.509 certificates in PEM"),
-        (json!({"certificateChain": certificate(&other_key, 1)}), "not issued to the requested public key"),
-        (json!({"notAfter": "2026-01-03T00:00:00Z"}), "status.notAfter"),
         (
-            json!({"certificateChain": certificate(&key, 2), "notAfter": "2026-01-03T00:00:00Z"}),
+            json!({"certificateChain": certificate(&other_key, [10, 34])}),
+            "not issued to the requested public key",
+        ),
+        (json!({"notAfter": "2026-11-26T10:00:00Z"}), "status.notAfter"),
+        (
+            json!({"certificateChain": certificate(&key, [10, 58]), "notAfter": "2026-11-26T10:00:00Z"}),
             "the lifetime",
         ),
-        (json!({"beginRefreshAt": "2026-01-01T23:55:00Z"}), "status.beginRefreshAt"),
+        (json!({"beginRefreshAt": "2026-11-25T09:55:00Z"}), "status.beginRefreshAt"),
+        (
+            json!({"certificateChain": certificate(&key, [0, 13]), "notBefore": "2026-11-24T00:00:00Z",
+            "notAfter": "2026-11-24T13:00:00Z"}),
+            "within 5 minutes",
+        ),
         (json!({}), "accepted"),
-        (json!({"beginRefreshAt": "2026-01-01T13:00:00Z"}), "immutable"),
+        (json!({"beginRefreshAt": "2026-11-24T13:00:00Z"}), "immutable"),
     ] {
         let patch = Patch::Merge(json!({"status": with_changes(&issued, &changes)}));
         assert_outcome(
