@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::TcpListenerStream;
 use tokio_util::sync::CancellationToken;
@@ -50,6 +50,8 @@ pub struct FakeMaster {
     address: SocketAddr,
     cancel: CancellationToken,
     task: Option<JoinHandle<()>>,
+    /// Keeps the port after a stop, so that its clients do not reach the master of another test.
+    reserved_port: Option<TcpSocket>,
 }
 
 impl FakeMaster {
@@ -75,7 +77,7 @@ impl FakeMaster {
             // A test whose server is gone fails anyway.
             let _ = server.serve_with_incoming_shutdown(TcpListenerStream::new(listener), stop).await;
         });
-        Self { store, shared, address, cancel, task: Some(task) }
+        Self { store, shared, address, cancel, task: Some(task), reserved_port: None }
     }
 
     /// The address.
@@ -108,6 +110,9 @@ impl FakeMaster {
         self.cancel.cancel();
         if let Some(task) = self.task.take() {
             let _ = task.await;
+            let reserve =
+                |socket: &TcpSocket| socket.set_reuseaddr(true).and(socket.bind(self.address)).is_ok();
+            self.reserved_port = TcpSocket::new_v4().ok().filter(reserve);
         }
     }
 }

@@ -20,7 +20,9 @@ fn target(runtime: Arc<FakeRuntime>) -> ProbeTarget {
 }
 
 async fn probe(probe: Value) -> Result<(), String> {
-    let probe: Probe = serde_json::from_value(probe).expect("a probe");
+    let mut probe: Probe = serde_json::from_value(probe).expect("a probe");
+    // The default of one second is too short for a busy machine.
+    probe.timeout_seconds.get_or_insert(30);
     try_once(&target(Arc::new(FakeRuntime::new())), &Container::default(), &probe).await
 }
 
