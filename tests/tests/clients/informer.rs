@@ -14,6 +14,10 @@ pub(crate) fn sees_each_change_once_while_masters_die(demo: &Demo) {
     demo.apply(&include_str!("informer.yaml").replace("PROGRAM", &program.display().to_string()));
     let mut expected = vec!["add steady old".to_owned()];
     wait_for_events(demo, &expected);
+    // client-go lists again after a watch that ends within a second without an event.
+    write_config_map(demo, "first", "old");
+    expected.push("add first old".to_owned());
+    wait_for_events(demo, &expected);
 
     // The Service picks the informer's master, so each one dies in turn. That includes the leader.
     for master in ["m1", "m2", "m3"] {
