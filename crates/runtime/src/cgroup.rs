@@ -24,6 +24,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::statfs::{FsType, statfs};
 use nix::unistd::Pid;
 
+#[cfg(any(test, feature = "fake"))]
 pub(crate) use limits::check_memory_limit;
 pub use node_cgroup::{NodeCgroup, NodeLimits};
 pub(crate) use shim_cgroups::{SHIMS, shim_cgroup};
