@@ -37,8 +37,13 @@ suite_image() {
 
 shell_root() { busybox_root "$1" /bin/busybox; }
 
-# A test compares an error message of busybox's own shell.
-plain_busybox_root() { shell_root "$1" && ln -sf busybox "$1/bin/sh"; }
+# One test compares an error message of busybox's /bin/sh. Others pass variables such as data-1
+# through `sh`, which Debian's busybox drops, so bash comes first in PATH.
+plain_busybox_root() {
+    shell_root "$1"
+    install -D "$1/bin/sh" "$1/usr/local/bin/sh"
+    ln -sf busybox "$1/bin/sh"
+}
 
 network_tools_root() {
     local program
