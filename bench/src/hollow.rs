@@ -29,7 +29,7 @@ pub(crate) struct HollowNodes {
 }
 
 impl HollowNodes {
-    /// Joins nodes and waits until all take pods. `program` is the agent's example `hollow_nodes`.
+    /// Joins nodes and waits until all take pods. `program` is `hollow_nodes`.
     pub(crate) async fn join(program: &Path, masters: &MasterGroup, count: usize) -> Result<Self> {
         let dir = TempDir::with_prefix("xebec-bench-hollow-")?;
         fs::write(dir.path().join("token"), masters.create_token(TokenUse::Node).await?)?;

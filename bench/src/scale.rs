@@ -34,7 +34,7 @@ const CLUSTER_CONFIG: &str =
 /// The options of `scale`.
 #[derive(Args)]
 pub(crate) struct ScaleOptions {
-    /// The program `hollow_nodes`, an example of the crate `xebec-agent`.
+    /// The program `hollow_nodes`, which is built with this one.
     #[arg(long)]
     hollow_nodes: Option<PathBuf>,
     /// The number of hollow nodes for `scale`.

@@ -13,10 +13,7 @@ use crate::commands::{WorkspaceDirs, build_release, run_checked};
 /// When the build or the bench fails.
 pub(crate) fn run(args: &[String]) -> Result<()> {
     let release = build_release(&WorkspaceDirs::locate()?.target, &["xebec", "xebec-bench"])?;
-    // A build of its own, since features are unified within one: the example enables the fake runtime.
-    let example = ["--package=xebec-agent", "--example=hollow_nodes"];
-    run_checked(Command::new("cargo").args(["build", "--release", "--locked"]).args(example))?;
     let mut bench = Command::new(release.join("xebec-bench"));
     bench.arg("--xebec").arg(release.join("xebec"));
-    run_checked(bench.arg("--hollow-nodes").arg(release.join("examples/hollow_nodes")).args(args))
+    run_checked(bench.arg("--hollow-nodes").arg(release.join("hollow_nodes")).args(args))
 }

@@ -1,5 +1,4 @@
-//! Runs many agents on the fake runtime in one process, for `cargo xtask bench scale`. As an example, it may
-//! use the fake without bringing it into `xebec`.
+//! Runs many agents on the fake runtime in one process, for `cargo xtask bench scale`.
 //!
 //! Usage: `hollow_nodes IMAGE CONFIG...`, with one node configuration per agent.
 
