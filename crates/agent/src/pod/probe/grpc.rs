@@ -17,7 +17,7 @@ pub(super) async fn probe_grpc(host: &str, port: u16, action: &GRPCAction) -> Re
     let channel = if action.mode.as_deref() == Some("TLS") {
         let connect = move |_: hyper::Uri| {
             let server = server.clone();
-            async move { tls::connect(&server, port, &[b"h2"]).await.map(TokioIo::new) }
+            async move { tls::connect(&tls::HTTP2, &server, port).await.map(TokioIo::new) }
         };
         endpoint.connect_with_connector(tower::service_fn(connect)).await
     } else {

@@ -16,7 +16,8 @@ pub(super) async fn probe_http(action: &HTTPGetAction, host: &str, port: u16) ->
     let request = build_request(action, host, port)?;
     let unreachable = |error| format!("Get {host}:{port}: {error}");
     if action.scheme.as_deref() == Some("HTTPS") {
-        return send_http1(tls::connect(host, port, &[]).await.map_err(unreachable)?, request).await;
+        let stream = tls::connect(&tls::HTTP1, host, port).await.map_err(unreachable)?;
+        return send_http1(stream, request).await;
     }
     let stream = TcpStream::connect((host, port)).await.map_err(unreachable)?;
     if action.protocol.as_deref() == Some("HTTP2") {
