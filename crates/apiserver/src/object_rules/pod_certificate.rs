@@ -24,7 +24,7 @@ const ANSWER_FIELDS: [&str; 4] = ["certificateChain", "notBefore", "notAfter", "
 type StatusDefect = (&'static str, &'static str);
 
 /// The violation in a new request.
-pub(crate) fn check_request(request: &Object) -> Option<FieldError> {
+pub(super) fn check_request(request: &Object) -> Option<FieldError> {
     let stub = decode_field(request, STUB);
     // The kind's own rules report a missing one.
     let detail = check_stub(&stub).err().filter(|_| !stub.is_empty())?;
@@ -32,7 +32,7 @@ pub(crate) fn check_request(request: &Object) -> Option<FieldError> {
 }
 
 /// The violation in a changed status.
-pub(crate) fn check_answer(new: &Object, old: &Object, now: Timestamp) -> Option<FieldError> {
+pub(super) fn check_answer(new: &Object, old: &Object, now: Timestamp) -> Option<FieldError> {
     if new.get(&["status"]) == old.get(&["status"]) {
         return None;
     }

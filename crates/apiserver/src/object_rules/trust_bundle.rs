@@ -14,7 +14,7 @@ const MAX_BUNDLE_BYTES: usize = 1 << 20;
 const MAX_LABEL_BYTES: usize = 64;
 
 /// The first violation in a new or changed bundle.
-pub(crate) fn check(new: &Object, old: Option<&Object>) -> Option<FieldError> {
+pub(super) fn check(new: &Object, old: Option<&Object>) -> Option<FieldError> {
     let (field, bundle) = (PATH.join("."), new.text(PATH));
     if old.is_some_and(|old| old.text(PATH) == bundle) {
         return None;

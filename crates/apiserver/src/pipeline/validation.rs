@@ -14,7 +14,7 @@ use super::plugins::{signer_access, signing_request};
 use crate::RequestContext;
 use crate::authorizer::escalation;
 use crate::custom_kinds::schema_rules;
-use crate::object_rules::{pod_certificate, trust_bundle};
+use crate::object_rules::certificate_fields;
 use crate::request::option_parsing;
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
@@ -50,9 +50,7 @@ pub(crate) fn check_subresource(
     let mut causes = metadata::validate_update(new, old);
     if admission.target.subresource == "status" {
         causes.extend(row.strategy.validate_status(new, old));
-        if row.built_in_kind() == Some("PodCertificateRequest") {
-            causes.extend(pod_certificate::check_answer(new, old, admission.now));
-        }
+        causes.extend(certificate_fields::check_status(row, new, old, admission.now));
     }
     if causes.is_empty() {
         return Ok(());
@@ -81,11 +79,7 @@ pub(crate) fn run(
     if row.storage_name() == DEFINITIONS {
         causes.extend(schema_rules::check(new, old));
     }
-    causes.extend(match row.built_in_kind() {
-        Some("ClusterTrustBundle") => trust_bundle::check(new, old),
-        Some("PodCertificateRequest") if old.is_none() => pod_certificate::check_request(new),
-        _ => None,
-    });
+    causes.extend(certificate_fields::check(row, new, old));
     causes.extend(match old {
         None => row.strategy.validate_create(new),
         Some(old) => {
