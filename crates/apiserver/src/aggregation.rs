@@ -18,14 +18,13 @@ mod resource_list;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use bytes::Bytes;
 use futures::future::join_all;
 use xebec_api::object::Object;
 use xebec_state::State;
 
 pub use front_proxy::FrontProxy;
 pub(crate) use front_proxy::add_identity;
-pub(crate) use remote_api::RemoteApi;
+pub(crate) use remote_api::{RemoteApi, RemoteDocument};
 
 use crate::ApiServer;
 use crate::compiled::Compiled;
@@ -71,7 +70,7 @@ impl ApiServer {
     }
 
     /// The OpenAPI 3 documents of the remote APIs that have one, by a path such as `apis/example.com/v1`.
-    pub(crate) async fn remote_openapi_documents(&self) -> BTreeMap<String, Bytes> {
+    pub(crate) async fn remote_openapi_documents(&self) -> BTreeMap<String, RemoteDocument> {
         let remotes = self.remote_apis(&self.state());
         let documents = join_all(remotes.values().map(|remote| remote.openapi(self))).await;
         remotes

@@ -11,6 +11,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::pod::condition;
 use xebec_kinds::resource_table;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::availability::Availability;
 use super::cached_answer::CachedAnswer;
@@ -36,7 +37,15 @@ pub(crate) struct RemoteApi {
     group_priority: i64,
     version_priority: i64,
     discovery: CachedAnswer<Option<Vec<Value>>>,
-    openapi: CachedAnswer<Option<Bytes>>,
+    openapi: CachedAnswer<Option<RemoteDocument>>,
+}
+
+/// The OpenAPI 3 document of a [`RemoteApi`].
+#[derive(Clone)]
+pub(crate) struct RemoteDocument {
+    pub(crate) json: Bytes,
+    /// The hash of `json`.
+    pub(crate) fingerprint: u64,
 }
 
 impl RemoteApi {
@@ -85,12 +94,13 @@ impl RemoteApi {
     }
 
     /// The server's OpenAPI 3 document, if it is up and has one.
-    pub(crate) async fn openapi(&self, server: &ApiServer) -> Option<Bytes> {
+    pub(crate) async fn openapi(&self, server: &ApiServer) -> Option<RemoteDocument> {
         let fetch = async {
             let destination = self.service.resolve(&server.state(), rand::random()).ok()?;
             let body = self.fetch(server, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
             // Some clients read every document, and fail if one is broken.
-            serde_json::from_slice::<Value>(&body).ok()?["openapi"].is_string().then_some(body)
+            let is_valid = serde_json::from_slice::<Value>(&body).ok()?["openapi"].is_string();
+            is_valid.then(|| RemoteDocument { fingerprint: xxh3_64(&body), json: body })
         };
         if self.outage.is_none() { self.openapi.get(Box::pin(fetch)).await } else { None }
     }

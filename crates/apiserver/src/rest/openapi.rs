@@ -76,7 +76,7 @@ async fn document(State(api): State<Arc<RestApi>>, Path(path): Path<String>, req
         && let Some(document) = remote.openapi(&api.server).await
     {
         let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache, private")];
-        return build_response(StatusCode::OK, document.into(), &headers);
+        return build_response(StatusCode::OK, document.json.into(), &headers);
     }
     let found =
         with_documents(&api, move |cache, kinds| cache.v3(kinds).get(path.trim_end_matches('/')).cloned());

@@ -14,7 +14,8 @@ use xebec_kinds::openapi;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_schema::openapi_schemas::v2_protobuf;
-use xxhash_rust::xxh3::xxh3_64;
+
+use crate::aggregation::RemoteDocument;
 
 /// The version and encoding of a document.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,7 +34,12 @@ pub(in crate::rest) struct DocumentCache {
 
 impl DocumentCache {
     /// The one document of all kinds, with the schemas in the documents of aggregated APIs.
-    pub(super) fn v2(&mut self, kinds: &KindRegistry, remote: &[Bytes], format: DocumentFormat) -> Document {
+    pub(super) fn v2(
+        &mut self,
+        kinds: &KindRegistry,
+        remote: &[RemoteDocument],
+        format: DocumentFormat,
+    ) -> Document {
         let rows: Vec<_> = openapi::resources_by_path(kinds).into_values().flatten().collect();
         let document = Document::refresh(self.v2.remove(&format), &rows, remote, format);
         self.v2.entry(format).or_insert(document).clone()
@@ -65,17 +71,18 @@ impl Document {
     fn refresh(
         cached: Option<Self>,
         rows: &[Arc<Resource>],
-        remote: &[Bytes],
+        remote: &[RemoteDocument],
         format: DocumentFormat,
     ) -> Self {
         let custom = rows.iter().filter_map(|row| row.custom.as_ref());
         let custom = custom.map(|custom| custom.definition.fingerprint);
-        let fingerprints: Vec<u64> = custom.chain(remote.iter().map(|document| xxh3_64(document))).collect();
+        let fingerprints: Vec<u64> =
+            custom.chain(remote.iter().map(|document| document.fingerprint)).collect();
         if let Some(current) = cached.filter(|cached| cached.fingerprints == fingerprints) {
             return current;
         }
         let remote: Vec<_> =
-            remote.iter().filter_map(|document| serde_json::from_slice(document).ok()).collect();
+            remote.iter().filter_map(|document| serde_json::from_slice(&document.json).ok()).collect();
         let content = match format {
             DocumentFormat::V2Json => openapi::v2(rows, &remote).to_string().into_bytes(),
             DocumentFormat::V2Protobuf => v2_protobuf::encode(&openapi::v2(rows, &remote)),
