@@ -23,7 +23,9 @@ use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
 use self::decision::{ScalingDecision, ScalingRound};
-pub use self::memory::{AutoscalerMemory, AutoscalerTask, Measurement, MeasurementRequest, ScalingHistory};
+pub use self::memory::{
+    AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ScalingHistory,
+};
 use self::metric_spec::MetricSpec;
 use self::scale_target::ScaleTarget;
 use self::status_report::{ABLE_TO_SCALE, StatusReport};
@@ -38,9 +40,9 @@ const SYNC_PERIOD: Duration = Duration::from_secs(15);
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(1);
 
 /// The HorizontalPodAutoscaler controller.
-pub(crate) struct Autoscaler;
+pub(crate) struct HorizontalPodAutoscaler;
 
-impl Controller for Autoscaler {
+impl Controller for HorizontalPodAutoscaler {
     fn name(&self) -> &'static str {
         status_report::COMPONENT
     }

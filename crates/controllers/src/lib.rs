@@ -64,7 +64,9 @@ mod tests;
 mod view;
 mod workloads;
 
-pub use autoscaler::{AutoscalerMemory, AutoscalerTask, Measurement, MeasurementRequest, ScalingHistory};
+pub use autoscaler::{
+    AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ScalingHistory,
+};
 pub use controller::{Controller, ObjectKey};
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, Plan};
 pub use storage_link::StorageLink;
@@ -89,7 +91,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(replication_controller::ReplicationController),
         Box::new(stateful_set::StatefulSet),
         Box::new(daemon_set::DaemonSet),
-        Box::new(autoscaler::Autoscaler),
+        Box::new(autoscaler::HorizontalPodAutoscaler),
         Box::new(endpoint_slice::EndpointSlice),
         Box::new(endpoint_slice::mirroring::EndpointSliceMirroring),
         Box::new(endpoints::Endpoints),

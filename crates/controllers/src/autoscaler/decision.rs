@@ -6,7 +6,7 @@ use serde_json::json;
 use xebec_api::object::Object;
 
 use super::behavior::{ScalingBehavior, replica_bounds};
-use super::memory::{Measurement, ScalingHistory};
+use super::memory::{MetricMeasurement, ScalingHistory};
 use super::metric_spec::MetricSpec;
 use super::proposal::ProposalInput;
 use super::scale_target::ScaleTarget;
@@ -30,7 +30,7 @@ pub(super) struct ScalingRound<'a> {
     pub(super) key: &'a ObjectKey,
     pub(super) target: &'a ScaleTarget,
     pub(super) metrics: &'a [MetricSpec<'a>],
-    pub(super) measurement: &'a Measurement,
+    pub(super) measurement: &'a MetricMeasurement,
 }
 
 impl ScalingRound<'_> {

@@ -19,7 +19,7 @@ const MAX_HISTORY_ENTRIES: usize = 300;
 #[derive(Clone, Debug, Default)]
 pub struct AutoscalerMemory {
     /// The latest measurement.
-    pub measurement: Option<Measurement>,
+    pub measurement: Option<MetricMeasurement>,
     /// The history of the last [`AutoscalerTask::Remember`].
     pub history: Option<ScalingHistory>,
 }
@@ -63,7 +63,7 @@ impl MeasurementRequest {
 
 /// The answers to a request.
 #[derive(Clone, Debug)]
-pub struct Measurement {
+pub struct MetricMeasurement {
     /// What was asked.
     pub request: MeasurementRequest,
     /// One answer for each query.
@@ -72,7 +72,7 @@ pub struct Measurement {
     pub taken_at: Timestamp,
 }
 
-impl Measurement {
+impl MetricMeasurement {
     /// How long this measurement still stands for a request. `None` if a new one is due.
     pub(super) fn remaining_life(&self, request: &MeasurementRequest, now: Timestamp) -> Option<Duration> {
         let age = Duration::try_from(now.duration_since(self.taken_at)).ok()?;
@@ -121,7 +121,7 @@ impl ScalingHistory {
     }
 
     /// Returns whether a measurement is new, and notes that it no longer is.
-    pub(super) fn begin_round(&mut self, measurement: &Measurement) -> bool {
+    pub(super) fn begin_round(&mut self, measurement: &MetricMeasurement) -> bool {
         self.decided.replace(measurement.taken_at) != Some(measurement.taken_at)
     }
 
@@ -131,7 +131,7 @@ impl ScalingHistory {
     }
 
     /// The replicas that were set because of a measurement.
-    pub(super) fn rescaled_to(&self, measurement: &Measurement) -> Option<i64> {
+    pub(super) fn rescaled_to(&self, measurement: &MetricMeasurement) -> Option<i64> {
         self.changes.back().filter(|change| change.at >= measurement.taken_at).map(|change| change.to)
     }
 

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::metric_query::MetricSample;
 
-use super::memory::Measurement;
+use super::memory::MetricMeasurement;
 use super::metric_spec::{MetricSpec, MetricTarget, MetricValue};
 use super::pod_average;
 use super::scale_target::ScaleTarget;
@@ -47,7 +47,7 @@ impl ProposalInput<'_> {
     pub(super) fn propose(
         &self,
         metric: &MetricSpec<'_>,
-        measurement: &Measurement,
+        measurement: &MetricMeasurement,
     ) -> Result<ReplicaProposal, String> {
         let (query, target) = (metric.query.as_ref().map_err(Clone::clone)?, metric.target()?);
         let failure = |error: &str| format!("unable to get metric {}: {error}", query.metric);

@@ -67,8 +67,8 @@ impl ScaledWorkload {
         cluster.advance(SYNC_PERIOD.as_secs());
         cluster.take_log();
         for pass in 0..5 {
-            for key in Autoscaler.initial_keys(cluster) {
-                let plan = cluster.reconcile(&Autoscaler, &key);
+            for key in HorizontalPodAutoscaler.initial_keys(cluster) {
+                let plan = cluster.reconcile(&HorizontalPodAutoscaler, &key);
                 assert!(
                     pass < 4 || plan.actions.iter().all(|it| matches!(it, crate::Action::Record(_))),
                     "{plan:?}"
@@ -78,7 +78,7 @@ impl ScaledWorkload {
                 match plan.autoscaler_task.expect("every plan has a task") {
                     AutoscalerTask::Measure(request) => {
                         let answers = request.queries.iter().map(|query| measure(query, &pods)).collect();
-                        memory.measurement = Some(Measurement { request, answers, taken_at });
+                        memory.measurement = Some(MetricMeasurement { request, answers, taken_at });
                     }
                     AutoscalerTask::Remember(history) => memory.history = Some(history),
                     AutoscalerTask::Forget => *memory = AutoscalerMemory::default(),

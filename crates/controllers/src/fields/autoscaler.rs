@@ -41,14 +41,14 @@ fields! {
         METRIC_SELECTOR: Struct = metric.selector;
         METRIC_TARGET: Struct = target;
         TARGET_TYPE: Text = target.type;
-        TARGET_VALUE: Amount = target.value;
-        TARGET_AVERAGE: Amount = target.averageValue;
+        TARGET_VALUE: QuantityValue = target.value;
+        TARGET_AVERAGE: QuantityValue = target.averageValue;
         TARGET_UTILIZATION: Integer = target.averageUtilization;
     }
 
     Value ["autoscaling.v2.ObjectMetricStatus"] {
-        CURRENT_VALUE: Amount = current.value;
-        CURRENT_AVERAGE: Amount = current.averageValue;
+        CURRENT_VALUE: QuantityValue = current.value;
+        CURRENT_AVERAGE: QuantityValue = current.averageValue;
         CURRENT_UTILIZATION: Integer = current.averageUtilization;
     }
 
@@ -56,7 +56,7 @@ fields! {
         WINDOW_SECONDS: Integer = stabilizationWindowSeconds;
         SELECT_POLICY: Text = selectPolicy;
         POLICIES: List = policies;
-        TOLERANCE: Amount = tolerance;
+        TOLERANCE: QuantityValue = tolerance;
     }
 
     Value ["autoscaling.v2.HPAScalingPolicy"] {
@@ -73,11 +73,11 @@ fields! {
 
     Object ["core.v1.Pod"] {
         POD_START_TIME: Time = status.startTime;
-        POD_REQUESTS: AmountMap = spec.resources.requests;
+        POD_REQUESTS: QuantityMap = spec.resources.requests;
     }
 
     Value ["core.v1.Container"] {
         CONTAINER_NAME: Text = name;
-        CONTAINER_REQUESTS: AmountMap = resources.requests;
+        CONTAINER_REQUESTS: QuantityMap = resources.requests;
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use xebec_schema::schema_table::{self, Scalar, Shape};
 
 use super::typed::{
-    Amount, AmountMap, Boolean, IntOrText, IntegerList, List, Struct, Text, TextList, TextMap, Time,
+    Boolean, IntOrText, IntegerList, List, QuantityMap, QuantityValue, Struct, Text, TextList, TextMap, Time,
 };
 use super::*;
 
@@ -40,15 +40,15 @@ impl FieldType for Time {
     }
 }
 
-impl FieldType for Amount {
+impl FieldType for QuantityValue {
     fn matches(shape: &Shape) -> bool {
         *shape == Shape::Type(schema_table::QUANTITY)
     }
 }
 
-impl FieldType for AmountMap {
+impl FieldType for QuantityMap {
     fn matches(shape: &Shape) -> bool {
-        matches!(shape, Shape::Map(value) if Amount::matches(value))
+        matches!(shape, Shape::Map(value) if QuantityValue::matches(value))
     }
 }
 

@@ -76,9 +76,9 @@ impl<P: FieldParent> Field<P, Time> {
 }
 
 /// A quantity, such as `500m`.
-pub(crate) enum Amount {}
+pub(crate) enum QuantityValue {}
 
-impl<P: FieldParent> Field<P, Amount> {
+impl<P: FieldParent> Field<P, QuantityValue> {
     pub(crate) fn get(&self, parent: &P) -> Option<Quantity> {
         Quantity::from_json(self.value(parent)?)
     }
@@ -89,9 +89,9 @@ impl<P: FieldParent> Field<P, Amount> {
 }
 
 /// A map from the names of resources to quantities.
-pub(crate) enum AmountMap {}
+pub(crate) enum QuantityMap {}
 
-impl<P: FieldParent> Field<P, AmountMap> {
+impl<P: FieldParent> Field<P, QuantityMap> {
     #[allow(clippy::disallowed_methods, reason = "the keys of a map are data, not fields")]
     pub(crate) fn find(&self, parent: &P, resource: &str) -> Option<Quantity> {
         Quantity::from_json(self.value(parent)?.get(resource)?)

@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_controllers::{ClusterView as _, Controller, Measurement, ObjectKey, Plan};
+use xebec_controllers::{ClusterView as _, Controller, MetricMeasurement, ObjectKey, Plan};
 
 use crate::leader::LeaderTerm;
 use crate::leader::execute::execute;
@@ -188,7 +188,7 @@ impl ControllerDriver {
         });
     }
 
-    fn keep_measurement(&mut self, work: WorkItem, measurement: Measurement) {
+    fn keep_measurement(&mut self, work: WorkItem, measurement: MetricMeasurement) {
         self.view.autoscalers.entry(work.1.clone()).or_default().measurement = Some(measurement);
         self.queue.add(work);
     }

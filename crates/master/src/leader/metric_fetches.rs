@@ -7,7 +7,7 @@ use futures::future::join_all;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use xebec_apiserver::RequestContext;
-use xebec_controllers::{AutoscalerMemory, AutoscalerTask, Measurement, MeasurementRequest, ObjectKey};
+use xebec_controllers::{AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ObjectKey};
 
 use crate::leader::LeaderTerm;
 use crate::leader::driver::WorkItem;
@@ -19,7 +19,7 @@ type AutoscalerMemories = BTreeMap<ObjectKey, AutoscalerMemory>;
 
 /// The measurements in progress, at most one for each autoscaler. They end when this is dropped.
 pub(super) struct MetricFetches {
-    tasks: JoinSet<(WorkItem, Measurement)>,
+    tasks: JoinSet<(WorkItem, MetricMeasurement)>,
     running: BTreeSet<ObjectKey>,
     slots: Arc<Semaphore>,
 }
@@ -56,7 +56,7 @@ impl MetricFetches {
     }
 
     /// Waits for the next measurement. `None` if there is none in progress.
-    pub(super) async fn next(&mut self) -> Option<(WorkItem, Measurement)> {
+    pub(super) async fn next(&mut self) -> Option<(WorkItem, MetricMeasurement)> {
         let joined = self.tasks.join_next().await?;
         // The autoscaler would wait forever. End this term's loops instead, so that they restart.
         let (work, measurement) =
@@ -66,9 +66,9 @@ impl MetricFetches {
     }
 }
 
-async fn measure(term: &LeaderTerm, request: MeasurementRequest) -> Measurement {
+async fn measure(term: &LeaderTerm, request: MeasurementRequest) -> MetricMeasurement {
     let context = RequestContext::system("horizontal-pod-autoscaler", term.number);
     let api = &term.context.api;
     let answers = join_all(request.queries.iter().map(|query| api.query_metric(&context, query))).await;
-    Measurement { request, answers, taken_at: term.context.clock.now() }
+    MetricMeasurement { request, answers, taken_at: term.context.clock.now() }
 }
