@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 
 use crate::object::{Object, list};
 use crate::quantity::Quantity;
@@ -32,6 +33,8 @@ pub const VOLUME_PROTECTION: &str = "kubernetes.io/pv-protection";
 pub const ATTRIBUTES_CLASS_PROTECTION: &str = "kubernetes.io/vac-protection";
 /// The provisioner of a class that only has volumes made by hand.
 pub const NO_PROVISIONER: &str = "kubernetes.io/no-provisioner";
+/// How the name of a CSI volume starts in a Node's status.
+pub const CSI_VOLUME_PREFIX: &str = "kubernetes.io/csi/";
 
 const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
 const BETA_IS_DEFAULT_CLASS: &str = "storageclass.beta.kubernetes.io/is-default-class";
@@ -49,6 +52,18 @@ pub fn local_path_node_label(node: &str) -> String {
         (hash ^ u128::from(byte)).wrapping_mul(0x0100_0000_0000_0000_0000_013b)
     });
     format!("{}_{hash:032x}", node.chars().take(30).collect::<String>())
+}
+
+/// The name of a CSI volume in a Node's `volumesInUse` and `volumesAttached`.
+#[must_use]
+pub fn csi_volume_name(driver: &str, handle: &str) -> String {
+    format!("{CSI_VOLUME_PREFIX}{driver}^{handle}")
+}
+
+/// The name of the VolumeAttachment of a CSI volume to a node. Drivers compute it too.
+#[must_use]
+pub fn attachment_name(driver: &str, handle: &str, node: &str) -> String {
+    format!("csi-{:x}", Sha256::digest([handle, driver, node].concat()))
 }
 
 /// The class of a claim or volume. `Some("")` asks for no class, and `None` for the default.

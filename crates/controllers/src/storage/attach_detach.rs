@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde_json::json;
-use sha2::{Digest as _, Sha256};
 use xebec_api::object::Object;
 use xebec_api::pod::node_name;
+use xebec_api::storage;
 
 use super::{claim_keys, pods_of_volume, volume_key};
 use crate::controller::{Controller, ObjectKey};
@@ -22,8 +22,6 @@ use crate::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 pub(super) const COMPONENT: &str = "attachdetach-controller";
-/// How the name of a CSI volume starts in a Node's status.
-pub(super) const CSI_PREFIX: &str = "kubernetes.io/csi/";
 
 /// The controller of VolumeAttachments. Its keys are volumes.
 pub(crate) struct AttachDetach;
@@ -104,7 +102,7 @@ pub(super) fn is_managed(attachment: &Object, volume: &Object) -> bool {
 
 /// The name of a volume in a Node's `volumesInUse` and `volumesAttached`.
 pub(super) fn unique_name(volume: &Object) -> String {
-    format!("{CSI_PREFIX}{}^{}", volume::CSI_DRIVER.get(volume), volume::CSI_HANDLE.get(volume))
+    storage::csi_volume_name(volume::CSI_DRIVER.get(volume), volume::CSI_HANDLE.get(volume))
 }
 
 /// A driver without a CSIDriver object attaches its volumes.
@@ -135,10 +133,8 @@ fn allows_many_nodes(volume: &Object) -> bool {
     volume::ACCESS_MODES.iter(volume).any(|mode| matches!(mode, "ReadWriteMany" | "ReadOnlyMany"))
 }
 
-/// Nodes and drivers compute the same name.
 fn attachment_name(volume: &Object, node: &str) -> String {
-    let identity = [volume::CSI_HANDLE.get(volume), volume::CSI_DRIVER.get(volume), node].concat();
-    format!("csi-{:x}", Sha256::digest(identity))
+    storage::attachment_name(volume::CSI_DRIVER.get(volume), volume::CSI_HANDLE.get(volume), node)
 }
 
 fn new_attachment(volume: &Object, node: &str) -> Object {

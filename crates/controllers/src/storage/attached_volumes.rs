@@ -4,8 +4,9 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::pod::node_name;
+use xebec_api::storage::CSI_VOLUME_PREFIX;
 
-use super::attach_detach::{COMPONENT, CSI_PREFIX, is_managed, unique_name};
+use super::attach_detach::{COMPONENT, is_managed, unique_name};
 use super::pods_of_volume;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::attachment;
@@ -35,7 +36,8 @@ impl Controller for AttachedVolumes {
         let Some(node) = view.get(NODES, "", &key.name) else { return plan };
         let (listed, volumes) = (attachment::NODE_VOLUMES_ATTACHED.get(&node), attached_volumes(view, &node));
         let entry = |volume: &Object| json!({"name": unique_name(volume), "devicePath": ""});
-        let is_foreign = |entry: &&Value| !attachment::ATTACHED_NAME.get(entry).starts_with(CSI_PREFIX);
+        let is_foreign =
+            |entry: &&Value| !attachment::ATTACHED_NAME.get(entry).starts_with(CSI_VOLUME_PREFIX);
         let entries = listed.iter().filter(is_foreign).cloned().chain(volumes.iter().map(entry));
         let mut updated = node.clone();
         attachment::NODE_VOLUMES_ATTACHED.set_or_omit(&mut updated, entries.collect());

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
+use xebec_api::storage::csi_volume_name;
 use xebec_client::Client;
 
 use self::drivers::CsiDrivers;
@@ -51,7 +52,7 @@ pub(crate) struct CsiVolume {
 impl CsiVolume {
     /// The name in the Node's `volumesInUse`.
     pub(super) fn unique_name(&self) -> String {
-        format!("kubernetes.io/csi/{}^{}", self.driver, self.handle)
+        csi_volume_name(&self.driver, &self.handle)
     }
 }
 
@@ -202,7 +203,7 @@ fn create_folder(path: &Path) -> Result<(), String> {
     fs::create_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// The hash of the joined parts, from which Kubernetes derives the names of volumes and attachments.
+/// The hash of the joined parts, from which Kubernetes derives the handles of inline volumes and the staging paths.
 fn sha256_hex(parts: &[&str]) -> String {
     format!("{:x}", Sha256::digest(parts.concat()))
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 use xebec_api::object::Object;
+use xebec_api::storage::attachment_name;
 use xebec_client::Reason;
 
 use super::volume_context::TextMap;
-use super::{CsiVolume, CsiVolumes, sha256_hex};
+use super::{CsiVolume, CsiVolumes};
 
 /// How long one attempt waits. The pod's worker is busy meanwhile.
 const MAX_WAIT: Duration = Duration::from_secs(5);
@@ -26,7 +27,7 @@ impl CsiVolumes {
         if timeout_at(deadline, in_use.wait_for(|names| names.contains(&unique_name))).await.is_err() {
             return Err("the Node's status.volumesInUse does not list the volume yet".to_owned());
         }
-        let name = format!("csi-{}", sha256_hex(&[&volume.handle, &volume.driver, &self.node_name]));
+        let name = attachment_name(&volume.driver, &volume.handle, &self.node_name);
         loop {
             let outcome = match self.client.get(("storage.k8s.io", "volumeattachments"), "", &name).await {
                 Ok(attachment) => publish_context(&attachment),
