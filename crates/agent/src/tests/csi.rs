@@ -81,6 +81,45 @@ async fn csi_node_follows_the_registration_socket() {
     cluster.stop().await;
 }
 
+fn volume_limit(cluster: &TestCluster) -> Value {
+    stored(cluster, "storage.k8s.io/csinodes", "", "n1")["spec"]["drivers"][0]["allocatable"]["count"].clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn volume_limit_is_read_again_only_with_a_period() {
+    let Some((cluster, driver, _tasks)) = start(json!({})).await else { return };
+    driver.state().taken_slots = 1;
+    cluster.until("the first limit", |cluster| volume_limit(cluster) == 9).await;
+    cluster.advance_seconds(15).await;
+    assert_eq!(volume_limit(&cluster), 9);
+
+    let spec = json!({"nodeAllocatableUpdatePeriodSeconds": 10});
+    put_storage_object(&cluster, "CSIDriver", DRIVER, json!({"spec": spec}));
+    cluster.until("the second limit", |cluster| volume_limit(cluster) == 8).await;
+    driver.state().taken_slots = 2;
+    cluster.until("the third limit", |cluster| volume_limit(cluster) == 7).await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn volume_limit_is_read_again_when_an_attachment_exceeds_it() {
+    let spec = json!({"nodeAllocatableUpdatePeriodSeconds": 1_000_000});
+    let Some((cluster, driver, _tasks)) = start(spec).await else { return };
+    let status = json!({"attached": false, "attachError": {"errorCode": 8, "message": "no free slot"}});
+    put_storage_object(&cluster, "VolumeAttachment", ATTACHMENT, json!({"status": status}));
+    cluster.bind("a", spec_with_claim("data"));
+    // The period can explain only one of the two changes.
+    for slots in [1, 2] {
+        driver.state().taken_slots = slots;
+        cluster.until("a lower limit", |cluster| volume_limit(cluster) == 9 - slots).await;
+    }
+    until_refused(&cluster, "a", "is not attached: no free slot").await;
+    put_storage_object(&cluster, "VolumeAttachment", ATTACHMENT, json!({"status": {"attached": true}}));
+    cluster.until_running("a").await;
+    delete_pod(&cluster, "a").await;
+    cluster.stop().await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn volume_is_attached_staged_and_published_and_the_last_pod_unstages_it() {
     let Some((cluster, driver, _tasks)) = start(json!({"podInfoOnMount": true})).await else { return };

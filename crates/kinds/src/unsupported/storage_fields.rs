@@ -42,17 +42,11 @@ pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
         types: "storage.v1.CSIDriverSpec",
         supported: "\
-            attachRequired fsGroupPolicy podInfoOnMount preventPodSchedulingIfMissing requiresRepublish \
-            serviceAccountTokenInSecrets storageCapacity tokenRequests volumeLifecycleModes",
+            attachRequired fsGroupPolicy nodeAllocatableUpdatePeriodSeconds podInfoOnMount \
+            preventPodSchedulingIfMissing requiresRepublish serviceAccountTokenInSecrets storageCapacity \
+            tokenRequests volumeLifecycleModes",
         partial: "",
-        unsupported: &[
-            ignored(
-                "nodeAllocatableUpdatePeriodSeconds",
-                NonZero,
-                "nodes read the limit when the driver registers",
-            ),
-            ignored("seLinuxMount", NonZero, "volumes are mounted without an SELinux context"),
-        ],
+        unsupported: &[ignored("seLinuxMount", NonZero, "volumes are mounted without an SELinux context")],
     },
     TypeSupport {
         types: "resource.v1.DeviceClassSpec",

@@ -14,6 +14,7 @@ pub(super) mod drivers;
 mod expansion;
 mod publication;
 mod volume_context;
+mod volume_limits;
 mod volume_locks;
 
 use std::fs;
@@ -120,7 +121,7 @@ impl CsiVolumes {
 
     async fn publish(&self, publication: &CsiPublication<'_>, is_first: bool) -> Result<(), String> {
         let CsiPublication { request, volume, driver, target, .. } = publication;
-        let publish_context = self.wait_for_attachment(volume).await?;
+        let publish_context = self.wait_for_attachment(volume, &publication.settings).await?;
         if let Some(staging_path) = volume.staging_path.as_ref().filter(|_| is_first) {
             create_folder(staging_path)?;
             let stage = NodeStageVolumeRequest {

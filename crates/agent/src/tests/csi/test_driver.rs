@@ -37,6 +37,8 @@ pub(super) struct DriverState {
     pub(super) failing: &'static str,
     /// The driver reports success, but mounts and unmounts nothing.
     pub(super) is_idle: bool,
+    /// How many of the node's nine slots for volumes have other devices.
+    pub(super) taken_slots: i64,
     pub(super) is_registered: bool,
 }
 
@@ -120,7 +122,7 @@ impl Node for TestDriver {
         let accessible_topology = Some(Topology { segments });
         Ok(Response::new(NodeGetInfoResponse {
             node_id: "host-1".into(),
-            max_volumes_per_node: 9,
+            max_volumes_per_node: 9 - self.state().taken_slots,
             accessible_topology,
         }))
     }

@@ -4,11 +4,13 @@
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
+use tonic::Code;
 use xebec_api::object::Object;
 use xebec_api::storage::attachment_name;
 use xebec_client::Reason;
 
 use super::volume_context::TextMap;
+use super::volume_limits::update_period;
 use super::{CsiVolume, CsiVolumes};
 
 /// How long one attempt waits. The pod's worker is busy meanwhile.
@@ -18,7 +20,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 impl CsiVolumes {
     /// Returns what the driver's controller has to tell its node service.
-    pub(super) async fn wait_for_attachment(&self, volume: &CsiVolume) -> Result<TextMap, String> {
+    pub(super) async fn wait_for_attachment(
+        &self,
+        volume: &CsiVolume,
+        settings: &Object,
+    ) -> Result<TextMap, String> {
         if !volume.is_attached {
             return Ok(TextMap::new());
         }
@@ -30,6 +36,11 @@ impl CsiVolumes {
         let name = attachment_name(&volume.driver, &volume.handle, &self.node_name);
         loop {
             let outcome = match self.client.get(("storage.k8s.io", "volumeattachments"), "", &name).await {
+                // The scheduler has worked with a limit that is too high.
+                Ok(attachment) if is_over_limit(&attachment) && update_period(settings).is_some() => {
+                    self.drivers.update_limit(&volume.driver).await;
+                    return publish_context(&attachment);
+                }
                 Ok(attachment) => publish_context(&attachment),
                 // A node is told of no attachment but its own.
                 Err(error) if matches!(error.reason, Reason::NotFound | Reason::Forbidden) => Err(format!(
@@ -43,6 +54,12 @@ impl CsiVolumes {
             sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+fn is_over_limit(attachment: &Object) -> bool {
+    attachment
+        .get(&["status", "attachError", "errorCode"])
+        .is_some_and(|code| code == Code::ResourceExhausted as i32)
 }
 
 fn publish_context(attachment: &Object) -> Result<TextMap, String> {

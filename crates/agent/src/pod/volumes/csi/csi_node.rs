@@ -32,12 +32,14 @@ async fn write_entries(client: &Client, node: &Object, entries: Vec<Value>) -> R
         new.set(&["metadata", "name"], node.name());
         return client.create(CSI_NODES, &with_entries(new, node, entries)).await.map(drop);
     };
-    // The entry of a driver is immutable, but it can be removed and added.
-    let kept: Vec<Value> =
-        list(&stored, &["spec", "drivers"]).filter(|old| entries.contains(old)).cloned().collect();
-    let is_changed =
-        |old: &Value| !kept.contains(old) && entries.iter().any(|new| new["name"] == old["name"]);
+    // Apart from its limit, the entry of a driver is immutable. But it can be removed and added.
+    let is_changed = |old: &Value| {
+        let differs =
+            |new: &Value| new["nodeID"] != old["nodeID"] || new["topologyKeys"] != old["topologyKeys"];
+        entries.iter().any(|new| new["name"] == old["name"] && differs(new))
+    };
     if list(&stored, &["spec", "drivers"]).any(is_changed) {
+        let kept = list(&stored, &["spec", "drivers"]).filter(|old| !is_changed(old)).cloned().collect();
         stored = client.update(CSI_NODES, &with_entries(stored, node, kept)).await?;
     }
     client.update(CSI_NODES, &with_entries(stored, node, entries)).await.map(drop)

@@ -1,6 +1,7 @@
 //! The CSI drivers that are registered on this node.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::path::PathBuf;
 
 use futures::future::BoxFuture;
@@ -43,6 +44,17 @@ impl CsiDrivers {
             )
         };
         DriverClient::connect(&socket.ok_or_else(missing)?).await
+    }
+
+    /// Asks a driver for its limit of volumes. After a failure, the old limit stays.
+    pub(super) async fn update_limit(&self, name: &str) {
+        let limit = match async { self.connect(name).await?.info().await }.await {
+            Ok(info) => info.max_volumes_per_node,
+            Err(error) => return tracing::warn!(driver = name, error, "failed to read the limit of volumes"),
+        };
+        self.0.send_if_modified(|drivers| {
+            drivers.get_mut(name).is_some_and(|driver| mem::replace(&mut driver.max_volumes, limit) != limit)
+        });
     }
 
     async fn add(&self, plugin: &RegisteredPlugin) -> Result<(), String> {

@@ -43,7 +43,8 @@ impl ExternalVolumes {
                 }
             }
         };
-        stop.run_until_cancelled(report).await;
+        let follow_limits = self.csi.follow_volume_limits();
+        stop.run_until_cancelled(Box::pin(futures::future::join(report, follow_limits))).await;
     }
 
     /// `written` has the Node's UID and the drivers that the CSINode was last written for.
