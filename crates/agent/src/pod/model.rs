@@ -17,6 +17,13 @@ pub(crate) enum DesiredPod {
     Deleted,
 }
 
+impl DesiredPod {
+    /// Whether nobody has asked to delete the pod.
+    pub(crate) fn is_wanted(&self) -> bool {
+        matches!(self, Self::Bound(object) if !object.is_terminating())
+    }
+}
+
 /// A pod that is bound to this node, as an object and as a typed value.
 #[derive(Clone)]
 pub(crate) struct BoundPod {

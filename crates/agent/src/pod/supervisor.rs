@@ -112,8 +112,8 @@ impl PodSupervisor {
         let handle = WorkerHandle { desired: sender, messages: messages.clone() };
         self.workers.insert(uid.to_owned(), handle);
         let reporter = StatusReporter::start(self.factory.client.clone(), self.factory.clock.clone());
-        let worker = self.factory.create(uid.to_owned(), receiver.clone(), messages, reporter);
-        self.tasks.spawn(worker.run(receiver, inbox, self.stop.clone()));
+        let worker = self.factory.create(uid.to_owned(), receiver, messages, reporter);
+        self.tasks.spawn(worker.run(inbox, self.stop.clone()));
     }
 
     /// Updates all workers from the complete list, and removes pods that the API no longer has.

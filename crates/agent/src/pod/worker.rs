@@ -72,6 +72,7 @@ pub(crate) struct PodWorker {
     allocator: Arc<ResizeAllocator>,
 
     uid: String,
+    desired: watch::Receiver<DesiredPod>,
     /// The pod as the API has it. A [`BoundPod`] has the allocated size instead of the desired one.
     stored: Option<Arc<Object>>,
     history: PodHistory,
@@ -122,13 +123,12 @@ impl PodWorker {
     /// Runs until the pod is removed from this node or the agent stops. Returns the pod's UID.
     pub(crate) async fn run(
         mut self,
-        mut desired: watch::Receiver<DesiredPod>,
         mut inbox: mpsc::Receiver<WorkerMessage>,
         stop: CancellationToken,
     ) -> String {
         let mut runtime_events = self.runtime.events();
         loop {
-            let desired_pod = desired.borrow_and_update().clone();
+            let desired_pod = self.desired.borrow_and_update().clone();
             let bound = match desired_pod {
                 DesiredPod::Bound(object) => {
                     let Some(mut bound) = BoundPod::parse(&self.allocate(&object)) else { break };
@@ -144,7 +144,7 @@ impl PodWorker {
                 SyncOutcome::Wait(wait) => wait,
             };
             tokio::select! {
-                changed = desired.changed() => if changed.is_err() { break },
+                changed = self.desired.changed() => if changed.is_err() { break },
                 () = wait_for_runtime_event(&mut runtime_events, &self.uid) => {}
                 Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
                 Ok(()) = self.drain_orders.changed() => {}
@@ -204,6 +204,11 @@ impl PodWorker {
                         return SyncOutcome::Wait(RETRY_INTERVAL);
                     }
                 }
+            }
+            // Another round would repeat the set-up that the pod's deletion has just ended.
+            if bound.is_some_and(|bound| !bound.object.is_terminating()) && !self.desired.borrow().is_wanted()
+            {
+                return SyncOutcome::Wait(Duration::ZERO);
             }
             if must_wait {
                 let until = plan.wake_at.map(|at| at.duration_since(now).unsigned_abs());

@@ -128,8 +128,8 @@ impl StaticPodRunner {
         let (sender, desired) = watch::channel(DesiredPod::Bound(pod));
         let (messages, inbox) = mpsc::channel(MESSAGE_QUEUE_LEN);
         let reporter = StatusReporter::start_local(sender.clone(), self.factory.clock.clone());
-        let worker = self.factory.create(uid.clone(), desired.clone(), messages, reporter);
-        self.tasks.spawn(worker.run(desired, inbox, self.stop.clone()));
+        let worker = self.factory.create(uid.clone(), desired, messages, reporter);
+        self.tasks.spawn(worker.run(inbox, self.stop.clone()));
         self.pods.insert(uid, sender);
     }
 

@@ -4,6 +4,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::LifecycleHandler;
+use tokio::sync::watch;
 use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason};
 use xebec_kinds::resource_table;
@@ -17,7 +18,7 @@ use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
-use crate::pod::model::{BoundPod, WorkerMessage, find_container};
+use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage, find_container};
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::static_pods::is_static_uid;
@@ -26,6 +27,9 @@ use crate::pod::termination_message;
 
 /// The limit for a hook that hangs. The pod's grace period also ends a `preStop` hook.
 const MAX_HOOK_DURATION: Duration = Duration::from_secs(3600);
+/// How long the set-up of a deleted pod may go on. A mount that works ends in this time, so its unmount does
+/// not overtake it.
+const SET_UP_GRACE: Duration = Duration::from_secs(3);
 
 /// A run that has already exited needs no signal.
 async fn signal(runtime: &dyn Runtime, uid: &str, id: &str, number: i32) -> Result<(), RuntimeError> {
@@ -33,6 +37,14 @@ async fn signal(runtime: &dyn Runtime, uid: &str, id: &str, number: i32) -> Resu
         Err(RuntimeError::NoContainer { .. }) => Ok(()),
         outcome => outcome,
     }
+}
+
+/// Completes [`SET_UP_GRACE`] after it sees that the pod is deleted. It takes its own receiver, so that the
+/// worker still sees every change.
+async fn wait_until_abandoned(mut desired: watch::Receiver<DesiredPod>) {
+    // Without a sender, the worker ends too.
+    let _ = desired.wait_for(|pod| !pod.is_wanted()).await;
+    tokio::time::sleep(SET_UP_GRACE).await;
 }
 
 async fn run_pre_stop(
@@ -265,7 +277,8 @@ impl PodWorker {
         self.start_post_start_hook(bound, &run_id(container, attempt)).await;
     }
 
-    /// Returns `Pending` if the image must be pulled first, or if a drain has begun.
+    /// Returns `Pending` if the image must be pulled first, if a drain has begun, or if the pod was deleted
+    /// while its set-up hangs.
     async fn try_start(
         &mut self,
         bound: &BoundPod,
@@ -278,6 +291,8 @@ impl PodWorker {
             // The spec may wait for a master, while the pod's other containers must stop.
             Ok(_) = self.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
             spec = self.container_specs.build(bound, container, attempt, sandbox.as_ref()) => spec?,
+            // A mount from a dead server would delay the deletion for minutes.
+            () = wait_until_abandoned(self.desired.clone()) => return Ok(Poll::Pending),
         };
         if self.ensure_images(bound, container, &spec).await?.is_pending() {
             return Ok(Poll::Pending);

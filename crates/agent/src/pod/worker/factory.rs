@@ -76,6 +76,7 @@ impl WorkerFactory {
             allocator: self.allocator.clone(),
 
             uid,
+            desired: desired.clone(),
             stored: None,
             history: PodHistory::default(),
             sizing: PodSizing::default(),
