@@ -1,6 +1,8 @@
 //! Three masters under a network partition and under kills. Only one leader commits, and every
 //! acknowledged write ends up on every master.
 
+mod cron_jobs;
+
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -24,7 +26,11 @@ const NO_MAJORITY: &str = "no majority of the masters answers";
 fn main() -> ExitCode {
     suite::run(
         Masters::on_hosts,
-        test_cases![isolated_leader_commits_nothing, acknowledged_writes_survive_killing_each_master],
+        test_cases![
+            isolated_leader_commits_nothing,
+            acknowledged_writes_survive_killing_each_master,
+            cron_jobs::no_run_is_missed_or_doubled_when_the_leader_dies
+        ],
     )
 }
 
