@@ -7,6 +7,7 @@
 
 pub mod config_text;
 pub mod error;
+pub mod fencing;
 pub mod host_port;
 pub mod json_path;
 pub mod name;

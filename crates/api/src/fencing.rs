@@ -1,0 +1,42 @@
+//! What a node that fences itself and the leader know about each other. All of it is in the Node object.
+//!
+//! The agent renews its lease by reading its Node. A read sees every earlier write, so a master without a
+//! current leader cannot answer it. Once the Node has the taint `unreachable`, no read renews the lease, and
+//! the pods of StatefulSets are gone after the announced delay. The leader then adds the taint [`FENCED`].
+
+use std::time::Duration;
+
+use crate::object::{Object, list};
+use crate::taint::{UNREACHABLE, taints};
+
+/// The annotation of a Node with the seconds from its last renewal until its StatefulSets' pods are gone.
+pub const FENCE_DELAY: &str = "xebec.io/fences-itself-after-seconds";
+/// The taint of a node that has fenced itself.
+pub const FENCED: &str = "xebec.io/fenced";
+
+/// The delay that a node announces. `None` if it does not fence itself.
+#[must_use]
+pub fn fence_delay(node: &Object) -> Option<Duration> {
+    let seconds: u32 = node.annotation(FENCE_DELAY)?.parse().ok()?;
+    Some(Duration::from_secs(seconds.into()))
+}
+
+/// Whether a read of this Node renews its lease.
+#[must_use]
+pub fn renews_lease(node: &Object) -> bool {
+    !taints(node).iter().any(|taint| taint.key == UNREACHABLE || taint.key == FENCED)
+}
+
+/// Whether the controller of a pod is a StatefulSet.
+#[must_use]
+pub fn is_of_stateful_set(pod: &Object) -> bool {
+    list(pod, &["metadata", "ownerReferences"])
+        .any(|owner| owner["kind"] == "StatefulSet" && owner["controller"] == true)
+}
+
+/// Whether a pod runs only under its node's lease. This includes the orphans of a StatefulSet, which another
+/// set may adopt while the node is cut off.
+#[must_use]
+pub fn needs_lease(pod: &Object) -> bool {
+    is_of_stateful_set(pod) || pod.labels().any(|(key, _)| key == "statefulset.kubernetes.io/pod-name")
+}
