@@ -52,9 +52,7 @@ pub(crate) fn sync(
     revisions.sort_by_key(revision_number);
     let newest = revisions.last().map(revision_number).unwrap_or_default();
     let data = template_patch(new);
-    let current = revisions.iter().rposition(|revision| {
-        controller_revision::DATA.get(revision).is_some_and(|stored| is_same_patch(new.kind(), stored, &data))
-    });
+    let current = revisions.iter().rposition(|revision| has_patch(revision, new.kind(), &data));
     let Some(current) = current.map(|index| revisions.remove(index)) else {
         let hash = template_hash(new);
         let revision = new_revision(new, &hash, data, newest + 1);
@@ -71,11 +69,21 @@ pub(crate) fn sync(
     Some(current)
 }
 
-/// Compares two results of [`template_patch`], which have the fields of this kind.
-fn is_same_patch(kind: &str, one: &Value, other: &Value) -> bool {
-    match (schema_table::for_kind("apps/v1", kind), one, other) {
-        (Some(schema), Value::Object(one), Value::Object(other)) => {
-            equality::is_equivalent(schema, one, other)
+/// The revision of the set's template, once [`sync`] has made it the newest.
+pub(crate) fn find_current(view: &dyn ClusterView, set: &Object) -> Option<Object> {
+    let mut revisions = view.candidate_dependents(CONTROLLER_REVISIONS, set.namespace(), set.uid(), None);
+    revisions.retain(|revision| revision.controller_uid() == Some(set.uid()));
+    let newest = revisions.iter().map(revision_number).max()?;
+    revisions.retain(|revision| revision_number(revision) == newest);
+    let data = template_patch(set);
+    revisions.into_iter().rfind(|revision| has_patch(revision, set.kind(), &data))
+}
+
+/// Whether a revision has this result of [`template_patch`], which has the fields of this kind.
+fn has_patch(revision: &Object, kind: &str, patch: &Value) -> bool {
+    match (schema_table::for_kind("apps/v1", kind), controller_revision::DATA.get(revision), patch) {
+        (Some(schema), Some(Value::Object(stored)), Value::Object(patch)) => {
+            equality::is_equivalent(schema, stored, patch)
         }
         _ => false,
     }

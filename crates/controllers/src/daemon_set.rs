@@ -4,7 +4,11 @@
 //! resources and ports, and reports why a pod does not fit. Pods tolerate nodes that are not ready
 //! or not reachable, and stay there. Each revision of the template is kept as a ControllerRevision
 //! for rollbacks.
+//!
+//! A set has one key for each node, which keeps that node's pod ([`node_pods`]). The key of the set
+//! itself does what needs all nodes: adoption, revisions, the rolling update and the status.
 
+mod node_pods;
 mod placement;
 mod rolling_update;
 
@@ -16,16 +20,18 @@ use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::controller_revisions::{self, hash_label, template_hash};
-use crate::fields::{daemon_set, object, pod, workload};
-use crate::namespace::is_namespace_terminating;
-use crate::owner::{candidates, claim};
+use crate::fields::{daemon_set, pod, workload};
+use crate::object_update::ObjectUpdate;
+use crate::owner::{candidates, claim, controller_name};
 use crate::plan::Plan;
 use crate::replica_set::owner_keys;
 use crate::resources::{CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS};
 use crate::view::ClusterView;
 use crate::{pods, workloads};
 
-use placement::Placement;
+use node_pods::NodePods;
+pub(crate) use placement::target_node;
+use placement::{Placement, PlacementRules};
 
 const COMPONENT: &str = "daemonset-controller";
 
@@ -38,59 +44,73 @@ impl Controller for DaemonSet {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        match resource {
-            DAEMON_SETS => vec![ObjectKey::from_object(DAEMON_SETS, object)],
-            PODS | CONTROLLER_REVISIONS => owner_keys(view, object, "DaemonSet", DAEMON_SETS),
-            NODES => self.initial_keys(view),
+        let (namespace, owner) = (object.namespace(), controller_name(object, "DaemonSet"));
+        match (resource, owner) {
+            (DAEMON_SETS, _) if workload::OBSERVED_GENERATION.get(object) == object.generation() => {
+                vec![ObjectKey::from_object(DAEMON_SETS, object)]
+            }
+            (DAEMON_SETS, _) => set_keys(namespace, object.name(), view.names(NODES)),
+            (CONTROLLER_REVISIONS, Some(set)) => set_keys(namespace, set, view.names(NODES)),
+            (PODS, Some(set)) => set_keys(namespace, set, target_node(object)),
+            (PODS, None) => keys_for_other_pod(view, object),
+            (CONTROLLER_REVISIONS, None) => owner_keys(view, object, "DaemonSet", DAEMON_SETS),
+            (NODES, _) => keys_for_node(view, object),
             _ => Vec::new(),
         }
     }
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        if let Some(set) = view.get(DAEMON_SETS, &key.namespace, &key.name) {
+        let (name, node) = key.name.split_once('/').unwrap_or((&key.name, ""));
+        let Some(set) = view.get(DAEMON_SETS, &key.namespace, name) else { return plan };
+        if node.is_empty() {
             sync(view, key, &set, now, &mut plan);
+        } else if !set.is_terminating()
+            && let Some(node) = view.get(NODES, "", node)
+        {
+            node_pods::sync(view, key, &set, &node, now, &mut plan);
         }
         plan
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(DAEMON_SETS, None).iter().map(|set| ObjectKey::from_object(DAEMON_SETS, set)).collect()
+        let sets = view.list(DAEMON_SETS, None);
+        sets.iter().flat_map(|set| set_keys(set.namespace(), set.name(), view.names(NODES))).collect()
     }
 }
 
-/// A node's placement and the set's pods on it.
-struct NodePods {
-    placement: Placement,
-    /// Oldest first, including terminating pods.
-    pods: Vec<Object>,
+/// The keys of a set on these nodes, and then its own.
+fn set_keys(namespace: &str, set: &str, nodes: impl IntoIterator<Item = String>) -> Vec<ObjectKey> {
+    let on_nodes = nodes.into_iter().map(|node| node_pods::key(namespace, set, &node));
+    on_nodes.chain([ObjectKey::new(DAEMON_SETS, namespace, set)]).collect()
 }
 
-impl NodePods {
-    /// The oldest pod that is active.
-    fn active_pod(&self) -> Option<&Object> {
-        self.pods.iter().find(|pod| pods::is_active(pod))
+/// The keys of the sets that could adopt a pod, or else of the set that a user has just taken it from.
+fn keys_for_other_pod(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
+    let adopters = owner_keys(view, pod, "DaemonSet", DAEMON_SETS);
+    // Every pod that a set has created has a node affinity.
+    if !adopters.is_empty() || pod::REQUIRED_NODE_AFFINITY.get(pod).is_none() {
+        return adopters;
     }
+    let previous = view.previous(PODS, pod.namespace(), pod.name());
+    let former_set = previous.as_ref().and_then(|previous| controller_name(previous, "DaemonSet"));
+    former_set.map(|set| set_keys(pod.namespace(), set, target_node(pod))).unwrap_or_default()
+}
+
+/// The keys of the sets whose placement on a node has changed.
+fn keys_for_node(view: &dyn ClusterView, node: &Object) -> Vec<ObjectKey> {
+    let update = ObjectUpdate::read(view, NODES, node);
+    let mut sets = view.list(DAEMON_SETS, None);
+    sets.retain(|set| {
+        let rules = PlacementRules::new(set);
+        update.changes(|node| rules.for_node(node))
+    });
+    sets.iter().flat_map(|set| set_keys(set.namespace(), set.name(), [node.name().to_owned()])).collect()
 }
 
 fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, plan: &mut Plan) {
     let claimed = claim(set, candidates(view, PODS, set), plan);
-    let mut nodes_by_name: BTreeMap<String, NodePods> = BTreeMap::new();
-    for node in view.list(NODES, None) {
-        let placement = placement::for_node(set, &node);
-        nodes_by_name.insert(node.name().to_owned(), NodePods { placement, pods: Vec::new() });
-    }
-    let mut pods_of_deleted_nodes = Vec::new();
-    for pod in claimed {
-        let Some(node) = placement::target_node(&pod) else { continue };
-        match nodes_by_name.get_mut(&node) {
-            Some(node_pods) => node_pods.pods.push(pod),
-            None if pod::NODE_NAME.get(&pod).is_empty() => pods_of_deleted_nodes.push(pod),
-            None => {}
-        }
-    }
-    let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
-    nodes_by_name.values_mut().for_each(|node_pods| node_pods.pods.sort_by_key(created));
+    let (mut nodes_by_name, pods_of_deleted_nodes) = group_by_node(view, set, claimed);
     let mut new = set.clone();
     if set.is_terminating() {
         let rollout = RolloutContext::new(set, template_hash(set), now);
@@ -102,32 +122,38 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     let Some(revision) = controller_revisions::sync(view, &mut new, &in_use, plan) else {
         return plan.update_status(set, new);
     };
-    // These pods are pending for nodes that were deleted. Pods that ran on such nodes are removed
-    // by the pod garbage collector.
+    // Pods that ran on deleted nodes are removed by the pod garbage collector.
     pods_of_deleted_nodes
         .iter()
-        .filter(|pod| !pod.is_terminating())
+        .filter(|pod| pod::NODE_NAME.get(pod).is_empty() && !pod.is_terminating())
         .for_each(|pod| delete_pod(set, pod, plan));
     let rollout = RolloutContext::new(set, hash_label(&revision), now);
-    for (node, node_pods) in &mut nodes_by_name {
-        delete_surplus_pods(&rollout, node, node_pods, plan);
+    for node_pods in nodes_by_name.values_mut() {
+        // The key of their node deletes them.
+        node_pods.take_surplus(&rollout);
     }
-    let needs_pod = |node_pods: &NodePods| node_pods.placement == Placement::Run && node_pods.pods.is_empty();
-    let without_pod =
-        nodes_by_name.iter().filter(|(_, node_pods)| needs_pod(node_pods)).map(|(node, _)| node.clone());
-    let mut nodes: Vec<String> = without_pod.collect();
-    nodes.extend(rolling_update::advance(&rollout, &mut nodes_by_name, plan));
-    if is_namespace_terminating(view, set.namespace()) {
-        nodes.clear();
-    }
-    if let Some(error) = view.last_rejection(key).filter(|_| !nodes.is_empty()) {
-        // The event comes first, since the driver stops at the first create that fails.
-        plan.warn(COMPONENT, set, "FailedCreate", format!("Error creating: {error}"));
-        update_status(&rollout, new, &nodes_by_name, plan);
-        return create_pods(&rollout, &nodes, &mut nodes_by_name, plan);
-    }
-    create_pods(&rollout, &nodes, &mut nodes_by_name, plan);
+    let surge_nodes = rolling_update::advance(&rollout, &mut nodes_by_name, plan);
     update_status(&rollout, new, &nodes_by_name, plan);
+    node_pods::create_pods(view, key, &rollout, &surge_nodes, plan);
+}
+
+/// The pods of each node, and those whose node was deleted.
+fn group_by_node(
+    view: &dyn ClusterView,
+    set: &Object,
+    pods: Vec<Object>,
+) -> (BTreeMap<String, NodePods>, Vec<Object>) {
+    let mut pods_by_node: BTreeMap<String, Vec<Object>> = BTreeMap::new();
+    for (node, pod) in pods.into_iter().filter_map(|pod| Some((target_node(&pod)?, pod))) {
+        pods_by_node.entry(node).or_default().push(pod);
+    }
+    let rules = PlacementRules::new(set);
+    let with_pods = |node: Object| {
+        let pods = pods_by_node.remove(node.name()).unwrap_or_default();
+        (node.name().to_owned(), NodePods::new(rules.for_node(&node), pods))
+    };
+    let nodes_by_name = view.list(NODES, None).into_iter().map(with_pods).collect();
+    (nodes_by_name, pods_by_node.into_values().flatten().collect())
 }
 
 /// The context of one reconcile.
@@ -150,65 +176,6 @@ impl<'a> RolloutContext<'a> {
 
     fn is_available(&self, pod: &Object) -> bool {
         pods::time_until_available(pod, self.min_ready, self.now).is_some_and(|wait| wait.is_zero())
-    }
-}
-
-/// Creates a pod on each of these nodes.
-fn create_pods(
-    rollout: &RolloutContext<'_>,
-    nodes: &[String],
-    nodes_by_name: &mut BTreeMap<String, NodePods>,
-    plan: &mut Plan,
-) {
-    let new_pods =
-        nodes.iter().enumerate().map(|(salt, node)| placement::new_daemon_pod(rollout, node, salt));
-    let new_pods: Vec<Object> = new_pods.collect();
-    // Consecutive creates are committed together.
-    new_pods.iter().for_each(|pod| plan.create(pod.clone()));
-    for pod in &new_pods {
-        let message = format!("Created pod: {}", pod.name());
-        plan.record(COMPONENT, rollout.set, "SuccessfulCreate", message);
-    }
-    for (node, pod) in nodes.iter().zip(new_pods) {
-        if let Some(node_pods) = nodes_by_name.get_mut(node) {
-            node_pods.pods.push(pod);
-        }
-    }
-}
-
-/// Deletes failed pods, surplus pods, and pods that may not run on the node.
-fn delete_surplus_pods(rollout: &RolloutContext<'_>, node: &str, node_pods: &mut NodePods, plan: &mut Plan) {
-    let (set, now) = (rollout.set, rollout.now);
-    for failed in node_pods.pods.iter().filter(|pod| pods::is_terminal(pod) && !pod.is_terminating()) {
-        if let Some(wait) = pods::replacement_delay(failed, now) {
-            plan.requeue(wait);
-            continue;
-        }
-        plan.delete(PODS, failed);
-        let message = format!(
-            "Found failed daemon pod {}/{} on node {node}, will try to kill it",
-            set.namespace(),
-            failed.name()
-        );
-        plan.warn(COMPONENT, set, "FailedDaemonPod", message);
-    }
-    let active = || node_pods.pods.iter().filter(|pod| pods::is_active(pod));
-    let surplus: Vec<Object> = if node_pods.placement == Placement::Evict {
-        active().cloned().collect()
-    } else if rolling_update::uses_surge(set) {
-        // During an update with surge, one pod of the current template and one older pod may run
-        // side by side. Available pods are kept first.
-        let mut all: Vec<&Object> = active().collect();
-        all.sort_by_key(|pod| !rollout.is_available(pod));
-        let (current, old): (Vec<&Object>, Vec<&Object>) =
-            all.into_iter().partition(|pod| rollout.is_current(pod));
-        current.into_iter().skip(1).chain(old.into_iter().skip(1)).cloned().collect()
-    } else {
-        active().skip(1).cloned().collect()
-    };
-    for pod in &surplus {
-        delete_pod(set, pod, plan);
-        node_pods.pods.retain(|other| other.uid() != pod.uid());
     }
 }
 

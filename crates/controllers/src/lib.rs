@@ -40,6 +40,8 @@ mod namespace;
 mod node_health;
 mod node_ipam;
 mod node_lifecycle;
+mod object_link;
+mod object_update;
 mod owner;
 mod plan;
 mod pod_certificate_cleanup;
@@ -68,6 +70,7 @@ pub use autoscaler::{
     AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ScalingHistory,
 };
 pub use controller::{Controller, ObjectKey};
+pub use object_link::ObjectLink;
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, Plan};
 pub use storage_link::StorageLink;
 pub use view::{ClusterSettings, ClusterView};

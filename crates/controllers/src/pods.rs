@@ -70,16 +70,16 @@ pub(crate) fn mark_disrupted(pod: &Object, reason: &str, message: &str, now: Tim
 /// Creates a pod from the owner's template with the name `OWNER-xxxxx`. Pods of the same reconcile
 /// need different values of `salt`.
 pub(crate) fn from_template(owner: &Object, now: Timestamp, salt: usize) -> Object {
-    from_template_with_infix(owner, "", now, salt)
+    from_template_with_infix(owner, "", now, &salt.to_be_bytes())
 }
 
 /// Like [`from_template`], with a short text after the owner's name that is never cut off.
-pub(crate) fn from_template_with_infix(owner: &Object, infix: &str, now: Timestamp, salt: usize) -> Object {
+pub(crate) fn from_template_with_infix(owner: &Object, infix: &str, now: Timestamp, salt: &[u8]) -> Object {
     let mut pod = template_object(owner);
     let mut hash = Fnv::default();
     hash.write(owner.uid().as_bytes());
     hash.write(&now.as_nanosecond().to_be_bytes());
-    hash.write(&salt.to_be_bytes());
+    hash.write(salt);
     let stem: String = owner.name().chars().take(57 - infix.len()).chain(infix.chars()).collect();
     let name = format!("{stem}-{}", suffix(hash.finish(), 5));
     set_dependent_metadata(&mut pod, "v1", "Pod", &name, owner);

@@ -3,6 +3,7 @@
 mod all_controllers;
 mod cluster;
 mod custom_kinds;
+mod event_cost;
 
 use serde_json::Value;
 use xebec_api::object::Object;

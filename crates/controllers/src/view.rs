@@ -12,6 +12,7 @@ use xebec_kinds::remaining_content::RemainingContent;
 
 use crate::autoscaler::AutoscalerMemory;
 use crate::controller::ObjectKey;
+use crate::object_link::ObjectLink;
 use crate::resources::PODS;
 use crate::storage_link::StorageLink;
 
@@ -20,6 +21,12 @@ use crate::storage_link::StorageLink;
 pub trait ClusterView {
     /// Returns one object.
     fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object>;
+
+    /// An object as it was before the changes that [`crate::Controller::keys`] is called for. `None` if
+    /// it is new, or if that is not known.
+    fn previous(&self, _resource: &str, _namespace: &str, _name: &str) -> Option<Object> {
+        None
+    }
 
     /// All objects of a resource, in one namespace or in all, in key order.
     fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object>;
@@ -77,6 +84,9 @@ pub trait ClusterView {
 
     /// All objects with this link, in key order.
     fn linked(&self, link: &StorageLink) -> Vec<Object>;
+
+    /// All objects in this set, in key order.
+    fn related(&self, link: &ObjectLink) -> Vec<Object>;
 
     /// When this leader received the last heartbeat of a node. `None` if there was none.
     fn last_seen(&self, node: &str) -> Option<Timestamp>;

@@ -4,7 +4,7 @@ use serde_json::json;
 use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
 use xebec_api::pod::is_host_network;
-use xebec_api::taint::{taints, tolerations};
+use xebec_api::taint::{Toleration, taints, tolerations};
 
 use super::RolloutContext;
 use crate::controller_revisions::HASH_LABEL;
@@ -32,30 +32,45 @@ const DEFAULT_TOLERATIONS: [(&str, &str); 6] = [
     ("node.kubernetes.io/unschedulable", "NoSchedule"),
 ];
 
-/// Decides by the template's node affinity and tolerations. A `not-ready` or `unreachable` taint
-/// does not prevent a pod.
-pub(super) fn for_node(set: &Object, node: &Object) -> Placement {
-    let mut pod = pods::template_object(set);
-    add_default_tolerations(&mut pod);
-    let required_node = pod::NODE_NAME.get(&pod);
-    if !(required_node.is_empty() || required_node == node.name())
-        || !NodeAffinity::from_pod(&pod).matches_node(node)
-    {
-        return Placement::Evict;
-    }
-    let tolerations = tolerations(&pod);
-    let mut placement = Placement::Run;
-    for taint in taints(node) {
-        if tolerations.iter().any(|toleration| toleration.tolerates(&taint)) {
-            continue;
-        }
-        match taint.effect.as_str() {
-            "NoExecute" => return Placement::Evict,
-            "NoSchedule" if !is_readiness_taint(&taint.key) => placement = Placement::Keep,
-            _ => {}
+/// What a set's template asks of a node, parsed once for many nodes.
+pub(super) struct PlacementRules {
+    required_node: String,
+    affinity: NodeAffinity,
+    tolerations: Vec<Toleration>,
+}
+
+impl PlacementRules {
+    pub(super) fn new(set: &Object) -> Self {
+        let mut pod = pods::template_object(set);
+        add_default_tolerations(&mut pod);
+        Self {
+            required_node: pod::NODE_NAME.get(&pod).to_owned(),
+            affinity: NodeAffinity::from_pod(&pod),
+            tolerations: tolerations(&pod),
         }
     }
-    placement
+
+    /// Decides by the node affinity and the tolerations. A `not-ready` or `unreachable` taint does not
+    /// prevent a pod.
+    pub(super) fn for_node(&self, node: &Object) -> Placement {
+        if !(self.required_node.is_empty() || self.required_node == node.name())
+            || !self.affinity.matches_node(node)
+        {
+            return Placement::Evict;
+        }
+        let mut placement = Placement::Run;
+        for taint in taints(node) {
+            if self.tolerations.iter().any(|toleration| toleration.tolerates(&taint)) {
+                continue;
+            }
+            match taint.effect.as_str() {
+                "NoExecute" => return Placement::Evict,
+                "NoSchedule" if !is_readiness_taint(&taint.key) => placement = Placement::Keep,
+                _ => {}
+            }
+        }
+        placement
+    }
 }
 
 fn is_readiness_taint(key: &str) -> bool {
@@ -76,7 +91,7 @@ fn add_default_tolerations(pod: &mut Object) {
 }
 
 /// The node that a daemon pod runs on or is assigned to by its affinity.
-pub(super) fn target_node(pod: &Object) -> Option<String> {
+pub(crate) fn target_node(pod: &Object) -> Option<String> {
     let bound = pod::NODE_NAME.get(pod);
     if !bound.is_empty() {
         return Some(bound.to_owned());
@@ -89,9 +104,9 @@ pub(super) fn target_node(pod: &Object) -> Option<String> {
 
 /// Builds the pod for a node. Its node affinity replaces that of the template, which was checked
 /// before.
-pub(super) fn new_daemon_pod(rollout: &RolloutContext<'_>, node: &str, salt: usize) -> Object {
+pub(super) fn new_daemon_pod(rollout: &RolloutContext<'_>, node: &str) -> Object {
     let set = rollout.set;
-    let mut pod = pods::from_template(set, rollout.now, salt);
+    let mut pod = pods::from_template_with_infix(set, "", rollout.now, node.as_bytes());
     add_default_tolerations(&mut pod);
     object::LABELS.insert(&mut pod, HASH_LABEL, rollout.hash.as_str());
     object::LABELS.insert(&mut pod, "pod-template-generation", set.generation().to_string());

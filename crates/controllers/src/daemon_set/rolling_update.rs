@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
 
+use super::node_pods::NodePods;
 use super::placement::Placement;
-use super::{NodePods, RolloutContext, delete_pod};
+use super::{RolloutContext, delete_pod};
 use crate::fields::daemon_set;
 use crate::plan::Plan;
 use crate::{pods, workloads};

@@ -68,6 +68,23 @@ fn pending_pod_of_a_deleted_node_is_deleted() {
 }
 
 #[test]
+fn pod_without_its_owner_is_adopted_again_or_replaced() {
+    let (mut cluster, controllers) = (cluster(), [Box::new(DaemonSet) as Box<dyn Controller>]);
+    cluster.put(set("v1"));
+    cluster.run_by_events(&controllers);
+    for (node, app, pods) in [("n1", "log", 1), ("n2", "debug", 2)] {
+        let name = cluster.pods_on(node)[0].name().to_owned();
+        cluster.edit(PODS, "default", &name, |pod| {
+            pod.remove(&["metadata", "ownerReferences"]);
+            pod.set(&["metadata", "labels", "app"], app);
+        });
+        cluster.run_by_events(&controllers);
+        assert_eq!(cluster.pods_on(node).len(), pods);
+        assert!(cluster.get(PODS, "default", &name).is_some());
+    }
+}
+
+#[test]
 fn taints_prevent_or_evict_pods() {
     let mut cluster = cluster();
     taint(&mut cluster, "n1", "role", "NoSchedule");
@@ -146,8 +163,9 @@ fn rejected_pod_is_reported() {
     cluster.delete(PODS, "default", &name, Some(0));
     cluster.create_error = Some("pods \"log-x\" is forbidden: exceeded quota".to_owned());
     cluster.take_log();
-    let key = ObjectKey::new(DAEMON_SETS, "default", "log");
+    let key = node_pods::key("default", "log", "n1");
     (0..2).for_each(|_| drop(cluster.reconcile(&DaemonSet, &key)));
+    cluster.reconcile(&DaemonSet, &ObjectKey::new(DAEMON_SETS, "default", "log"));
     expect![[r#"
           Warning DaemonSet/log: FailedCreate
         status DaemonSet log
@@ -282,10 +300,10 @@ proptest! {
         let mut cluster = cluster();
         cluster.put(with_surge("v1"));
         cluster.reconcile_until_stable(&[&DaemonSet]);
-        let key = ObjectKey::new(DAEMON_SETS, "default", "log");
+        let keys = DaemonSet.initial_keys(&cluster);
         for (step, pick) in steps {
             match step {
-                0 => drop(cluster.reconcile(&DaemonSet, &key)),
+                0 => drop(cluster.reconcile(&DaemonSet, &keys[pick % keys.len()])),
                 1 => cluster.run_one_pod(pick),
                 _ => set_image(&mut cluster, ["v1", "v2", "v3"][pick % 3]),
             }

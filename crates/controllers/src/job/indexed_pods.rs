@@ -51,7 +51,7 @@ impl IndexFailures {
 /// Builds the next pod of an index.
 pub(super) fn build(job: &Object, index: i64, failures: IndexFailures, now: Timestamp) -> Object {
     let salt = usize::try_from(index).unwrap_or_default();
-    let mut pod = pods::from_template_with_infix(job, &format!("-{index}"), now, salt);
+    let mut pod = pods::from_template_with_infix(job, &format!("-{index}"), now, &salt.to_be_bytes());
     pod::HOSTNAME.set(&mut pod, format!("{}-{index}", job.name()));
     object::LABELS.insert(&mut pod, INDEX, index.to_string());
     object::ANNOTATIONS.insert(&mut pod, INDEX, index.to_string());

@@ -180,23 +180,3 @@ fn pods_are_deleted_with_their_node() {
     "#]]
     .assert_eq(&pods_and_endpoints(&cluster, "book"));
 }
-
-/// The cost of a pod's change does not depend on the number of other pods.
-#[test]
-fn pod_change_does_not_list_all_pods() {
-    let mut cluster = cluster();
-    deploy_guestbook(&mut cluster, "book", 3);
-    let pod = cluster.list(PODS, Some("book")).remove(0);
-    let controllers = all();
-    let mut reconciled = Vec::new();
-    for controller in &controllers {
-        for key in controller.keys(&cluster, PODS, &pod) {
-            cluster.listed.borrow_mut().clear();
-            controller.reconcile(&cluster, &key, cluster.now);
-            let listed = cluster.listed.borrow();
-            assert!(!listed.iter().any(|resource| resource == PODS), "{}: {listed:?}", controller.name());
-            reconciled.push(controller.name());
-        }
-    }
-    assert_eq!(reconciled, ["replicaset", "endpointslice", "endpoints", "garbage-collector"]);
-}

@@ -3,8 +3,9 @@
 
 mod api;
 mod kubelet;
+mod view;
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,19 +13,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 use xebec_api::time::rfc3339;
-use xebec_api::well_known::SERVICE_NAME;
-use xebec_kinds::custom::{CustomKind, DEFINITIONS};
-use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
 
 use crate::autoscaler::AutoscalerMemory;
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
-use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
-use crate::storage_link::StorageLink;
+use crate::resources::PODS;
 use crate::view::{ClusterSettings, ClusterView};
 
 type ObjectId = (String, String, String);
@@ -46,8 +42,10 @@ pub(crate) struct TestCluster {
     rejections: BTreeMap<ObjectKey, String>,
     /// Every write and event since the last call of `take_log`, one line each.
     log: Vec<String>,
-    /// Resources that were listed across all namespaces since a test last cleared this.
-    pub(crate) listed: RefCell<Vec<String>>,
+    /// The number of objects that were read through the view.
+    pub(crate) reads: Cell<usize>,
+    /// The objects as they were before `changes`.
+    previous: BTreeMap<ObjectId, Object>,
     /// Changed objects that were not yet passed to controllers. Deleted objects have their last
     /// version.
     changes: Vec<(String, Object)>,
@@ -70,7 +68,8 @@ impl TestCluster {
             create_error: None,
             rejections: BTreeMap::new(),
             log: Vec::new(),
-            listed: RefCell::default(),
+            reads: Cell::default(),
+            previous: BTreeMap::new(),
             changes: Vec::new(),
         }
     }
@@ -183,12 +182,7 @@ impl TestCluster {
     pub(crate) fn run_by_events(&mut self, controllers: &[Box<dyn Controller>]) {
         let mut queue: BTreeSet<(usize, ObjectKey)> = BTreeSet::new();
         for _ in 0..5000 {
-            for (resource, object) in std::mem::take(&mut self.changes) {
-                for (index, controller) in controllers.iter().enumerate() {
-                    let keys = controller.keys(self, &resource, &object);
-                    queue.extend(keys.into_iter().map(|key| (index, key)));
-                }
-            }
+            queue.extend(self.take_triggered_keys(controllers));
             if let Some((index, key)) = queue.pop_first() {
                 self.reconcile(controllers[index].as_ref(), &key);
             } else if !self.run_kubelets() && self.changes.is_empty() {
@@ -199,6 +193,27 @@ impl TestCluster {
             }
         }
         panic!("the controllers did not converge: {:#?}", self.log);
+    }
+
+    /// The keys that the changes since the last call affect, each with the index of its controller.
+    pub(crate) fn take_triggered_keys(
+        &mut self,
+        controllers: &[Box<dyn Controller>],
+    ) -> BTreeSet<(usize, ObjectKey)> {
+        let (changes, mut keys) = (std::mem::take(&mut self.changes), BTreeSet::new());
+        for (resource, object) in &changes {
+            for (index, controller) in controllers.iter().enumerate() {
+                keys.extend(controller.keys(self, resource, object).into_iter().map(|key| (index, key)));
+            }
+        }
+        for (resource, object) in changes {
+            let id = (resource, object.namespace().to_owned(), object.name().to_owned());
+            match self.objects.get(&id) {
+                Some(stored) => self.previous.insert(id, stored.clone()),
+                None => self.previous.remove(&id),
+            };
+        }
+        keys
     }
 
     /// The row of an object's kind.
@@ -242,125 +257,4 @@ impl TestCluster {
 fn generate_name_or_name(object: &Object) -> &str {
     let generated = object.text(&["metadata", "generateName"]);
     if generated.is_empty() { object.name() } else { generated }
-}
-
-impl ClusterView for TestCluster {
-    fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
-        self.objects.get(&(resource.to_owned(), namespace.to_owned(), name.to_owned())).cloned()
-    }
-
-    fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object> {
-        self.listed.borrow_mut().push(resource.to_owned());
-        let matches =
-            |key: &ObjectId| key.0 == resource && namespace.is_none_or(|namespace| key.1 == namespace);
-        self.objects.iter().filter(|(key, _)| matches(key)).map(|(_, object)| object.clone()).collect()
-    }
-
-    fn names(&self, resource: &str) -> Vec<String> {
-        self.objects.keys().filter(|key| key.0 == resource).map(|key| key.2.clone()).collect()
-    }
-
-    fn kinds(&self) -> Arc<KindRegistry> {
-        let from = self.objects.range((DEFINITIONS.to_owned(), String::new(), String::new())..);
-        let definitions = from.take_while(|(key, _)| key.0 == DEFINITIONS);
-        Arc::new(definitions.filter_map(|(_, object)| CustomKind::from_definition(object, None)).collect())
-    }
-
-    fn aggregated_content(&self, _namespace: &Object) -> Option<RemainingContent> {
-        self.aggregated_content.clone()
-    }
-
-    fn autoscalers(&self) -> &BTreeMap<ObjectKey, AutoscalerMemory> {
-        &self.autoscalers
-    }
-
-    fn owned_by(&self, uid: &str) -> Vec<Object> {
-        let owned = |object: &&Object| {
-            crate::owner::owner_references(object)
-                .iter()
-                .any(|reference| reference.get("uid") == Some(&uid.into()))
-        };
-        self.objects.values().filter(owned).cloned().collect()
-    }
-
-    fn pods_on(&self, node: &str) -> Vec<Object> {
-        let pods = self.objects.iter().filter(|(key, _)| key.0 == PODS).map(|(_, pod)| pod);
-        pods.filter(|pod| pod.text(&["spec", "nodeName"]) == node).cloned().collect()
-    }
-
-    fn count_terminated_pods(&self) -> usize {
-        self.terminated_pods().len()
-    }
-
-    fn terminated_pods(&self) -> Vec<Object> {
-        let pods = self.objects.iter().filter(|(key, _)| key.0 == PODS).map(|(_, pod)| pod);
-        pods.filter(|pod| crate::pods::is_terminal(pod)).cloned().collect()
-    }
-
-    fn slices_with_pod(&self, uid: &str) -> Vec<Object> {
-        let targets = |slice: &Object| {
-            let endpoints = slice.get(&["endpoints"]).and_then(Value::as_array).cloned().unwrap_or_default();
-            endpoints.iter().any(|endpoint| endpoint.pointer("/targetRef/uid") == Some(&uid.into()))
-        };
-        self.list(ENDPOINT_SLICES, None).into_iter().filter(targets).collect()
-    }
-
-    fn slices_for_service(&self, namespace: &str, service: &str) -> Vec<Object> {
-        let has_label = |slice: &Object| slice.text(&["metadata", "labels", SERVICE_NAME]) == service;
-        self.list(ENDPOINT_SLICES, Some(namespace)).into_iter().filter(has_label).collect()
-    }
-
-    fn candidate_services(&self, pod: &Object) -> Vec<Object> {
-        self.list(SERVICES, Some(pod.namespace()))
-    }
-
-    fn candidate_dependents(
-        &self,
-        resource: &str,
-        namespace: &str,
-        uid: &str,
-        selector: Option<&LabelSelector>,
-    ) -> Vec<Object> {
-        let is_owned = |object: &Object| {
-            crate::owner::owner_references(object)
-                .iter()
-                .any(|reference| reference.get("uid") == Some(&uid.into()))
-        };
-        let selected = |object: &Object| selector.is_some_and(|selector| selector.matches(object));
-        let in_namespace = self.objects.iter().filter(|(key, _)| key.0 == resource && key.1 == namespace);
-        let matching = in_namespace.filter(|(_, object)| is_owned(object) || selected(object));
-        matching.map(|(_, object)| object.clone()).collect()
-    }
-
-    fn linked(&self, link: &StorageLink) -> Vec<Object> {
-        let linked = self
-            .objects
-            .iter()
-            .filter(|(key, object)| StorageLink::from_object(&key.0, object).contains(link));
-        linked.map(|(_, object)| object.clone()).collect()
-    }
-
-    fn last_seen(&self, node: &str) -> Option<Timestamp> {
-        self.last_heartbeats.get(node).copied()
-    }
-
-    fn running_since(&self) -> Timestamp {
-        self.running_since
-    }
-
-    fn listening_since(&self) -> Timestamp {
-        self.listening_since
-    }
-
-    fn last_rejection(&self, key: &ObjectKey) -> Option<String> {
-        self.rejections.get(key).cloned()
-    }
-
-    fn settings(&self) -> &ClusterSettings {
-        &self.settings
-    }
-
-    fn masters(&self) -> Vec<String> {
-        self.masters.clone()
-    }
 }

@@ -10,7 +10,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::is_terminal;
 use xebec_api::selector::LabelSelector;
 use xebec_api::well_known::SERVICE_NAME;
-use xebec_controllers::StorageLink;
+use xebec_controllers::{ObjectLink, StorageLink};
 use xebec_state::{Key, State};
 
 use crate::leader::state_changes::{self, ObjectChange};
@@ -34,6 +34,8 @@ enum IndexKey {
     SelectedBy([String; 3]),
     /// A reference to a claim, a volume or a class.
     Storage(StorageLink),
+    /// Any other relation that controllers follow.
+    Related(ObjectLink),
 }
 
 /// An index of the objects of a state.
@@ -125,6 +127,11 @@ impl ObjectIndex {
         self.lookup(&IndexKey::Storage(link.clone()))
     }
 
+    /// The keys of the objects in this set.
+    pub(crate) fn related(&self, link: &ObjectLink) -> impl Iterator<Item = &Key> {
+        self.lookup(&IndexKey::Related(link.clone()))
+    }
+
     fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
         self.keys.get(index_key).into_iter().flatten()
     }
@@ -175,6 +182,7 @@ fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
         index_keys.extend(labels.map(|(label, value)| label_key(resource, object.namespace(), label, value)));
     }
     index_keys.extend(StorageLink::from_object(resource, object).into_iter().map(IndexKey::Storage));
+    index_keys.extend(ObjectLink::from_object(resource, object).into_iter().map(IndexKey::Related));
     match resource {
         "pods" => {
             let node = object.text(&["spec", "nodeName"]);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_controllers::{AutoscalerMemory, ClusterSettings, ClusterView, ObjectKey, StorageLink};
+use xebec_controllers::{AutoscalerMemory, ClusterSettings, ClusterView, ObjectKey, ObjectLink, StorageLink};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, State};
@@ -113,6 +113,10 @@ impl ClusterView for StateView {
 
     fn linked(&self, link: &StorageLink) -> Vec<Object> {
         self.index.linked(link).filter_map(|key| self.read(key)).collect()
+    }
+
+    fn related(&self, link: &ObjectLink) -> Vec<Object> {
+        self.index.related(link).filter_map(|key| self.read(key)).collect()
     }
 
     fn last_seen(&self, node: &str) -> Option<Timestamp> {
