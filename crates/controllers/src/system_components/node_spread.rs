@@ -11,6 +11,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
 
 use super::manifests::KUBE_SYSTEM;
 use crate::fields::{node, object, pod};
@@ -45,8 +46,9 @@ pub(super) fn separate_pods(
 }
 
 fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
-    let is_app_pod = |pod: &Object| object::LABELS.get(pod, APP_LABEL) == app && pods::is_active(pod);
-    let app_pods: Vec<Object> = view.list(PODS, Some(KUBE_SYSTEM)).into_iter().filter(is_app_pod).collect();
+    let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
+    let mut app_pods = view.candidate_pods(KUBE_SYSTEM, &selector);
+    app_pods.retain(|pod| selector.matches(pod) && pods::is_active(pod));
     let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
     let node_name = |pod: &Object| pod::NODE_NAME.get(pod).to_owned();
     let node = node_name(app_pods.first()?);
