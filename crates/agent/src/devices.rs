@@ -16,7 +16,9 @@ use k8s_openapi::api::core::v1::Container;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{DeviceClaimEntry, device_claims, is_terminal};
+use xebec_api::pod::{
+    DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, extended_resource_mappings, is_terminal,
+};
 use xebec_client::{Cache, Client};
 use xebec_kinds::resource_table;
 use xebec_runtime::{ContainerSpec, Runtime};
@@ -79,9 +81,9 @@ impl DeviceClaims {
         }
         let devices = Box::pin(self.prepare_pod(pod)).await?;
         let mut ids = BTreeSet::new();
-        for wanted in container.resources.iter().flat_map(|resources| resources.claims.iter().flatten()) {
-            let of_claim = devices.get(&wanted.name).into_iter().flatten();
-            let selected = of_claim.filter(|device| serves_request(device, wanted.request.as_deref()));
+        for (entry, request) in wanted_requests(pod, container) {
+            let of_claim = devices.get(entry).into_iter().flatten();
+            let selected = of_claim.filter(|device| serves_request(device, request));
             ids.extend(selected.flat_map(|device| &device.cdi_device_ids).map(String::as_str));
         }
         cdi::apply(&self.cdi_folders, &ids, spec)
@@ -161,6 +163,14 @@ impl DeviceClaims {
         self.drivers.unprepare(record).await?;
         self.records.remove(record)
     }
+}
+
+/// The entries of the pod's claims that a container uses, each with its request unless it uses all.
+fn wanted_requests<'a>(pod: &'a Object, container: &'a Container) -> Vec<(&'a str, Option<&'a str>)> {
+    let claims = container.resources.iter().flat_map(|resources| resources.claims.iter().flatten());
+    let extended = extended_resource_mappings(pod).filter(|it| it["containerName"] == container.name);
+    let extended = extended.map(|it| (EXTENDED_RESOURCES_ENTRY, it["requestName"].as_str()));
+    claims.map(|claim| (claim.name.as_str(), claim.request.as_deref())).chain(extended).collect()
 }
 
 /// Whether a device belongs to the request that a container names. A subrequest counts as its request.

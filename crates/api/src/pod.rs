@@ -203,9 +203,23 @@ pub struct DeviceClaimEntry<'a> {
     pub claim: Option<&'a str>,
 }
 
-/// The entries of `spec.resourceClaims`, without those for which the status says that no claim is needed.
+/// The name of the entry that stands for the claim of a pod's extended resources. It is no valid name in a spec.
+pub const EXTENDED_RESOURCES_ENTRY: &str = "<extended-resources>";
+
+/// Says for each extended resource that devices provide which request of the claim serves which container.
+pub fn extended_resource_mappings(pod: &Object) -> impl Iterator<Item = &Value> {
+    list(pod, &["status", "extendedResourceClaimStatus", "requestMappings"])
+}
+
+/// The entries of `spec.resourceClaims`, without those for which the status says that no claim is needed. The
+/// claim of the pod's extended resources follows them.
 pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>> {
-    list(pod, &["spec", "resourceClaims"]).filter_map(|entry| {
+    let extended = pod.get(&["status", "extendedResourceClaimStatus"]).map(|status| DeviceClaimEntry {
+        name: EXTENDED_RESOURCES_ENTRY,
+        template: None,
+        claim: status["resourceClaimName"].as_str(),
+    });
+    let entries = list(pod, &["spec", "resourceClaims"]).filter_map(|entry| {
         let status = list(pod, &["status", "resourceClaimStatuses"]).find(|it| it["name"] == entry["name"]);
         let claim = match (entry["resourceClaimName"].as_str(), status) {
             (None, Some(status)) => Some(status["resourceClaimName"].as_str()?),
@@ -216,7 +230,8 @@ pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>>
             template: entry["resourceClaimTemplateName"].as_str(),
             claim,
         })
-    })
+    });
+    entries.chain(extended)
 }
 
 /// `status.phase`, or `Pending` if it is not set.

@@ -39,6 +39,7 @@ pub(crate) mod cron_job;
 pub(crate) mod daemon_set;
 pub(crate) mod definition;
 pub(crate) mod deployment;
+pub(crate) mod device;
 pub(crate) mod endpoint;
 pub(crate) mod endpoint_slice;
 pub(crate) mod endpoints;

@@ -22,11 +22,13 @@ mod daemon_set;
 mod definition_cleanup;
 mod definition_names;
 mod deployment;
+mod device_taint_eviction;
 mod disruption_budget;
 mod edge_nodes;
 mod endpoint_slice;
 mod endpoints;
 mod ensure;
+mod extended_resources;
 mod fields;
 mod flow_schema_status;
 mod garbage_collector;
@@ -104,6 +106,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(service_cidr::ServiceCidr),
         Box::new(ip_address::IpAddress),
         Box::new(resource_claim::ResourceClaim),
+        Box::new(extended_resources::ExtendedResources),
+        Box::new(device_taint_eviction::DeviceTaintEviction),
         Box::new(storage_migration::StorageMigration),
         Box::new(disruption_budget::DisruptionBudget),
         Box::new(job::Job),

@@ -11,6 +11,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::{device_claims, node_name};
 use xebec_api::well_known::DEVICE_CLAIM_FINALIZER;
 
+pub(crate) use self::generated_claims::generated_name;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, resource_claim};
 use crate::owner::controller_name;

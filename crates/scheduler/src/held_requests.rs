@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{Resources, condition, requests, sum_containers};
+use xebec_api::pod::{Resources, condition, extended_resource_mappings, requests, sum_containers};
 
 /// The larger of what the pod requests and what its node has granted. A resize that the node has refused
-/// for good does not count.
+/// for good does not count, and neither does a resource that a ResourceClaim provides.
 pub(crate) fn held_requests(pod: &Object) -> Resources {
     let (mut held, granted) = (requests(pod), granted_requests(pod));
     let is_infeasible = condition(pod, "PodResizePending").is_some_and(|it| it["reason"] == "Infeasible");
@@ -13,6 +13,9 @@ pub(crate) fn held_requests(pod: &Object) -> Resources {
         (held.cpu_millis, held.memory_bytes) = (0, 0);
     }
     held.raise_to(&granted);
+    for mapping in extended_resource_mappings(pod) {
+        held.other.remove(mapping["resourceName"].as_str().unwrap_or_default());
+    }
     held
 }
 

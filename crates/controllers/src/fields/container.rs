@@ -2,6 +2,9 @@
 
 fields! {
     Value ["core.v1.Container"] {
+        NAME: Text = name;
+        RESTART_POLICY: Text = restartPolicy;
+        REQUESTS: QuantityMap = resources.requests;
         PORTS: List = ports;
         ENV: List = env;
     }

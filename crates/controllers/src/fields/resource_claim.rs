@@ -2,7 +2,9 @@
 
 fields! {
     Object ["resource.v1.ResourceClaim"] {
+        REQUESTS: List = spec.devices.requests;
         ALLOCATION: Struct = status.allocation;
+        ALLOCATED_DEVICES: List = status.allocation.devices.results;
         RESERVED_FOR: List = status.reservedFor;
         DEVICE_STATUSES: List = status.devices;
     }
@@ -22,5 +24,6 @@ fields! {
 
     Object ["core.v1.Pod"] {
         POD_CLAIM_STATUSES: List = status.resourceClaimStatuses;
+        POD_EXTENDED_CLAIM: Struct = status.extendedResourceClaimStatus;
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn provide(view: &dyn ClusterView, key: &ObjectKey, pod: &Object, pla
     plan.update_status(pod, new);
 }
 
-fn generated_name(pod: &Object, entry: &str) -> String {
+pub(crate) fn generated_name(pod: &Object, entry: &str) -> String {
     let mut hash = Fnv::default();
     hash.write(pod.uid().as_bytes());
     hash.write(entry.as_bytes());
