@@ -1,6 +1,6 @@
 //! The kinds and fields that have an effect in this cluster.
 //!
-//! The others are stored and returned as in Kubernetes, and the sender gets a warning. The table is
+//! The others are stored or dropped as in Kubernetes, and the sender gets a warning. The table is
 //! in `kinds`, `pod_fields`, `storage_fields` and `fields`. To implement a field, remove its row. A test
 //! walks the API's schema and fails for a field that the table does not cover.
 
@@ -18,6 +18,8 @@ use xebec_schema::schema_table;
 
 use self::search::UnsupportedFieldSearch;
 use crate::resource::Resource;
+
+const DROPPED: &str = "is dropped, as in Kubernetes";
 
 /// Which fields of the listed types are supported.
 struct TypeSupport {
@@ -64,6 +66,11 @@ const fn refused(fields: &'static str, values: ReportedValues, reason: &'static 
     UnsupportedFields { fields, values, outcome: "is not supported", reason }
 }
 
+/// Fields of a feature that Kubernetes has turned off by default. See [`drop_disabled_fields`].
+const fn dropped(fields: &'static str, reason: &'static str) -> UnsupportedFields {
+    UnsupportedFields { fields, values: ReportedValues::NonZero, outcome: DROPPED, reason }
+}
+
 /// The level of support for a field.
 #[derive(Clone, Copy)]
 enum FieldSupport {
@@ -93,6 +100,19 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
     let mut search = UnsupportedFieldSearch::default();
     search.visit_fields(root, new.as_map(), old.map(Object::as_map), "");
     search.into_warnings()
+}
+
+/// Removes the dropped fields from an object's spec, unless it was stored with them. Templates keep them, since
+/// controllers compare a template with its copies.
+pub(crate) fn drop_disabled_fields(spec_type: &str, new: &mut Object, old: Option<&Object>) {
+    let entries = find_row(spec_type).into_iter().flat_map(|row| row.unsupported);
+    for entry in entries.filter(|entry| entry.outcome == DROPPED) {
+        for field in entry.fields.split_ascii_whitespace() {
+            if old.is_none_or(|old| old.get(&["spec", field]).is_none()) {
+                new.remove(&["spec", field]);
+            }
+        }
+    }
 }
 
 /// The row of a type.

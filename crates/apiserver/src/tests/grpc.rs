@@ -87,7 +87,7 @@ async fn responses_have_the_requested_encoding() {
 async fn responses_carry_warnings() {
     let api = api().await;
     let service = ResourcesService::new(api.0.clone());
-    let pod = json!({"metadata": {"name": "a"}, "spec": {"securityContext": {"windowsOptions": {"runAsUserName": "a"}},
+    let pod = json!({"metadata": {"name": "a"}, "spec": {"securityContext": {"windowsOptions": {"hostProcess": true}},
         "containers": [{"name": "c", "image": "i"}]}});
     let create = v1::CreateRequest {
         target: target("pods", ""),
@@ -97,7 +97,9 @@ async fn responses_carry_warnings() {
     let created = service.create(admin_request(create)).await.expect("created").into_inner();
     assert_eq!(
         created.warnings,
-        ["spec.securityContext.windowsOptions has no effect: every node runs Linux"]
+        [
+            "spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod"
+        ]
     );
     let get = v1::GetRequest { target: target("pods", "a"), ..v1::GetRequest::default() };
     assert_eq!(service.get(admin_request(get)).await.expect("exists").into_inner().warnings, [""; 0]);

@@ -16,7 +16,7 @@ async fn create_warnings(
 
 fn windows_pod(name: &str) -> Object {
     let mut pod = pod(name);
-    pod.set(&["spec", "securityContext", "windowsOptions", "runAsUserName"], "a");
+    pod.set(&["spec", "securityContext", "windowsOptions", "hostProcess"], true);
     pod
 }
 
@@ -24,7 +24,7 @@ fn windows_pod(name: &str) -> Object {
 async fn creates_and_updates_cause_warnings_for_new_values() {
     let api = api().await;
     let env = json!([{"name": "A", "value": "1"}, {"name": "A", "value": "2"}]);
-    let windows = json!({"windowsOptions": {"runAsUserName": "a"}});
+    let windows = json!({"windowsOptions": {"hostProcess": true}});
     let container = json!({"name": "a", "image": "b", "env": env, "securityContext": windows});
     let template = json!({"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [container]}});
     let spec = json!({"selector": {"matchLabels": {"a": "b"}}, "template": template});
@@ -44,14 +44,14 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     expect![[r#"
         create
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
+        spec.template.spec.containers[0].securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod
         {"metadata":{"labels":{"a":"b"}}}
 
         {"spec":{"replicas":2}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        {"spec":{"template":{"spec":{"securityContext":{"windowsOptions":{"runAsUserName":"a"}}}}}}
+        {"spec":{"template":{"spec":{"securityContext":{"windowsOptions":{"hostProcess":true}}}}}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.securityContext.windowsOptions has no effect: every node runs Linux
+        spec.template.spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod
     "#]].assert_eq(&warnings);
 }
 
@@ -59,7 +59,9 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
 async fn system_components_and_status_writes_get_no_warnings() {
     let api = api().await;
     let pods = target("pods", "");
-    let expected = ["spec.securityContext.windowsOptions has no effect: every node runs Linux"];
+    let expected = [
+        "spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod",
+    ];
     assert_eq!(create_warnings(&api, &admin(), &pods, windows_pod("a")).await, expected);
     let leader = RequestContext::system("replicaset-controller", 1);
     assert_eq!(create_warnings(&api, &leader, &pods, windows_pod("b")).await, [""; 0]);

@@ -16,6 +16,7 @@ use super::pod_template::{self, number, wide_cells};
 use crate::batch::has_condition;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
+use crate::unsupported::drop_disabled_fields;
 
 const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 const NAME_LABEL: &str = "batch.kubernetes.io/job-name";
@@ -28,6 +29,14 @@ const IMMUTABLE_FIELDS: [&str; 5] =
 pub(crate) struct Job;
 
 impl Strategy for Job {
+    fn prepare_create(&self, object: &mut Object) {
+        drop_disabled_fields("batch.v1.JobSpec", object, None);
+    }
+
+    fn prepare_update(&self, new: &mut Object, old: &Object) {
+        drop_disabled_fields("batch.v1.JobSpec", new, Some(old));
+    }
+
     fn default_fields(&self, object: &mut Object) {
         let (uid, name) = (object.uid().to_owned(), object.name().to_owned());
         let Some(spec) = spec(object) else { return };

@@ -15,12 +15,14 @@ use super::pod_spec::{self, PodOwner};
 use crate::field_ref::FieldRef;
 use crate::object_part::ObjectPart;
 use crate::resource::{Column, Strategy};
+use crate::unsupported::drop_disabled_fields;
 
 /// The strategy of Pods.
 pub(crate) struct Pod;
 
 impl Strategy for Pod {
     fn prepare_create(&self, object: &mut Object) {
+        drop_disabled_fields("core.v1.PodSpec", object, None);
         // The QoS class treats limits as requests, so it does not depend on the defaults.
         object.set(&["status"], json!({"phase": "Pending", "qosClass": qos_class(object)}));
         if list(object, &["spec", "schedulingGates"]).next().is_some() {
@@ -36,6 +38,7 @@ impl Strategy for Pod {
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {
+        drop_disabled_fields("core.v1.PodSpec", new, Some(old));
         update::restore_omitted_fields(new, old);
     }
 

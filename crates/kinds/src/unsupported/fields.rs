@@ -1,7 +1,7 @@
-//! The fields of partly supported kinds, except pods, volumes and devices.
+//! The fields of partly supported kinds, except pods and volumes.
 
 use super::ReportedValues::{AllBut, Never, NonZero, Only};
-use super::{TypeSupport, ignored, refused};
+use super::{TypeSupport, dropped, ignored, refused};
 
 pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
@@ -63,7 +63,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
             manualSelector maxFailedIndexes parallelism podFailurePolicy podReplacementPolicy selector \
             successPolicy suspend ttlSecondsAfterFinished",
         partial: "template",
-        unsupported: &[ignored("scheduling", NonZero, "each pod is scheduled on its own")],
+        unsupported: &[dropped("scheduling", "each pod is scheduled on its own")],
     },
     // As in Kubernetes, `loadBalancerIP` is for load balancers that can choose their address.
     TypeSupport {

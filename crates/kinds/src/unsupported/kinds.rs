@@ -13,8 +13,8 @@ pub(super) const SUPPORTED: &str = "\
     SelfSubjectReview TokenReview TokenRequest \
     LocalSubjectAccessReview SelfSubjectAccessReview SelfSubjectRulesReview SubjectAccessReview \
     HorizontalPodAutoscaler ServiceCIDR IPAddress StorageVersionMigration \
-    PersistentVolumeClaim StorageClass VolumeAttributesClass CSINode CSIStorageCapacity VolumeAttachment \
-    ResourceClaim ResourceClaimTemplate ResourceSlice \
+    PersistentVolumeClaim StorageClass VolumeAttributesClass CSIDriver CSINode CSIStorageCapacity VolumeAttachment \
+    DeviceClass DeviceTaintRule ResourceClaim ResourceClaimTemplate ResourceSlice \
     APIService Binding Eviction";
 
 /// Kinds that only need to be stored, as in Kubernetes.

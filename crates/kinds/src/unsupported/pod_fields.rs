@@ -1,11 +1,9 @@
-//! The fields of pods and pod templates. A node honors a field, or refuses the pod and says why. The few
-//! without effect have none in Kubernetes on Linux either, or only behind an alpha feature gate.
+//! The fields of pods and pod templates. A node honors a field, or refuses the pod and says why. The
+//! fields of features that Kubernetes has turned off by default are dropped.
 
-use super::ReportedValues::{AllBut, Never, NonZero};
+use super::ReportedValues::{AllBut, NonZero};
 use super::storage_fields::{DRIVER_VOLUMES, REMOVED_VOLUMES};
-use super::{TypeSupport, ignored, refused};
-
-const LINUX_ONLY: &str = "every node runs Linux";
+use super::{TypeSupport, dropped, refused};
 
 pub(super) const ROWS: &[TypeSupport] = &[
     TypeSupport {
@@ -27,28 +25,33 @@ pub(super) const ROWS: &[TypeSupport] = &[
             terminationGracePeriodSeconds tolerations topologySpreadConstraints",
         partial: "containers initContainers securityContext volumes",
         unsupported: &[
-            ignored("evictionResponders", NonZero, "an eviction asks no responders"),
-            ignored("schedulingGroup workloadRef", NonZero, "pods are scheduled individually"),
+            dropped("evictionResponders", "use a PodDisruptionBudget or a preStop hook"),
+            dropped("schedulingGroup workloadRef", "each pod is scheduled on its own"),
         ],
     },
     TypeSupport {
         types: "core.v1.PodSecurityContext",
         supported: "\
-            appArmorProfile fsGroup fsGroupChangePolicy runAsGroup runAsNonRoot runAsUser seLinuxOptions \
-            seccompProfile supplementalGroups supplementalGroupsPolicy sysctls",
-        partial: "",
-        unsupported: &[
-            ignored("seLinuxChangePolicy", Never, "SELinux labels are not set"),
-            ignored("windowsOptions", NonZero, LINUX_ONLY),
-        ],
+            appArmorProfile fsGroup fsGroupChangePolicy runAsGroup runAsNonRoot runAsUser seLinuxChangePolicy \
+            seLinuxOptions seccompProfile supplementalGroups supplementalGroupsPolicy sysctls",
+        partial: "windowsOptions",
+        unsupported: &[],
     },
     TypeSupport {
         types: "core.v1.SecurityContext",
         supported: "\
             allowPrivilegeEscalation appArmorProfile capabilities privileged procMount readOnlyRootFilesystem \
             runAsGroup runAsNonRoot runAsUser seLinuxOptions seccompProfile",
+        partial: "windowsOptions",
+        unsupported: &[],
+    },
+    // By their definition, these settings apply only on Windows. Charts set them for both systems, and such
+    // a pod runs on Linux with its other settings.
+    TypeSupport {
+        types: "core.v1.WindowsSecurityContextOptions",
+        supported: "gmsaCredentialSpec gmsaCredentialSpecName runAsUserName",
         partial: "",
-        unsupported: &[ignored("windowsOptions", NonZero, LINUX_ONLY)],
+        unsupported: &[refused("hostProcess", NonZero, "nodes run Linux and reject the pod")],
     },
     TypeSupport {
         types: "core.v1.Container",

@@ -1,7 +1,7 @@
-//! The fields of volumes, their drivers and devices.
+//! The fields of volumes.
 
 use super::ReportedValues::{NonZero, Only};
-use super::{TypeSupport, UnsupportedFields, ignored, refused};
+use super::{TypeSupport, UnsupportedFields, refused};
 
 /// Sources of pods' volumes and of PersistentVolumes whose drivers Kubernetes builds in or translates.
 pub(super) const DRIVER_VOLUMES: UnsupportedFields = refused(
@@ -17,12 +17,7 @@ pub(super) const REMOVED_VOLUMES: UnsupportedFields = refused(
 );
 
 pub(super) const ROWS: &[TypeSupport] = &[
-    TypeSupport {
-        types: "core.v1.PersistentVolume storage.v1.CSIDriver resource.v1.DeviceClass resource.v1.DeviceTaintRule",
-        supported: "",
-        partial: "spec",
-        unsupported: &[],
-    },
+    TypeSupport { types: "core.v1.PersistentVolume", supported: "", partial: "spec", unsupported: &[] },
     TypeSupport {
         types: "core.v1.PersistentVolumeSpec",
         supported: "\
@@ -38,36 +33,5 @@ pub(super) const ROWS: &[TypeSupport] = &[
                 "a released volume fails; use Retain or Delete",
             ),
         ],
-    },
-    TypeSupport {
-        types: "storage.v1.CSIDriverSpec",
-        supported: "\
-            attachRequired fsGroupPolicy nodeAllocatableUpdatePeriodSeconds podInfoOnMount \
-            preventPodSchedulingIfMissing requiresRepublish serviceAccountTokenInSecrets storageCapacity \
-            tokenRequests volumeLifecycleModes",
-        partial: "",
-        unsupported: &[ignored("seLinuxMount", NonZero, "volumes are mounted without an SELinux context")],
-    },
-    TypeSupport {
-        types: "resource.v1.DeviceClassSpec",
-        supported: "config selectors",
-        partial: "",
-        unsupported: &[ignored(
-            "extendedResourceName",
-            NonZero,
-            "pods get devices only through resourceClaims",
-        )],
-    },
-    TypeSupport {
-        types: "resource.v1.DeviceTaintRuleSpec",
-        supported: "deviceSelector",
-        partial: "taint",
-        unsupported: &[],
-    },
-    TypeSupport {
-        types: "resource.v1.DeviceTaint",
-        supported: "key timeAdded value",
-        partial: "",
-        unsupported: &[ignored("effect", Only("NoExecute"), "it acts like NoSchedule, and evicts no pod")],
     },
 ];

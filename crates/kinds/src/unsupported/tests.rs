@@ -85,6 +85,35 @@ fn every_field_is_listed_once() {
     }
 }
 
+#[test]
+fn no_field_of_a_workload_a_volume_or_a_device_is_ignored() {
+    let outcome = ignored("", ReportedValues::Never, "").outcome;
+    let rows = all_rows().filter(|row| row.unsupported.iter().any(|entry| entry.outcome == outcome));
+    let types: Vec<&str> = rows.map(|row| row.types).collect();
+    assert_eq!(types, ["core.v1.ServiceSpec", "core.v1.ServicePort", "core.v1.NodeSpec"]);
+    assert_eq!(kinds::IGNORED.iter().map(|(kinds, _)| *kinds).collect::<Vec<_>>(), ["NetworkPolicy"]);
+}
+
+#[test]
+fn disabled_fields_are_dropped_unless_they_are_stored() {
+    let fields = [
+        ("pods", "schedulingGroup", json!({"podGroupName": "a"})),
+        ("pods", "workloadRef", json!({"name": "a", "podGroup": "b"})),
+        ("pods", "evictionResponders", json!([{"name": "example.com/a"}])),
+        ("jobs", "scheduling", json!({"schedulingPolicy": {"gang": {}}})),
+    ];
+    for (plural, field, value) in fields {
+        let strategy = &resource_table::resolve(plural).expect("a kind").strategy;
+        let sent = json!({"spec": {field: value}});
+        assert!(warning_text(plural, &sent, None).starts_with(&format!("spec.{field} is dropped")));
+        let [mut created, mut added, mut kept] = [(); 3].map(|()| object(sent.clone()));
+        strategy.prepare_create(&mut created);
+        strategy.prepare_update(&mut added, &created);
+        strategy.prepare_update(&mut kept, &object(sent));
+        assert_eq!([created, added, kept].map(|it| it.get(&["spec", field]).is_some()), [false, false, true]);
+    }
+}
+
 fn object(value: Value) -> Object {
     Object::from_json(value.to_string().as_bytes()).expect("an object")
 }
@@ -114,7 +143,7 @@ fn pod() -> Value {
         "shareProcessNamespace": true, "setHostnameAsFQDN": true,
         "imagePullSecrets": [{"name": "a"}], "ephemeralContainers": [{"name": "e"}],
         "resourceClaims": [{"name": "gpu"}], "preemptionPolicy": "Never",
-        "securityContext": {"windowsOptions": {"runAsUserName": "a"}, "fsGroup": 7},
+        "securityContext": {"windowsOptions": {"runAsUserName": "a", "hostProcess": true}, "fsGroup": 7},
         "initContainers": [{"name": "i", "restartPolicyRules": [{"action": "Restart"}]}],
         "containers": [{
             "name": "c",
@@ -142,8 +171,7 @@ fn unsupported_pod_fields_cause_warnings() {
         pod(),
         &expect![[r#"
             spec.containers[0].lifecycle.preStop.tcpSocket is not supported: the hook fails, as in Kubernetes; use exec or httpGet
-            spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux
-            spec.securityContext.windowsOptions has no effect: every node runs Linux
+            spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod
             spec.volumes[2].projected.sources[0].podCertificate.keyType is not supported: the pod waits; use ECDSAP256, ECDSAP384 or ED25519
             spec.volumes[3].gitRepo is not supported: the pod waits; clone in an init container"#]],
     );
@@ -152,14 +180,13 @@ fn unsupported_pod_fields_cause_warnings() {
 #[test]
 fn pod_templates_are_searched() {
     let template =
-        json!({"spec": {"securityContext": {"windowsOptions": {"runAsUserName": "a"}}, "containers": []}});
+        json!({"spec": {"securityContext": {"windowsOptions": {"hostProcess": true}}, "containers": []}});
     let spec = json!({"template": template});
     for kind in ["deployments", "daemonsets", "replicasets", "replicationcontrollers"] {
-        let expected =
-            "spec.template.spec.securityContext.windowsOptions has no effect: every node runs Linux";
+        let expected = "spec.template.spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod";
         assert_eq!(warning_text(kind, &json!({"spec": spec}), None), expected, "{kind}");
     }
-    let expected = "template.spec.securityContext.windowsOptions has no effect";
+    let expected = "template.spec.securityContext.windowsOptions.hostProcess is not supported";
     assert!(warning_text("podtemplates", &json!({"template": template}), None).starts_with(expected));
 }
 
@@ -230,7 +257,7 @@ fn updates_cause_warnings_only_for_changes() {
     new["spec"]["containers"][0]["image"] = "b".into();
     new["spec"]["containers"][0]["securityContext"]["windowsOptions"]["hostProcess"] = true.into();
     new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
-    let expected = "spec.containers[0].securityContext.windowsOptions has no effect: every node runs Linux";
+    let expected = "spec.containers[0].securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod";
     assert_eq!(warning_text("pods", &new, Some(&old)), expected);
 }
 
