@@ -19,11 +19,10 @@ use jiff::Timestamp;
 use serde_json::Value;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
-use xebec_state::{Key, State};
+use xebec_state::{Key, State, json_scan};
 
 use crate::authentication::secret_token::SecretTokenClaims;
 use crate::authentication::service_account::{TokenClaims, TokenKeys};
-use crate::store::stored_json;
 use crate::{AUTHENTICATED_GROUP, User};
 
 /// The prefix of ServiceAccount user names.
@@ -180,7 +179,7 @@ pub(crate) fn is_token_revoked(user: &User, state: &State) -> bool {
 /// Whether the object with this uid exists.
 fn exists(state: &State, resource: &str, namespace: &str, name: &str, uid: &str) -> bool {
     let entry = state.get(&Key::new(resource, namespace, name));
-    entry.and_then(|entry| stored_json::plain_text(&entry.value, ["metadata", "uid"])) == Some(uid)
+    entry.and_then(|entry| json_scan::plain_text(&entry.value, ["metadata", "uid"])) == Some(uid)
 }
 
 /// The namespace and name in a ServiceAccount's user name.

@@ -23,12 +23,12 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_state::{Key, Operation, Precondition, State, Transaction};
+use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::allocation::{self, Allocation};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
-use crate::store::{codec, stored_json};
+use crate::store::codec;
 use crate::{ApiServer, Target};
 
 pub(crate) use patch::operations as json_patch_operations;
@@ -111,7 +111,7 @@ fn require_active_namespace(state: &Arc<State>, target: &Target) -> Result<Optio
     }
     let key = Key::new("namespaces", "", &target.namespace);
     let entry = state.get(&key).ok_or_else(|| ApiError::not_found("", "namespaces", &target.namespace))?;
-    if stored_json::plain_text(&entry.value, ["metadata", "deletionTimestamp"]).is_some() {
+    if json_scan::plain_text(&entry.value, ["metadata", "deletionTimestamp"]).is_some() {
         let message = format!(
             "{} {:?} is forbidden: unable to create new content in namespace {} because it is being terminated",
             target.qualified(),

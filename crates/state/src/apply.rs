@@ -90,9 +90,7 @@ impl State {
         self.revision += 1;
         let entry = ObjectEntry { value: value.clone(), revision: self.revision };
         self.hash = self.hash.wrapping_add(fingerprint(key, &entry));
-        let objects = self.objects.entry(key.resource.clone()).or_default();
-        let old = objects.insert((key.namespace.clone(), key.name.clone()), entry);
-        let (kind, previous) = match old {
+        let (kind, previous) = match self.insert_entry(key, entry) {
             Some(old) => {
                 self.hash = self.hash.wrapping_sub(fingerprint(key, &old));
                 (EventKind::Modified, old)
@@ -111,11 +109,7 @@ impl State {
     }
 
     fn delete(&mut self, key: &Key, id: Option<ProposalId>) {
-        let Some(objects) = self.objects.get_mut(&key.resource) else { return };
-        let Some(old) = objects.remove(&(key.namespace.clone(), key.name.clone())) else { return };
-        if objects.is_empty() {
-            self.objects.remove(&key.resource);
-        }
+        let Some(old) = self.remove_entry(key) else { return };
         self.revision += 1;
         self.hash = self.hash.wrapping_sub(fingerprint(key, &old));
         self.publish(Event {

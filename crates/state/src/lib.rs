@@ -8,6 +8,7 @@
 //! Transaction ──► apply(&mut State, entry's term) ──► TransactionReply
 //!                      │
 //!                      ├─ objects:  resource ► (namespace, name) ► ObjectEntry (JSON bytes)
+//!                      ├─ by node:  (node, namespace, name) of each bound pod
 //!                      ├─ rings:    resource ► the last events, bounded by bytes
 //!                      ├─ revision: +1 per mutation, the resourceVersion
 //!                      └─ hash:     of all objects, compared between replicas
@@ -17,7 +18,9 @@ mod apply;
 mod event_records;
 mod event_ring;
 mod history_reset;
+pub mod json_scan;
 mod key;
+mod node_index;
 mod proposal_id;
 mod snapshot;
 mod state;

@@ -111,7 +111,7 @@ impl State {
 
     pub(crate) fn restore(&mut self, key: Key, entry: ObjectEntry) {
         self.hash = self.hash.wrapping_add(fingerprint(&key, &entry));
-        self.objects.entry(key.resource).or_default().insert((key.namespace, key.name), entry);
+        self.insert_entry(&key, entry);
     }
 
     fn with_verified_hash(self, expected: u64) -> Result<Self, SnapshotError> {

@@ -8,6 +8,7 @@ use imbl::OrdMap;
 
 use crate::Key;
 use crate::event_ring::{Compacted, Event, EventKind, EventRing};
+use crate::node_index::NodeIndex;
 
 /// Namespace and name, the order of lists.
 type NamespacedName = (Arc<str>, Arc<str>);
@@ -16,6 +17,7 @@ type NamespacedName = (Arc<str>, Arc<str>);
 #[derive(Clone, Debug, Default)]
 pub struct State {
     pub(crate) objects: OrdMap<Arc<str>, OrdMap<NamespacedName, ObjectEntry>>,
+    pub(crate) by_node: NodeIndex,
     pub(crate) rings: OrdMap<Arc<str>, EventRing>,
     pub(crate) revision: u64,
     pub(crate) hash: u64,
@@ -146,16 +148,34 @@ impl State {
     #[must_use]
     pub fn reverted<'a>(&self, events: impl DoubleEndedIterator<Item = &'a Event>, revision: u64) -> Self {
         let mut past = self.clone();
-        for event in events.rev().cloned() {
-            let name = (event.key.namespace, event.key.name);
-            let objects = past.objects.entry(event.key.resource).or_default();
+        for event in events.rev() {
+            let before = ObjectEntry { value: event.previous.clone(), revision: event.previous_revision };
             match event.kind {
-                EventKind::Added => objects.remove(&name),
-                EventKind::Modified | EventKind::Deleted => objects
-                    .insert(name, ObjectEntry { value: event.previous, revision: event.previous_revision }),
+                EventKind::Added => past.remove_entry(&event.key),
+                EventKind::Modified | EventKind::Deleted => past.insert_entry(&event.key, before),
             };
         }
         past.revision = revision.min(self.revision);
         past
+    }
+
+    /// Stores and indexes an object. Returns its earlier version.
+    pub(crate) fn insert_entry(&mut self, key: &Key, entry: ObjectEntry) -> Option<ObjectEntry> {
+        let value = entry.value.clone();
+        let objects = self.objects.entry(key.resource.clone()).or_default();
+        let old = objects.insert((key.namespace.clone(), key.name.clone()), entry);
+        self.by_node.update(key, old.as_ref().map(|old| &*old.value), Some(&value));
+        old
+    }
+
+    /// Removes an object, also from the index.
+    pub(crate) fn remove_entry(&mut self, key: &Key) -> Option<ObjectEntry> {
+        let objects = self.objects.get_mut(&key.resource)?;
+        let old = objects.remove(&(key.namespace.clone(), key.name.clone()))?;
+        if objects.is_empty() {
+            self.objects.remove(&key.resource);
+        }
+        self.by_node.update(key, Some(&old.value), None);
+        Some(old)
     }
 }

@@ -21,7 +21,8 @@ fn keys() -> impl Strategy<Value = Key> {
 }
 
 fn values() -> impl Strategy<Value = Bytes> {
-    vec(any::<u8>(), 0..40).prop_map(Bytes::from)
+    let pod = "(n1|n2)?".prop_map(|node| format!(r#"{{"spec":{{"nodeName":"{node}"}}}}"#).into_bytes());
+    prop_oneof![vec(any::<u8>(), 0..40), pod].prop_map(Bytes::from)
 }
 
 fn operations() -> impl Strategy<Value = Operation> {

@@ -3,10 +3,10 @@
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
-use xebec_state::ObjectEntry;
+use xebec_state::{ObjectEntry, json_scan};
 
 use crate::Target;
-use crate::store::{codec, stored_json};
+use crate::store::codec;
 
 /// The objects that a list or watch asks for.
 pub(crate) struct ObjectFilter {
@@ -65,10 +65,10 @@ impl ObjectFilter {
 
     /// `None` if it depends on a field that only the kind's strategy can compute.
     fn matches_json(&self, json: &[u8]) -> Option<bool> {
-        if !self.labels.is_empty() && !self.labels.matches_labels(stored_json::labels(json)) {
+        if !self.labels.is_empty() && !self.labels.matches_labels(json_scan::labels(json)) {
             return Some(false);
         }
-        self.fields.matches_known(|field| stored_json::plain_text(json, field.split('.')).and_then(non_empty))
+        self.fields.matches_known(|field| json_scan::plain_text(json, field.split('.')).and_then(non_empty))
     }
 }
 

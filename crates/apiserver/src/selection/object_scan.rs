@@ -64,9 +64,11 @@ impl ObjectScan {
 
     fn next_candidates<'a>(&'a mut self, filter: &'a ObjectFilter) -> Vec<ScannedObject<'a>> {
         let after = self.after.as_ref().map(|(namespace, name)| (namespace.as_str(), name.as_str()));
-        let candidates = self
-            .state
-            .list_after(&filter.resource, filter.namespace(), after)
+        let objects: Box<dyn Iterator<Item = _>> = match filter.node() {
+            Some(node) => Box::new(self.state.pods_on(node, after)),
+            None => Box::new(self.state.list_after(&filter.resource, filter.namespace(), after)),
+        };
+        let candidates = objects
             .filter(|(namespace, name, _)| filter.matches_key(namespace, name))
             .map(|(namespace, name, entry)| ScannedObject { namespace, name, entry: entry.clone() });
         let batch = take_batch(candidates, |object| object.entry.value.len());

@@ -1,13 +1,13 @@
-//! Reads and copies stored JSON without building a tree.
+//! Copies stored JSON without building a tree.
 //!
-//! The input is canonical, as the codec writes it: sorted keys and no whitespace. So a lookup skips
-//! values without decoding them, and a copy scans only up to `metadata`. Other input gives
+//! The input is canonical, as the codec writes it, so a copy scans only up to `metadata`. Other input gives
 //! meaningless results, but no panic.
 
 use std::io::Write as _;
 
 use bytes::Bytes;
 use xebec_state::ObjectEntry;
+use xebec_state::json_scan::{find, skip_value, split_key};
 
 /// Whether a copy has `apiVersion` and `kind`. The items in a list of a built-in kind have neither.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,23 +54,6 @@ pub(crate) fn write_partial_object(out: &mut Vec<u8>, entry: &ObjectEntry, api_v
     out.push(b'}');
 }
 
-/// The string at a path. `None` if there is none, or if it has escapes.
-pub(crate) fn plain_text<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<&str> {
-    let (text, _) = split_string(find(json, path)?)?;
-    str::from_utf8(text).ok().filter(|text| !text.contains('\\'))
-}
-
-/// The labels of an object. Valid labels need no escapes.
-pub(crate) fn labels(json: &[u8]) -> impl Iterator<Item = (&str, &str)> {
-    let mut rest = find(json, ["metadata", "labels"]).unwrap_or_default();
-    std::iter::from_fn(move || {
-        let (key, value) = split_key(rest)?;
-        rest = skip_value(value);
-        Some((key, value))
-    })
-    .filter_map(|(key, value)| Some((str::from_utf8(key).ok()?, plain_text(value, [])?)))
-}
-
 /// Appends the key `metadata` and then `json`, which starts with its value.
 fn write_metadata(out: &mut Vec<u8>, json: &[u8], revision: u64) {
     write!(out, r#""metadata":{{"resourceVersion":"{revision}""#).expect("a vector takes all bytes");
@@ -81,60 +64,13 @@ fn write_metadata(out: &mut Vec<u8>, json: &[u8], revision: u64) {
     out.extend_from_slice(members);
 }
 
-/// The input from the value at a path to the end.
-fn find<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<&[u8]> {
-    path.into_iter().try_fold(json, |mut rest, wanted| {
-        loop {
-            let (key, value) = split_key(rest)?;
-            if key == wanted.as_bytes() {
-                return Some(value);
-            }
-            rest = skip_value(value);
-        }
-    })
-}
-
-/// Splits `{"key":…` or `,"key":…` into the key and what follows the colon.
-fn split_key(json: &[u8]) -> Option<(&[u8], &[u8])> {
-    let [b'{' | b',', member @ ..] = json else { return None };
-    let (key, rest) = split_string(member)?;
-    Some((key, rest.strip_prefix(b":")?))
-}
-
-/// Splits `"text"…` into the text, with its escapes, and what follows.
-fn split_string(json: &[u8]) -> Option<(&[u8], &[u8])> {
-    let text = json.strip_prefix(b"\"")?;
-    let mut end = 0;
-    loop {
-        end += memchr::memchr2(b'"', b'\\', text.get(end..)?)?;
-        if text[end] == b'"' {
-            return Some((&text[..end], &text[end + 1..]));
-        }
-        end += 2;
-    }
-}
-
-/// What follows the value that the input starts with.
-fn skip_value(mut json: &[u8]) -> &[u8] {
-    let mut depth = 0_usize;
-    while let [byte, rest @ ..] = json {
-        match byte {
-            b',' | b'}' | b']' if depth == 0 => break,
-            b'{' | b'[' => depth += 1,
-            b'}' | b']' => depth -= 1,
-            _ => {}
-        }
-        json = if *byte == b'"' { split_string(json).unwrap_or_default().1 } else { rest };
-    }
-    json
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::collection::{btree_map, vec};
     use proptest::prelude::*;
     use serde_json::{Value, json};
     use xebec_api::object::Object;
+    use xebec_state::json_scan::{labels, plain_text};
 
     use super::*;
     use crate::store::codec;

@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use slab::Slab;
 use tokio::sync::Notify;
-use xebec_state::{Event, EventKind};
+use xebec_state::{Event, EventKind, json_scan};
 
 use crate::selection::object_filter::ObjectFilter;
-use crate::store::stored_json;
 
 pub(super) type SubscriberId = usize;
 
@@ -112,7 +111,7 @@ fn narrowest_scope(filter: &ObjectFilter) -> WatchScope<'_> {
 /// The scopes that contain an object before or after its change.
 fn scopes(event: &Event) -> impl Iterator<Item = WatchScope<'_>> {
     let pods = [&event.value, &event.previous].into_iter().filter(|_| &*event.key.resource == "pods");
-    let nodes = pods.filter_map(|pod| stored_json::plain_text(pod, ["spec", "nodeName"]));
+    let nodes = pods.filter_map(|pod| json_scan::plain_text(pod, ["spec", "nodeName"]));
     [None, Some(&*event.key.namespace)]
         .into_iter()
         .flat_map(|namespace| {

@@ -1,6 +1,6 @@
 //! An index of the state's objects, updated from changes, so that controllers need not scan the state.
-//! It finds the objects of an owner, the candidates of a selector, the pods of a node, and the
-//! EndpointSlices and Services of a pod.
+//! It finds the objects of an owner, the candidates of a selector, and the EndpointSlices and Services
+//! of a pod.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,8 +20,6 @@ use crate::leader::state_changes::{self, ObjectChange};
 enum IndexKey {
     /// The uid of an owner.
     Owner(String),
-    /// The node that a pod is bound to.
-    Node(String),
     /// A pod that has ended.
     Terminated,
     /// The uid of a pod that an EndpointSlice refers to.
@@ -73,11 +71,6 @@ impl ObjectIndex {
     /// The keys of the objects with this owner.
     pub(crate) fn owned_by(&self, uid: &str) -> impl Iterator<Item = &Key> {
         self.lookup(&IndexKey::Owner(uid.to_owned()))
-    }
-
-    /// The keys of the pods that are bound to this node.
-    pub(crate) fn pods_on(&self, node: &str) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Node(node.to_owned()))
     }
 
     /// The keys of the pods that have ended.
@@ -184,11 +177,7 @@ fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
     index_keys.extend(StorageLink::from_object(resource, object).into_iter().map(IndexKey::Storage));
     index_keys.extend(ObjectLink::from_object(resource, object).into_iter().map(IndexKey::Related));
     match resource {
-        "pods" => {
-            let node = object.text(&["spec", "nodeName"]);
-            index_keys.extend((!node.is_empty()).then(|| IndexKey::Node(node.to_owned())));
-            index_keys.extend(is_terminal(object).then_some(IndexKey::Terminated));
-        }
+        "pods" => index_keys.extend(is_terminal(object).then_some(IndexKey::Terminated)),
         "discovery.k8s.io/endpointslices" => {
             let uids = list(&["endpoints"]).filter_map(|endpoint| text(endpoint.pointer("/targetRef/uid")));
             index_keys.extend(uids.map(IndexKey::Target));
@@ -220,8 +209,8 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn pod(owner: &str, node: &str, deleted: bool) -> ObjectChange {
-        let object = json!({"kind": "Pod", "spec": {"nodeName": node},
+    fn pod(owner: &str, phase: &str, deleted: bool) -> ObjectChange {
+        let object = json!({"kind": "Pod", "status": {"phase": phase},
             "metadata": {"namespace": "default", "name": "a", "ownerReferences": [{"uid": owner}]}});
         let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
         ObjectChange { resource: "pods".into(), deleted, object }
@@ -235,11 +224,11 @@ mod tests {
     #[test]
     fn index_follows_changes_and_deletions() {
         let mut index = ObjectIndex::default();
-        index.apply_change(&pod("u1", "", false));
+        index.apply_change(&pod("u1", "Running", false));
         assert_eq!(summary(&index), r#"Owner("u1"): 1 of 1"#);
-        index.apply_change(&pod("u2", "n1", false));
-        assert_eq!(summary(&index), r#"Owner("u2"): 1, Node("n1"): 1 of 1"#);
-        index.apply_change(&pod("u2", "n1", true));
+        index.apply_change(&pod("u2", "Failed", false));
+        assert_eq!(summary(&index), r#"Owner("u2"): 1, Terminated: 1 of 1"#);
+        index.apply_change(&pod("u2", "Failed", true));
         assert_eq!(summary(&index), " of 0");
     }
 

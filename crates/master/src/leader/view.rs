@@ -69,7 +69,10 @@ impl ClusterView for StateView {
     }
 
     fn pods_on(&self, node: &str) -> Vec<Object> {
-        self.index.pods_on(node).filter_map(|key| self.read(key)).collect()
+        self.state
+            .pods_on(node, None)
+            .filter_map(|(_, _, entry)| state_changes::object_from_entry(entry))
+            .collect()
     }
 
     fn count_terminated_pods(&self) -> usize {

@@ -1,0 +1,91 @@
+//! Finds the pods of a node, so that an agent's list or access check does not visit all pods.
+//!
+//! The index follows from the objects. It is not hashed, stored or sent.
+
+use std::ops::Bound;
+use std::sync::Arc;
+
+use imbl::OrdSet;
+
+use crate::{Key, ObjectEntry, State, json_scan};
+
+const PODS: &str = "pods";
+
+/// Node, namespace and name.
+type BoundPod = [Arc<str>; 3];
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct NodeIndex(OrdSet<BoundPod>);
+
+impl NodeIndex {
+    /// Follows the change of an object from one value to another.
+    pub(crate) fn update(&mut self, key: &Key, old: Option<&[u8]>, new: Option<&[u8]>) {
+        if &*key.resource != PODS {
+            return;
+        }
+        let (before, after) = (old.and_then(node_name), new.and_then(node_name));
+        if before == after {
+            return;
+        }
+        let on = |node: &str| [node.into(), key.namespace.clone(), key.name.clone()];
+        if let Some(node) = before {
+            self.0.remove(&on(node));
+        }
+        if let Some(node) = after {
+            self.0.insert(on(node));
+        }
+    }
+}
+
+fn node_name(pod: &[u8]) -> Option<&str> {
+    json_scan::plain_text(pod, ["spec", "nodeName"]).filter(|name| !name.is_empty())
+}
+
+impl State {
+    /// The pods that are bound to a node, ordered by namespace and name. Begins after the pod `after`.
+    pub fn pods_on<'a>(
+        &'a self,
+        node: &'a str,
+        after: Option<(&str, &str)>,
+    ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
+        let from = match after {
+            Some((namespace, name)) => Bound::Excluded([node, namespace, name].map(Arc::from)),
+            None => Bound::Included([node, "", ""].map(Arc::from)),
+        };
+        let (bound, pods) =
+            (self.by_node.0.range::<_, BoundPod>((from, Bound::Unbounded)), self.objects.get(PODS));
+        bound.take_while(move |[found, ..]| **found == *node).filter_map(move |[_, namespace, name]| {
+            Some((namespace, name, pods?.get(&(namespace.clone(), name.clone()))?))
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::tests::{replica, transactions};
+
+    fn assert_agrees_with_a_scan(state: &State) {
+        for node in ["n1", "n2"] {
+            let scan = || state.list(PODS, None).filter(|(.., pod)| node_name(&pod.value) == Some(node));
+            assert!(state.pods_on(node, None).eq(scan()));
+            let later = scan().filter(|(namespace, name, _)| (&***namespace, &***name) > ("a", "y"));
+            assert!(state.pods_on(node, Some(("a", "y"))).eq(later));
+        }
+        let bound = state.list(PODS, None).filter_map(|(.., pod)| node_name(&pod.value));
+        assert_eq!(state.by_node.0.len(), bound.count());
+    }
+
+    proptest! {
+        #[test]
+        fn the_index_follows_writes_reverts_and_restores(history in transactions(), revision in 0..40_u64) {
+            let state = replica(&history);
+            assert_agrees_with_a_scan(&state);
+            assert_agrees_with_a_scan(&state.renumbered_after(100));
+            let events = state.events_after(PODS, revision).expect("small histories stay in the ring");
+            assert_agrees_with_a_scan(&state.reverted(events.iter(), revision));
+        }
+    }
+}
