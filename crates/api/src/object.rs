@@ -1,6 +1,8 @@
 //! [`Object`]: a Kubernetes object as a JSON map that keeps all fields, including unknown ones.
 //! Keys are sorted, so equal objects have equal bytes.
 
+use std::sync::Arc;
+
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
@@ -10,9 +12,9 @@ pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// A Kubernetes object, with cheap accessors for `metadata`. Use [`Object::typed`] for the other fields
-/// of a kind.
+/// of a kind. Clones share the map until one of them changes it.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct Object(Map<String, Value>);
+pub struct Object(Arc<Map<String, Value>>);
 
 /// Why decoding an object failed.
 #[derive(Debug, thiserror::Error)]
@@ -34,7 +36,7 @@ impl Object {
     /// Creates an object from a map.
     #[must_use]
     pub fn from_map(map: Map<String, Value>) -> Self {
-        Self(map)
+        Self(Arc::new(map))
     }
 
     /// Parses JSON.
@@ -42,13 +44,13 @@ impl Object {
     /// # Errors
     /// [`ObjectError::NotAnObject`].
     pub fn from_json(json: &[u8]) -> Result<Self, ObjectError> {
-        serde_json::from_slice(json).map(Self).map_err(ObjectError::NotAnObject)
+        serde_json::from_slice(json).map(Self::from_map).map_err(ObjectError::NotAnObject)
     }
 
     /// Converts a `k8s-openapi` value, which includes its kind and version.
     pub fn from_typed<T: Serialize>(value: &T) -> Self {
         match serde_json::to_value(value) {
-            Ok(Value::Object(map)) => Self(map),
+            Ok(Value::Object(map)) => Self::from_map(map),
             other => unreachable!("a Kubernetes type serializes to a map: {other:?}"),
         }
     }
@@ -56,7 +58,7 @@ impl Object {
     /// Encodes canonical JSON: sorted keys and no whitespace.
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
-        serde_json::to_vec(&self.0).expect("a map of JSON values always serializes")
+        serde_json::to_vec(self.as_map()).expect("a map of JSON values always serializes")
     }
 
     /// Decodes the whole object as a `k8s-openapi` type.
@@ -64,8 +66,9 @@ impl Object {
     /// # Errors
     /// [`ObjectError::WrongType`] with the path of the field.
     pub fn typed<T: DeserializeOwned>(&self) -> Result<T, ObjectError> {
-        serde_path_to_error::deserialize(Value::Object(self.0.clone())).map_err(|error| {
-            ObjectError::WrongType { field: error.path().to_string(), message: error.inner().to_string() }
+        serde_path_to_error::deserialize(self.clone().into_value()).map_err(|error| ObjectError::WrongType {
+            field: error.path().to_string(),
+            message: error.inner().to_string(),
         })
     }
 
@@ -77,13 +80,13 @@ impl Object {
 
     /// The underlying map, mutable.
     pub fn as_map_mut(&mut self) -> &mut Map<String, Value> {
-        &mut self.0
+        Arc::make_mut(&mut self.0)
     }
 
     /// Converts the object to a JSON value.
     #[must_use]
     pub fn into_value(self) -> Value {
-        Value::Object(self.0)
+        Value::Object(Arc::unwrap_or_clone(self.0))
     }
 
     /// The value at a path of keys, such as `["spec", "replicas"]`.
@@ -106,7 +109,7 @@ impl Object {
     /// If the path is empty.
     pub fn set(&mut self, path: &[&str], value: impl Into<Value>) {
         let (last, parents) = path.split_last().expect("a path has at least one key");
-        let mut map = &mut self.0;
+        let mut map = self.as_map_mut();
         for key in parents {
             let slot = map.entry(*key).or_insert_with(|| Value::Object(Map::new()));
             if !slot.is_object() {
@@ -120,7 +123,9 @@ impl Object {
     /// Removes the value at a path.
     pub fn remove(&mut self, path: &[&str]) -> Option<Value> {
         let (last, parents) = path.split_last()?;
-        let mut map = &mut self.0;
+        // A shared map is copied only if there is something to remove.
+        self.get(path)?;
+        let mut map = self.as_map_mut();
         for key in parents {
             map = map.get_mut(*key)?.as_object_mut()?;
         }

@@ -19,6 +19,7 @@ mod events;
 mod execute;
 mod hash_check;
 mod metric_fetches;
+mod object_cache;
 mod object_index;
 mod queue_metrics;
 mod scheduler_metrics;
@@ -41,6 +42,7 @@ use xebec_controllers::ClusterSettings;
 use xebec_raft::Leadership;
 
 use crate::leader::event_aggregator::EventAggregator;
+use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
 use crate::master::MasterContext;
@@ -85,6 +87,7 @@ pub(crate) struct LeaderTerm {
     /// Monotonic, like the times of the nodes' heartbeats.
     pub(crate) since: Instant,
     pub(crate) context: Arc<LeaderContext>,
+    pub(crate) objects: Arc<ObjectCache>,
     pub(crate) event_aggregator: Arc<EventAggregator>,
     pub(crate) queue_metrics: QueueMetrics,
     pub(crate) scheduler_metrics: Arc<SchedulerMetrics>,
@@ -162,6 +165,7 @@ pub(crate) async fn lead(
             number: term,
             since: Instant::now(),
             context: context.clone(),
+            objects: Arc::default(),
             event_aggregator: Arc::default(),
             queue_metrics: queue_metrics.clone(),
             scheduler_metrics: scheduler_metrics.clone(),

@@ -119,7 +119,7 @@ impl ControllerDriver {
             return;
         }
         self.view.kinds = self.view.term.context.api.kinds(&state);
-        match state_changes::changes_since(&self.view.state, &state) {
+        match state_changes::changes_since(&self.view.state, &state, &self.view.term.objects) {
             StateChanges::Changes(changes) => {
                 for change in &changes {
                     self.view.index.apply_change(change);

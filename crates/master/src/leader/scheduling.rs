@@ -94,7 +94,7 @@ impl Scheduler {
     fn refresh(&mut self, state: Arc<State>) {
         let earlier = std::mem::replace(&mut self.state, state.clone());
         for resource in SchedulingCache::resources() {
-            for change in state_changes::latest_changes(&earlier, &state, resource) {
+            for change in state_changes::latest_changes(&earlier, &state, resource, &self.term.objects) {
                 if change.deleted || !self.writes.is_changing(resource, &change.object) {
                     self.apply(resource, &change.object, change.deleted);
                 }
@@ -112,7 +112,7 @@ impl Scheduler {
     /// Replaces what the cache has assumed about a decision by what is stored.
     fn finish(&mut self, report: &WriteReport) {
         for key in changed_objects(&report.decision) {
-            if let Some(object) = read(&self.state, &key) {
+            if let Some(object) = self.state.get(&key).and_then(|entry| self.term.objects.read(entry)) {
                 self.apply(&key.resource, &object, false);
             }
         }

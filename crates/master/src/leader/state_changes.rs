@@ -6,6 +6,8 @@ use std::sync::Arc;
 use xebec_api::object::Object;
 use xebec_state::{Event, EventKind, ObjectEntry, State};
 
+use crate::leader::object_cache::ObjectCache;
+
 /// The prefix of internal resources, which are not API objects.
 const INTERNAL_PREFIX: &str = "xebec/";
 
@@ -31,36 +33,41 @@ pub(crate) enum StateChanges {
 ///
 /// If the events of a resource are gone, only the last change of each of its objects appears. A loop that lags
 /// behind a burst thus catches up without reading everything again.
-pub(crate) fn changes_since(earlier: &State, state: &State) -> StateChanges {
+pub(crate) fn changes_since(earlier: &State, state: &State, cache: &ObjectCache) -> StateChanges {
     let Ok(resources) = state.changed_resources(earlier.revision()) else { return StateChanges::Resync };
     let (mut events, mut changes) = (Vec::new(), Vec::new());
     for resource in resources.filter(|resource| !resource.starts_with(INTERNAL_PREFIX)) {
-        match state.events_after(resource, earlier.revision()) {
+        match state.events(resource, earlier.revision()) {
             Ok(more) => events.extend(more),
-            Err(_) => changes.extend(compare_states(earlier, state, resource)),
+            Err(_) => changes.extend(compare_states(earlier, state, resource, cache)),
         }
     }
     events.sort_by_key(|event| event.revision);
-    changes.extend(events.into_iter().filter_map(object_change));
+    changes.extend(events.into_iter().filter_map(|event| object_change(event, cache)));
     StateChanges::Changes(changes)
 }
 
 /// The newest version of each object of a resource that differs between two states. An object that was
 /// deleted and created again may appear only as the new one.
-pub(crate) fn latest_changes(earlier: &State, state: &State, resource: &str) -> Vec<ObjectChange> {
+pub(crate) fn latest_changes(
+    earlier: &State,
+    state: &State,
+    resource: &str,
+    cache: &ObjectCache,
+) -> Vec<ObjectChange> {
     if state.changed_at(resource) <= earlier.revision() {
         return Vec::new();
     }
     let events = state.events(resource, earlier.revision()).ok().filter(|_| earlier.revision() > 0);
-    let Some(events) = events else { return compare_states(earlier, state, resource) };
+    let Some(events) = events else { return compare_states(earlier, state, resource, cache) };
     let latest: BTreeMap<_, _> = events.map(|event| (&event.key, event)).collect();
-    latest.into_values().cloned().filter_map(object_change).collect()
+    latest.into_values().filter_map(|event| object_change(event, cache)).collect()
 }
 
 /// Finds the changes of a resource when its events are gone. Decodes only the objects that differ.
-fn compare_states(earlier: &State, state: &State, resource: &str) -> Vec<ObjectChange> {
+fn compare_states(earlier: &State, state: &State, resource: &str, cache: &ObjectCache) -> Vec<ObjectChange> {
     let change = |entry: &ObjectEntry, deleted| {
-        Some(ObjectChange { resource: resource.into(), deleted, object: object_from_entry(entry)? })
+        Some(ObjectChange { resource: resource.into(), deleted, object: cache.read(entry)? })
     };
     let (mut before, mut changes) = (earlier.list(resource, None).peekable(), Vec::new());
     for (namespace, name, entry) in state.list(resource, None) {
@@ -80,21 +87,18 @@ fn compare_states(earlier: &State, state: &State, resource: &str) -> Vec<ObjectC
     changes
 }
 
-fn object_change(event: Event) -> Option<ObjectChange> {
+fn object_change(event: &Event, cache: &ObjectCache) -> Option<ObjectChange> {
     Some(ObjectChange {
-        object: parse_object(&event.value, event.revision)?,
-        resource: event.key.resource,
+        object: cache.read_event(event)?,
+        resource: event.key.resource.clone(),
         deleted: event.kind == EventKind::Deleted,
     })
 }
 
 /// The API object of a store entry, with its resourceVersion.
 pub(crate) fn object_from_entry(entry: &ObjectEntry) -> Option<Object> {
-    parse_object(&entry.value, entry.revision)
-}
-
-fn parse_object(value: &[u8], revision: u64) -> Option<Object> {
-    match Object::from_json(value) {
+    let revision = entry.revision;
+    match Object::from_json(&entry.value) {
         Ok(mut object) => {
             object.set(&["metadata", "resourceVersion"], revision.to_string());
             Some(object)

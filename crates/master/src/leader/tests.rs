@@ -48,6 +48,7 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
         number: 1,
         since: Instant::now(),
         context: leader_context(api),
+        objects: Arc::default(),
         event_aggregator: Arc::default(),
         queue_metrics: QueueMetrics::new(&mut Registry::default()),
         scheduler_metrics: Arc::new(SchedulerMetrics::new(&mut Registry::default())),

@@ -12,7 +12,6 @@ use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, State};
 
 use crate::leader::object_index::ObjectIndex;
-use crate::leader::state_changes;
 use crate::leader::{LeaderTerm, time_before};
 
 /// A state together with its index.
@@ -32,7 +31,7 @@ pub(crate) struct StateView {
 
 impl StateView {
     fn read(&self, key: &Key) -> Option<Object> {
-        self.state.get(key).and_then(state_changes::object_from_entry)
+        self.state.get(key).and_then(|entry| self.term.objects.read(entry))
     }
 }
 
@@ -44,7 +43,7 @@ impl ClusterView for StateView {
     fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object> {
         self.state
             .list(resource, namespace)
-            .filter_map(|(_, _, entry)| state_changes::object_from_entry(entry))
+            .filter_map(|(_, _, entry)| self.term.objects.read(entry))
             .collect()
     }
 
@@ -69,10 +68,7 @@ impl ClusterView for StateView {
     }
 
     fn pods_on(&self, node: &str) -> Vec<Object> {
-        self.state
-            .pods_on(node, None)
-            .filter_map(|(_, _, entry)| state_changes::object_from_entry(entry))
-            .collect()
+        self.state.pods_on(node, None).filter_map(|(_, _, entry)| self.term.objects.read(entry)).collect()
     }
 
     fn count_terminated_pods(&self) -> usize {
