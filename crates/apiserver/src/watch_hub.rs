@@ -5,12 +5,13 @@
 //!                               └─► subscribers ─── wakes if concerned ──▲
 //! ```
 //!
-//! One task reads each event once. A watcher has a position and no queue, so a slow one costs no
-//! memory. One that no event concerns has no position either: it neither runs nor expires.
+//! One task reads each event once. A watcher has a position or a few revisions, and no queue of events, so a
+//! slow one costs no memory. One that no event concerns has neither: it does not run and does not expire.
 
 mod event_history;
 pub(crate) mod shared_results;
 mod subscribers;
+mod unread_events;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -24,6 +25,7 @@ use xebec_state::{Compacted, Event, State};
 use self::event_history::EventHistory;
 use self::shared_results::ResultRegistry;
 use self::subscribers::{SubscriberId, Subscribers};
+use self::unread_events::UnreadEvents;
 use crate::Store;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::take_batch;
@@ -112,14 +114,19 @@ impl Subscription {
     pub(crate) fn read(&self) -> FeedItem {
         let EventFeed { state, history, subscribers } = &mut *self.feed.lock();
         let subscriber = subscribers.get_mut(self.id);
-        let Some(position) = subscriber.position else { return FeedItem::CaughtUp(state.clone()) };
+        let Some(position) = subscriber.unread.position() else { return FeedItem::CaughtUp(state.clone()) };
         let resource = &subscriber.filter.resource;
-        let events = match history.events_after(state, resource, position) {
-            Ok(events) => take_batch(events, |event| event.value.len().max(event.previous.len())),
-            Err(Compacted { floor }) => return FeedItem::Expired { position, floor },
+        let after = |revision| history.events_after(state, resource, revision);
+        let events = match (after(position), &subscriber.unread) {
+            (Err(Compacted { floor }), _) => return FeedItem::Expired { position, floor },
+            (Ok(_), UnreadEvents::Listed(revisions)) => {
+                Box::new(revisions.iter().filter_map(|revision| after(revision - 1).ok()?.next()))
+            }
+            (Ok(all), _) => all,
         };
-        let last = events.last().map(|event| event.revision);
-        subscriber.position = last.filter(|last| *last < state.changed_at(resource));
+        let events = take_batch(events, |event| event.value.len().max(event.previous.len()));
+        let read = events.last().map_or(u64::MAX, |event| event.revision);
+        subscriber.unread.mark_read(read, state.changed_at(resource));
         FeedItem::Events(events)
     }
 

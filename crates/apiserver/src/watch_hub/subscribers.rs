@@ -9,6 +9,7 @@ use slab::Slab;
 use tokio::sync::Notify;
 use xebec_state::{Event, EventKind, json_scan};
 
+use super::unread_events::UnreadEvents;
 use crate::selection::object_filter::ObjectFilter;
 
 pub(super) type SubscriberId = usize;
@@ -16,8 +17,7 @@ pub(super) type SubscriberId = usize;
 /// An open watch.
 pub(super) struct Subscriber {
     pub(super) filter: Arc<ObjectFilter>,
-    /// The revision after which it must read. `None` if no unread event concerns it.
-    pub(super) position: Option<u64>,
+    pub(super) unread: UnreadEvents,
     wakeup: Arc<Notify>,
 }
 
@@ -48,7 +48,7 @@ impl Subscribers {
         after: u64,
     ) -> SubscriberId {
         let hash = self.scope_hash(&filter.resource, narrowest_scope(&filter));
-        let id = self.all.insert(Subscriber { filter, position: Some(after), wakeup });
+        let id = self.all.insert(Subscriber { filter, unread: UnreadEvents::After(after), wakeup });
         self.index.insert((hash, id));
         id
     }
@@ -66,27 +66,31 @@ impl Subscribers {
         self.all.iter().map(|(_, subscriber)| &subscriber.filter)
     }
 
-    /// Makes the idle watchers that an event may concern read from there.
+    /// Gives an event to the watchers that it may concern, and wakes the idle ones.
     pub(super) fn wake_concerned(&mut self, event: &Event) {
         for scope in scopes(event) {
+            let is_narrow = !matches!(scope, WatchScope::Namespace(_));
             let hash = self.scope_hash(&event.key.resource, scope);
             for (_, id) in self.index.range((hash, 0)..=(hash, SubscriberId::MAX)) {
-                let subscriber = &mut self.all[*id];
-                if subscriber.position.is_none() && may_concern(event, &subscriber.filter) {
-                    subscriber.position = Some(event.revision - 1);
-                    self.wakeups.push(subscriber.wakeup.clone());
+                let Subscriber { filter, unread, wakeup } = &mut self.all[*id];
+                if matches!(unread, UnreadEvents::After(_)) || !may_concern(event, filter) {
+                    continue;
                 }
+                if unread.position().is_none() {
+                    self.wakeups.push(wakeup.clone());
+                }
+                if is_narrow { unread.add(event.revision) } else { unread.add_all_after(event.revision - 1) }
             }
         }
     }
 
-    /// Makes the idle watchers with a matching filter read after a revision.
+    /// Makes the watchers with a matching filter read all events after a revision.
     pub(super) fn wake_matching(&mut self, after: u64, matches: impl Fn(&ObjectFilter) -> bool) {
-        for (_, subscriber) in &mut self.all {
-            if subscriber.position.is_none() && matches(&subscriber.filter) {
-                subscriber.position = Some(after);
+        for (_, subscriber) in self.all.iter_mut().filter(|(_, subscriber)| matches(&subscriber.filter)) {
+            if subscriber.unread.position().is_none() {
                 self.wakeups.push(subscriber.wakeup.clone());
             }
+            subscriber.unread.add_all_after(after);
         }
     }
 

@@ -93,6 +93,19 @@ async fn a_write_wakes_only_the_watchers_that_it_concerns() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_watcher_of_a_node_skips_the_events_of_other_nodes() {
+    let fixture = HubFixture::new();
+    let watch = fixture.idle_watch(["", "", "spec.nodeName=n1"]);
+    let pod = |node: &str| json!({"spec": {"nodeName": node}}).to_string();
+    // The pod's move to the other node concerns the watcher too. Far behind, it reads everything.
+    for (own_events, expected) in [(1, 2), (100, 101), (200, 700)] {
+        fixture.put("pods", pod("n1"), own_events).await;
+        fixture.put("pods", pod("n2"), 500).await;
+        assert_eq!(unread(&watch), Some(expected));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn events_for_many_watchers_gather_after_the_first() {
     let fixture = HubFixture::new();
     let watches: Vec<_> = (0..200).map(|_| fixture.idle_watch([""; 3])).collect();
