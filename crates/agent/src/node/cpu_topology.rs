@@ -50,7 +50,7 @@ fn parse_cpus(list: &str) -> Option<CpuSet> {
     Some(ranges?.into_iter().flatten().collect())
 }
 
-/// The online CPUs of a host.
+/// The CPUs that a node's pods may use.
 #[derive(Clone, Debug)]
 pub(crate) struct CpuTopology {
     /// The CPUs that share a socket and a NUMA node.
@@ -60,15 +60,17 @@ pub(crate) struct CpuTopology {
 }
 
 impl CpuTopology {
-    /// Reads the topology. A CPU that the kernel does not describe counts as a core of its own.
-    pub(crate) fn read(sysfs: &Path) -> Self {
+    /// Reads the topology of the CPUs in `cpuset`, or else of all online ones. A CPU that the kernel does not
+    /// describe counts as a core of its own.
+    pub(crate) fn read(sysfs: &Path, cpuset: Option<&str>) -> Self {
         let folder = sysfs.join("devices/system/cpu");
         let read = |file: &str| fs::read_to_string(folder.join(file)).unwrap_or_default();
-        let online = parse_cpus(&read("online")).unwrap_or_else(|| {
-            (0..).take(std::thread::available_parallelism().map_or(1, usize::from)).collect()
-        });
+        let usable =
+            cpuset.and_then(parse_cpus).or_else(|| parse_cpus(&read("online"))).unwrap_or_else(|| {
+                (0..).take(std::thread::available_parallelism().map_or(1, usize::from)).collect()
+            });
         let (mut groups, mut cores) = (BTreeMap::<_, CpuSet>::new(), BTreeMap::<_, CpuSet>::new());
-        for cpu in online {
+        for cpu in usable {
             let socket = read(&format!("cpu{cpu}/topology/physical_package_id"));
             groups.entry((numa_node(&folder.join(format!("cpu{cpu}"))), socket)).or_default().insert(cpu);
             let threads = parse_cpus(&read(&format!("cpu{cpu}/topology/thread_siblings_list")));
@@ -120,7 +122,7 @@ mod tests {
     fn choice_keeps_cores_and_sockets_together() {
         let dir = tempfile::tempdir().expect("a folder");
         fake_sysfs::write_cpus(dir.path());
-        let topology = CpuTopology::read(dir.path());
+        let topology = CpuTopology::read(dir.path(), None);
         for (free, count, expected) in [
             ("0-7", 1, "0"),
             ("0-7", 2, "0,4"),
@@ -141,6 +143,6 @@ mod tests {
 
     #[test]
     fn host_without_a_description_has_cpus() {
-        assert!(CpuTopology::read(Path::new("/nowhere")).cpus().contains(&0));
+        assert!(CpuTopology::read(Path::new("/nowhere"), None).cpus().contains(&0));
     }
 }

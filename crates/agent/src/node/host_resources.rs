@@ -27,6 +27,8 @@ pub(crate) struct HostMonitor {
     levels: Arc<dyn Fn() -> HostResources + Send + Sync>,
     /// Where the kernel describes the CPUs and the huge pages.
     pub(crate) sysfs: Arc<Path>,
+    /// The CPUs of the node's cgroup, as a list of the kernel. In a container, they may be only some of the host's.
+    pub(crate) cpuset: Option<Arc<str>>,
 }
 
 impl HostMonitor {
@@ -37,7 +39,7 @@ impl HostMonitor {
     }
 
     pub(crate) fn new(resources: impl Fn() -> HostResources + Send + Sync + 'static) -> Self {
-        Self { levels: Arc::new(resources), sysfs: Path::new("/sys").into() }
+        Self { levels: Arc::new(resources), sysfs: Path::new("/sys").into(), cpuset: None }
     }
 
     /// Counts memory as available only if the pods may also use it within their common limit.
@@ -46,15 +48,15 @@ impl HostMonitor {
         limit_bytes: u64,
         used_bytes: impl Fn() -> u64 + Send + Sync + 'static,
     ) -> Self {
-        let sysfs = self.sysfs.clone();
+        let unlimited = self.levels;
         let levels = Arc::new(move || {
-            let mut resources = self.measure();
+            let mut resources = unlimited();
             if let Some(memory) = resources.get_mut(&EvictionSignal::Memory) {
                 memory.available = memory.available.min(limit_bytes.saturating_sub(used_bytes()));
             }
             resources
         });
-        Self { levels, sysfs }
+        Self { levels, ..self }
     }
 
     /// The current levels.

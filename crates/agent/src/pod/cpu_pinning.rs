@@ -55,7 +55,8 @@ impl CpuPinning {
             return None;
         }
         let state_file = config.data_dir.join(STATE_FILE);
-        let (topology, reserved) = (CpuTopology::read(&host.sysfs), config.system_reserved.whole_cpus());
+        let topology = CpuTopology::read(&host.sysfs, host.cpuset.as_deref());
+        let reserved = config.system_reserved.whole_cpus();
         let assignments = CpuAssignments::new(topology, reserved, load(&state_file));
         let state = Mutex::new(PinningState { assignments, applied: BTreeMap::new() });
         Some(Arc::new(Self { runtime: runtime.clone(), pods: pods.clone(), state_file, state }))

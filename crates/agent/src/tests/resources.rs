@@ -66,6 +66,17 @@ async fn exclusive_cpus_leave_the_shared_ones_and_outlast_the_agent() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn containers_get_only_the_cpus_of_the_nodes_cgroup() {
+    let mut cluster = start_with_static_policy().await;
+    cluster.host.cpuset = Some("2-3,6-7\n".into());
+    cluster.restart().await;
+    let shared = run_pod(&cluster, "shared", guaranteed("500m")).await;
+    let pinned = run_pod(&cluster, "pinned", guaranteed("2")).await;
+    assert_eq!([&pinned, &shared].map(|uid| cpus(&cluster, uid)), ["3,7", "2,6"]);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn container_waits_for_its_exclusive_cpus() {
     let cluster = start_with_static_policy().await;
     run_pod(&cluster, "first", guaranteed("6")).await;

@@ -38,7 +38,7 @@ pub(super) struct TestCluster {
     pub(super) services: Arc<Cache>,
     client: Client,
     clock: Clock,
-    host: HostMonitor,
+    pub(super) host: HostMonitor,
     /// The resource levels of the fake host.
     resources: Arc<Mutex<HostResources>>,
     pod_tasks: PodTasks,

@@ -1,4 +1,4 @@
-//! The cgroup that contains all pods of a node: their common CPU weight and memory limit.
+//! The cgroup that contains all pods of a node: their common CPU weight, memory limit and CPU set.
 
 use std::fs;
 use std::io;
@@ -37,6 +37,16 @@ impl NodeCgroup {
         self.hierarchies.usage(&self.path).map_or(0, |usage| usage.working_set_bytes)
     }
 
+    /// The CPUs that the pods may use, as a list of the kernel. `None` without the controller `cpuset`.
+    pub fn cpuset(&self) -> Option<String> {
+        let file = if self.hierarchies.unified() { "cpuset.cpus.effective" } else { "cpuset.effective_cpus" };
+        // A cgroup that is missing, or still empty on v1, gets the CPUs of its parent.
+        Path::new(&self.path).ancestors().find_map(|path| {
+            let folder = self.hierarchies.controller_folder("cpuset", path.to_str()?)?;
+            fs::read_to_string(folder.join(file)).ok().filter(|cpus| !cpus.trim().is_empty())
+        })
+    }
+
     /// Creates the cgroup and sets its limits. Returns a warning for each step that fails.
     pub(crate) fn apply(&self, limits: NodeLimits) -> Vec<String> {
         let mut warnings = Vec::new();
@@ -73,4 +83,30 @@ fn vacate_root(root: &Path) -> io::Result<()> {
         return Ok(());
     }
     move_processes(&root.join(INIT_CGROUP), || processes_in(root))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cgroup::CgroupHierarchy;
+
+    #[test]
+    fn cpuset_is_that_of_the_nearest_cgroup_that_has_one() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let (controllers, root) = (vec!["cpuset".to_owned()], dir.path().to_owned());
+        let hierarchy = CgroupHierarchy { controllers, root, _mount: None };
+        fs::create_dir(dir.path().join("xebec")).expect("a folder");
+        for (hierarchies, file) in [
+            (CgroupHierarchies::Unified(hierarchy.clone()), "cpuset.cpus.effective"),
+            (CgroupHierarchies::Legacy(vec![hierarchy]), "cpuset.effective_cpus"),
+        ] {
+            let node = NodeCgroup { hierarchies, path: "/xebec/n1".to_owned() };
+            assert_eq!(node.cpuset(), None);
+            for (folder, cpus, expected) in [("", "2-5", "2-5"), ("xebec", "\n", "2-5"), ("xebec", "3", "3")]
+            {
+                fs::write(dir.path().join(folder).join(file), cpus).expect("written");
+                assert_eq!(node.cpuset().as_deref(), Some(expected));
+            }
+        }
+    }
 }

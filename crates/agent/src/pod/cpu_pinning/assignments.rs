@@ -24,7 +24,7 @@ pub(super) struct CpuAssignments {
 }
 
 impl CpuAssignments {
-    /// Continues with the assignments of an earlier agent, unless their CPUs are now offline or reserved.
+    /// Continues with the assignments of an earlier agent, unless their CPUs are now gone or reserved.
     pub(super) fn new(topology: CpuTopology, reserved: usize, mut pods: BTreeMap<String, PodCpus>) -> Self {
         let all = topology.cpus();
         let assignable = &all - &topology.choose(&all, reserved);
@@ -116,7 +116,7 @@ mod tests {
     fn assignments(stored: BTreeMap<String, PodCpus>) -> CpuAssignments {
         let dir = tempfile::tempdir().expect("a folder");
         fake_sysfs::write_cpus(dir.path());
-        CpuAssignments::new(CpuTopology::read(dir.path()), 1, stored)
+        CpuAssignments::new(CpuTopology::read(dir.path(), None), 1, stored)
     }
 
     fn container(name: &str, cpu: &str) -> Value {
