@@ -43,16 +43,40 @@ pub(crate) fn explain(facts: &ClusterFacts, job: &Object) -> Explanation {
 }
 
 fn explain_failure(facts: &ClusterFacts, job: &Object, failed: &Value) -> Explanation {
-    let (reason, message) = (text(failed, "/reason"), inline_message(text(failed, "/message")));
-    let cause = if message.is_empty() { reason } else { &message };
-    let failure = Explanation::unhealthy(job, format!("{} has failed: {cause}.", kind_and_name(job)));
-    if reason == "DeadlineExceeded" {
-        return failure
-            .fix("Recreate it with a higher activeDeadlineSeconds, or make its pods finish sooner.");
+    let failure = Explanation::unhealthy(job, format!("{} {}.", kind_and_name(job), outcome(job, failed)));
+    // A failure policy names the pod that matched it.
+    let is_named = |pod: &&Object| text(failed, "/message").contains(&format!("/{} ", pod.name()));
+    let pod = facts.owned("Pod", job).into_iter().find(is_named).or_else(|| newest_failed_pod(facts, job));
+    // The Job itself has stopped the pods that are being deleted.
+    if let Some(pod) = pod.filter(|pod| !pod.is_terminating()) {
+        let mut cause = pod::explain(facts, pod);
+        let failure = failure.append_clause(cause.reasons.remove(0).trim_end_matches('.')).merge(cause);
+        return failure.fix("Then recreate the Job, because a failed one is not retried.");
     }
-    match newest_failed_pod(facts, job) {
-        Some(pod) => failure.caused_by(pod::explain(facts, pod)),
-        None => failure.fix("Correct its template and recreate it, because a failed Job is not retried."),
+    let restarts_in_place = job.text(&["spec", "template", "spec", "restartPolicy"]) == "OnFailure";
+    match text(failed, "/reason") {
+        "DeadlineExceeded" => failure.fix("Recreate it with a higher one, or make its pods finish sooner."),
+        "BackoffLimitExceeded" if restarts_in_place => failure
+            .append_clause("a container kept failing, and its pod was deleted with its log")
+            .fix("To see the error, recreate the Job with restartPolicy: Never, which keeps failed pods."),
+        _ => failure.fix("Correct its template and recreate it, because a failed Job is not retried."),
+    }
+}
+
+/// The limit at which a Job has failed, as a predicate.
+fn outcome(job: &Object, failed: &Value) -> String {
+    let limit = |field: &str| match job.get(&["spec", field]) {
+        Some(value) => format!("has failed at its {field} of {value}"),
+        None => format!("has failed at its {field}"),
+    };
+    match (text(failed, "/reason"), inline_message(text(failed, "/message"))) {
+        ("BackoffLimitExceeded", _) => limit("backoffLimit"),
+        ("DeadlineExceeded", _) => limit("activeDeadlineSeconds"),
+        ("PodFailurePolicy", _) => "has failed by its podFailurePolicy".to_owned(),
+        ("FailedIndexes" | "MaxFailedIndexesExceeded", _) => {
+            format!("has failed (failed indexes: {})", job.text(&["status", "failedIndexes"]))
+        }
+        (reason, message) => format!("has failed ({})", if message.is_empty() { reason } else { &message }),
     }
 }
 

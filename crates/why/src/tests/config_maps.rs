@@ -51,7 +51,7 @@ fn other_kinds() {
         json!([{"type": "Failed", "status": "True", "reason": "BackoffLimitExceeded", "message": ""}]);
     Situation::default()
         .with(job(failed))
-        .check("Job/sum", &expect!["Job sum has failed: BackoffLimitExceeded; correct its template and recreate it, because a failed Job is not retried."]);
+        .check("Job/sum", &expect!["Job sum has failed at its backoffLimit; correct its template and recreate it, because a failed Job is not retried."]);
     Situation::default().with(job(json!([]))).check(
         "Job/sum",
         &expect!["Job sum runs no pod yet; check again in a moment, and if nothing changes, run `xctl cluster status` to verify that the cluster has a leader."],

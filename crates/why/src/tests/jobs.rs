@@ -1,4 +1,4 @@
-//! Tests for Jobs that run no pod, and CronJobs that start no Job.
+//! Tests for Jobs that have failed or run no pod, and CronJobs that start no Job.
 
 use expect_test::expect;
 use serde_json::{Value, json};
@@ -11,6 +11,39 @@ fn with_spec(kind: &str, spec: Value) -> Value {
 
 fn situation(kind: &str, spec: Value) -> Situation {
     Situation::default().with(node("n1", "2", "4Gi")).with(with_spec(kind, spec))
+}
+
+fn failed_job(spec: Value, reason: &str, message: &str) -> Situation {
+    let mut job = with_spec("Job", spec);
+    job["status"] = json!({"failedIndexes": "1,3",
+        "conditions": [{"type": "Failed", "status": "True", "reason": reason, "message": message}]});
+    Situation::default().with(node("n1", "2", "4Gi")).with(job)
+}
+
+fn failed_pod(name: &str, exit_code: i64) -> Value {
+    let state = json!({"terminated": {"exitCode": exit_code, "reason": "Error"}});
+    let mut pod = pod_with_state(name, &state, &json!({}));
+    pod["status"]["phase"] = "Failed".into();
+    owned_by(pod, "Job/sum")
+}
+
+#[test]
+fn failed_jobs_without_pods() {
+    let restarting = json!({"backoffLimit": 1, "template": {"spec": {"restartPolicy": "OnFailure"}}});
+    failed_job(restarting, "BackoffLimitExceeded", "").check("Job/sum", &expect!["Job sum has failed at its backoffLimit of 1 because a container kept failing, and its pod was deleted with its log; to see the error, recreate the Job with restartPolicy: Never, which keeps failed pods."]);
+    failed_job(json!({"activeDeadlineSeconds": 9}), "DeadlineExceeded", "").check("Job/sum", &expect!["Job sum has failed at its activeDeadlineSeconds of 9; recreate it with a higher one, or make its pods finish sooner."]);
+    failed_job(json!({}), "FailedIndexes", "").check("Job/sum", &expect!["Job sum has failed (failed indexes: 1,3); correct its template and recreate it, because a failed Job is not retried."]);
+}
+
+#[test]
+fn failure_policy_leads_to_the_pod_that_matched() {
+    let message =
+        "Container web for pod default/sum-a failed with exit code 42 matching FailJob rule at index 0";
+    failed_job(json!({}), "PodFailurePolicy", message)
+        .with(failed_pod("sum-a", 42))
+        .with(failed_pod("sum-b", 1))
+        .log(&["no input"])
+        .check("Job/sum", &expect!["Job sum has failed by its podFailurePolicy because Pod sum-a has failed: its container web exits with code 42 after printing: no input; fix this error (`xctl logs sum-a -c web` shows the full log). Then recreate the Job, because a failed one is not retried."]);
 }
 
 #[test]
@@ -29,10 +62,7 @@ fn idle_jobs() {
 
 #[test]
 fn failed_pod_matters_until_it_is_replaced() {
-    let mut pod =
-        pod_with_state("sum-a", &json!({"terminated": {"exitCode": 2, "reason": "Error"}}), &json!({}));
-    pod["status"]["phase"] = "Failed".into();
-    let waiting = situation("Job", json!({})).with(owned_by(pod, "Job/sum")).log(&["usage: sum FILE"]);
+    let waiting = situation("Job", json!({})).with(failed_pod("sum-a", 2)).log(&["usage: sum FILE"]);
     waiting.check("Job/sum", &expect!["Pod sum-a has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-a -c web` shows the full log). As a result, Job sum backs off before it starts another pod."]);
     waiting
         .with(owned_by(ready("sum-b"), "Job/sum"))

@@ -165,9 +165,10 @@ fn job_whose_pod_fails() {
         "message": "Job has reached the specified backoff limit"}]);
     Situation::default()
         .with(node("n1", "2", "4Gi"))
-        .with(json!({"kind": "Job", "metadata": {"name": "sum", "namespace": "default"}, "status": {"conditions": failed}}))
+        .with(json!({"kind": "Job", "metadata": {"name": "sum", "namespace": "default"},
+            "spec": {"backoffLimit": 0}, "status": {"conditions": failed}}))
         .with(super::owned_by(pod, "Job/sum"))
         .log(&["usage: sum FILE"])
-        .check("Job/sum", &expect!["Pod sum-x has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-x -c web` shows the full log). Its container web last ran for 1s, ending 30s ago. As a result, Job sum has failed: Job has reached the specified backoff limit."])
+        .check("Job/sum", &expect!["Job sum has failed at its backoffLimit of 0 because Pod sum-x has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-x -c web` shows the full log). Its container web last ran for 1s, ending 30s ago. Then recreate the Job, because a failed one is not retried."])
         .check("Pod/sum-x", &expect!["Pod sum-x has failed: its container web exits with code 2 after printing: usage: sum FILE; fix this error (`xctl logs sum-x -c web` shows the full log). Its container web last ran for 1s, ending 30s ago."]);
 }
