@@ -22,9 +22,20 @@ type Obstacle = (String, String);
 pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
     let mut claims =
         claim_names(pod).filter_map(|name| facts.find("PersistentVolumeClaim", pod.namespace(), &name));
-    let obstacle = claims.find_map(|claim| find_obstacle(facts, claim))?;
+    let (claim, obstacle) = claims.find_map(|claim| Some((claim, find_obstacle(facts, claim)?)))?;
     let summary = format!("{} is waiting for its volume.", kind_and_name(pod));
-    Some(Explanation::unhealthy(pod, summary).caused_by(obstacle))
+    let waiting = Explanation::unhealthy(pod, summary).caused_by(obstacle);
+    Some(waiting.reason_if_some(describe_template(facts, pod, claim)))
+}
+
+/// A claim that is only deleted would return from its StatefulSet's template, with the same defect.
+fn describe_template(facts: &ClusterFacts, pod: &Object, claim: &Object) -> Option<String> {
+    let set = facts.objects("StatefulSet").find(|set| pod.controller_uid() == Some(set.uid()))?;
+    let is_pending = claim.text(&["status", "phase"]) == "Pending";
+    (is_pending && claim.name().ends_with(&format!("-{}", pod.name()))).then(|| {
+        let set = kind_and_name(set);
+        format!("Claim templates cannot change, so a different claim needs {set} to be created again too.")
+    })
 }
 
 /// `None` if the claim is bound, or only waits until one of its pods has a node.
@@ -86,7 +97,10 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
         return no_fitting_volume(facts, claim, "it has no StorageClass");
     }
     let Some(class) = facts.find("StorageClass", "", name) else {
-        return if facts.has_kind("StorageClass") {
+        // Volumes made by hand may share a class name that has no object, such as `manual`.
+        return if facts.objects("PersistentVolume").any(|volume| has_same_class(volume, claim)) {
+            no_fitting_volume(facts, claim, &format!("its class {name} has no provisioner"))
+        } else if facts.has_kind("StorageClass") {
             Some(missing_class(facts, name))
         } else {
             last_warning(facts, claim)

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::{Value, json};
 
-use super::{Situation, node, pod};
+use super::{Situation, node, owned_by, pod};
 
 const CLAIM: &str = "PersistentVolumeClaim/data";
 
@@ -62,6 +62,24 @@ fn no_volume_fits() {
         .with(volume("small", "1Gi", "Available"))
         .with(volume("used", "2Gi", "Released"))
         .check(CLAIM, &expect!["PersistentVolumeClaim data is pending because it has no StorageClass and no PersistentVolume fits (small is too small and used still has the spec.claimRef of a deleted claim); create a volume that fits, or create the claim again with storageClassName: local-path."]);
+}
+
+#[test]
+fn class_of_volumes_made_by_hand_needs_no_object() {
+    let mut small = volume("small", "1Gi", "Available");
+    small["spec"]["storageClassName"] = "manual".into();
+    situation(claim("manual")).with(small).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because its class manual has no provisioner and no PersistentVolume fits (small is too small); create a volume that fits, or create the claim again with storageClassName: local-path."]);
+}
+
+#[test]
+fn claim_from_a_template_changes_only_with_its_set() {
+    let (mut claim, mut user) = (claim("standard"), unscheduled_user());
+    claim["metadata"]["name"] = "data-db-0".into();
+    user["spec"]["volumes"][0]["persistentVolumeClaim"]["claimName"] = "data-db-0".into();
+    situation(claim)
+        .with(json!({"kind": "StatefulSet", "metadata": {"name": "db", "namespace": "default"}}))
+        .with(owned_by(user, "StatefulSet/db"))
+        .check("Pod/db-0", &expect!["PersistentVolumeClaim data-db-0 is pending because its StorageClass standard does not exist; create that class, or create the claim again with storageClassName: local-path. As a result, Pod db-0 is waiting for its volume. Claim templates cannot change, so a different claim needs StatefulSet db to be created again too."]);
 }
 
 #[test]
