@@ -12,6 +12,7 @@ pub(crate) mod job;
 pub(crate) mod load_balancer;
 pub(crate) mod namespace;
 pub(crate) mod node;
+pub(crate) mod persistent_volume;
 pub(crate) mod pod;
 pub(crate) mod service;
 mod stateful_set;

@@ -25,7 +25,7 @@ pub use explanation::Explanation;
 use kinds::generic::built_in_kind;
 use kinds::{
     api_service, autoscaler, config_map, cron_job, definition, disruption_budget, generic, ingress, job,
-    load_balancer, namespace, node, pod, service, volume_claim, workload,
+    load_balancer, namespace, node, persistent_volume, pod, service, volume_claim, workload,
 };
 pub use similar::similar_name;
 
@@ -46,6 +46,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "Service" => service::explain(facts, object),
         "Ingress" => ingress::explain(facts, object),
         "Node" => node::explain(facts, object),
+        "PersistentVolume" => persistent_volume::explain(facts, object),
         "PersistentVolumeClaim" => volume_claim::explain(facts, object),
         "PodDisruptionBudget" => disruption_budget::explain(facts, object),
         "ConfigMap" | "Secret" => config_map::explain(facts, object),

@@ -1,6 +1,6 @@
-//! Tests for claims without a volume, and for the pods that wait for them.
+//! Tests for claims without a volume, for the pods that wait for them, and for volumes.
 
-use expect_test::expect;
+use expect_test::{Expect, expect};
 use serde_json::{Value, json};
 
 use super::{Situation, node, owned_by, pod};
@@ -89,4 +89,40 @@ fn named_volume_is_missing_or_lost() {
     situation(named.clone()).check(CLAIM, &expect!["PersistentVolumeClaim data is pending because the volume v that it names does not exist; create or correct that volume, or create the claim again without spec.volumeName."]);
     named["status"]["phase"] = "Lost".into();
     situation(named).check(CLAIM, &expect!["PersistentVolumeClaim data is lost because its volume v was deleted or given to another claim; create the PersistentVolume v again for the same data, or delete the claim to start afresh."]);
+}
+
+#[test]
+fn volume_follows_its_claim() {
+    let check = |phase: &str, policy: &str, expected: &Expect| {
+        let mut volume = volume("v", "1Gi", phase);
+        volume["spec"]["claimRef"] = json!({"namespace": "shop", "name": "data"});
+        volume["spec"]["persistentVolumeReclaimPolicy"] = policy.into();
+        Situation::default().with(volume).check("PersistentVolume/v", expected);
+    };
+    check(
+        "Bound",
+        "Retain",
+        &expect!["(healthy) PersistentVolume v is healthy: it is bound to the claim shop/data."],
+    );
+    check(
+        "Released",
+        "Retain",
+        &expect![[
+            r#"PersistentVolume v keeps the data of the deleted claim shop/data, so no other claim gets it; to offer it again with that data, run `xctl patch pv v -p '{"spec":{"claimRef":null}}'`."#
+        ]],
+    );
+    check(
+        "Released",
+        "Delete",
+        &expect![
+            "PersistentVolume v waits for its deletion, because its claim shop/data is gone; check that its driver runs or, for a folder, that its node is up."
+        ],
+    );
+    check(
+        "Failed",
+        "Delete",
+        &expect![
+            "PersistentVolume v has lost its claim shop/data, and nothing carries out its policy Delete; remove its data by hand, then delete the volume."
+        ],
+    );
 }
