@@ -44,6 +44,7 @@ type EventKey = (String, String, &'static str, String);
 pub(super) struct EventCorrelator {
     sent: BTreeMap<EventKey, SentEvent>,
     buckets: BTreeMap<String, TokenBucket>,
+    last_number: i128,
 }
 
 fn key(event: &PodEvent) -> EventKey {
@@ -63,6 +64,12 @@ impl EventCorrelator {
             }
             None => SendAction::Create,
         }
+    }
+
+    /// The name of a new event. It rises with time, because kubectl lists events of one second by name.
+    pub(super) fn next_name(&mut self, event: &PodEvent) -> String {
+        self.last_number = event.at.as_nanosecond().max(self.last_number + 1);
+        format!("{}.{:016x}", event.pod, self.last_number)
     }
 
     /// Records that the API has created an event under this name.
@@ -124,6 +131,13 @@ mod tests {
         assert_eq!(correlator.admit(&event("a", "y", 9)), SendAction::Create);
         correlator.forget(&event("a", "x", 9));
         assert_eq!(correlator.admit(&event("a", "x", 9)), SendAction::Create);
+    }
+
+    #[test]
+    fn names_keep_the_order_of_events() {
+        let mut correlator = EventCorrelator::default();
+        let names = [1, 1, 0, 300].map(|second| correlator.next_name(&event("a", "x", second)));
+        assert!(names.is_sorted_by(|earlier, later| earlier < later), "{names:?}");
     }
 
     #[test]

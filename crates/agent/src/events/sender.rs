@@ -55,15 +55,15 @@ impl EventSender {
 
     async fn create(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
         let resource = resource_table::find("", "events").expect("a built-in kind");
-        let created = self.client.create(resource, &event_object(&self.node_name, event)).await?;
+        let object = event_object(&correlator.next_name(event), &self.node_name, event);
+        let created = self.client.create(resource, &object).await?;
         correlator.record_created(event, created.name());
         Ok(())
     }
 }
 
-fn event_object(node: &str, event: &PodEvent) -> Object {
+fn event_object(name: &str, node: &str, event: &PodEvent) -> Object {
     let time = rfc3339(event.at);
-    let name = format!("{}.{:016x}", event.pod, rand::random::<u64>());
     let mut involved_object = json!({
         "apiVersion": "v1", "kind": "Pod", "namespace": event.namespace, "name": event.pod, "uid": event.uid,
     });

@@ -40,7 +40,7 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
     let params = ListParams { field_selector: field_selector.clone(), ..ListParams::default() };
     let mut events = session.client.list(resource, namespace, &params).await?.items;
     events.retain(|event| matches_types(args, event));
-    events.sort_by_key(|event| event_time::last_observed_at(event).to_owned());
+    event_time::sort(&mut events);
     if events.is_empty() && !args.watch {
         let scope = if args.all_namespaces { String::new() } else { format!(" in {namespace} namespace") };
         return Ok(out.note(format!("No events found{scope}."))?);

@@ -24,7 +24,7 @@ pub(super) async fn list_events(session: &Session, object: &Object) -> Result<Ve
         let uid = event.text(&["involvedObject", "uid"]);
         uid.is_empty() || uid == object.uid() || uid == object.name()
     });
-    events.sort_by_key(|event| event_time::last_observed_at(event).to_owned());
+    event_time::sort(&mut events);
     Ok(events)
 }
 

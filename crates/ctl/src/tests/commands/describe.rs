@@ -36,6 +36,14 @@ message: Back-off
 firstTimestamp: '2026-11-24T09:58:05Z'
 lastTimestamp: '2026-11-24T10:00:00Z'
 count: 3
+---
+apiVersion: v1
+kind: Event
+metadata: {name: web.0, namespace: default}
+involvedObject: {kind: Pod, name: web-2, namespace: default, apiVersion: v1}
+type: Normal
+reason: Killing
+lastTimestamp: '2026-11-24T10:00:00Z'
 ";
 
 #[tokio::test]
@@ -57,6 +65,10 @@ async fn describes_objects_by_name_prefix_or_manifest() {
     assert_eq!(xctl("describe pod shop").await, none);
     let output = xctl("describe pod web-2").await;
     assert!(output.contains("BackOff   5s (x3 over 2m)"), "{output}");
+    assert!(
+        output.find("BackOff") < output.find("Killing"),
+        "events of one second keep their order: {output}"
+    );
     assert!(!xctl("describe pod web-2 --show-events=false").await.contains("Events"));
     let directory = tempfile::tempdir().expect("directory is accessible");
     let path = directory.path().join("busy.yaml");
