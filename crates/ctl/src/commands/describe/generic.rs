@@ -59,6 +59,7 @@ pub(super) fn value(name: &str, value: &Value, page: &mut DescriptionPage) {
         Value::Array(items) => page.section(name, |page| {
             for (index, item) in items.iter().enumerate() {
                 let item_name = item.get("name").or_else(|| item.get("type")).and_then(Value::as_str);
+                let item_name = item_name.filter(|name| !name.is_empty());
                 self::value(&item_name.map_or_else(|| (index + 1).to_string(), str::to_owned), item, page);
             }
         }),

@@ -2,12 +2,12 @@
 
 use anyhow::Result;
 use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 use xebec_api::well_known::REVISION;
 use xebec_client::ListParams;
 
 use super::page::{DescriptionPage, pairs, scalar};
-use super::{generic, pod};
+use super::pod;
 use crate::selection::resource_arg;
 use crate::session::Session;
 
@@ -58,9 +58,8 @@ pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionP
     if let Some(template) = object.get(&["spec", "template"]) {
         page.section("Pod Template", |page| pod::template(template, page));
     }
-    if let Some(claims) = object.get(&["spec", "volumeClaimTemplates"]) {
-        generic::value("Volume Claims", claims, page);
-    }
+    let claims: Vec<_> = list(object, &["spec", "volumeClaimTemplates"]).map(claim_row).collect();
+    page.table("Volume Claims", &["NAME", "CAPACITY", "ACCESS MODES", "STORAGE CLASS"], &claims);
     page.conditions(object);
     let rows: Vec<Vec<String>> = sets
         .iter()
@@ -73,6 +72,17 @@ pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionP
         })
         .collect();
     page.table("Replica Sets", &["NAME", "REVISION", "DESIRED", "READY"], &rows);
+}
+
+fn claim_row(template: &Value) -> Vec<String> {
+    let spec = &template["spec"];
+    let modes = spec["accessModes"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    vec![
+        scalar(template.pointer("/metadata/name")),
+        scalar(spec.pointer("/resources/requests/storage")),
+        modes.collect::<Vec<_>>().join(","),
+        spec["storageClassName"].as_str().unwrap_or("<default>").to_owned(),
+    ]
 }
 
 fn format_replicas(object: &Object) -> String {

@@ -152,3 +152,21 @@ async fn describes_cron_jobs_and_jobs() {
         assert!(output.contains(expected) && output.contains("Image: backup:1"), "{output}");
     }
 }
+
+#[tokio::test]
+async fn describes_the_claims_of_a_stateful_set() {
+    let client = start_api_server().await;
+    let manifest = "
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template: {metadata: {labels: {app: db}}, spec: {containers: [{name: db, image: 'db:1'}]}}
+  volumeClaimTemplates:
+    - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+";
+    apply_manifest(&client, manifest).await;
+    let output = run_xctl(client, "describe sts db").await.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(output.contains("STORAGE CLASS data 1Gi ReadWriteOnce <default>"), "{output}");
+}
