@@ -14,6 +14,11 @@ impl Clock {
         Self::new(wall_time)
     }
 
+    /// The time since the host's boot, with the time for which it was suspended. Nobody can set it.
+    pub(crate) fn since_boot() -> Self {
+        Self::new(boot_time)
+    }
+
     pub(crate) fn new(time: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
         Self(Arc::new(time))
     }
@@ -26,4 +31,13 @@ impl Clock {
 #[allow(clippy::disallowed_methods, reason = "reported timestamps use the wall clock")]
 fn wall_time() -> Timestamp {
     Timestamp::now()
+}
+
+#[allow(unsafe_code, reason = "the standard library does not offer this clock")]
+fn boot_time() -> Timestamp {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the call writes one timespec.
+    let result = unsafe { libc::clock_gettime(libc::CLOCK_BOOTTIME, &raw mut time) };
+    assert_eq!(result, 0, "every supported kernel has CLOCK_BOOTTIME");
+    Timestamp::new(time.tv_sec, time.tv_nsec as i32).expect("the uptime is within range")
 }

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use xebec_api::{config_text, name};
 use xebec_runtime::image::RegistriesConfig;
 
+use crate::fencing::fencing_config::FencingConfig;
 use crate::kubelet_port::port_config::KubeletConfig;
 use crate::logs::rotation_config::ContainerLogsConfig;
 use crate::node::cpu_topology::CpuManagerPolicy;
@@ -60,6 +61,9 @@ pub struct AgentConfig {
     /// The limit of processes and threads in each pod; -1 for none, as in the kubelet.
     #[serde(default = "default_pids_limit")]
     pub pod_pids_limit: i64,
+    /// The watchdog with which the node fences itself.
+    #[serde(default)]
+    pub fencing: Option<FencingConfig>,
     /// The HTTPS port for metrics.
     #[serde(default)]
     pub kubelet: KubeletConfig,
@@ -108,6 +112,7 @@ impl AgentConfig {
             name::label_value(value).map_err(|message| format!("labels: {key:?} = {value:?}: {message}"))?;
         }
         self.eviction.check()?;
+        self.fencing.iter().try_for_each(FencingConfig::check)?;
         self.container_logs.check()?;
         self.cpu_manager_policy.check(self.system_reserved)?;
         self.allowed_unsafe_sysctls.iter().try_for_each(|pattern| unsafe_sysctls::check_pattern(pattern))?;
@@ -154,6 +159,8 @@ mod tests {
             (format!("{valid}container_logs.max_files = 1\n"), "container_logs.max_files = 1: use 2 to 100"),
             (format!("{valid}container_logs.max_size_mib = 0\n"), "container_logs.max_size_mib = 0: use"),
             (format!("{valid}cpu_manager_policy = 'static'\n"), "also set system_reserved.cpu"),
+            (format!("{valid}fencing.timeout_seconds = 30\n"), "missing field `watchdog`"),
+            (format!("{valid}fencing = {{ watchdog = '/w', timeout_seconds = 1 }}\n"), "= 1: use 5 to 600"),
             (format!("{valid}pod_pids_limit = 0\n"), "pod_pids_limit = 0: set the maximum"),
             (
                 format!("{valid}[eviction.hard]\n\"memory.available\" = \"0\"\n"),

@@ -13,6 +13,7 @@
 //!   cdi/                                         CDI files that are for this node only
 //!   seccomp/                                     profiles that the administrator provides
 //!   drained                                      the boot ID during which `xebec drain` ran
+//!   fencing.json                                 the lease of a node that fences itself
 //!   pki/ca.crt                                   the cluster's CA certificate
 //! ```
 
@@ -89,6 +90,10 @@ impl DataDir {
 
     pub(crate) fn drain_marker(&self) -> PathBuf {
         self.0.join("drained")
+    }
+
+    pub(crate) fn lease_record(&self) -> PathBuf {
+        self.0.join("fencing.json")
     }
 
     pub(crate) fn ca_certificate(&self) -> PathBuf {

@@ -39,6 +39,17 @@ pub enum AgentError {
     /// A certificate or a key is invalid.
     #[error("certificates: {0}")]
     Certificate(String),
+    /// The watchdog cannot be used.
+    #[error(
+        "fencing.watchdog = {path:?}: {source}: name a device that no other program uses, such as that of `modprobe softdog`"
+    )]
+    Watchdog {
+        /// The device.
+        path: PathBuf,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
     /// `xebec drain` failed.
     #[error("{0}")]
     Drain(String),

@@ -7,7 +7,8 @@
 //! ```
 //!
 //! `run.rs` creates the parts and gives each one the client, clock and paths that it needs. Dependencies
-//! point one way: `session`, `drain` and `eviction` use `pod`, and `pod` uses `node`, `plugins` and `events`.
+//! point one way: `session`, `drain`, `eviction` and `fencing` use `pod`, and `pod` uses `node`, `plugins` and
+//! `events`.
 
 mod clock;
 mod config;
@@ -17,6 +18,7 @@ mod drain;
 mod error;
 mod events;
 mod eviction;
+mod fencing;
 mod hollow;
 mod host_mounts;
 mod join;
@@ -35,6 +37,7 @@ mod session;
 pub use config::{AgentConfig, DEFAULT_POD_PIDS_LIMIT};
 pub use drain::socket::{DrainCommand, request_drain};
 pub use error::AgentError;
+pub use fencing::fencing_config::FencingConfig;
 pub use hollow::run_hollow;
 pub use join::masters::client;
 pub use join::needs_token;

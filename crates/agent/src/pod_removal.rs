@@ -6,6 +6,7 @@ use std::{fs, io};
 use crate::data_dir::lock::DataDirLock;
 use crate::data_dir::{DataDir, KUBELET_DIR};
 use crate::error::AgentError;
+use crate::fencing::disarm_recorded_watchdog;
 use crate::host_mounts;
 use crate::runtime::{CGROUP_PARENT, RUN_DIR};
 
@@ -35,6 +36,7 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
     host_mounts::unmount_all(|path| is_of_pods(path) || path.starts_with(data_dir.join(KUBELET_DIR)))
         .map_err(|source| AgentError::Io { path: data_dir.clone(), source })?;
     xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
+    disarm_recorded_watchdog(&DataDir::new(&data_dir).lease_record());
     // Like a reboot, this ends a drain.
     let path = DataDir::new(&data_dir).drain_marker();
     match fs::remove_file(&path) {

@@ -24,6 +24,7 @@ use crate::error::AgentError;
 use crate::events::EventRecorder;
 use crate::events::sender::EventSender;
 use crate::eviction::EvictionLoop;
+use crate::fencing::SelfFencing;
 use crate::join;
 use crate::join::masters::connect;
 use crate::join::pki::NodePki;
@@ -62,7 +63,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs an agent until `stop` is canceled.
 ///
 /// # Errors
-/// The node cannot use its data folder, join the cluster or open its runtime.
+/// The node cannot use its data folder, join the cluster, or open its runtime or its watchdog.
 pub fn run(config: AgentConfig, stop: CancellationToken) -> BoxFuture<'static, Result<(), AgentError>> {
     // A future is compiled in the crate that polls it. The box keeps that work in this crate, which
     // has already instantiated the generic code that it needs.
@@ -84,7 +85,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
-    let PodTasks { mut tasks, pressure, drains, drain_orders, volumes, devices } =
+    let PodTasks { mut tasks, pressure, drains, drain_orders, volumes, devices, fencing } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &stop);
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
@@ -127,6 +128,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     }
     tasks.spawn(keep_renewed(config, client, pki, clock, stop.clone()));
 
+    Box::pin(fencing.run(Clock::since_boot(), stop.clone())).await?;
     stop.cancelled().await;
     let all = async { while tasks.join_next().await.is_some() {} };
     if tokio::time::timeout(STOP_TIMEOUT, all).await.is_err() {
@@ -144,6 +146,7 @@ pub(crate) struct PodTasks {
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) volumes: Arc<ExternalVolumes>,
     pub(crate) devices: Arc<DeviceClaims>,
+    pub(crate) fencing: SelfFencing,
 }
 
 pub(crate) fn spawn_pod_tasks(
@@ -188,6 +191,13 @@ pub(crate) fn spawn_pod_tasks(
         pids_limit: config.pids_limit(),
         allowed_unsafe_sysctls: config.allowed_unsafe_sysctls.clone(),
     };
+    let fencing = SelfFencing::new(
+        config,
+        client.clone(),
+        pods.clone(),
+        runtime.clone(),
+        container_specs.volumes.clone(),
+    );
     let factory = WorkerFactory {
         node_address: config.address,
         data_dir,
@@ -199,6 +209,7 @@ pub(crate) fn spawn_pod_tasks(
         services: services.clone(),
         pressure: pressure.clone(),
         drain_orders: drain_orders.clone(),
+        permits: fencing.permits(),
         sources: container_specs.environment.sources.clone(),
         volumes: container_specs.volumes.clone(),
         sandbox_specs: Arc::new(sandbox_specs),
@@ -226,7 +237,7 @@ pub(crate) fn spawn_pod_tasks(
     }
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
     tasks.spawn(drain_loop.run(stop.clone()));
-    PodTasks { tasks, pressure, drains, drain_orders, volumes, devices }
+    PodTasks { tasks, pressure, drains, drain_orders, volumes, devices, fencing }
 }
 
 /// Starts the tasks that register plugins, report the CSI drivers and delete released local-path volumes.

@@ -21,6 +21,7 @@ mod probes;
 mod resizes;
 mod resources;
 mod sandboxes;
+mod self_fencing;
 mod sidecars;
 mod startup;
 mod static_pods;

@@ -154,6 +154,7 @@ impl TestNode {
             network: Default::default(),
             labels: Default::default(),
             pod_pids_limit: crate::DEFAULT_POD_PIDS_LIMIT,
+            fencing: None,
             kubelet: Default::default(),
             static_pods_dir: None,
             allowed_unsafe_sysctls: Vec::new(),

@@ -145,6 +145,9 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
             None => PodPlan::default(),
         };
     }
+    if history.awaits_lease {
+        return PodPlan::default();
+    }
     let Some(sandbox) = sandbox.filter(|sandbox| sandbox.alive) else {
         return plan_without_sandbox(pod, sandbox, history, now);
     };

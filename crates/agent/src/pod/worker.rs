@@ -45,6 +45,7 @@ use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
+use crate::node::start_permit::StartPermit;
 
 /// The pause after a failed step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -65,6 +66,7 @@ pub(crate) struct PodWorker {
     services: Arc<Cache>,
     pressure: watch::Receiver<NodePressure>,
     drain_orders: watch::Receiver<Option<DrainOrder>>,
+    permits: watch::Receiver<StartPermit>,
     sources: Arc<SourceCache>,
     volumes: Arc<VolumeStore>,
     sandbox_specs: Arc<SandboxSpecBuilder>,
@@ -148,6 +150,7 @@ impl PodWorker {
                 () = wait_for_runtime_event(&mut runtime_events, &self.uid) => {}
                 Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
                 Ok(()) = self.drain_orders.changed() => {}
+                Ok(()) = self.permits.changed(), if self.history.awaits_lease => {}
                 () = tokio::time::sleep(wait) => {}
                 Some(_) = self.hooks.join_next() => {}
                 Some((container, outcome)) = self.pulls.next_outcome() => {
@@ -187,6 +190,7 @@ impl PodWorker {
             self.enforce_deadline(bound, now);
             self.cancel_obsolete_pulls(bound);
             self.remove_finished_volumes(bound, sandbox.as_ref());
+            self.follow_permit(bound);
             let plan = machine::plan_pod(bound.map(|b| &*b.pod), sandbox.as_ref(), &self.history, now);
             // Nothing is left to do, or only kills, which take effect later.
             let must_wait = plan.steps.iter().all(|step| matches!(step, PodStep::Kill { .. }));

@@ -71,6 +71,7 @@ impl TestCluster {
             system_reserved: Default::default(),
             eviction,
             pod_pids_limit: 4096,
+            fencing: None,
             kubelet: Default::default(),
             static_pods_dir: None,
             allowed_unsafe_sysctls: Vec::new(),
@@ -132,6 +133,13 @@ impl TestCluster {
         let reporter =
             run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure, orders, None);
         tokio::spawn(reporter.run(self.stop.clone()))
+    }
+
+    /// Starts the task that fences the node. It ends with the agent.
+    pub(super) fn spawn_fencing(&mut self) {
+        let fencing = self.pod_tasks.fencing.clone().run(self.clock.clone(), self.stop.clone());
+        let fencing = Box::pin(fencing);
+        self.pod_tasks.tasks.spawn(async { fencing.await.expect("the watchdog works") });
     }
 
     /// Starts the tasks for plugins and local-path volumes. They end with the agent.

@@ -16,6 +16,7 @@ use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
+use crate::node::start_permit::StartPermit;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::probe::ProbeTasks;
@@ -42,6 +43,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) services: Arc<Cache>,
     pub(crate) pressure: watch::Receiver<NodePressure>,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
+    pub(crate) permits: watch::Receiver<StartPermit>,
     pub(crate) sources: Arc<SourceCache>,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,
@@ -69,6 +71,7 @@ impl WorkerFactory {
             services: self.services.clone(),
             pressure: self.pressure.clone(),
             drain_orders: self.drain_orders.clone(),
+            permits: self.permits.clone(),
             sources: self.sources.clone(),
             volumes: self.volumes.clone(),
             sandbox_specs: self.sandbox_specs.clone(),

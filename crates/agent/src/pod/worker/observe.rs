@@ -14,6 +14,7 @@ use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStop
 use crate::pod::machine::restart_policy::restarts_on_failure;
 use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_restart_policy};
 use crate::pod::priority::drain_stage;
+use crate::pod::static_pods::is_static_uid;
 use crate::pod::{machine, probe, termination_message};
 
 /// The shortest grace period of an evicted pod, for a node that needs the resources now.
@@ -113,6 +114,13 @@ impl PodWorker {
         self.history.fail_if_interrupted(&bound.pod, sandbox);
         let order = *self.drain_orders.borrow_and_update();
         self.history.record_drain(order, drain_stage(&bound.object), sandbox);
+    }
+
+    /// Holds back a pod that needs the node's lease and has no permit.
+    pub(super) fn follow_permit(&mut self, bound: Option<&BoundPod>) {
+        let permit = self.permits.borrow_and_update();
+        self.history.awaits_lease =
+            bound.is_some_and(|bound| !permit.allows(&bound.object) && !is_static_uid(&self.uid));
     }
 
     /// Begins a restart of all containers if an exit has matched such a rule.
