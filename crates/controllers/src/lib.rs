@@ -29,6 +29,7 @@ mod endpoint_slice;
 mod endpoints;
 mod ensure;
 mod extended_resources;
+mod fenced_nodes;
 mod fields;
 mod flow_schema_status;
 mod garbage_collector;
@@ -91,6 +92,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(node_lifecycle::NodeLifecycle),
         Box::new(taint_eviction::TaintEviction),
         Box::new(pod_gc::PodGc),
+        Box::new(fenced_nodes::FencedNodes),
         Box::new(deployment::Deployment),
         Box::new(replica_set::ReplicaSet),
         Box::new(replication_controller::ReplicationController),

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_api::fencing::FENCED;
 use xebec_api::object::Object;
 use xebec_api::taint::taints;
 
@@ -61,6 +62,11 @@ pub(crate) fn is_shutting_down(node: &Object) -> bool {
 /// Whether the node is not ready and declared to be off, so that none of its pods runs.
 pub(crate) fn is_out_of_service(node: &Object) -> bool {
     !is_ready(node) && taints(node).iter().any(|taint| taint.key == OUT_OF_SERVICE)
+}
+
+/// Whether the node is not ready and has fenced itself, so that no pod of a StatefulSet runs on it.
+pub(crate) fn is_fenced(node: &Object) -> bool {
+    !is_ready(node) && taints(node).iter().any(|taint| taint.key == FENCED)
 }
 
 /// Whether the node's `Ready` condition is true.

@@ -18,6 +18,7 @@ mod event_expiry;
 mod events;
 mod execute;
 mod hash_check;
+mod lease_expiry;
 mod metric_fetches;
 mod object_cache;
 mod object_index;
@@ -201,6 +202,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(scheduling::run(term.clone()));
     loops.spawn(api_services::run(term.clone()));
     loops.spawn(certificate_signer::run(term.clone()));
+    loops.spawn(lease_expiry::run(term.clone()));
     loops.spawn(hash_check::run(term.clone()));
     loops.spawn(event_expiry::run(term.clone()));
     loops

@@ -15,6 +15,7 @@ fields! {
     }
 
     Value ["core.v1.Taint"] {
+        TAINT_KEY: Text = key;
         TAINT_EFFECT: Text = effect;
         TAINT_TIME_ADDED: Time = timeAdded;
     }
