@@ -1,7 +1,10 @@
 //! Explains a StatefulSet by the pod at which it is halted, or by what holds back its update.
 
+use xebec_api::fencing::{fence_delay, renews_lease};
+use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
 use xebec_api::pod::{is_active, is_ready, node_name};
+use xebec_api::storage::claim_names;
 use xebec_kinds::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};
 
 use super::{pod, workload};
@@ -42,16 +45,43 @@ fn suggest_deletion(facts: &ClusterFacts, pod: &Object) -> String {
 }
 
 fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option<Explanation> {
-    let node = facts.find("Node", "", node_name(pod)?).filter(|node| !is_ready(node))?.name();
-    let summary = format!(
-        "{} does not replace {}, which may still run on the lost node {node}.",
-        kind_and_name(set),
-        kind_and_name(pod)
-    );
-    Some(Explanation::unhealthy(set, summary).fix(format!(
-        "Bring the node back, or switch its host off and run \
-         `xctl taint node {node} node.kubernetes.io/out-of-service:NoExecute`."
-    )))
+    let node = facts.find("Node", "", node_name(pod)?).filter(|node| !is_ready(node))?;
+    let (set_name, pod_name, name) = (kind_and_name(set), kind_and_name(pod), node.name());
+    let (summary, fix) = if let Some(claim) = find_local_claim(facts, pod, node) {
+        (
+            format!(
+                "{set_name} cannot move {pod_name}, whose claim {claim} has its data on the lost node {name}."
+            ),
+            "Bring the node back.".to_owned(),
+        )
+    } else if let Some(delay) = fence_delay(node).filter(|_| !renews_lease(node)) {
+        (
+            format!("{set_name} replaces {pod_name} once the lost node {name} has fenced itself."),
+            format!("Wait about {} seconds from the loss, or bring the node back.", delay.as_secs()),
+        )
+    } else {
+        (
+            format!("{set_name} does not replace {pod_name}, which may still run on the lost node {name}."),
+            format!(
+                "Bring the node back, or switch its host off and run \
+                 `xctl taint node {name} node.kubernetes.io/out-of-service:NoExecute`."
+            ),
+        )
+    };
+    Some(Explanation::unhealthy(set, summary).fix(fix))
+}
+
+/// A claim of the pod whose volume no other node can reach.
+fn find_local_claim(facts: &ClusterFacts, pod: &Object, node: &Object) -> Option<String> {
+    let required_affinity = |name: &str| {
+        let claim = facts.find("PersistentVolumeClaim", pod.namespace(), name)?;
+        let volume = facts.find("PersistentVolume", "", claim.text(&["spec", "volumeName"]))?;
+        volume.get(&["spec", "nodeAffinity", "required"]).map(NodeAffinity::from_node_selector)
+    };
+    claim_names(pod).find(|name| {
+        let mut others = facts.objects("Node").filter(|other| other.name() != node.name());
+        required_affinity(name).is_some_and(|affinity| !others.any(|other| affinity.matches_node(other)))
+    })
 }
 
 fn explain_halt(facts: &ClusterFacts, set: &Object, blocker: &Object) -> Explanation {

@@ -36,6 +36,28 @@ fn halted_by_a_lost_node() {
 }
 
 #[test]
+fn lost_node_fences_itself_or_has_the_data() {
+    let (mut lost, mut pod) = (node("n2", "2", "4Gi"), pod("db-0"));
+    lost["status"]["conditions"][0]["status"] = "Unknown".into();
+    lost["metadata"]["annotations"] = json!({"xebec.io/fences-itself-after-seconds": "90"});
+    lost["spec"]["taints"] = json!([{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]);
+    pod["spec"]["nodeName"] = "n2".into();
+    pod["spec"]["volumes"] = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data-db-0"}}]);
+    let reachable_from = |nodes: &[&str]| {
+        let term = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": nodes}]});
+        set(0, &json!({}))
+            .with(lost.clone())
+            .with(member(pod.clone(), "new"))
+            .with(json!({"kind": "PersistentVolumeClaim", "metadata": {"name": "data-db-0", "namespace": "default"},
+                "spec": {"volumeName": "v"}, "status": {"phase": "Bound"}}))
+            .with(json!({"kind": "PersistentVolume", "metadata": {"name": "v"},
+                "spec": {"nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}))
+    };
+    reachable_from(&["n1", "n2"]).check("StatefulSet/db", &expect!["StatefulSet db replaces Pod db-0 once the lost node n2 has fenced itself; wait about 90 seconds from the loss, or bring the node back."]);
+    reachable_from(&["n2"]).check("StatefulSet/db", &expect!["StatefulSet db cannot move Pod db-0, whose claim data-db-0 has its data on the lost node n2; bring the node back."]);
+}
+
+#[test]
 fn halted_by_a_name_that_is_taken() {
     let refused = |message| set(0, &json!({})).with(event("StatefulSet/db", "FailedCreate", message, 1));
     refused("pod db-0 already exists and does not belong to this StatefulSet")
