@@ -2,6 +2,7 @@
 //! `n2` gets an eviction threshold that is higher than any machine's capacity.
 
 mod resources;
+mod self_fencing;
 
 use std::fs;
 use std::path::Path;
@@ -58,7 +59,8 @@ fn main() -> ExitCode {
             system_pods_are_not_evicted,
             condition_and_taint_end_with_the_pressure,
             resources::pod_over_its_storage_limit_is_evicted,
-            resources::node_pins_cpus_and_rotates_logs_as_configured
+            resources::node_pins_cpus_and_rotates_logs_as_configured,
+            self_fencing::pod_of_a_cut_off_node_ends_before_its_replacement_exists
         ],
     )
 }
