@@ -3,15 +3,17 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
 use xebec_kinds::admission::disruption;
 
 use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
+use crate::fields::workload;
 use crate::plan::Plan;
-use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS, REPLICATION_CONTROLLERS, STATEFUL_SETS};
+use crate::resources::{
+    DEPLOYMENTS, DISRUPTION_BUDGETS, PODS, REPLICA_SETS, REPLICATION_CONTROLLERS, STATEFUL_SETS,
+};
 use crate::view::ClusterView;
-
-const BUDGETS: &str = "policy/poddisruptionbudgets";
 
 /// The PodDisruptionBudget controller.
 pub(crate) struct DisruptionBudget;
@@ -23,12 +25,12 @@ impl Controller for DisruptionBudget {
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
-            BUDGETS => vec![ObjectKey::from_object(BUDGETS, object)],
+            DISRUPTION_BUDGETS => vec![ObjectKey::from_object(DISRUPTION_BUDGETS, object)],
             // The change may have removed labels that the budget selects, so all budgets of the
             // namespace are affected.
             PODS | DEPLOYMENTS | REPLICA_SETS | REPLICATION_CONTROLLERS | STATEFUL_SETS => {
-                let budgets = view.list(BUDGETS, Some(object.namespace()));
-                budgets.iter().map(|budget| ObjectKey::from_object(BUDGETS, budget)).collect()
+                let budgets = view.list(DISRUPTION_BUDGETS, Some(object.namespace()));
+                budgets.iter().map(|budget| ObjectKey::from_object(DISRUPTION_BUDGETS, budget)).collect()
             }
             _ => Vec::new(),
         }
@@ -36,20 +38,25 @@ impl Controller for DisruptionBudget {
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        if let Some(budget) = view.get(BUDGETS, &key.namespace, &key.name) {
+        if let Some(budget) = view.get(DISRUPTION_BUDGETS, &key.namespace, &key.name) {
             plan.update_status(&budget, with_current_status(view, &budget, now));
         }
         plan
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(BUDGETS, None).iter().map(|budget| ObjectKey::from_object(BUDGETS, budget)).collect()
+        view.list(DISRUPTION_BUDGETS, None)
+            .iter()
+            .map(|budget| ObjectKey::from_object(DISRUPTION_BUDGETS, budget))
+            .collect()
     }
 }
 
 /// The budget with an up-to-date status.
 fn with_current_status(view: &dyn ClusterView, budget: &Object, now: Timestamp) -> Object {
-    let mut pods = view.list(PODS, Some(budget.namespace()));
+    let selector = workload::SELECTOR.get(budget).map(LabelSelector::from_object);
+    let mut pods =
+        selector.map(|selector| view.candidate_pods(budget.namespace(), &selector)).unwrap_or_default();
     pods.retain(|pod| disruption::covers(budget, pod));
     let find = |resource: &str, name: &str| view.get(resource, budget.namespace(), name);
     let counts = disruption::compute_status(budget, &pods, find);
@@ -106,7 +113,7 @@ mod tests {
               "observedGeneration": 1
             }
         "#]]
-        .assert_eq(&cluster.status(BUDGETS, "default", "web"));
+        .assert_eq(&cluster.status(DISRUPTION_BUDGETS, "default", "web"));
         cluster.put(json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": []},
             "metadata": {"namespace": "default", "name": "stray", "labels": {"app": "web"}}}));
         cluster.reconcile_until_stable(&[&DisruptionBudget]);
@@ -127,6 +134,6 @@ mod tests {
               "observedGeneration": 1
             }
         "#]]
-        .assert_eq(&cluster.status(BUDGETS, "default", "web"));
+        .assert_eq(&cluster.status(DISRUPTION_BUDGETS, "default", "web"));
     }
 }

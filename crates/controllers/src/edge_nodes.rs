@@ -10,6 +10,7 @@ use xebec_dataplane::load_balancer::{TransportPort, claim_order, declared_ports}
 
 use crate::fields::{node, service};
 use crate::node_health;
+use crate::object_update::ObjectUpdate;
 use crate::resources::NODES;
 use crate::view::ClusterView;
 
@@ -62,6 +63,13 @@ impl<'a> EdgeNode<'a> {
         let other = older.find(|other| declared_ports(other).any(|(declared, _)| declared == port))?;
         Some(describe_service(other))
     }
+}
+
+/// Whether a node's change may alter its [`EdgeNode`].
+pub(crate) fn is_edge_change(view: &dyn ClusterView, node: &Object) -> bool {
+    ObjectUpdate::read(view, NODES, node).changes(|node| {
+        EdgeNode::from_node(node, &[]).map(|edge| (edge.address, edge.ready, edge.host_ports))
+    })
 }
 
 /// Names a Service in a message.

@@ -15,6 +15,7 @@ use xebec_dataplane::ingress::{IngressProblem, IngressSources, build_ingress_tab
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::edge_nodes::is_edge_change;
 use crate::fields::{ingress, object, secret};
 use crate::load_balancer::PORT_CONFLICT;
 use crate::plan::Plan;
@@ -37,7 +38,8 @@ impl Controller for Ingress {
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
-            INGRESSES | INGRESS_CLASSES | NODES | SERVICES => self.initial_keys(view),
+            INGRESSES | INGRESS_CLASSES | SERVICES => self.initial_keys(view),
+            NODES if is_edge_change(view, object) => self.initial_keys(view),
             SECRETS if is_tls_secret(object) => self.initial_keys(view),
             _ => Vec::new(),
         }
@@ -92,10 +94,10 @@ fn problems(
     classes: &[Object],
     services: &[Object],
 ) -> Vec<IngressProblem> {
-    let secrets = view.list(SECRETS, None);
-    let secrets = secrets.iter().filter(|secret| is_tls_secret(secret));
-    let secrets: Vec<_> =
+    let secrets = ingresses.iter().flat_map(|ingress| tls_secrets(view, ingress));
+    let mut secrets: Vec<_> =
         secrets.map(|secret| (secret.namespace().to_owned(), secret.name().to_owned())).collect();
+    secrets.sort();
     // Problems do not depend on ready endpoints.
     let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets };
     let mut problems = build_ingress_table(&sources).problems;
@@ -109,14 +111,19 @@ fn is_tls_secret(secret: &Object) -> bool {
     secret::TYPE.get(secret) == TLS_SECRET
 }
 
+/// The TLS Secrets that an Ingress refers to, each once.
+fn tls_secrets(view: &dyn ClusterView, ingress: &Object) -> Vec<Object> {
+    let names = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
+    let names: BTreeSet<&str> = names.collect();
+    let secrets = names.into_iter().filter_map(|name| view.get(SECRETS, ingress.namespace(), name));
+    secrets.filter(is_tls_secret).collect()
+}
+
 /// Problems of the Secrets that an Ingress refers to, one per Secret. The ingress pods skip such
 /// Secrets without reporting them.
 fn certificate_problems(view: &dyn ClusterView, ingress: &Object) -> Vec<IngressProblem> {
-    let secret_names = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
-    let secret_names: BTreeSet<&str> = secret_names.collect();
-    let problem = |name: &str| {
-        let secret = view.get(SECRETS, ingress.namespace(), name).filter(is_tls_secret)?;
-        let error = tls_secret::read(&secret).err()?;
+    let problem = |secret: &Object| {
+        let (name, error) = (secret.name(), tls_secret::read(secret).err()?);
         Some(IngressProblem {
             namespace: ingress.namespace().to_owned(),
             ingress: ingress.name().to_owned(),
@@ -127,7 +134,7 @@ fn certificate_problems(view: &dyn ClusterView, ingress: &Object) -> Vec<Ingress
             ),
         })
     };
-    secret_names.into_iter().filter_map(problem).collect()
+    tls_secrets(view, ingress).iter().filter_map(problem).collect()
 }
 
 /// Records an event once per problem, although all problems are found again in each reconcile.

@@ -15,7 +15,7 @@ use xebec_dataplane::ingress::is_ingress_service;
 use xebec_dataplane::load_balancer::{claim_order, wants_node_addresses};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::edge_nodes::EdgeNode;
+use crate::edge_nodes::{EdgeNode, is_edge_change};
 use crate::fields::{object, service};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
@@ -38,7 +38,7 @@ impl Controller for LoadBalancer {
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let is_relevant = match resource {
-            NODES => true,
+            NODES => is_edge_change(view, object),
             SERVICES => {
                 wants_node_addresses(object)
                     || service_status::is_written(object)

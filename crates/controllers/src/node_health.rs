@@ -37,7 +37,11 @@ fn time_since(time: Timestamp, now: Timestamp) -> Duration {
 
 /// Whether the node's heartbeats arrive now.
 pub(crate) fn is_heard(view: &dyn ClusterView, node: &Object, now: Timestamp) -> bool {
-    view.last_seen(node.name()).is_some_and(|seen| time_since(seen, now) < RECENT_HEARTBEAT)
+    has_recent_heartbeat(view, node.name(), now)
+}
+
+fn has_recent_heartbeat(view: &dyn ClusterView, node: &str, now: Timestamp) -> bool {
+    view.last_seen(node).is_some_and(|seen| time_since(seen, now) < RECENT_HEARTBEAT)
 }
 
 /// Whether this leader has itself seen the node stay silent. Its taint may be older than that.
@@ -48,10 +52,15 @@ pub(crate) fn is_lost(view: &dyn ClusterView, node: &Object, now: Timestamp) -> 
 }
 
 /// The other nodes that are ready and heard. Without any, the fault may well be the leader's.
-pub(crate) fn healthy_peers(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Vec<Object> {
-    let mut nodes = view.list(NODES, None);
-    nodes.retain(|other| other.name() != node.name() && is_ready(other) && is_heard(view, other, now));
-    nodes
+/// Each is read only when the iterator reaches it.
+pub(crate) fn healthy_peers<'a>(
+    view: &'a dyn ClusterView,
+    node: &'a Object,
+    now: Timestamp,
+) -> impl Iterator<Item = Object> + 'a {
+    let others = std::iter::once(NODES).flat_map(move |resource| view.names(resource));
+    let heard = others.filter(move |name| name != node.name() && has_recent_heartbeat(view, name, now));
+    heard.filter_map(move |name| view.get(NODES, "", &name)).filter(is_ready)
 }
 
 /// Whether the node's agent stops its pods, for a shutdown of the host or for `xebec drain`.
@@ -92,11 +101,10 @@ const PARTIAL_DISRUPTION_PERCENT: usize = 55;
 const MAX_SMALL_CLUSTER_NODES: usize = 50;
 
 impl DisruptionState {
-    pub(crate) fn from_nodes(nodes: &[Object]) -> Self {
-        let not_ready = nodes.iter().filter(|node| !is_ready(node)).count();
-        if not_ready > 0 && not_ready == nodes.len() {
+    pub(crate) fn from_counts(not_ready: usize, nodes: usize) -> Self {
+        if not_ready > 0 && not_ready == nodes {
             Self::Full
-        } else if not_ready > 2 && not_ready * 100 >= PARTIAL_DISRUPTION_PERCENT * nodes.len() {
+        } else if not_ready > 2 && not_ready * 100 >= PARTIAL_DISRUPTION_PERCENT * nodes {
             Self::Partial
         } else {
             Self::Normal

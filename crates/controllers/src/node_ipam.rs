@@ -9,6 +9,7 @@ use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::node;
+use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::NODES;
 use crate::view::ClusterView;
@@ -31,20 +32,17 @@ impl Controller for NodeIpam {
         let mut plan = Plan::empty();
         let settings = view.settings();
         let Ok(network) = settings.pod_cidr.parse::<Ipv4Net>() else { return plan };
-        let nodes = view.list(NODES, None);
-        let taken = nodes.iter().flat_map(pod_cidrs).filter_map(|cidr| cidr.parse::<Ipv4Net>().ok());
-        // CIDRs that an administrator assigned may have another prefix length.
-        let (taken, other_sizes): (Vec<Ipv4Net>, Vec<Ipv4Net>) =
-            taken.partition(|cidr| cidr.prefix_len() == settings.node_prefix);
-        let mut taken = BTreeSet::from_iter(taken);
-        let is_free = |taken: &BTreeSet<Ipv4Net>, cidr: &Ipv4Net| {
-            !taken.contains(cidr)
+        let other_sizes = cidrs_of_other_sizes(view);
+        let is_free = |cidr: &Ipv4Net| {
+            view.count_related(&ObjectLink::NodesWithPodCidr(*cidr)) == 0
                 && !other_sizes.iter().any(|other| other.contains(cidr) || cidr.contains(other))
         };
-        for node in nodes.iter().filter(|node| pod_cidrs(node).is_empty() && !node.is_terminating()) {
-            // There are none if the cluster's pod network is smaller than a node's range.
-            let mut subnets = network.subnets(settings.node_prefix).into_iter().flatten();
-            let Some(cidr) = subnets.find(|cidr| is_free(&taken, cidr)) else {
+        // There are none if the cluster's pod network is smaller than a node's range.
+        let mut free = network.subnets(settings.node_prefix).into_iter().flatten().filter(is_free);
+        for node in
+            view.related(&ObjectLink::NodesWithoutPodCidr).iter().filter(|node| !node.is_terminating())
+        {
+            let Some(cidr) = free.next() else {
                 let message =
                     format!("No pod CIDR is left for node {} in {}", node.name(), settings.pod_cidr);
                 plan.record(COMPONENT, node, "CIDRNotAvailable", message);
@@ -54,7 +52,6 @@ impl Controller for NodeIpam {
             node::POD_CIDR.set(&mut new, cidr.to_string());
             node::POD_CIDRS.set(&mut new, vec![&cidr.to_string()]);
             plan.update(node, new);
-            taken.insert(cidr);
         }
         plan
     }
@@ -64,7 +61,15 @@ impl Controller for NodeIpam {
     }
 }
 
-fn pod_cidrs(node: &Object) -> BTreeSet<&str> {
+/// The CIDRs that an administrator assigned with another prefix length.
+fn cidrs_of_other_sizes(view: &dyn ClusterView) -> Vec<Ipv4Net> {
+    let lengths = (0..=32).filter(|length| *length != view.settings().node_prefix);
+    let nodes: Vec<Object> =
+        lengths.flat_map(|length| view.related(&ObjectLink::NodesWithPrefixLength(length))).collect();
+    nodes.iter().flat_map(pod_cidrs).filter_map(|cidr| cidr.parse().ok()).collect()
+}
+
+pub(crate) fn pod_cidrs(node: &Object) -> BTreeSet<&str> {
     let primary = node::POD_CIDR.find(node).filter(|cidr| !cidr.is_empty());
     node::POD_CIDRS.iter(node).chain(primary).collect()
 }

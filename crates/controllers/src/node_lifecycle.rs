@@ -163,7 +163,7 @@ fn expected_taints(node: &Object) -> Vec<Taint> {
 fn mark_pods_not_ready(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
     let mut ready = view.pods_on(node.name());
     ready.retain(pods::is_ready);
-    if !ready.is_empty() && node_health::healthy_peers(view, node, now).is_empty() {
+    if !ready.is_empty() && node_health::healthy_peers(view, node, now).next().is_none() {
         plan.requeue(Duration::from_secs(1));
         return;
     }

@@ -1,31 +1,95 @@
 //! The relations by which controllers find objects without a scan. The driver indexes them.
 //! [`crate::storage_link`] has those of volumes and claims.
 
+use ipnet::Ipv4Net;
 use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_api::taint::{UNREACHABLE, taints};
 
 use crate::daemon_set::target_node;
-use crate::owner::controller_name;
-use crate::resources::PODS;
+use crate::fields::{event, workload};
+use crate::node_health;
+use crate::node_ipam::pod_cidrs;
+use crate::owner::{controller_name, owner_selector};
+use crate::resources::{
+    DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
+    REPLICATION_CONTROLLERS, STATEFUL_SETS,
+};
+use crate::view::ClusterView;
 
 /// A set of objects that have something in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObjectLink {
     /// The pods of the DaemonSet with this uid that run on this node or wait for it.
     DaemonPodsOfNode(String, String),
+    /// The objects of this resource and namespace whose selector first requires this `key=value`. With
+    /// `""`, those whose selector requires no certain label.
+    Selectors(String, String, String),
+    /// The PodDisruptionBudgets of this namespace.
+    BudgetsOfNamespace(String),
+    /// The warning Events about the object with this uid.
+    WarningsOfObject(String),
+    /// The nodes that are not ready.
+    UnreadyNodes,
+    /// The nodes with the taint `node.kubernetes.io/unreachable`.
+    UnreachableNodes,
+    /// The nodes that have no pod CIDR.
+    NodesWithoutPodCidr,
+    /// The nodes that have this pod CIDR.
+    NodesWithPodCidr(Ipv4Net),
+    /// The nodes that have a pod CIDR with this prefix length.
+    NodesWithPrefixLength(u8),
 }
 
 impl ObjectLink {
     /// The sets that an object belongs to.
     #[must_use]
     pub fn from_object(resource: &str, object: &Object) -> Vec<Self> {
+        let by_selector = |selector: LabelSelector| selectors_link(resource, object, selector.exact().next());
         match resource {
             PODS => daemon_pod_link(object).into_iter().collect(),
+            NODES => node_links(object),
+            EVENTS if event::TYPE.get(object) != "Normal" => {
+                vec![Self::WarningsOfObject(event::INVOLVED_UID.get(object).into())]
+            }
+            DISRUPTION_BUDGETS => {
+                let selector = workload::SELECTOR.get(object).map(LabelSelector::from_object);
+                let in_namespace = Self::BudgetsOfNamespace(object.namespace().into());
+                selector.map(by_selector).into_iter().chain([in_namespace]).collect()
+            }
+            DAEMON_SETS | DEPLOYMENTS | JOBS | REPLICA_SETS | REPLICATION_CONTROLLERS | STATEFUL_SETS => {
+                owner_selector(object).map(by_selector).into_iter().collect()
+            }
             _ => Vec::new(),
         }
     }
 }
 
+/// Workloads or budgets of this resource, including at least all whose selector matches the object.
+pub(crate) fn candidate_selectors(view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<Object> {
+    let labels = object.labels().map(Some).chain([None]);
+    labels.flat_map(|label| view.related(&selectors_link(resource, object, label))).collect()
+}
+
+fn selectors_link(resource: &str, object: &Object, label: Option<(&str, &str)>) -> ObjectLink {
+    let label = label.map(|(key, value)| [key, value].join("=")).unwrap_or_default();
+    ObjectLink::Selectors(resource.into(), object.namespace().into(), label)
+}
+
 fn daemon_pod_link(pod: &Object) -> Option<ObjectLink> {
     controller_name(pod, "DaemonSet")?;
     Some(ObjectLink::DaemonPodsOfNode(pod.controller_uid()?.into(), target_node(pod)?))
+}
+
+fn node_links(node: &Object) -> Vec<ObjectLink> {
+    let (cidrs, mut links) = (pod_cidrs(node), Vec::new());
+    let is_unreachable = taints(node).iter().any(|taint| taint.key == UNREACHABLE);
+    links.extend((!node_health::is_ready(node)).then_some(ObjectLink::UnreadyNodes));
+    links.extend(is_unreachable.then_some(ObjectLink::UnreachableNodes));
+    links.extend(cidrs.is_empty().then_some(ObjectLink::NodesWithoutPodCidr));
+    for cidr in cidrs.iter().filter_map(|cidr| cidr.parse::<Ipv4Net>().ok()) {
+        links.push(ObjectLink::NodesWithPodCidr(cidr));
+        links.push(ObjectLink::NodesWithPrefixLength(cidr.prefix_len()));
+    }
+    links
 }

@@ -1,6 +1,5 @@
 //! The result of a reconcile: an ordered list of writes as data.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -9,12 +8,12 @@ use xebec_kinds::resource_table;
 
 use crate::autoscaler::AutoscalerTask;
 use crate::fields::{event, object};
-use crate::resources::EVENTS;
+use crate::object_link::ObjectLink;
 use crate::view::ClusterView;
 
 /// The writes of one reconcile. The driver executes them in order, stops at the first
 /// that fails, and reconciles the key again later.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plan {
     /// The writes in order. Consecutive creates do not depend on each other.
     pub actions: Vec<Action>,
@@ -22,17 +21,6 @@ pub struct Plan {
     pub requeue_after: Option<Duration>,
     /// For an autoscaler: what the leader measures or remembers for it.
     pub autoscaler_task: Option<AutoscalerTask>,
-    /// The object, reason and message of stored events by namespace, so that many warnings cost one list.
-    recorded_events: BTreeMap<String, BTreeSet<[String; 3]>>,
-}
-
-/// Plans are equal if they do the same.
-impl PartialEq for Plan {
-    fn eq(&self, other: &Self) -> bool {
-        self.actions == other.actions
-            && self.requeue_after == other.requeue_after
-            && self.autoscaler_task == other.autoscaler_task
-    }
 }
 
 /// A write.
@@ -224,16 +212,9 @@ impl Plan {
         reason: &str,
         message: String,
     ) {
-        let namespace =
-            Some(object.namespace()).filter(|namespace| !namespace.is_empty()).unwrap_or("default");
-        let recorded = self.recorded_events.entry(namespace.to_owned()).or_insert_with(|| {
-            let key = |event: &Object| {
-                [event::INVOLVED_UID.get(event), event::REASON.get(event), event::MESSAGE.get(event)]
-                    .map(str::to_owned)
-            };
-            view.list(EVENTS, Some(namespace)).iter().map(key).collect()
-        });
-        if !recorded.contains(&[object.uid(), reason, &message].map(str::to_owned)) {
+        let is_same =
+            |event: &Object| event::REASON.get(event) == reason && event::MESSAGE.get(event) == message;
+        if !view.related(&ObjectLink::WarningsOfObject(object.uid().into())).iter().any(is_same) {
             self.warn(component, object, reason, message);
         }
     }

@@ -15,6 +15,7 @@ use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, pod_template, workload};
 use crate::namespace::is_namespace_terminating;
+use crate::object_link::candidate_selectors;
 use crate::owner::{candidates, claim, controller_name, owner_selector};
 use crate::plan::Plan;
 use crate::resources::{PODS, REPLICA_SETS};
@@ -66,7 +67,7 @@ pub(crate) fn owner_keys(view: &dyn ClusterView, pod: &Object, kind: &str, resou
     if pod.controller_uid().is_some() {
         return Vec::new();
     }
-    let owners = view.list(resource, Some(pod.namespace()));
+    let owners = candidate_selectors(view, resource, pod);
     let adopts = |owner: &&Object| owner_selector(owner).is_some_and(|selector| selector.matches(pod));
     owners.iter().filter(adopts).map(|owner| ObjectKey::from_object(resource, owner)).collect()
 }

@@ -6,6 +6,7 @@ use xebec_api::object::Object;
 use xebec_kinds::admission::quota;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::object_update::ObjectUpdate;
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -26,6 +27,15 @@ impl Controller for ResourceQuota {
         };
         let mut quotas = view.list(QUOTAS, Some(object.namespace()));
         quotas.retain(|quota| quota::counts_kind(quota, row));
+        if !quotas.is_empty() {
+            let update = ObjectUpdate::read(view, resource, object);
+            quotas.retain(|quota| {
+                update.changes(|object| {
+                    let only_it = |other: &str| Vec::from_iter((other == resource).then(|| object.clone()));
+                    quota::count_usage(&kinds, quota, only_it)
+                })
+            });
+        }
         let own = (resource == QUOTAS).then(|| ObjectKey::from_object(QUOTAS, object));
         quotas.iter().map(|quota| ObjectKey::from_object(QUOTAS, quota)).chain(own).collect()
     }

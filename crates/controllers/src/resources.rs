@@ -11,6 +11,7 @@ pub(crate) const DAEMON_SETS: &str = "apps/daemonsets";
 pub(crate) const DEPLOYMENTS: &str = "apps/deployments";
 pub(crate) const DEVICE_CLASSES: &str = "resource.k8s.io/deviceclasses";
 pub(crate) const DEVICE_TAINT_RULES: &str = "resource.k8s.io/devicetaintrules";
+pub(crate) const DISRUPTION_BUDGETS: &str = "policy/poddisruptionbudgets";
 pub(crate) const ENDPOINTS: &str = "endpoints";
 pub(crate) const ENDPOINT_SLICES: &str = "discovery.k8s.io/endpointslices";
 pub(crate) const EVENTS: &str = "events";

@@ -45,8 +45,9 @@ impl Controller for StatefulSet {
             PODS => split_ordinal(object.name()).map(|(set, _)| key(set)).into_iter().collect(),
             CONTROLLER_REVISIONS => owner_keys(view, object, "StatefulSet", STATEFUL_SETS),
             VOLUME_CLAIMS => {
-                let sets = view.list(STATEFUL_SETS, Some(object.namespace()));
-                let users = sets.iter().filter(|set| volume_claims::ordinal(set, object).is_some());
+                let names = volume_claims::possible_sets(object);
+                let sets = names.filter_map(|name| view.get(STATEFUL_SETS, object.namespace(), name));
+                let users = sets.filter(|set| volume_claims::ordinal(set, object).is_some());
                 users.map(|set| key(set.name())).collect()
             }
             _ => Vec::new(),

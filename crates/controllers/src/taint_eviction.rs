@@ -13,17 +13,19 @@
 
 mod destinations;
 
+use std::cell::RefCell;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
 
-use self::destinations::has_destination;
+use self::destinations::Destinations;
 use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{node, object, owner_reference, pod};
 use crate::node_health::{self, DisruptionState, time_since_heartbeat};
+use crate::object_link::ObjectLink;
 use crate::owner::find_controller;
 use crate::plan::Plan;
 use crate::pods;
@@ -73,23 +75,23 @@ fn evicting_taints(node: &Object) -> Vec<Taint> {
 }
 
 /// What the eviction of each pod needs to know about its node.
-struct NodeFacts {
+struct NodeFacts<'a> {
     /// See [`node_eviction_time`].
     eviction_time: Option<Timestamp>,
     is_lost: bool,
     is_shutting_down: bool,
     is_out_of_service: bool,
-    healthy_peers: Vec<Object>,
+    destinations: RefCell<Destinations<'a>>,
 }
 
-impl NodeFacts {
-    fn from_view(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Self {
+impl<'a> NodeFacts<'a> {
+    fn from_view(view: &'a dyn ClusterView, node: &'a Object, now: Timestamp) -> Self {
         Self {
             eviction_time: node_eviction_time(view, node, now),
             is_lost: node_health::is_lost(view, node, now),
             is_shutting_down: node_health::is_shutting_down(node),
             is_out_of_service: node_health::is_out_of_service(node),
-            healthy_peers: node_health::healthy_peers(view, node, now),
+            destinations: Destinations::new(node_health::healthy_peers(view, node, now)).into(),
         }
     }
 
@@ -97,7 +99,7 @@ impl NodeFacts {
     fn allows_eviction(&self, pod: &Object, taint: &Taint) -> bool {
         match taint.key.as_str() {
             UNREACHABLE if !self.is_lost => false,
-            UNREACHABLE | NOT_READY => has_destination(pod, &self.healthy_peers),
+            UNREACHABLE | NOT_READY => self.destinations.borrow_mut().admit(pod),
             _ => true,
         }
     }
@@ -177,7 +179,7 @@ impl EvictionTime {
     }
 }
 
-fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts, now: Timestamp) -> EvictionTime {
+fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts<'_>, now: Timestamp) -> EvictionTime {
     let tolerations = tolerations(pod);
     let time_for_taint = |taint: &Taint| {
         let matching: Vec<&Toleration> = tolerations
@@ -209,7 +211,7 @@ fn untolerated_eviction(
     pod: &Object,
     taint: &Taint,
     start: Timestamp,
-    node: &NodeFacts,
+    node: &NodeFacts<'_>,
     now: Timestamp,
 ) -> EvictionTime {
     match taint.key.as_str() {
@@ -244,14 +246,16 @@ fn allows_overlap(pod: &Object) -> bool {
 /// anew with a new leader, and one interval after the previous node. `None` while eviction is
 /// disabled.
 fn node_eviction_time(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Option<Timestamp> {
-    let settings = view.settings();
-    let nodes = view.list(NODES, None);
-    let interval = DisruptionState::from_nodes(&nodes).eviction_interval(nodes.len())?;
+    unreachable_since(node)?;
+    let (settings, nodes) = (view.settings(), view.names(NODES).len());
+    let not_ready = view.count_related(&ObjectLink::UnreadyNodes);
+    let interval = DisruptionState::from_counts(not_ready, nodes).eviction_interval(nodes)?;
     let timeout_left = settings.eviction_timeout.saturating_sub(time_since_heartbeat(view, node, now));
     let earliest = now.checked_add(timeout_left).ok()?;
     let wait = settings.eviction_timeout.saturating_sub(settings.node_timeout);
+    let unreachable = view.related(&ObjectLink::UnreachableNodes);
     let mut lost: Vec<(Timestamp, &str)> =
-        nodes.iter().filter_map(|node| Some((unreachable_since(node)?, node.name()))).collect();
+        unreachable.iter().filter_map(|node| Some((unreachable_since(node)?, node.name()))).collect();
     lost.sort_unstable();
     let mut previous: Option<Timestamp> = None;
     for (since, name) in lost {

@@ -88,6 +88,9 @@ pub trait ClusterView {
     /// All objects in this set, in key order.
     fn related(&self, link: &ObjectLink) -> Vec<Object>;
 
+    /// The number of objects in this set. Decodes nothing.
+    fn count_related(&self, link: &ObjectLink) -> usize;
+
     /// When this leader received the last heartbeat of a node. `None` if there was none.
     fn last_seen(&self, node: &str) -> Option<Timestamp>;
 

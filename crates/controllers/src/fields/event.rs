@@ -5,6 +5,7 @@ fields! {
         INVOLVED_KIND: Text = involvedObject.kind;
         INVOLVED_NAME: Text = involvedObject.name;
         INVOLVED_UID: Text = involvedObject.uid;
+        TYPE: Text = type;
         REASON: Text = reason;
         MESSAGE: Text = message;
     }

@@ -13,7 +13,13 @@ fields! {
         OBSERVED_GENERATION: Integer = status.observedGeneration;
     }
 
-    Object ["apps.v1.DaemonSet", "apps.v1.Deployment", "apps.v1.ReplicaSet", "apps.v1.StatefulSet"] {
+    Object [
+        "apps.v1.DaemonSet",
+        "apps.v1.Deployment",
+        "apps.v1.ReplicaSet",
+        "apps.v1.StatefulSet",
+        "policy.v1.PodDisruptionBudget",
+    ] {
         SELECTOR: Struct = spec.selector;
         MATCH_LABELS: TextMap = spec.selector.matchLabels;
     }

@@ -21,6 +21,12 @@ fn claim_name(template: &Value, pod: &Object) -> String {
     format!("{}-{}", CLAIM_NAME.get(template), pod.name())
 }
 
+/// The names of all sets that a claim could be named after.
+pub(super) fn possible_sets(claim: &Object) -> impl Iterator<Item = &str> {
+    let stem = split_ordinal(claim.name()).map_or("", |(stem, _)| stem);
+    stem.match_indices('-').map(move |(position, _)| &stem[position + 1..])
+}
+
 /// The ordinal of a claim, if it is named after a template of this set.
 pub(super) fn ordinal(set: &Object, claim: &Object) -> Option<i64> {
     let (stem, ordinal) = split_ordinal(claim.name())?;

@@ -5,11 +5,30 @@ use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
 use xebec_api::taint::{Taint, taints, tolerations};
 
-/// Whether the pod's node affinity and tolerations allow one of these nodes.
-pub(super) fn has_destination(pod: &Object, nodes: &[Object]) -> bool {
-    let (affinity, tolerations) = (NodeAffinity::from_pod(pod), tolerations(pod));
-    let admits = |taint: &Taint| {
-        taint.effect == "PreferNoSchedule" || tolerations.iter().any(|toleration| toleration.tolerates(taint))
-    };
-    nodes.iter().any(|node| affinity.matches_node(node) && taints(node).iter().all(admits))
+/// The nodes that could take pods. Reads only as many as the questions need, and none twice.
+pub(super) struct Destinations<'a> {
+    read: Vec<Object>,
+    unread: Box<dyn Iterator<Item = Object> + 'a>,
+}
+
+impl<'a> Destinations<'a> {
+    pub(super) fn new(nodes: impl Iterator<Item = Object> + 'a) -> Self {
+        Self { read: Vec::new(), unread: Box::new(nodes) }
+    }
+
+    /// Whether the pod's node affinity and tolerations allow one of the nodes.
+    pub(super) fn admit(&mut self, pod: &Object) -> bool {
+        let (affinity, tolerations) = (NodeAffinity::from_pod(pod), tolerations(pod));
+        let is_tolerated = |taint: &Taint| {
+            taint.effect == "PreferNoSchedule"
+                || tolerations.iter().any(|toleration| toleration.tolerates(taint))
+        };
+        let admits = |node: &Object| affinity.matches_node(node) && taints(node).iter().all(is_tolerated);
+        self.read.iter().any(admits)
+            || self.unread.any(|node| {
+                let is_admitted = admits(&node);
+                self.read.push(node);
+                is_admitted
+            })
+    }
 }

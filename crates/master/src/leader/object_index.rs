@@ -125,6 +125,14 @@ impl ObjectIndex {
         self.lookup(&IndexKey::Related(link.clone()))
     }
 
+    pub(crate) fn count_related(&self, link: &ObjectLink) -> usize {
+        self.keys.get(&IndexKey::Related(link.clone())).map_or(0, BTreeSet::len)
+    }
+
+    pub(crate) fn count_terminated_pods(&self) -> usize {
+        self.keys.get(&IndexKey::Terminated).map_or(0, BTreeSet::len)
+    }
+
     fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
         self.keys.get(index_key).into_iter().flatten()
     }

@@ -72,7 +72,7 @@ impl ClusterView for StateView {
     }
 
     fn count_terminated_pods(&self) -> usize {
-        self.index.terminated_pods().count()
+        self.index.count_terminated_pods()
     }
 
     fn terminated_pods(&self) -> Vec<Object> {
@@ -116,6 +116,10 @@ impl ClusterView for StateView {
 
     fn related(&self, link: &ObjectLink) -> Vec<Object> {
         self.index.related(link).filter_map(|key| self.read(key)).collect()
+    }
+
+    fn count_related(&self, link: &ObjectLink) -> usize {
+        self.index.count_related(link)
     }
 
     fn last_seen(&self, node: &str) -> Option<Timestamp> {

@@ -134,6 +134,11 @@ impl ClusterView for TestCluster {
         self.read_matching(|resource, object| ObjectLink::from_object(resource, object).contains(link))
     }
 
+    fn count_related(&self, link: &ObjectLink) -> usize {
+        let objects = self.objects.iter();
+        objects.filter(|(id, object)| ObjectLink::from_object(&id.0, object).contains(link)).count()
+    }
+
     fn last_seen(&self, node: &str) -> Option<Timestamp> {
         self.last_heartbeats.get(node).copied()
     }
