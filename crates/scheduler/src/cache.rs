@@ -4,6 +4,7 @@
 //! follows from those objects, so a new leader starts from them alone.
 
 mod pod_index;
+mod spread_counts;
 mod zone_counts;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,8 @@ use xebec_api::pod::{is_terminal, node_name};
 
 pub(crate) use self::pod_index::PodLookup;
 use self::pod_index::{PlacedPod, PodIndex};
+use self::spread_counts::SpreadCounts;
+pub(crate) use self::spread_counts::{DomainCounts, DomainHistogram};
 use self::zone_counts::ZoneCounts;
 use crate::devices::DeviceInventory;
 use crate::filter::DEVICE_CLAIMS;
@@ -34,6 +37,7 @@ pub struct SchedulingCache {
     /// Where the next search for feasible nodes starts.
     pub(crate) next_node: usize,
     pods: PodIndex,
+    spread_counts: SpreadCounts,
     /// The pods whose node does not exist, by its name.
     orphans: BTreeMap<String, Vec<Arc<PodInfo>>>,
     events: BTreeSet<ClusterEvent>,
@@ -75,6 +79,7 @@ impl SchedulingCache {
             Ok(index) => {
                 let old = self.nodes.remove(index);
                 old.pods.iter().for_each(|pod| self.zone_counts.adjust(pod, &old, -1));
+                self.spread_counts.adjust_node(&old, -1);
                 (index, old.pods)
             }
             Err(index) => (index, self.orphans.remove(&node.name).unwrap_or_default()),
@@ -85,6 +90,7 @@ impl SchedulingCache {
                 node.add(pod);
                 self.zone_counts.adjust(pod, &node, 1);
             }
+            self.spread_counts.adjust_node(&node, 1);
             self.nodes.insert(index, node);
         } else if !pods.is_empty() {
             self.orphans.insert(node.name, pods);
@@ -146,6 +152,7 @@ impl SchedulingCache {
             Some(index) => {
                 self.nodes[index].add(&pod);
                 self.zone_counts.adjust(&pod, &self.nodes[index], 1);
+                self.spread_counts.adjust_pod(&pod, &self.nodes[index], 1);
             }
             None => self.orphans.entry(node.to_owned()).or_default().push(pod.clone()),
         }
@@ -158,6 +165,7 @@ impl SchedulingCache {
         let is_it = |other: &PodInfo| std::ptr::eq(other, placed.pod.as_ref());
         if let Some(index) = self.node_index(&placed.node) {
             self.zone_counts.adjust(&placed.pod, &self.nodes[index], -1);
+            self.spread_counts.adjust_pod(&placed.pod, &self.nodes[index], -1);
             self.nodes[index] = self.nodes[index].without_pods(is_it);
         } else if let Some(mut pods) = self.orphans.remove(&placed.node) {
             pods.retain(|other| !is_it(other));
@@ -176,6 +184,8 @@ impl SchedulingCache {
         lookups: impl IntoIterator<Item = PodLookup<'a>>,
     ) -> Vec<(&PodInfo, &NodeInfo)> {
         let placed = self.pods.find(lookups).into_iter();
+        #[cfg(test)]
+        crate::tests::count_visits(placed.len());
         placed.filter_map(|it| Some((it.pod.as_ref(), &self.nodes[self.node_index(&it.node)?]))).collect()
     }
 }

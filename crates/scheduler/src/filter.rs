@@ -19,6 +19,7 @@ use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache, SchedulingOutcome
 
 pub(crate) use devices::{DEVICE_CLAIMS, deallocate};
 use inter_pod_affinity::InterPodAffinity;
+pub(crate) use taints::is_tolerated;
 use topology_spread::TopologySpread;
 
 type NodeFilter = fn(&PodInfo, &NodeInfo) -> Vec<FilterFailure>;
@@ -70,6 +71,8 @@ impl<'a> PodFilters<'a> {
     }
 
     pub(crate) fn check(&self, node: &NodeInfo) -> Vec<FilterFailure> {
+        #[cfg(test)]
+        crate::tests::count_visits(1);
         // Kubernetes runs no filters on nodes that the pod's affinity excludes by name.
         if self.allowed_names.as_ref().is_some_and(|names| !names.contains(node.name.as_str())) {
             return vec![FilterFailure::NotInNodeNames];
@@ -99,11 +102,6 @@ impl<'a> PodFilters<'a> {
         self.spread.recount(other, node, change);
         self.inter_pod_affinity.recount(other, node, change);
     }
-}
-
-/// Whether a pod tolerates the `NoSchedule` and `NoExecute` taints of a node.
-pub(crate) fn is_tolerated(pod: &PodInfo, node: &NodeInfo) -> bool {
-    taints::check(pod, node).is_empty()
 }
 
 /// The result of a filter with a single reason.

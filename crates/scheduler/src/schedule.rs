@@ -58,6 +58,7 @@ fn schedule_pod(
     budgets: &mut DisruptionBudgets<'_>,
 ) -> SchedulingDecision {
     let earlier_node = cache.unplace(&pod.key());
+    cache.track_spread(pod);
     let (outcome, helpful) = match find_node(pod, cache) {
         Ok(outcome) => (outcome, Vec::new()),
         Err(failures) => make_room(pod, cache, &failures, budgets),

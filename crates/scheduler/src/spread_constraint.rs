@@ -2,15 +2,16 @@
 //! <https://kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints/>.
 
 use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::node_affinity::NodeAffinity;
+use xebec_api::object::{Object, list};
 use xebec_api::selector::LabelSelector;
+use xebec_api::taint::{Toleration, tolerations};
 
-use crate::cache::PodLookup;
 use crate::filter::is_tolerated;
 use crate::pod_affinity_term::{narrowed_selector, string_field};
-use crate::{NodeInfo, PodInfo, SchedulingCache};
+use crate::{NodeInfo, PodInfo};
 
-/// A parsed constraint.
+/// A parsed constraint, with all that it needs from its pod. So equal constraints count the same pods.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct SpreadConstraint {
     /// The node label whose values define the domains.
@@ -21,52 +22,57 @@ pub(crate) struct SpreadConstraint {
     pub(crate) min_domains: usize,
     /// The pods to count. `None` matches no pod.
     pub(crate) selector: Option<LabelSelector>,
-    /// Count only nodes that match the pod's node affinity.
-    honors_affinity: bool,
-    /// Count only nodes whose taints the pod tolerates.
-    honors_taints: bool,
+    namespace: String,
+    /// Count only nodes with these labels: the keys of all constraints of the same kind.
+    required_keys: Vec<String>,
+    /// Count only nodes that match this node affinity.
+    affinity: Option<NodeAffinity>,
+    /// Count only nodes whose taints these tolerate.
+    tolerations: Option<Vec<Toleration>>,
 }
 
 impl SpreadConstraint {
     /// The pod's constraints with this `whenUnsatisfiable`: `DoNotSchedule` or `ScheduleAnyway`.
     pub(crate) fn from_pod(pod: &Object, when_unsatisfiable: &str) -> Vec<Self> {
-        let path = ["spec", "topologySpreadConstraints"];
-        let all = pod.get(&path).and_then(Value::as_array).into_iter().flatten();
-        let matching =
-            all.filter(|constraint| string_field(constraint, "whenUnsatisfiable") == when_unsatisfiable);
-        matching.map(|constraint| Self::from_object(pod, constraint)).collect()
+        let all = list(pod, &["spec", "topologySpreadConstraints"]);
+        let matching: Vec<&Value> =
+            all.filter(|constraint| constraint["whenUnsatisfiable"] == when_unsatisfiable).collect();
+        let keys: Vec<String> =
+            matching.iter().map(|constraint| string_field(constraint, "topologyKey")).collect();
+        matching.iter().map(|constraint| Self::from_object(pod, constraint, &keys)).collect()
     }
 
-    fn from_object(pod: &Object, constraint: &Value) -> Self {
+    fn from_object(pod: &Object, constraint: &Value, keys: &[String]) -> Self {
         let number = |field: &str| constraint.get(field).and_then(Value::as_u64).unwrap_or(1);
         Self {
             topology_key: string_field(constraint, "topologyKey"),
             max_skew: i64::try_from(number("maxSkew")).unwrap_or(i64::MAX),
             min_domains: usize::try_from(number("minDomains")).unwrap_or(usize::MAX),
             selector: narrowed_selector(pod, constraint),
-            honors_affinity: string_field(constraint, "nodeAffinityPolicy") != "Ignore",
-            honors_taints: string_field(constraint, "nodeTaintsPolicy") == "Honor",
+            namespace: pod.namespace().to_owned(),
+            required_keys: keys.to_vec(),
+            affinity: (constraint["nodeAffinityPolicy"] != "Ignore").then(|| NodeAffinity::from_pod(pod)),
+            tolerations: (constraint["nodeTaintsPolicy"] == "Honor").then(|| tolerations(pod)),
         }
     }
 
-    /// Whether the pods on a node count, according to the node inclusion policies.
-    pub(crate) fn includes_node(&self, pod: &PodInfo, node: &NodeInfo) -> bool {
-        (!self.honors_affinity || pod.affinity.matches(&node.name, &node.labels))
-            && (!self.honors_taints || is_tolerated(pod, node))
+    /// Whether a node has the labels of all constraints of the same kind.
+    pub(crate) fn has_labels(&self, node: &NodeInfo) -> bool {
+        self.required_keys.iter().all(|key| node.labels.contains_key(key))
     }
 
-    /// Whether another pod matches and is not terminating.
-    pub(crate) fn counts(&self, pod: &PodInfo, other: &PodInfo) -> bool {
-        !other.is_terminating && other.namespace == pod.namespace && other.is_selected(self.selector.as_ref())
+    /// The domain in which the pods of a node count. `None` if the node inclusion policies leave it out.
+    pub(crate) fn domain<'a>(&self, node: &'a NodeInfo) -> Option<&'a str> {
+        #[cfg(test)]
+        crate::tests::count_visits(1);
+        let is_included = self.has_labels(node)
+            && self.affinity.as_ref().is_none_or(|affinity| affinity.matches(&node.name, &node.labels))
+            && self.tolerations.as_ref().is_none_or(|tolerations| is_tolerated(tolerations, node));
+        node.labels.get(&self.topology_key).filter(|_| is_included).map(String::as_str)
     }
 
-    /// The node of each pod that counts.
-    pub(crate) fn nodes_of_matching_pods<'a>(
-        &self,
-        pod: &PodInfo,
-        cache: &'a SchedulingCache,
-    ) -> Vec<&'a NodeInfo> {
-        let candidates = cache.find_pods(self.selector.as_ref().map(PodLookup::selected_by));
-        candidates.into_iter().filter(|(other, _)| self.counts(pod, other)).map(|(_, node)| node).collect()
+    /// Whether a pod matches and is not terminating.
+    pub(crate) fn counts(&self, pod: &PodInfo) -> bool {
+        !pod.is_terminating && pod.namespace == self.namespace && pod.is_selected(self.selector.as_ref())
     }
 }

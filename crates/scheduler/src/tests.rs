@@ -1,11 +1,23 @@
 //! Fixtures for the tests of this crate.
 
+mod placement_cost;
+
+use std::cell::Cell;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use crate::{SchedulingCache, SchedulingDecision, SchedulingOutcome, SchedulingQueue, schedule};
+
+thread_local! {
+    /// The number of nodes and pods that the scheduler has looked at.
+    static VISITS: Cell<usize> = const { Cell::new(0) };
+}
+
+pub(crate) fn count_visits(count: usize) {
+    VISITS.set(VISITS.get() + count);
+}
 
 /// A node and the pods that run on it.
 pub(crate) type TestNode = (Object, Vec<Object>);

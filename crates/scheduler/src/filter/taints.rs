@@ -1,12 +1,20 @@
 //! The pod must tolerate the node's `NoSchedule` and `NoExecute` taints.
 
-use xebec_api::taint::Taint;
+use xebec_api::taint::{Taint, Toleration};
 
 use crate::{FilterFailure, NodeInfo, PodInfo};
 
 pub(super) fn check(pod: &PodInfo, node: &NodeInfo) -> Vec<FilterFailure> {
-    let hard = node.taints.iter().filter(|taint| matches!(taint.effect.as_str(), "NoSchedule" | "NoExecute"));
-    let tolerated = |taint: &Taint| pod.tolerations.iter().any(|toleration| toleration.tolerates(taint));
-    let mut untolerated = hard.filter(|taint| !tolerated(taint));
-    untolerated.next().map(|taint| FilterFailure::Untolerated(taint.clone())).into_iter().collect()
+    let untolerated = find_untolerated(&pod.tolerations, node);
+    untolerated.map(|taint| FilterFailure::Untolerated(taint.clone())).into_iter().collect()
+}
+
+pub(crate) fn is_tolerated(tolerations: &[Toleration], node: &NodeInfo) -> bool {
+    find_untolerated(tolerations, node).is_none()
+}
+
+fn find_untolerated<'a>(tolerations: &[Toleration], node: &'a NodeInfo) -> Option<&'a Taint> {
+    let mut hard =
+        node.taints.iter().filter(|taint| matches!(taint.effect.as_str(), "NoSchedule" | "NoExecute"));
+    hard.find(|taint| !tolerations.iter().any(|toleration| toleration.tolerates(taint)))
 }

@@ -1,7 +1,7 @@
 //! Prefers domains with fewer matching pods, by the pod's `ScheduleAnyway` topology spread
 //! constraints. Nodes without the topology labels score lowest.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use crate::{NodeInfo, PodInfo, SchedulingCache};
 
@@ -19,30 +19,17 @@ pub(super) fn scores(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize
 /// The weighted number of matching pods in each candidate's domains, in thousandths. `None` if the
 /// node lacks a topology label.
 fn loads(pod: &PodInfo, cache: &SchedulingCache, candidates: &[usize]) -> Vec<Option<i128>> {
-    let nodes = &cache.nodes;
-    let has_topology_labels = |node: &NodeInfo| {
-        pod.preferred_spread.iter().all(|constraint| node.labels.contains_key(&constraint.topology_key))
-    };
-    let mut loads: Vec<Option<i128>> =
-        candidates.iter().map(|index| has_topology_labels(&nodes[*index]).then_some(0)).collect();
+    let nodes: Vec<&NodeInfo> = candidates.iter().map(|index| &cache.nodes[*index]).collect();
+    let mut loads: Vec<Option<i128>> = vec![Some(0); nodes.len()];
     for constraint in &pod.preferred_spread {
-        let key = &constraint.topology_key;
-        let mut domains: BTreeMap<&str, i64> = BTreeMap::new();
-        for (index, _) in candidates.iter().zip(&loads).filter(|(_, load)| load.is_some()) {
-            domains.entry(nodes[*index].labels[key].as_str()).or_default();
-        }
-        let matching = constraint.nodes_of_matching_pods(pod, cache).into_iter();
-        for node in matching.filter(|node| has_topology_labels(node) && constraint.includes_node(pod, node)) {
-            if let Some(matching_pods) = domains.get_mut(node.labels[key].as_str()) {
-                *matching_pods += 1;
-            }
-        }
-        let weight = domain_weight(domains.len());
-        for (index, load) in candidates.iter().zip(&mut loads) {
-            if let Some(load) = load {
-                let matching_pods = domains[nodes[*index].labels[key].as_str()];
-                *load += i128::from(matching_pods) * weight + i128::from(constraint.max_skew - 1) * 1000;
-            }
+        let with_labels = nodes.iter().map(|node| constraint.has_labels(node).then_some(*node));
+        let domains: Vec<Option<&String>> =
+            with_labels.map(|node| node?.labels.get(&constraint.topology_key)).collect();
+        let weight = domain_weight(domains.iter().flatten().collect::<BTreeSet<_>>().len());
+        let (counts, offset) = (cache.domain_counts(constraint), i128::from(constraint.max_skew - 1) * 1000);
+        for (load, domain) in loads.iter_mut().zip(domains) {
+            let added = domain.map(|domain| i128::from(counts.matching_pods(domain)) * weight + offset);
+            *load = load.zip(added).map(|(load, added)| load + added);
         }
     }
     loads
