@@ -165,6 +165,18 @@ async fn volume_is_attached_staged_and_published_and_the_last_pod_unstages_it() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn deletion_does_not_wait_for_a_hanging_mount() {
+    let Some((cluster, driver, _tasks)) = start(json!({"attachRequired": false})).await else { return };
+    driver.state().hangs = true;
+    cluster.bind("a", spec_with_claim("data"));
+    cluster.until("the mount", |_| driver.state().calls.contains(&"publish")).await;
+    delete_pod(&cluster, "a").await;
+    assert_eq!(driver.state().calls, ["stage", "publish", "unpublish", "unstage"]);
+    assert!(!cluster.events().concat().contains("FailedMount"), "the mount has not run into its timeout");
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn data_survives_a_failed_unmount_and_a_new_agent_finishes_it() {
     let Some((mut cluster, driver, _tasks)) = start(json!({"attachRequired": false})).await else { return };
     driver.state().is_idle = true;

@@ -39,6 +39,8 @@ pub(super) struct DriverState {
     pub(super) is_idle: bool,
     /// How many of the node's nine slots for volumes have other devices.
     pub(super) taken_slots: i64,
+    /// Publishing never ends.
+    pub(super) hangs: bool,
     pub(super) is_registered: bool,
 }
 
@@ -158,6 +160,10 @@ impl Node for TestDriver {
         &self,
         request: Request<NodePublishVolumeRequest>,
     ) -> Answer<NodePublishVolumeResponse> {
+        if self.state().hangs {
+            self.state().calls.push("publish");
+            return std::future::pending().await;
+        }
         let (mut state, target) = (self.enter("publish")?, self.on_host(&request.get_ref().target_path));
         state.published = request.into_inner();
         fs::create_dir_all(&target)?;
