@@ -127,26 +127,11 @@ fn is_bound_to_node(state: &State, node: &str, namespace: &str, name: &str) -> b
     entry.is_none_or(|entry| codec::decode(entry).is_ok_and(|pod| pod.text(&["spec", "nodeName"]) == node))
 }
 
-/// The pods of a namespace that are bound to a node.
+/// The pods of a namespace that are bound to a node. Reads no others.
 fn pods<'a>(state: &'a State, node: &'a str, namespace: &'a str) -> impl Iterator<Item = Object> + 'a {
-    let needle = format!("\"nodeName\":{}", Value::from(node));
-    objects_containing(state, "pods", Some(namespace), needle)
-        .filter(move |pod| pod.text(&["spec", "nodeName"]) == node)
-}
-
-/// The objects whose JSON contains a text. The others are not decoded.
-fn objects_containing<'a>(
-    state: &'a State,
-    resource: &'a str,
-    namespace: Option<&'a str>,
-    needle: String,
-) -> impl Iterator<Item = Object> + 'a {
-    state
-        .list(resource, namespace)
-        .filter(move |(_, _, entry)| {
-            std::str::from_utf8(&entry.value).is_ok_and(|text| text.contains(&needle))
-        })
-        .filter_map(|(_, _, entry)| codec::decode(entry).ok())
+    let from_namespace = state.pods_on(node, Some((namespace, "")));
+    let in_namespace = from_namespace.take_while(move |(found, ..)| ***found == *namespace);
+    in_namespace.filter_map(|(.., entry)| codec::decode(entry).ok())
 }
 
 fn runs_as(state: &State, node: &str, namespace: &str, account: &str) -> bool {

@@ -1,13 +1,11 @@
 //! A node's access to storage: the claims and volumes of its pods, their Secrets, and its local-path volumes.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
-use xebec_state::State;
+use xebec_state::{Key, State};
 
-use super::{AccessRequest, objects_containing, pods, stored};
+use super::{AccessRequest, pods, stored};
+use crate::store::codec;
 
 const VOLUMES: &str = "persistentvolumes";
 /// The Secrets of a CSI volume that its node needs. The others are for the driver's controller.
@@ -39,16 +37,22 @@ pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str
             (text("namespace"), text("name")) == (namespace, name)
         })
     };
-    // All volumes of a driver may share one Secret, so the pods of a namespace are read only once.
-    let mut claims: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let needle = format!("\"name\":{}", Value::from(name));
-    for volume in objects_containing(state, VOLUMES, None, needle).filter(names_secret) {
-        let claim = |key| volume.text(&["spec", "claimRef", key]).to_owned();
-        claims.entry(claim("namespace")).or_default().insert(claim("name"));
-    }
-    claims.iter().any(|(namespace, names)| {
-        pods(state, node, namespace).any(|pod| claim_names(&pod).any(|claim| names.contains(&claim)))
-    })
+    let mut pods = state.pods_on(node, None).filter_map(|(.., entry)| codec::decode(entry).ok());
+    let has_secret = |pod: Object| {
+        let mut volumes = claim_names(&pod).filter_map(|claim| bound_volume(state, pod.namespace(), &claim));
+        volumes.any(|volume| names_secret(&volume))
+    };
+    pods.any(has_secret)
+}
+
+/// The volume that a claim names, if it names the claim in turn.
+fn bound_volume(state: &State, namespace: &str, name: &str) -> Option<Object> {
+    let claim = codec::decode(state.get(&Key::new("persistentvolumeclaims", namespace, name))?).ok()?;
+    let volume =
+        codec::decode(state.get(&Key::new(VOLUMES, "", claim.text(&["spec", "volumeName"])))?).ok()?;
+    let is_bound =
+        ["namespace", "name"].map(|key| volume.text(&["spec", "claimRef", key])) == [namespace, name];
+    is_bound.then_some(volume)
 }
 
 /// Only the volume's own reference counts, because any user can name a volume in a claim.

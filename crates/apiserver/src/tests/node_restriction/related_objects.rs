@@ -19,8 +19,8 @@ async fn cluster() -> TestServer {
         json!({"nodeName": "n1", "containers": containers, "volumes": volumes, "resourceClaims": devices});
     create("pods", "p", pod).await;
     let (modes, size) = (json!(["ReadWriteOnce"]), json!({"storage": "1Gi"}));
-    create("persistentvolumeclaims", "data", json!({"accessModes": modes, "resources": {"requests": size}}))
-        .await;
+    let claim = json!({"accessModes": modes, "resources": {"requests": size}, "volumeName": "disk"});
+    create("persistentvolumeclaims", "data", claim).await;
     let secret = |name| json!({"namespace": "csi", "name": name});
     let csi = json!({"driver": "d", "volumeHandle": "h", "nodeStageSecretRef": secret("stage"),
         "controllerPublishSecretRef": secret("controller")});
@@ -56,6 +56,8 @@ async fn a_node_reaches_only_what_belongs_to_it() {
     for (request, expected) in [
         ("get persistentvolumeclaims default data", "n1"),
         ("get persistentvolumeclaims default other", ""),
+        ("get persistentvolumeclaims before data", ""),
+        ("get persistentvolumeclaims later data", ""),
         ("list persistentvolumeclaims default -", ""),
         ("update persistentvolumeclaims default data", ""),
         ("patch persistentvolumeclaims/status default data", "n1"),
@@ -134,4 +136,12 @@ async fn a_node_creates_only_mirror_pods_that_refer_to_nothing() {
         (created.text(&["spec", "serviceAccountName"]), created.get(&["spec", "volumes"])),
         ("", None)
     );
+}
+
+#[tokio::test]
+async fn naming_the_volume_of_another_claim_gives_no_access_to_its_secret() {
+    let api = cluster().await;
+    let other = json!({"spec": {"claimRef": {"name": "other"}}});
+    api.patch(&target("persistentvolumes", "disk"), other).await;
+    assert_eq!(allowed_nodes(&api, "get secrets csi stage"), "");
 }
