@@ -3,23 +3,49 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::TestCluster;
+use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::{ClusterView, all};
 
-/// The keys that stand for a whole set. The driver coalesces their reconciles.
+/// The key of a whole set. The driver coalesces its reconciles.
 const PROXY_SET: &str = "kube-proxy";
-const ALL_OBJECTS: &str = "*";
 
-/// A cluster with this many nodes, each with the pods of the system.
+fn pod(name: &str, node: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "default", "name": name, "labels": {"app": name}},
+        "spec": {"nodeName": node, "containers": [{"image": "v1"}], "tolerations": [{"key": "dedicated", "operator": "Exists"}]}})
+}
+
+/// Puts an object of the namespace `default` that selects the pods of an app.
+fn put_selecting(cluster: &mut TestCluster, api_version: &str, kind: &str, app: &str, mut spec: Value) {
+    spec["selector"] = json!({"matchLabels": {"app": app}});
+    let metadata = json!({"namespace": "default", "name": app});
+    cluster.put(json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, "spec": spec}));
+}
+
+/// A cluster with this many nodes and the pods of the system, and as many further pods, ReplicaSets and Events.
 fn cluster(size: usize) -> TestCluster {
     let (mut cluster, controllers) = (TestCluster::new(), all());
     cluster.run_controllers(&controllers.iter().map(AsRef::as_ref).collect::<Vec<_>>());
-    (0..size).for_each(|number| cluster.put_node(&format!("n{number}")));
+    for name in (0..size).map(|number| format!("n{number}")) {
+        cluster.put_node(&name);
+        cluster.put(pod(&name, &name));
+        put_selecting(&mut cluster, "apps/v1", "ReplicaSet", &format!("set-{name}"), json!({"replicas": 0}));
+        cluster.put(
+            json!({"apiVersion": "v1", "kind": "Event", "metadata": {"namespace": "default", "name": name},
+            "type": "Warning", "involvedObject": {"uid": name}}),
+        );
+    }
     cluster.run_by_events(&controllers);
     cluster
+}
+
+/// Adds a node that runs only the proxy.
+fn put_idle_node(cluster: &mut TestCluster) {
+    cluster.put_node("idle");
+    cluster.run_by_events(&all());
 }
 
 /// The objects that are read to find the keys of the last changes, and by each controller to reconcile them.
@@ -49,13 +75,13 @@ fn assert_constant_cost(skipped_keys: &[&str], change: impl Fn(&mut TestCluster)
 }
 
 #[test]
-fn new_node_gets_its_daemon_pod_without_a_look_at_other_nodes() {
-    let controllers = assert_constant_cost(&[PROXY_SET, ALL_OBJECTS], |cluster| cluster.put_node("new"));
-    assert!(controllers.contains(&"daemonset"), "{controllers:?}");
+fn new_node_gets_its_cidr_and_its_daemon_pod() {
+    let controllers = assert_constant_cost(&[PROXY_SET], |cluster| cluster.put_node("new"));
+    assert!(controllers.contains(&"daemonset") && controllers.contains(&"node-ipam"), "{controllers:?}");
 }
 
 #[test]
-fn lost_daemon_pod_is_replaced_without_a_look_at_other_nodes() {
+fn lost_daemon_pod_is_replaced() {
     let controllers = assert_constant_cost(&[PROXY_SET, "kube-proxy-metrics"], |cluster| {
         let pods = cluster.pods_on("n0");
         let proxy = pods.iter().find(|pod| pod.name().starts_with(PROXY_SET)).expect("the proxy runs");
@@ -66,11 +92,62 @@ fn lost_daemon_pod_is_replaced_without_a_look_at_other_nodes() {
 
 #[test]
 fn node_report_reaches_only_the_controllers_of_that_node() {
-    let controllers = assert_constant_cost(&[ALL_OBJECTS], |cluster| {
-        cluster.put_node("idle");
-        cluster.run_by_events(&all());
+    let controllers = assert_constant_cost(&[], |cluster| {
+        put_idle_node(cluster);
         let images = json!([{"names": ["web"]}]);
         cluster.edit_unchecked(NODES, "", "idle", |node| node.set(&["status", "images"], images));
     });
-    assert!(!controllers.contains(&"daemonset"), "{controllers:?}");
+    assert_eq!(controllers, ["attached-volumes", "host-ports", "node-lifecycle"]);
+}
+
+#[test]
+fn pod_without_an_owner_on_a_tainted_node() {
+    let controllers = assert_constant_cost(&[], |cluster| {
+        put_idle_node(cluster);
+        let taints = json!([{"key": "dedicated", "effect": "NoExecute"}]);
+        cluster.edit(NODES, "", "idle", |node| node.set(&["spec", "taints"], taints));
+        cluster.run_by_events(&all());
+        cluster.put(pod("new", "idle"));
+    });
+    assert_eq!(controllers, ["taint-eviction"]);
+}
+
+#[test]
+fn replica_that_becomes_unready() {
+    let controllers = assert_constant_cost(&[], |cluster| {
+        let template =
+            json!({"metadata": {"labels": {"app": "n0"}}, "spec": {"containers": [{"image": "v1"}]}});
+        put_selecting(cluster, "apps/v1", "ReplicaSet", "n0", json!({"replicas": 1, "template": template}));
+        cluster.put(
+            json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "default", "name": "web"},
+            "spec": {"selector": {"app": "n0"}, "ports": [{"port": 80}]}}),
+        );
+        cluster.put(json!({"apiVersion": "v1", "kind": "ResourceQuota",
+            "metadata": {"namespace": "default", "name": "all"}, "spec": {"hard": {"pods": "99"}}}));
+        cluster.run_by_events(&all());
+        cluster.edit_unchecked(PODS, "default", "n0", |pod| pod.set(&["status", "conditions"], json!([])));
+    });
+    assert_eq!(controllers, ["endpoints", "endpointslice", "garbage-collector", "replicaset"]);
+}
+
+#[test]
+fn lost_node() {
+    let controllers = assert_constant_cost(&[], |cluster| {
+        put_idle_node(cluster);
+        cluster.advance(6);
+        cluster.heartbeat_all_except(&["idle"]);
+        cluster.edit_unchecked(NODES, "", "idle", |_| {});
+        cluster.run_by_events(&all());
+        cluster.edit_unchecked(NODES, "", "idle", |_| {});
+    });
+    assert!(controllers.contains(&"taint-eviction"), "{controllers:?}");
+}
+
+#[test]
+fn repeated_warning_reads_no_events_of_other_objects() {
+    let cluster = cluster(4);
+    let pod = cluster.get(PODS, "default", "n0").expect("the pod exists");
+    cluster.reads.take();
+    Plan::empty().warn_once(&cluster, "test", &pod, "Reason", String::new());
+    assert_eq!(cluster.reads.get(), 0);
 }
