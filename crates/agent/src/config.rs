@@ -79,6 +79,9 @@ pub struct AgentConfig {
     /// Whether containers can get CPUs of their own.
     #[serde(default)]
     pub cpu_manager_policy: CpuManagerPolicy,
+    /// Whether new pods get SELinux labels, on a host with SELinux.
+    #[serde(default)]
+    pub enable_selinux: bool,
 }
 
 fn default_pids_limit() -> i64 {
@@ -123,6 +126,11 @@ impl AgentConfig {
             ));
         }
         Ok(())
+    }
+
+    /// Whether this node gives SELinux labels to pods.
+    pub(crate) fn labels_pods(&self) -> bool {
+        self.enable_selinux && xebec_runtime::host_has_selinux()
     }
 
     /// The limit of processes in each pod, if there is one.

@@ -190,6 +190,7 @@ pub(crate) fn spawn_pod_tasks(
         services: services.clone(),
         pids_limit: config.pids_limit(),
         allowed_unsafe_sysctls: config.allowed_unsafe_sysctls.clone(),
+        labels_pods: config.labels_pods(),
     };
     let fencing = SelfFencing::new(
         config,
@@ -292,7 +293,7 @@ fn container_spec_builder(
         resources: resources.clone(),
     };
     let volumes = VolumeStore::new(
-        &config.name,
+        config,
         data_dir.clone(),
         client.clone(),
         runtime.clone(),
@@ -307,6 +308,7 @@ fn container_spec_builder(
         devices,
         environment,
         volumes: Arc::new(volumes),
+        labels_pods: config.labels_pods(),
         node_policy,
     }
 }

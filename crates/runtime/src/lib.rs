@@ -17,10 +17,12 @@ mod network;
 mod node;
 mod resolv_conf;
 mod seccomp_profile;
+mod selinux;
 mod shim;
 mod signal;
 mod spec;
 mod status;
+mod tree_walk;
 mod usage;
 
 #[cfg(any(test, feature = "fake"))]
@@ -41,11 +43,13 @@ pub use runtime::{
     TerminalSize,
 };
 pub use seccomp_profile::read_seccomp_profile;
+pub use selinux::host_has_selinux;
 pub use shim::{check_overlay_support, shim_main};
 pub use signal::parse_signal;
 pub use spec::{
     AppArmorProfile, BlockDevice, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit, LogRotation,
-    Mount, MountSource, Resources, SandboxSpec,
+    Mount, MountSource, Resources, SandboxSpec, SelinuxLabels,
 };
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
+pub use tree_walk::walk_tree;
 pub use usage::{CgroupDetails, CgroupUsage, ContainerUsage, LayerUsage, PodUsage};

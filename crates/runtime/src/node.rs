@@ -76,6 +76,8 @@ struct SharedState {
     sandboxes: Mutex<BTreeMap<String, SandboxEntry>>,
     /// The ids of the pods with a user namespace, until their processes are gone.
     id_ranges: Mutex<BTreeMap<String, IdRange>>,
+    /// The same for the SELinux levels of pods.
+    selinux_levels: Mutex<BTreeMap<String, String>>,
     /// Serializes the calls for each pod.
     locks: Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>,
     /// Warnings that were already logged.
@@ -116,6 +118,7 @@ impl NodeRuntime {
                 hierarchies: CgroupHierarchies::detect(),
                 sandboxes: Mutex::default(),
                 id_ranges: Mutex::default(),
+                selinux_levels: Mutex::default(),
                 locks: Mutex::default(),
                 warned: Mutex::default(),
                 events: broadcast::channel(256).0,
@@ -185,6 +188,10 @@ impl NodeRuntime {
 
     fn id_ranges(&self) -> MutexGuard<'_, BTreeMap<String, IdRange>> {
         self.shared.id_ranges.lock().expect("lock is not poisoned")
+    }
+
+    fn selinux_levels(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
+        self.shared.selinux_levels.lock().expect("lock is not poisoned")
     }
 
     /// Logs each distinct warning once.

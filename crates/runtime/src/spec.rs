@@ -49,6 +49,10 @@ pub struct SandboxSpec {
     /// Sysctls of the pod's own namespaces, such as `net.ipv4.tcp_rmem`, with their values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sysctls: Vec<(String, String)>,
+    /// The SELinux level of the pod, if its containers get labels. The runtime replaces an empty one with a level
+    /// that no other pod has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub selinux_level: Option<String>,
     /// How long containers may take to exit if the shim itself gets SIGTERM.
     pub termination_grace_seconds: u64,
 }
@@ -172,6 +176,9 @@ pub struct Mount {
     /// Restrictions of the mount: `noexec`, `nodev` and `nosuid`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bind_options: Vec<String>,
+    /// Give the source's files the container's SELinux label, if it has one.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub relabel: bool,
 }
 
 /// Omits an unused field, since earlier versions do not know it.
@@ -192,6 +199,7 @@ impl Mount {
             bidirectional: false,
             recursive_read_only: false,
             bind_options: Vec::new(),
+            relabel: false,
         }
     }
 
@@ -309,6 +317,25 @@ pub struct ContainerSecurity {
     /// Confine the container with AppArmor. It does not start if the host cannot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub app_armor: Option<AppArmorProfile>,
+    /// Confine the container with SELinux. It does not start if the host cannot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub selinux: Option<SelinuxLabels>,
+}
+
+impl ContainerSecurity {
+    /// The SELinux label of the container's files.
+    pub(crate) fn file_label(&self) -> Option<&str> {
+        self.selinux.as_ref().map(|labels| labels.file.as_str())
+    }
+}
+
+/// The SELinux labels of a container, each as `user:role:type:level`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SelinuxLabels {
+    /// The label of its processes.
+    pub process: String,
+    /// The label of its root, its own file systems, and the mounts with [`Mount::relabel`].
+    pub file: String,
 }
 
 /// The AppArmor profile of a container.

@@ -22,6 +22,8 @@ pub struct Sandbox {
     pub alive: bool,
     /// Whether all resources were released. Only the record is left.
     pub stopped: bool,
+    /// The SELinux level of the pod, if its containers get labels.
+    pub selinux_level: Option<String>,
     /// All containers that were started and not removed, in the order in which they started.
     pub containers: Vec<ContainerState>,
 }

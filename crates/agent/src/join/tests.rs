@@ -160,6 +160,7 @@ impl TestNode {
             allowed_unsafe_sysctls: Vec::new(),
             container_logs: Default::default(),
             cpu_manager_policy: Default::default(),
+            enable_selinux: false,
             system_reserved: Default::default(),
             eviction: Default::default(),
         };

@@ -7,4 +7,5 @@ mod oom;
 pub(super) mod resources;
 pub(crate) mod sandbox;
 mod security_context;
+pub(crate) mod selinux;
 pub(crate) mod start_error;

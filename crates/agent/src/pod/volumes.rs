@@ -18,6 +18,7 @@ mod pod_certificates;
 mod refresh;
 mod sandbox_writer;
 mod secret_memory;
+mod selinux_label;
 mod service_account;
 mod token;
 mod trust_bundles;
@@ -41,6 +42,7 @@ use self::service_account::ServiceAccountVolume;
 use super::model::BoundPod;
 use super::references::config_sources::{SourceCache, SourceFreshness};
 use crate::clock::Clock;
+use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::node::capacity::CapacityReader;
@@ -56,7 +58,7 @@ pub(crate) struct VolumeStore {
 
 impl VolumeStore {
     pub(crate) fn new(
-        node_name: &str,
+        config: &AgentConfig,
         data_dir: DataDir,
         client: Client,
         runtime: Arc<dyn Runtime>,
@@ -67,7 +69,7 @@ impl VolumeStore {
         let contents = ApiContents::new(&client, &clock, sources, resources, data_dir.ca_certificate());
         let tokens = contents.tokens.clone();
         let writer = Arc::new(SandboxWriter::new(data_dir.clone(), runtime, clock));
-        let external = Arc::new(ExternalVolumes::new(node_name, &data_dir, client.clone(), tokens.clone()));
+        let external = Arc::new(ExternalVolumes::new(config, &data_dir, client.clone(), tokens.clone()));
         let service_account =
             ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens, writer.clone());
         Self { data_dir, contents, service_account, writer, external }

@@ -73,6 +73,7 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
             log_dir: "",
             memory_dirs: [],
             sysctls: [],
+            selinux_level: None,
             termination_grace_seconds: 30,
         }
     "#]]

@@ -77,6 +77,7 @@ impl TestCluster {
             allowed_unsafe_sysctls: Vec::new(),
             container_logs: Default::default(),
             cpu_manager_policy: Default::default(),
+            enable_selinux: false,
         };
         std::fs::create_dir(dir.path().join("pki")).expect("a folder");
         std::fs::write(dir.path().join("pki/ca.crt"), "the CA").expect("a file");

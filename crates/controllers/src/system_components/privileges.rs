@@ -22,10 +22,11 @@ pub(super) fn server_container_context() -> Value {
 /// The proxy runs as root, but only with the capabilities for the node's network: `NET_ADMIN` for
 /// rules, routes and transparent sockets, `NET_BIND_SERVICE` to answer from Service ports, and
 /// `SYS_RESOURCE` for pipes beyond root's limit. `privileged` is explicit, since the DaemonSet of
-/// an earlier version set it.
+/// an earlier version set it. SELinux would deny it the host's network settings.
 pub(super) fn proxy_container_context() -> Value {
     json!({
         "privileged": false, "readOnlyRootFilesystem": true, "seccompProfile": {"type": "RuntimeDefault"},
         "capabilities": {"add": ["NET_ADMIN", "NET_BIND_SERVICE", "SYS_RESOURCE"], "drop": ["ALL"]},
+        "seLinuxOptions": {"type": "spc_t"},
     })
 }

@@ -70,6 +70,7 @@ impl FakeState {
             pid: 1000 + self.pids,
             alive: true,
             stopped: false,
+            selinux_level: spec.selinux_level.clone(),
             containers: Vec::new(),
         };
         let (specs, behaviors, late) = Default::default();

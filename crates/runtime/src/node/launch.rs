@@ -11,6 +11,7 @@ use super::sandboxes::{READY, live_identity};
 use super::{NodeRuntime, run_blocking};
 use crate::id_range::IdRange;
 use crate::image::private_dir;
+use crate::selinux::level::pick_level;
 use crate::shim::protocol::{CONFIG, Request, ShimConfig};
 use crate::shim::write_atomically;
 use crate::{ContainerSpec, RuntimeError, Sandbox, SandboxSpec};
@@ -22,9 +23,11 @@ const MAX_HOSTNAME_BYTES: usize = 64;
 
 impl NodeRuntime {
     /// Creates a sandbox. The caller holds the pod's lock, and cleans up after a failure.
-    pub(super) async fn launch(&self, spec: SandboxSpec) -> Result<Sandbox, RuntimeError> {
+    pub(super) async fn launch(&self, mut spec: SandboxSpec) -> Result<Sandbox, RuntimeError> {
         check_hostname(&spec)?;
         let uid = spec.pod_uid.clone();
+        spec.selinux_level =
+            spec.selinux_level.take().map(|level| self.reserve_level(&uid, level)).transpose()?;
         let ip = if spec.host_network { None } else { Some(self.shared.network.allocate(&uid).await?) };
         let config = ShimConfig {
             ips: ip.map(IpAddr::V4).into_iter().collect(),
@@ -60,6 +63,19 @@ impl NodeRuntime {
         })?;
         ranges.insert(uid.to_owned(), range);
         Ok(range)
+    }
+
+    /// Pods may share a level that they ask for, but no pod gets another's by chance.
+    fn reserve_level(&self, uid: &str, wanted: String) -> Result<String, RuntimeError> {
+        let mut levels = self.selinux_levels();
+        let level = match wanted.is_empty() {
+            true => pick_level(uid, &levels.values().map(String::as_str).collect()),
+            false => Some(wanted),
+        };
+        let level =
+            level.ok_or_else(|| RuntimeError::Invalid("this node has no SELinux level left".into()))?;
+        levels.insert(uid.to_owned(), level.clone());
+        Ok(level)
     }
 
     /// Runs `xebec shim` and waits until the sandbox is ready. The shim continues in the

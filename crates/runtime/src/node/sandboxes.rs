@@ -67,6 +67,7 @@ impl NodeRuntime {
     async fn adopt_sandbox(&self, config: ShimConfig) {
         let uid = config.spec.pod_uid.clone();
         self.id_ranges().extend(config.id_range.map(|range| (uid.clone(), range)));
+        self.selinux_levels().extend(config.spec.selinux_level.clone().map(|level| (uid.clone(), level)));
         let identity = live_identity(&self.run_dir(&uid));
         let found = match &identity {
             Some(shim) => {
@@ -122,6 +123,7 @@ impl NodeRuntime {
             pid,
             alive,
             stopped: false,
+            selinux_level: spec.selinux_level.clone(),
             containers: Vec::new(),
         };
         let watch = self.shared.stop.child_token();

@@ -61,6 +61,7 @@ impl NodeRuntime {
         let mut errors = Vec::from_iter(killed.await.err());
         if errors.is_empty() {
             self.id_ranges().remove(uid);
+            self.selinux_levels().remove(uid);
         }
         errors.extend(self.shared.network.detach(uid).await.err());
         let (store, prefix, work) = (self.shared.store.clone(), lease_owner(uid, ""), self.work_dir(uid));

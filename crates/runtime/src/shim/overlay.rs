@@ -23,12 +23,24 @@ pub(super) struct OverlayRoot {
     pub(super) merged: PathBuf,
     upper: PathBuf,
     work: PathBuf,
+    /// The SELinux label of all its files.
+    label: Option<String>,
 }
 
 impl OverlayRoot {
     /// Uses subdirectories of `dir`.
     pub(super) fn new(dir: &Path) -> OverlayRoot {
-        OverlayRoot { merged: dir.join("merged"), upper: dir.join("upper"), work: dir.join("work") }
+        OverlayRoot {
+            merged: dir.join("merged"),
+            upper: dir.join("upper"),
+            work: dir.join("work"),
+            label: None,
+        }
+    }
+
+    /// Sets the SELinux label of all files.
+    pub(super) fn with_label(self, label: Option<&str>) -> OverlayRoot {
+        OverlayRoot { label: label.map(str::to_owned), ..self }
     }
 
     /// Mounts the root over `layers`, lowest first. Device files of the image are disabled unless
@@ -65,6 +77,9 @@ impl OverlayRoot {
         }
         overlay.set("upperdir", self.upper.as_os_str())?;
         overlay.set("workdir", self.work.as_os_str())?;
+        if let Some(label) = &self.label {
+            overlay.set("context", label.as_ref())?;
+        }
         // The writable layer does not outlive the container, so it need not be synced. Older
         // kernels reject this option.
         let _ = overlay.flag("volatile");
@@ -78,7 +93,8 @@ impl OverlayRoot {
         let (upper, work) = (File::open(&self.upper)?, File::open(&self.work)?);
         let name = |dir: &File| dir.as_raw_fd().to_string();
         let lower_names = lower.iter().map(name).collect::<Vec<_>>().join(":");
-        let options = format!("lowerdir={lower_names},upperdir={},workdir={}", name(&upper), name(&work));
+        let mut options = format!("lowerdir={lower_names},upperdir={},workdir={}", name(&upper), name(&work));
+        options.extend(self.label.iter().map(|label| format!(",context=\"{label}\"")));
         let flags = if has_devices { MsFlags::empty() } else { MsFlags::MS_NODEV };
         let mount = |options: &str| {
             nix::mount::mount(Some("overlay"), &self.merged, Some("overlay"), flags, Some(options))

@@ -16,8 +16,9 @@ use crate::{ContainerSpec, ContainerState, MountSource, Resources, SandboxSpec, 
 
 /// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], 4
 /// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts, and 5 stop
-/// signals, joined PID namespaces, devices, image volumes, mount options and AppArmor.
-pub(crate) const VERSION: u32 = 5;
+/// signals, joined PID namespaces, devices, image volumes, mount options and AppArmor. Version 6
+/// added SELinux labels.
+pub(crate) const VERSION: u32 = 6;
 /// The name of the socket in the sandbox's directory.
 pub(crate) const SOCKET: &str = "shim.sock";
 /// The [`ShimConfig`], written by the agent.
@@ -145,6 +146,7 @@ impl Request {
         let below = |mount: &crate::Mount| matches!(mount.source, MountSource::Below { .. });
         match self {
             Request::Attach { .. } => 2,
+            Request::Start(start) if needs_version_6(&start.spec) => 6,
             Request::Start(start) if needs_version_5(&start.spec) => 5,
             Request::Start(start) if needs_version_4(&start.spec) => 4,
             Request::Start(start) if start.spec.mounts.iter().any(below) => 3,
@@ -171,6 +173,11 @@ fn needs_version_5(spec: &ContainerSpec) -> bool {
         spec.security.app_armor.is_some(),
     ];
     needs.contains(&true)
+}
+
+/// Whether a container has settings that shims before version 6 would silently ignore.
+fn needs_version_6(spec: &ContainerSpec) -> bool {
+    spec.security.selinux.is_some()
 }
 
 /// A container to start, with its resolved image.
@@ -235,7 +242,7 @@ pub(crate) enum ShimFailure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AppArmorProfile, BlockDevice, ContainerSecurity, Mount};
+    use crate::{AppArmorProfile, BlockDevice, ContainerSecurity, Mount, SelinuxLabels};
 
     #[test]
     fn version_1_request_still_parses() {
@@ -282,6 +289,13 @@ mod tests {
             change(&mut spec);
             assert_eq!(start(spec.clone()).min_version(), 5, "{spec:?}");
         }
+    }
+
+    #[test]
+    fn settings_that_version_5_would_ignore_require_version_6() {
+        let mut labeled = ContainerSpec::default();
+        labeled.security.selinux = Some(SelinuxLabels { process: "a".into(), file: "b".into() });
+        assert_eq!(start(labeled).min_version(), 6);
     }
 
     #[test]

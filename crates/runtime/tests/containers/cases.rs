@@ -69,6 +69,7 @@ pub(crate) fn all() -> Vec<Trial> {
         isolation::recursive_read_only_covers_submounts,
         isolation::too_low_memory_limit_is_reported,
         isolation::missing_app_armor_profile_prevents_the_start,
+        isolation::selinux_level_is_kept_and_an_unknown_label_prevents_the_start,
         devices::host_devices_require_privileges,
         devices::block_device_is_usable_as_requested,
         devices::volume_at_dev_is_left_unchanged,

@@ -39,6 +39,7 @@ fn sandbox(runs: &[(u32, ContainerPhase)]) -> Sandbox {
         pid: 1,
         alive: true,
         stopped: false,
+        selinux_level: None,
         containers: containers.collect(),
     }
 }

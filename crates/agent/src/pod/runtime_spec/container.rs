@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Container;
-use xebec_runtime::{ContainerSpec, Sandbox, parse_signal};
+use k8s_openapi::api::core::v1::{Container, Pod};
+use xebec_runtime::{ContainerSpec, Sandbox, SelinuxLabels, host_has_selinux, parse_signal};
 
 use super::node_policy::NodePolicy;
+use super::selinux::{self, SelinuxPolicy};
 use super::start_error::StartError;
 use super::{resources, security_context};
 use crate::data_dir::DataDir;
@@ -24,6 +25,8 @@ pub(crate) struct ContainerSpecBuilder {
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) devices: Arc<DeviceClaims>,
     pub(crate) node_policy: NodePolicy,
+    /// Whether pods get SELinux labels.
+    pub(crate) labels_pods: bool,
 }
 
 impl ContainerSpecBuilder {
@@ -44,8 +47,9 @@ impl ContainerSpecBuilder {
         let pid_namespace_of =
             ephemeral::target_run(pod, sandbox, name).map_err(StartError::invalid_config)?;
         resources::check_memory_limits(object, container).map_err(StartError::invalid_config)?;
-        let security = security_context::resolve(&self.node_name, &self.data_dir, pod, container)
+        let mut security = security_context::resolve(&self.node_name, &self.data_dir, pod, container)
             .map_err(StartError::cannot_create)?;
+        security.selinux = self.selinux_labels(pod, container, sandbox).map_err(StartError::cannot_create)?;
         self.volumes.set_up_container(bound, container).await.map_err(StartError::volume_not_ready)?;
         let pod_ip =
             sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
@@ -57,6 +61,11 @@ impl ContainerSpecBuilder {
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
+        if security.selinux.is_some() {
+            self.volumes
+                .mark_for_relabeling(bound, container, &mut mounts)
+                .map_err(StartError::invalid_config)?;
+        }
         let resources = self.node_policy.resources(bound, container).await?;
         let expand_all =
             |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
@@ -81,6 +90,22 @@ impl ContainerSpecBuilder {
         };
         self.devices.attach(object, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         Ok(spec)
+    }
+
+    /// A pod that started without labels stays so. They mean nothing on a host without SELinux, and portable
+    /// manifests rely on that.
+    fn selinux_labels(
+        &self,
+        pod: &Pod,
+        container: &Container,
+        sandbox: Option<&Sandbox>,
+    ) -> Result<Option<SelinuxLabels>, String> {
+        match sandbox.map(|sandbox| sandbox.selinux_level.as_deref()) {
+            Some(Some(level)) => SelinuxPolicy::load()?.labels(pod, container, level).map(Some),
+            None if self.labels_pods => Err("the pod has no sandbox".to_owned()),
+            _ if host_has_selinux() => selinux::check_unlabeled(pod, container).map(|()| None),
+            _ => Ok(None),
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use xebec_client::Cache;
 use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
-use super::{dns, resources};
+use super::{dns, resources, selinux};
 use crate::data_dir::DataDir;
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::sysctls;
@@ -24,6 +24,8 @@ pub(crate) struct SandboxSpecBuilder {
     pub(crate) services: Arc<Cache>,
     pub(crate) pids_limit: Option<u64>,
     pub(crate) allowed_unsafe_sysctls: Vec<String>,
+    /// Whether pods get SELinux labels.
+    pub(crate) labels_pods: bool,
 }
 
 impl SandboxSpecBuilder {
@@ -59,6 +61,7 @@ impl SandboxSpecBuilder {
             resources: resources::pod_resources(object, self.pids_limit),
             memory_dirs: volumes::memory_dirs(&self.data_dir, bound),
             sysctls: sysctls::requested_sysctls(spec),
+            selinux_level: self.labels_pods.then(|| selinux::pod_level(&bound.pod)),
             termination_grace_seconds: u64::try_from(spec_grace_seconds(&bound.pod)).unwrap_or_default(),
             log_dir: self.data_dir.pod_logs(object.uid()),
         }

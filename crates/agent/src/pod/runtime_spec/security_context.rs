@@ -3,19 +3,15 @@
 
 use std::path::{Component, Path};
 
-use k8s_openapi::api::core::v1::{Container, Pod, SELinuxOptions, SeccompProfile};
+use k8s_openapi::api::core::v1::{Container, Pod, SeccompProfile};
 use serde_json::Value;
 use xebec_runtime::{ContainerSecurity, host_has_app_armor, read_seccomp_profile};
 
 use crate::data_dir::DataDir;
 use crate::pod::admission::app_armor;
 
-/// The SELinux type of containers that are not confined.
-const UNCONFINED_TYPE: &str = "spc_t";
-/// Exists if the host has SELinux enabled.
-const SELINUX_MODE_FILE: &str = "/sys/fs/selinux/enforce";
-
-/// Merges both contexts; the container's fields come first.
+/// Merges both contexts; the container's fields come first. The SELinux labels depend on the sandbox, and are
+/// not set here.
 ///
 /// # Errors
 /// Which field this node cannot honor, and what to do.
@@ -31,10 +27,6 @@ pub(super) fn resolve(
     let capabilities = context.capabilities.unwrap_or_default();
     let groups = pod_context.supplemental_groups.into_iter().flatten().chain(pod_context.fs_group);
     let privileged = context.privileged.unwrap_or(false);
-    let label = context.se_linux_options.or(pod_context.se_linux_options);
-    if let Some(label) = label.filter(|_| !privileged) {
-        check_selinux_label(&label, Path::new(SELINUX_MODE_FILE).exists())?;
-    }
     let seccomp = seccomp_mode(node_name, data_dir, context.seccomp_profile.or(pod_context.seccomp_profile))?;
     Ok(ContainerSecurity {
         privileged,
@@ -51,6 +43,7 @@ pub(super) fn resolve(
         seccomp_profile: if let SeccompMode::Profile(profile) = seccomp { Some(profile) } else { None },
         unmasked_proc: !privileged && is_proc_unmasked(pod, context.proc_mount.as_deref())?,
         app_armor: app_armor::resolve(pod, container, host_has_app_armor())?,
+        selinux: None,
     })
 }
 
@@ -74,20 +67,6 @@ fn only_given_groups(policy: Option<&str>) -> Result<bool, String> {
             Err(format!("securityContext.supplementalGroupsPolicy {other:?} must be Merge or Strict"))
         }
     }
-}
-
-/// A label means nothing on a host without SELinux, and portable manifests rely on that.
-fn check_selinux_label(options: &SELinuxOptions, host_has_selinux: bool) -> Result<(), &'static str> {
-    let SELinuxOptions { level, role, type_, user } = options;
-    let is_set = |text: &Option<String>| text.as_deref().is_some_and(|text| !text.is_empty());
-    let confines =
-        type_.as_deref() != Some(UNCONFINED_TYPE) && [level, role, type_, user].into_iter().any(is_set);
-    if confines && host_has_selinux {
-        return Err(
-            "securityContext.seLinuxOptions: this node does not apply SELinux labels: remove the field",
-        );
-    }
-    Ok(())
 }
 
 /// The seccomp profile of a container.
@@ -126,19 +105,4 @@ fn seccomp_mode(
     read_seccomp_profile(&path).map(SeccompMode::Profile).map_err(|cause| {
         format!("{field}.localhostProfile {name:?}: {} on node {node_name:?}: {cause}", path.display())
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_host_with_selinux_refuses_a_label() {
-        let confined = SELinuxOptions { level: Some("s0:c1,c2".into()), ..SELinuxOptions::default() };
-        let unconfined = SELinuxOptions { type_: Some(UNCONFINED_TYPE.into()), ..confined.clone() };
-        assert_eq!(check_selinux_label(&confined, false), Ok(()));
-        assert!(check_selinux_label(&confined, true).is_err());
-        assert_eq!(check_selinux_label(&unconfined, true), Ok(()));
-        assert_eq!(check_selinux_label(&SELinuxOptions::default(), true), Ok(()));
-    }
 }

@@ -96,6 +96,7 @@ impl CsiVolumes {
         let publication = self.plan_publication(request).await?;
         let _turn = self.locks.lock(publication.volume.unique_name()).await;
         let record = publication.record();
+        self.check_same_label(request.pod.uid(), &record)?;
         self.records.put(request.pod.uid(), &request.name, &record)?;
         self.publish(&publication, true).await?;
         // The volume works at its old size. The claim shows the error, and the next refresh tries again.
@@ -103,6 +104,20 @@ impl CsiVolumes {
             tracing::warn!(volume = request.volume.name(), error, "failed to expand volume");
         }
         Ok((record, publication.needs_group_from_agent()))
+    }
+
+    /// A file system has one SELinux mount option for all its mounts.
+    fn check_same_label(&self, uid: &str, record: &VolumeRecord) -> Result<(), String> {
+        if record.label.is_unchanged() {
+            return Ok(());
+        }
+        let users = self.records.other_users(uid, &record.volume_uid)?;
+        if users.iter().all(|other| other.label.mount_option() == record.label.mount_option()) {
+            return Ok(());
+        }
+        Err("another pod on this node has mounted the volume with another SELinux label: give both the same \
+             seLinuxOptions, or seLinuxChangePolicy Recursive"
+            .to_owned())
     }
 
     /// Expands the volume of a running pod, and publishes it again if the driver asks for that.

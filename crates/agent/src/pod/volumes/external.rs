@@ -23,11 +23,14 @@ use self::records::{VolumeBackend, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
 use super::csi::CsiVolumes;
 use super::ownership;
+use super::selinux_label::VolumeLabel;
 use super::token::TokenCache;
+use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::plugins::PluginHandler;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::model::BoundPod;
+use crate::pod::runtime_spec::selinux::SelinuxPolicy;
 
 pub(super) fn is_external(volume: &Volume) -> bool {
     volume.persistent_volume_claim.is_some()
@@ -44,12 +47,20 @@ pub(crate) struct ExternalVolumes {
     local_path: LocalPathRoot,
     pub(super) records: Arc<VolumeRecords>,
     csi: CsiVolumes,
+    /// Whether pods get SELinux labels.
+    labels_pods: bool,
     /// Of two pods that set up an exclusive volume at once, only one may finish.
     ready_lock: Mutex<()>,
 }
 
 impl ExternalVolumes {
-    pub(super) fn new(node_name: &str, data_dir: &DataDir, client: Client, tokens: Arc<TokenCache>) -> Self {
+    pub(super) fn new(
+        config: &AgentConfig,
+        data_dir: &DataDir,
+        client: Client,
+        tokens: Arc<TokenCache>,
+    ) -> Self {
+        let node_name = config.name.as_str();
         let records = Arc::new(VolumeRecords::new(data_dir.volume_records()));
         let kubelet_dir = data_dir.kubelet_dir();
         let csi = CsiVolumes::new(node_name, client.clone(), kubelet_dir.clone(), records.clone(), tokens);
@@ -61,6 +72,7 @@ impl ExternalVolumes {
             local_path,
             records,
             csi,
+            labels_pods: config.labels_pods(),
             ready_lock: Mutex::default(),
         }
     }
@@ -76,7 +88,10 @@ impl ExternalVolumes {
         if self.records.get_ready(uid, name)?.is_some_and(|record| record.is_in_place()) {
             return Ok(());
         }
-        let request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
+        let mut request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
+        if self.labels_pods {
+            request.label = VolumeLabel::for_request(&request, &bound.pod, &SelinuxPolicy::load()?);
+        }
         request.check_node(&self.client, &self.node_name).await?;
         self.check_sole_user(&request)?;
         self.release_if_replaced(&request).await?;

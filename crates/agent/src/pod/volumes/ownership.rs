@@ -1,19 +1,16 @@
-//! Gives the files of an external volume to the pod's `fsGroup`. Other pods may change the volume meanwhile, so
-//! each file is changed through a descriptor, and no symbolic link is followed.
+//! Gives the files of an external volume to the pod's `fsGroup`. No symbolic link is followed.
 
-use std::fs::{self, File, Metadata, ReadDir};
+use std::fs::{self, Metadata};
 use std::io;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, chown};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
+use std::path::Path;
 
 use k8s_openapi::api::core::v1::Pod;
+use xebec_runtime::walk_tree;
 
 use super::fs_group::{FOLDER_BITS, fs_group};
 
 const FILE_BITS: u32 = 0o660;
-/// Each level holds two descriptors.
-const MAX_DEPTH: usize = 256;
 
 /// Applies the pod's `fsGroup` and `fsGroupChangePolicy`.
 pub(super) async fn assign_volume(path: &Path, pod: &Pod) -> Result<(), String> {
@@ -28,47 +25,23 @@ pub(super) async fn assign_volume(path: &Path, pod: &Pod) -> Result<(), String> 
         .map_err(|error| format!("cannot apply fsGroup {group}: {error}"))
 }
 
-/// Changes each folder after its contents, so that a root with the group proves a complete run.
+/// A root with the group proves a complete run.
 fn assign_tree(root: &Path, group: u32, trusts_root: bool) -> io::Result<()> {
-    let root = open_path(root, 0)?;
-    let found = root.metadata()?;
-    if !found.is_dir() || trusts_root && is_assigned(&found, group) {
-        return assign(&root, group);
-    }
-    let mut open: Vec<(ReadDir, File)> = vec![(fs::read_dir(descriptor_path(&root))?, root)];
-    while let Some((entries, folder)) = open.last_mut() {
-        let Some(entry) = entries.next() else {
-            assign(folder, group)?;
-            open.pop();
-            continue;
-        };
-        let child = match open_path(&descriptor_path(folder).join(entry?.file_name()), libc::O_NOFOLLOW) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            child => child?,
-        };
-        match child.metadata()?.file_type() {
-            kind if kind.is_symlink() => {}
-            kind if !kind.is_dir() => assign(&child, group)?,
-            _ if open.len() < MAX_DEPTH => open.push((fs::read_dir(descriptor_path(&child))?, child)),
-            _ => {
-                return Err(io::Error::other(format!(
-                    "the volume has more than {MAX_DEPTH} levels of folders"
-                )));
-            }
-        }
-    }
-    Ok(())
-}
-
-fn assign(file: &File, group: u32) -> io::Result<()> {
-    let found = file.metadata()?;
-    if is_assigned(&found, group) {
+    if trusts_root && is_assigned(&fs::metadata(root)?, group) {
         return Ok(());
     }
-    chown(descriptor_path(file), None, Some(group))?;
+    walk_tree(root, &|path| assign(path, group))
+}
+
+fn assign(path: &Path, group: u32) -> io::Result<()> {
+    let found = fs::metadata(path)?;
+    if found.is_symlink() || is_assigned(&found, group) {
+        return Ok(());
+    }
+    chown(path, None, Some(group))?;
     // Read again: a new group clears the set-ID bits of a program, and they must not come back.
-    let mode = file.metadata()?.mode() & 0o7777 | required_bits(&found);
-    fs::set_permissions(descriptor_path(file), fs::Permissions::from_mode(mode))
+    let mode = fs::metadata(path)?.mode() & 0o7777 | required_bits(&found);
+    fs::set_permissions(path, fs::Permissions::from_mode(mode))
 }
 
 fn is_assigned(found: &Metadata, group: u32) -> bool {
@@ -77,14 +50,6 @@ fn is_assigned(found: &Metadata, group: u32) -> bool {
 
 fn required_bits(found: &Metadata) -> u32 {
     if found.is_dir() { FOLDER_BITS } else { FILE_BITS }
-}
-
-fn open_path(path: &Path, flags: i32) -> io::Result<File> {
-    File::options().read(true).custom_flags(libc::O_PATH | flags).open(path)
-}
-
-fn descriptor_path(file: &File) -> PathBuf {
-    format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }
 
 #[cfg(test)]

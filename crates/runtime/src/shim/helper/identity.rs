@@ -1,4 +1,4 @@
-//! Who a container's processes are: their user, capabilities and seccomp filter.
+//! Who a container's processes are: their user, capabilities, seccomp filter and SELinux label.
 //!
 //! libcontainer delivers both the main process and commands as the host's root. They take on the same
 //! identity here, as their last step. libcontainer itself would leave a command outside the user namespace
@@ -21,6 +21,7 @@ use super::seccomp::{SeccompFilter, SeccompProfile};
 use super::user::ContainerUser;
 use crate::ContainerSecurity;
 use crate::id_range::IdRange;
+use crate::selinux::label_next_program;
 use crate::shim::user_namespace::UserNamespace;
 use crate::shim::write_private;
 
@@ -37,6 +38,8 @@ pub(super) struct ProcessIdentity {
     capabilities: Vec<String>,
     seccomp: Option<SeccompProfile>,
     no_new_privileges: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    selinux_label: Option<String>,
 }
 
 /// An identity that a process can take on with little memory, since that counts towards its limit.
@@ -57,6 +60,7 @@ impl ProcessIdentity {
             capabilities,
             seccomp: SeccompProfile::choose(security),
             no_new_privileges: security.no_new_privileges,
+            selinux_label: security.selinux.as_ref().map(|labels| labels.process.clone()),
         }
     }
 
@@ -103,6 +107,12 @@ impl PreparedIdentity {
             // The open descriptors work without this.
             let _ = unistd::fchown(fd, Some(Uid::from_raw(owner)), None);
         }
+    }
+
+    /// Sets the label that the process gets with its program. /proc must still be open to it.
+    pub(super) fn set_selinux_label(&self) -> Result<(), String> {
+        let Some(label) = &self.identity.selinux_label else { return Ok(()) };
+        label_next_program(label).map_err(|error| format!("SELinux label {label}: {error}"))
     }
 
     /// Enters the pod's user namespace. Returns whether there is one.

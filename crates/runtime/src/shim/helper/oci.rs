@@ -228,7 +228,19 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
         }
     }
     all.extend(inputs.volumes.mounts.iter().map(user_mount));
+    if let Some(label) = inputs.request.spec.security.file_label() {
+        all.iter_mut().for_each(|mount| add_label(mount, label));
+    }
     all
+}
+
+/// Labels a file system that belongs to the container alone. libcontainer passes each option on its own, so the
+/// label needs no quotes.
+fn add_label(mount: &mut Value, label: &str) {
+    let is_own = mount["type"] == "tmpfs" || mount["type"] == "devpts";
+    if let Some(options) = mount["options"].as_array_mut().filter(|_| is_own) {
+        options.push(format!("context={label}").into());
+    }
 }
 
 fn user_mount(mount: &Mount) -> Value {

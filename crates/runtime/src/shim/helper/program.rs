@@ -78,6 +78,7 @@ impl UserProgram {
             _ => {}
         }
         self.identity.own_streams();
+        self.identity.set_selinux_label()?;
         if self.identity.enter_user_namespace()? && matches!(self.role, ProgramRole::Main { .. }) {
             // The pod's root owns the copy and may add mounts. The kernel locks the existing ones.
             unshare(CloneFlags::CLONE_NEWNS).map_err(|errno| format!("mount namespace: {errno}"))?;

@@ -31,7 +31,7 @@ use crate::shim::protocol::{ShimConfig, ShimFailure, StartRequest};
 use crate::shim::staging::VolumeStaging;
 use crate::shim::user_namespace::UserNamespace;
 use crate::shim::write_private;
-use crate::{Mount, MountSource, Resources, app_armor};
+use crate::{Mount, MountSource, Resources, app_armor, selinux};
 
 /// The file in a bundle with the container's OOM score adjustment.
 pub(super) const OOM_SCORE: &str = "oom_score_adj";
@@ -67,8 +67,12 @@ pub(in crate::shim) fn start(
     if let Some(profile) = app_armor::profile_name(&request.spec.security) {
         app_armor::prepare_profile(profile).map_err(ShimFailure::Invalid)?;
     }
+    if let Some(labels) = &request.spec.security.selinux {
+        selinux::check_labels(labels).map_err(ShimFailure::Invalid)?;
+    }
     let causes = LoggedErrors::collect().map_err(io_failure("capturing libcontainer's log"))?;
-    let (root, staging) = (OverlayRoot::new(&paths.work), VolumeStaging::new(&paths.staging));
+    let root = OverlayRoot::new(&paths.work).with_label(request.spec.security.file_label());
+    let staging = VolumeStaging::new(&paths.staging);
     let stager = VolumeStager { job, paths: &paths, staging: &staging };
     let mounted = stager.mount_image(&root, &request.layers, request.spec.security.privileged);
     mounted.map_err(io_failure("mounting the image"))?;

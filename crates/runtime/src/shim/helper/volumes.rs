@@ -14,6 +14,7 @@ use super::start::StartJob;
 use super::{io_failure, sub_path};
 use crate::image::RootedDir;
 use crate::mount_api::{FilesystemContext, clone_tree, make_slave, map_ids, open_path};
+use crate::selinux::relabel::relabel_tree;
 use crate::shim::overlay::OverlayRoot;
 use crate::shim::paths::ContainerPaths;
 use crate::shim::protocol::ShimFailure;
@@ -62,7 +63,25 @@ impl VolumeStager<'_> {
             device_rules
                 .extend((!spec.security.privileged).then(|| devices::rule_for(&original, device.read_only)));
         }
+        if let Some(label) = spec.security.file_label() {
+            self.relabel(&mounts, label)?;
+        }
         Ok(StagedVolumes { mounts, device_rules })
+    }
+
+    /// Labels the staged mounts that ask for it, and the files that the pod's containers share.
+    fn relabel(&self, mounts: &[Mount], label: &str) -> Result<(), ShimFailure> {
+        for mount in mounts.iter().filter(|mount| mount.relabel) {
+            if let MountSource::Bind(source) = &mount.source {
+                let fail = |error| mount_failure(mount, &format!("setting its SELinux label: {error}"));
+                relabel_tree(source, label).map_err(fail)?;
+            }
+        }
+        let shared =
+            ["hosts", "hostname", "resolv.conf", "shm"].map(|name| self.job.config.run_dir.join(name));
+        let labeled =
+            shared.iter().filter(|path| path.exists()).try_for_each(|path| relabel_tree(path, label));
+        labeled.map_err(io_failure("labeling the pod's files"))
     }
 
     fn stage_mount(&self, number: usize, mount: &Mount) -> Result<Mount, ShimFailure> {
@@ -123,6 +142,7 @@ impl VolumeStager<'_> {
     fn stage_image(&self, number: usize, image: &str, sub_path: &Path) -> io::Result<PathBuf> {
         let layers = self.job.request.volume_layers.get(image).ok_or(io::ErrorKind::NotFound)?;
         let root = OverlayRoot::new(&self.paths.work.join(format!("volume-{number}")));
+        let root = root.with_label(self.job.request.spec.security.file_label());
         self.mount_image(&root, layers, false)?;
         let tree = RootedDir::open(&root.merged).and_then(|root| clone_tree(&root.find(sub_path)?));
         root.unmount();
@@ -138,7 +158,11 @@ impl VolumeStager<'_> {
         if kind != SFlag::S_IFBLK && kind != SFlag::S_IFCHR {
             return Err(io::Error::other(format!("{} is not a device", device.host_path.display())));
         }
-        let copy = self.staging.attach(&FilesystemContext::open(c"tmpfs")?.mount(true)?)?.join("device");
+        let memory = FilesystemContext::open(c"tmpfs")?;
+        if let Some(label) = self.job.request.spec.security.file_label() {
+            memory.set("context", label.as_ref())?;
+        }
+        let copy = self.staging.attach(&memory.mount(true)?)?.join("device");
         mknod(&copy, kind, Mode::empty(), original.rdev())?;
         chown(&copy, Some(original.uid()), Some(original.gid()))?;
         fs::set_permissions(&copy, fs::Permissions::from_mode(original.mode() & 0o777))?;

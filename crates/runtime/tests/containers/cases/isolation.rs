@@ -4,7 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 use xebec_runtime::{
-    AppArmorProfile, ContainerSecurity, Mount, MountSource, Resources, Runtime, SandboxSpec,
+    AppArmorProfile, ContainerSecurity, Mount, MountSource, Resources, Runtime, SandboxSpec, SelinuxLabels,
 };
 
 use crate::test_node::{TestNode, eventually};
@@ -118,4 +118,25 @@ pub(super) async fn missing_app_armor_profile_prevents_the_start() {
     let error = refused.expect_err("no host has this profile").to_string();
     assert!(error.starts_with("appArmorProfile: "), "{error}");
     node.remove_pods().await;
+}
+
+pub(super) async fn selinux_level_is_kept_and_an_unknown_label_prevents_the_start() {
+    let node = TestNode::new().await;
+    let run = async |node: &TestNode, uid: &str, level: &str| {
+        let spec = SandboxSpec { selinux_level: Some(level.into()), ..node.sandbox(uid) };
+        node.runtime.run_sandbox(spec).await.expect("runs").selinux_level.expect("it has a level")
+    };
+    let preferred = run(&node, "u1", "").await;
+    node.runtime.remove_sandbox("u1").await.expect("removes");
+    assert_eq!(run(&node, "u2", &preferred).await, preferred);
+    node.runtime.close().await;
+
+    let restarted = TestNode::open(&node.dir).await;
+    assert_eq!(run(&restarted, "u2", "").await, preferred);
+    assert_ne!(run(&restarted, "u1", "").await, preferred);
+    let labels = SelinuxLabels { process: "a:b:none_t:s0".into(), file: "a:b:none_t:s0".into() };
+    let started = restarted.start_sleeper("u1", "a-0", |spec| spec.security.selinux = Some(labels)).await;
+    let error = started.expect_err("no policy has this label").to_string();
+    assert!(error.contains("refuses the label a:b:none_t:s0"), "{error}");
+    restarted.remove_pods().await;
 }

@@ -13,6 +13,7 @@ use crate::plugins::proto::csi::volume_capability::access_mode::Mode;
 use crate::plugins::proto::csi::volume_capability::{AccessMode, AccessType, BlockVolume, MountVolume};
 use crate::pod::volumes::external::records::{VolumeBackend, VolumeRecord};
 use crate::pod::volumes::external::request::VolumeRequest;
+use crate::pod::volumes::selinux_label::VolumeLabel;
 
 /// One volume for one pod, and the connection to its driver.
 pub(super) struct CsiPublication<'a> {
@@ -64,6 +65,14 @@ impl CsiPublication<'_> {
             is_block: self.request.is_block(),
             read_only: self.request.read_only,
             backend: VolumeBackend::Csi(self.volume.clone()),
+            label: self.label(),
+        }
+    }
+
+    fn label(&self) -> VolumeLabel {
+        match &self.request.label {
+            VolumeLabel::MountOption(_) if !self.driver_sets("seLinuxMount") => VolumeLabel::Recursive,
+            label => label.clone(),
         }
     }
 
@@ -80,7 +89,12 @@ impl CsiPublication<'_> {
         } else {
             AccessType::Mount(MountVolume {
                 fs_type: self.fs_type().to_owned(),
-                mount_flags: self.request.spec_list("mountOptions"),
+                mount_flags: self
+                    .request
+                    .spec_list("mountOptions")
+                    .into_iter()
+                    .chain(self.label().mount_option())
+                    .collect(),
                 volume_mount_group: group.map(Value::to_string).unwrap_or_default(),
             })
         };

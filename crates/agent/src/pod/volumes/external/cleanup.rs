@@ -71,7 +71,8 @@ impl ExternalVolumes {
         let mut outcome = Ok(());
         for (name, record) in self.records.list_pod(pod.uid())? {
             if matches!(&record.backend, VolumeBackend::Csi(volume) if volume.needs_refresh) {
-                let request = VolumeRequest::resolve(&self.client, pod, &name).await?;
+                let mut request = VolumeRequest::resolve(&self.client, pod, &name).await?;
+                request.label = record.label.clone();
                 outcome = outcome.and(self.csi.refresh(&request).await);
             }
         }

@@ -35,7 +35,14 @@ impl ExternalVolumes {
             }
         };
         let (is_block, read_only) = (request.is_block(), request.read_only);
-        let record = VolumeRecord { volume_uid: volume.uid().to_owned(), path, is_block, read_only, backend };
+        let record = VolumeRecord {
+            volume_uid: volume.uid().to_owned(),
+            path,
+            is_block,
+            read_only,
+            backend,
+            label: request.label.clone(),
+        };
         self.records.put(uid, name, &record)?;
         if let HostSource::Mount(mount) = source {
             self.kubelet_dir.prepare()?;

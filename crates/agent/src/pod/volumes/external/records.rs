@@ -16,6 +16,7 @@ use xebec_runtime::write_durably;
 
 use crate::host_mounts;
 use crate::pod::volumes::csi::CsiVolume;
+use crate::pod::volumes::selinux_label::VolumeLabel;
 
 /// One external volume of a pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +28,8 @@ pub(crate) struct VolumeRecord {
     pub(crate) is_block: bool,
     pub(crate) read_only: bool,
     pub(crate) backend: VolumeBackend,
+    #[serde(default, skip_serializing_if = "VolumeLabel::is_unchanged")]
+    pub(crate) label: VolumeLabel,
 }
 
 impl VolumeRecord {
@@ -144,7 +147,7 @@ impl VolumeRecords {
     }
 
     /// The records of the other pods for which a PersistentVolume is set up.
-    pub(super) fn other_users(&self, uid: &str, volume_uid: &str) -> Result<Vec<VolumeRecord>, String> {
+    pub(crate) fn other_users(&self, uid: &str, volume_uid: &str) -> Result<Vec<VolumeRecord>, String> {
         let mut users = Vec::new();
         for other in self.pods()?.iter().filter(|other| *other != uid) {
             for (name, record) in self.list_pod(other)? {

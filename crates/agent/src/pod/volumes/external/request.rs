@@ -9,6 +9,8 @@ use xebec_api::object::{Object, list};
 use xebec_api::storage::{CLAIM_PROTECTION, claim_name};
 use xebec_client::Client;
 
+use crate::pod::volumes::selinux_label::VolumeLabel;
+
 /// An external volume that a pod asks for.
 pub(crate) struct VolumeRequest {
     pub(crate) pod: Arc<Object>,
@@ -18,6 +20,7 @@ pub(crate) struct VolumeRequest {
     pub(crate) volume: Object,
     pub(crate) claim: Option<Object>,
     pub(crate) read_only: bool,
+    pub(crate) label: VolumeLabel,
 }
 
 impl VolumeRequest {
@@ -37,7 +40,14 @@ impl VolumeRequest {
         let is_read_only = |kind: &&str| volume.get(&["spec", kind, "readOnly"]) == Some(&Value::Bool(true));
         let read_only =
             source["persistentVolumeClaim"]["readOnly"] == true || ["csi", "nfs"].iter().any(is_read_only);
-        Ok(Self { pod: pod.clone(), name: name.to_owned(), volume, claim, read_only })
+        Ok(Self {
+            pod: pod.clone(),
+            name: name.to_owned(),
+            volume,
+            claim,
+            read_only,
+            label: VolumeLabel::Unchanged,
+        })
     }
 
     /// A pod that names its node has not passed the scheduler, and the same path on another node has other data.

@@ -1,0 +1,137 @@
+//! Decides how volumes get a container's SELinux label, as the kubelet does. `hostPath` and NFS volumes never do.
+
+use std::collections::BTreeSet;
+
+use k8s_openapi::api::core::v1::{Container, Pod};
+use serde::{Deserialize, Serialize};
+use xebec_runtime::Mount;
+
+use super::external::is_external;
+use super::external::request::VolumeRequest;
+use super::{VolumeStore, mounts};
+use crate::pod::model::BoundPod;
+use crate::pod::runtime_spec::selinux::{SelinuxPolicy, effective_options, is_privileged};
+
+/// How an external volume gets its label.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum VolumeLabel {
+    /// It keeps the labels that it has.
+    #[default]
+    Unchanged,
+    /// The runtime labels each file, unless the volume is read-only.
+    Recursive,
+    /// Its CSI driver mounts it with this label for all files.
+    MountOption(String),
+}
+
+impl VolumeLabel {
+    /// What the pod asks for. A driver that takes no mount option turns that into `Recursive`.
+    pub(super) fn for_request(request: &VolumeRequest, pod: &Pod, policy: &SelinuxPolicy) -> Self {
+        let is_csi = request.csi_driver().is_some();
+        if request.is_block() || !is_csi && request.volume.get(&["spec", "local"]).is_none() {
+            return Self::Unchanged;
+        }
+        let is_recursive =
+            request.pod.text(&["spec", "securityContext", "seLinuxChangePolicy"]) == "Recursive";
+        if !is_csi || request.claim.is_none() || is_recursive {
+            return Self::Recursive;
+        }
+        common_file_label(pod, &request.name, policy).map_or(Self::Recursive, Self::MountOption)
+    }
+
+    pub(crate) fn is_unchanged(&self) -> bool {
+        *self == Self::Unchanged
+    }
+
+    pub(crate) fn mount_option(&self) -> Option<String> {
+        if let Self::MountOption(label) = self { Some(format!("context=\"{label}\"")) } else { None }
+    }
+}
+
+/// The label of the confined containers that mount a volume, if each names a level and all agree.
+fn common_file_label(pod: &Pod, volume: &str, policy: &SelinuxPolicy) -> Option<String> {
+    let spec = pod.spec.as_ref()?;
+    let is_user = |container: &&Container| {
+        !is_privileged(container)
+            && container.volume_mounts.iter().flatten().any(|mount| mount.name == volume)
+    };
+    let file_label = |container: &Container| {
+        let level = effective_options(pod, container)?.level.as_deref().filter(|level| !level.is_empty())?;
+        policy.labels(pod, container, level).ok().map(|labels| labels.file)
+    };
+    let users = spec.init_containers.iter().flatten().chain(&spec.containers).filter(is_user);
+    let mut labels: BTreeSet<String> = users.map(file_label).collect::<Option<_>>()?;
+    labels.pop_first().filter(|_| labels.is_empty())
+}
+
+impl VolumeStore {
+    /// Marks the mounts whose files the runtime labels. Those after the container's own are files of the node for
+    /// this pod.
+    ///
+    /// # Errors
+    /// A volume or its record is missing.
+    pub(crate) fn mark_for_relabeling(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        mounts: &mut [Mount],
+    ) -> Result<(), String> {
+        let mut own = container.volume_mounts.iter().flatten();
+        for mount in mounts {
+            mount.relabel = own.next().map_or(Ok(true), |own| self.is_relabeled(bound, &own.name))?;
+        }
+        Ok(())
+    }
+
+    fn is_relabeled(&self, bound: &BoundPod, name: &str) -> Result<bool, String> {
+        let volume = mounts::find_volume(bound, name)?;
+        if !is_external(volume) {
+            return Ok(volume.host_path.is_none() && volume.image.is_none());
+        }
+        let record = self.external.records.get_ready(bound.object.uid(), name)?;
+        Ok(record.is_some_and(|record| record.label == VolumeLabel::Recursive && !record.read_only))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::{Value, json};
+    use xebec_api::object::Object;
+
+    use super::*;
+    use crate::pod::runtime_spec::selinux::tests::policy;
+
+    fn label(source: &str, pod_context: Value, second_context: Value) -> VolumeLabel {
+        let object = |value: Value| Object::from_json(value.to_string().as_bytes()).expect("an object");
+        let user = |context| json!({"name": "a", "securityContext": context, "volumeMounts": [{"name": "v", "mountPath": "/v"}]});
+        let containers = [user(json!({})), user(second_context)];
+        let pod = json!({"spec": {"securityContext": pod_context, "containers": containers}});
+        let request = VolumeRequest {
+            pod: Arc::new(object(pod.clone())),
+            name: "v".into(),
+            volume: object(json!({"spec": {source: {"driver": "d"}}})),
+            claim: Some(Object::default()),
+            read_only: false,
+            label: VolumeLabel::Unchanged,
+        };
+        VolumeLabel::for_request(&request, &serde_json::from_value(pod).expect("a pod"), &policy())
+    }
+
+    #[test]
+    fn only_a_csi_volume_with_one_known_level_is_mounted_with_its_label() {
+        let (none, level) = (|| json!({}), |level: &str| json!({"seLinuxOptions": {"level": level}}));
+        let mounted = VolumeLabel::MountOption("system_u:object_r:container_file_t:s0:c1,c2".into());
+        let recursive = json!({"seLinuxOptions": {"level": "s0:c1,c2"}, "seLinuxChangePolicy": "Recursive"});
+        let privileged = json!({"privileged": true, "seLinuxOptions": {"level": "s0"}});
+        assert_eq!(label("csi", level("s0:c1,c2"), privileged), mounted);
+        assert_eq!(label("csi", level("s0:c1,c2"), level("s0:c3,c4")), VolumeLabel::Recursive);
+        assert_eq!(label("csi", recursive, none()), VolumeLabel::Recursive);
+        assert_eq!(label("csi", none(), none()), VolumeLabel::Recursive);
+        assert_eq!(label("local", level("s0:c1,c2"), none()), VolumeLabel::Recursive);
+        for source in ["hostPath", "nfs"] {
+            assert_eq!(label(source, level("s0:c1,c2"), none()), VolumeLabel::Unchanged);
+        }
+    }
+}
