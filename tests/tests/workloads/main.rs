@@ -3,6 +3,7 @@
 
 mod autoscaling;
 mod configuration;
+mod devices;
 mod jobs;
 mod lifecycle;
 mod preemption;
@@ -38,6 +39,7 @@ fn main() -> ExitCode {
             lifecycle::failed_pods_can_be_deleted,
             lifecycle::sidecar_starts_first_and_keeps_running,
             preemption::urgent_pod_takes_an_extended_resource,
+            devices::pod_gets_a_device_as_an_extended_resource_until_it_is_tainted,
             jobs::indexed_job_completes_and_expires,
             jobs::scheduled_job_sees_the_exit_code_of_its_deleted_pod,
             rollouts::deployment_rolls_out_and_back,
