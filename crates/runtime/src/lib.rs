@@ -47,8 +47,8 @@ pub use selinux::host_has_selinux;
 pub use shim::{check_overlay_support, shim_main};
 pub use signal::parse_signal;
 pub use spec::{
-    AppArmorProfile, BlockDevice, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit, LogRotation,
-    Mount, MountSource, Resources, SandboxSpec, SelinuxLabels,
+    AppArmorProfile, BlockDevice, ContainerHook, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit,
+    LogRotation, Mount, MountSource, Resources, SandboxSpec, SelinuxLabels,
 };
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
 pub use tree_walk::walk_tree;

@@ -113,6 +113,9 @@ pub struct ContainerSpec {
     /// The devices of the host that the container can use.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub devices: Vec<BlockDevice>,
+    /// Programs of the host that run while the container is created, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hooks: Vec<ContainerHook>,
     /// Replaces the default rotation of the log. Shims of earlier versions keep the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_rotation: Option<LogRotation>,
@@ -137,6 +140,27 @@ pub struct BlockDevice {
     pub container_path: PathBuf,
     /// Deny writes.
     pub read_only: bool,
+}
+
+/// A hook of the OCI runtime specification. The container does not start if it fails.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContainerHook {
+    /// When it runs: one of [`ContainerHook::STAGES`].
+    pub stage: String,
+    /// The program on the host.
+    pub path: PathBuf,
+    /// Its arguments, beginning with its name.
+    pub args: Vec<String>,
+    /// Its whole environment, as `NAME=value`.
+    pub env: Vec<String>,
+    /// When it is killed.
+    pub timeout_seconds: Option<u32>,
+}
+
+impl ContainerHook {
+    /// A `startContainer` hook would run a program of the image before the container is confined, and nothing
+    /// is left to run a `poststop` hook after a shim has died.
+    pub const STAGES: [&str; 4] = ["prestart", "createRuntime", "createContainer", "poststart"];
 }
 
 /// When a container's log starts a new file. The older files are `<log>.1`, the newest, to

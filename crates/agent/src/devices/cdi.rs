@@ -7,10 +7,10 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use xebec_runtime::{BlockDevice, ContainerSpec, Mount};
+use xebec_runtime::{BlockDevice, ContainerHook, ContainerSpec, Mount};
 
 const MAX_SPEC_BYTES: u64 = 4 << 20;
-const SUPPORTED_EDITS: [&str; 4] = ["env", "deviceNodes", "mounts", "additionalGids"];
+const SUPPORTED_EDITS: [&str; 5] = ["env", "deviceNodes", "mounts", "hooks", "additionalGids"];
 
 /// Adds devices such as `example.com/gpu=0` to a container. The last folder with a device counts.
 pub(super) fn apply(
@@ -84,9 +84,29 @@ fn apply_edits(edits: &Value, container: &mut ContainerSpec) -> Result<(), Strin
             items(&mount["options"]).any(|option| option == "ro"),
         ));
     }
+    for hook in items(&edits["hooks"]) {
+        container.hooks.push(parse_hook(hook)?);
+    }
     let groups = items(&edits["additionalGids"]).filter_map(|gid| u32::try_from(gid.as_u64()?).ok());
     container.security.supplemental_groups.extend(groups.filter(|gid| *gid != 0));
     Ok(())
+}
+
+fn parse_hook(hook: &Value) -> Result<ContainerHook, String> {
+    let stage = hook["hookName"].as_str().unwrap_or_default();
+    if !ContainerHook::STAGES.contains(&stage) {
+        return Err(format!("a hook at {stage:?} is not supported"));
+    }
+    let texts = |field: &str| items(&hook[field]).filter_map(Value::as_str).map(str::to_owned).collect();
+    let timeout_seconds = hook["timeout"].as_u64().and_then(|it| u32::try_from(it).ok()).filter(|it| *it > 0);
+    let path = absolute_path(hook, "path")?;
+    Ok(ContainerHook {
+        stage: stage.to_owned(),
+        path,
+        args: texts("args"),
+        env: texts("env"),
+        timeout_seconds,
+    })
 }
 
 fn absolute_path(parent: &Value, field: &str) -> Result<PathBuf, String> {
@@ -108,7 +128,9 @@ containerEdits: {mounts: [{hostPath: /opt/lib, containerPath: /lib/gpu, options:
 devices:
   - {name: a, containerEdits: {env: [GPU=a], deviceNodes: [{path: /dev/gpu0, hostPath: /dev/null}]}}
   - {name: b, containerEdits: {env: [GPU=b], additionalGids: [44], hooks: []}}
-  - {name: hooked, containerEdits: {hooks: [{hookName: createContainer, path: /bin/true}]}}
+  - {name: hooked, containerEdits: {hooks: [{hookName: createContainer, path: /bin/ctk, args: [ctk, link]}]}}
+  - {name: late, containerEdits: {hooks: [{hookName: poststop, path: /bin/true}]}}
+  - {name: cached, containerEdits: {intelRdt: {closID: a}}}
 ";
 
     #[test]
@@ -129,6 +151,9 @@ devices:
         );
         let refusal = |id| with(&[id]).expect_err(id);
         assert_eq!(refusal("example.com/gpu=c"), "no CDI file describes the device example.com/gpu=c");
-        assert!(refusal("example.com/gpu=hooked").ends_with("containerEdits.hooks is not supported"));
+        assert!(refusal("example.com/gpu=late").ends_with("a hook at \"poststop\" is not supported"));
+        assert!(refusal("example.com/gpu=cached").ends_with("containerEdits.intelRdt is not supported"));
+        let hook = with(&["example.com/gpu=hooked"]).expect("it is described").hooks.remove(0);
+        assert_eq!((hook.stage.as_str(), hook.args.join(" ").as_str()), ("createContainer", "ctk link"));
     }
 }

@@ -17,7 +17,7 @@ use crate::{ContainerSpec, ContainerState, MountSource, Resources, SandboxSpec, 
 /// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], 4
 /// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts, and 5 stop
 /// signals, joined PID namespaces, devices, image volumes, mount options and AppArmor. Version 6
-/// added SELinux labels.
+/// added SELinux labels and hooks.
 pub(crate) const VERSION: u32 = 6;
 /// The name of the socket in the sandbox's directory.
 pub(crate) const SOCKET: &str = "shim.sock";
@@ -177,7 +177,7 @@ fn needs_version_5(spec: &ContainerSpec) -> bool {
 
 /// Whether a container has settings that shims before version 6 would silently ignore.
 fn needs_version_6(spec: &ContainerSpec) -> bool {
-    spec.security.selinux.is_some()
+    spec.security.selinux.is_some() || !spec.hooks.is_empty()
 }
 
 /// A container to start, with its resolved image.
@@ -242,7 +242,7 @@ pub(crate) enum ShimFailure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AppArmorProfile, BlockDevice, ContainerSecurity, Mount, SelinuxLabels};
+    use crate::{AppArmorProfile, BlockDevice, ContainerHook, ContainerSecurity, Mount, SelinuxLabels};
 
     #[test]
     fn version_1_request_still_parses() {
@@ -295,7 +295,10 @@ mod tests {
     fn settings_that_version_5_would_ignore_require_version_6() {
         let mut labeled = ContainerSpec::default();
         labeled.security.selinux = Some(SelinuxLabels { process: "a".into(), file: "b".into() });
-        assert_eq!(start(labeled).min_version(), 6);
+        let (stage, path, args, env, timeout_seconds) = Default::default();
+        let hooks = vec![ContainerHook { stage, path, args, env, timeout_seconds }];
+        let hooked = ContainerSpec { hooks, ..ContainerSpec::default() };
+        assert_eq!([labeled, hooked].map(|spec| start(spec).min_version()), [6, 6]);
     }
 
     #[test]

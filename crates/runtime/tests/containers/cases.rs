@@ -73,6 +73,7 @@ pub(crate) fn all() -> Vec<Trial> {
         devices::host_devices_require_privileges,
         devices::block_device_is_usable_as_requested,
         devices::volume_at_dev_is_left_unchanged,
+        devices::hooks_prepare_the_root_or_prevent_the_start,
         processes::stop_signal_replaces_sigterm,
         processes::container_joins_the_processes_of_its_target,
         processes::shared_namespace_has_a_first_process_that_reaps,

@@ -77,6 +77,7 @@ impl ContainerSpecBuilder {
             working_dir: container.working_dir.clone(),
             mounts,
             devices: self.volumes.devices(bound, container).map_err(StartError::invalid_config)?,
+            hooks: Vec::new(),
             resources,
             log_rotation: self.node_policy.log_rotation,
             security,

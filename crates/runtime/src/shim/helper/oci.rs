@@ -1,5 +1,6 @@
 //! Builds the OCI runtime configuration of a container, and the process document of a command.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::fd::RawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 use super::devices::DeviceRule;
 use super::volumes::StagedVolumes;
 use crate::shim::protocol::{ShimConfig, StartRequest};
-use crate::{Mount, MountSource, Resources, app_armor};
+use crate::{ContainerHook, Mount, MountSource, Resources, app_armor};
 
 /// The period of a CPU quota in microseconds.
 const CPU_PERIOD_US: u64 = 100_000;
@@ -102,7 +103,18 @@ pub(super) fn configuration(inputs: &ConfigurationInputs<'_>) -> Value {
         "process": process(inputs),
         "mounts": mounts(inputs),
         "linux": linux,
+        "hooks": hooks(&spec.hooks),
     })
+}
+
+/// `None` without hooks, which saves libcontainer a round trip between its processes.
+fn hooks(hooks: &[ContainerHook]) -> Option<BTreeMap<&str, Vec<Value>>> {
+    let mut by_stage: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+    for ContainerHook { stage, path, args, env, timeout_seconds } in hooks {
+        let hook = json!({ "path": path, "args": args, "env": env, "timeout": timeout_seconds });
+        by_stage.entry(stage.as_str()).or_default().push(hook);
+    }
+    (!by_stage.is_empty()).then_some(by_stage)
 }
 
 /// The fixed paths, and the thermal counters of each CPU, which are a side channel.

@@ -3,7 +3,7 @@
 use std::fs;
 
 use nix::sys::stat::{Mode, SFlag, makedev, mknod};
-use xebec_runtime::{BlockDevice, ContainerSecurity, Mount, Runtime};
+use xebec_runtime::{BlockDevice, ContainerHook, ContainerSecurity, Mount, Runtime};
 
 use crate::test_node::TestNode;
 
@@ -69,5 +69,29 @@ pub(super) async fn volume_at_dev_is_left_unchanged() {
     node.start_sleeper("u1", "a-0", |spec| spec.mounts = mounts).await.expect("starts");
     let found = node.exec("u1", "a-0", "cd /dev; ls -A; cat ptmx log").await;
     assert_eq!(found, (0, "log\nptmx\nkept\nabove\n".into()));
+    node.remove_pods().await;
+}
+
+pub(super) async fn hooks_prepare_the_root_or_prevent_the_start() {
+    let node = TestNode::new().await;
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let hook = |stage: &str, script: &str| ContainerHook {
+        stage: stage.into(),
+        path: "/bin/sh".into(),
+        args: ["sh", "-c", script].map(str::to_owned).into(),
+        env: vec!["PATH=/usr/bin:/bin".into(), format!("STAGE={stage}")],
+        timeout_seconds: None,
+    };
+    // As NVIDIA's hooks do: the state on stdin names the bundle, and its configuration names the root.
+    let script = r#"bundle=$(sed 's/.*"bundle":"\([^"]*\)".*/\1/')
+        echo $STAGE >> "$(sed 's/.*"root":{"path":"\([^"]*\)".*/\1/' "$bundle/config.json")/hooked""#;
+    let hooks = ContainerHook::STAGES.map(|stage| hook(stage, script)).into();
+    node.start_sleeper("u1", "a-0", |spec| spec.hooks = hooks).await.expect("starts");
+    let expected = "prestart\ncreateRuntime\ncreateContainer\npoststart\n";
+    assert_eq!(node.exec("u1", "a-0", "cat /hooked").await, (0, expected.into()));
+    let failing = vec![hook("createContainer", "exit 3")];
+    let error =
+        node.start_sleeper("u1", "b-0", |spec| spec.hooks = failing).await.expect_err("the hook fails");
+    assert!(error.to_string().contains("hook"), "{error}");
     node.remove_pods().await;
 }
