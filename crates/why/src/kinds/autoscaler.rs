@@ -39,6 +39,10 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
             _ if cause.contains("APIService") => {
                 "Check the metrics adapter with `xctl get apiservices`.".to_owned()
             }
+            "FailedGetResourceMetric" => {
+                let why = command(format!("why {argument}"));
+                format!("If this lasts more than a minute, check its pods with {why}.")
+            }
             _ => {
                 format!("Check the metric's name, and the pods with {}.", command(format!("why {argument}")))
             }

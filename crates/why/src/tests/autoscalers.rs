@@ -32,6 +32,13 @@ fn failing_autoscalers() {
             "HorizontalPodAutoscaler web does not scale Deployment web: missing request for cpu in container a of Pod web-1; add this request to the target's pod template."
         ],
     );
+    let unmeasured = "unable to get metric cpu: no metrics returned from metrics.k8s.io";
+    check(
+        ["ScalingActive", "False", "FailedGetResourceMetric", unmeasured],
+        &expect![
+            "HorizontalPodAutoscaler web does not scale Deployment web: unable to get metric cpu: no metrics returned from metrics.k8s.io; if this lasts more than a minute, check its pods with `xctl why deployment/web`."
+        ],
+    );
     let zero = "scaling is disabled since the replica count of the target is zero";
     check(
         ["ScalingActive", "False", "ScalingDisabled", zero],
