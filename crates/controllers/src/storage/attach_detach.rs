@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde_json::json;
+use xebec_api::fencing::is_of_stateful_set;
 use xebec_api::object::Object;
 use xebec_api::pod::node_name;
 use xebec_api::storage;
@@ -14,7 +15,7 @@ use xebec_api::storage;
 use super::{claim_keys, pods_of_volume, volume_key};
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{attachment, claim, volume};
-use crate::node_health::is_out_of_service;
+use crate::node_health::{is_fenced, is_out_of_service};
 use crate::plan::Plan;
 use crate::pods::is_terminal;
 use crate::resources::{CSI_DRIVERS, NODES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
@@ -55,7 +56,8 @@ impl Controller for AttachDetach {
         let pods = if needs_attachment(view, &volume) { running_pods(view, &volume) } else { Vec::new() };
         for attachment in &existing {
             let node = attachment::NODE_NAME.get(attachment);
-            if !pods.iter().any(|pod| node_name(pod) == Some(node)) && !is_mounted(view, &volume, node) {
+            let is_wanted = pods.iter().any(|pod| node_name(pod) == Some(node));
+            if !is_wanted && (!is_mounted(view, &volume, node) || is_freed_by_fencing(view, &pods, node)) {
                 plan.delete(VOLUME_ATTACHMENTS, attachment);
             }
         }
@@ -123,6 +125,11 @@ fn running_pods(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
 fn is_mounted(view: &dyn ClusterView, volume: &Object, node: &str) -> bool {
     node_in_service(view, node)
         .is_some_and(|node| attachment::NODE_VOLUMES_IN_USE.contains(&node, &unique_name(volume)))
+}
+
+/// A node that has fenced itself has unmounted the volumes of StatefulSets, and no others.
+fn is_freed_by_fencing(view: &dyn ClusterView, users: &[Object], node: &str) -> bool {
+    users.iter().any(is_of_stateful_set) && view.get(NODES, "", node).is_some_and(|node| is_fenced(&node))
 }
 
 fn node_in_service(view: &dyn ClusterView, name: &str) -> Option<Object> {

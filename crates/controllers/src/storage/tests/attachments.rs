@@ -70,6 +70,32 @@ fn a_volume_moves_only_when_its_node_cannot_write_any_more() {
 }
 
 #[test]
+fn a_fenced_node_gives_up_only_the_volumes_of_stateful_sets() {
+    for (owner, expected) in [("StatefulSet", "n2"), ("ReplicaSet", "n1")] {
+        let mut cluster = mounted_on_n1("ReadWriteOnce");
+        cluster.edit_unchecked(NODES, "", "n1", |node| {
+            node.set(&["status", "conditions"], json!([{"type": "Ready", "status": "Unknown"}]));
+            node.set(
+                &["spec", "taints"],
+                json!([{"key": xebec_api::fencing::FENCED, "effect": "NoSchedule"}]),
+            );
+        });
+        put_pod(&mut cluster, "second", "n2", &uses("data"));
+        let metadata = json!({"namespace": "default", "name": "db"});
+        let set =
+            cluster.put(json!({"apiVersion": "apps/v1", "kind": owner, "metadata": metadata, "spec": {}}));
+        cluster.edit_unchecked(PODS, "default", "second", |pod| {
+            pod.set(&["metadata", "ownerReferences"], vec![crate::owner::controller_reference(&set)]);
+        });
+        settle(&mut cluster);
+        assert_eq!(attached_nodes(&cluster), ["n1"], "a pod on n1 still has it");
+        cluster.delete(PODS, "default", "first", Some(0));
+        settle(&mut cluster);
+        assert_eq!(attached_nodes(&cluster), [expected], "{owner}");
+    }
+}
+
+#[test]
 fn a_shared_volume_is_attached_to_each_node_unless_its_driver_attaches_nothing() {
     let mut cluster = mounted_on_n1("ReadWriteMany");
     put_pod(&mut cluster, "second", "n2", &uses("data"));
