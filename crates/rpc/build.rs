@@ -15,6 +15,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "xebec/v1/nodes.proto",
         "xebec/v1/metrics.proto",
         "xebec/v1/pods.proto",
+        "xebec/node/v1/csi_relay.proto",
         "xebec/node/v1/node.proto",
         "xebec/node/v1/stats.proto",
         "xebec/raft/v1/raft.proto",
@@ -25,6 +26,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let paths = format!("&{:?}", client_streaming(&descriptors));
     std::fs::write(Path::new(&out).join("client_streaming.rs"), paths)?;
     tonic_prost_build::configure().bytes(".").compile_fds(descriptors)?;
+    // No master serves these, so reflection does not know them.
+    let plugins = protox::compile(["plugins/csi.proto", "plugins/plugin_registration.proto"], [root])?;
+    tonic_prost_build::configure().btree_map(".").build_transport(false).compile_fds(plugins)?;
     Ok(())
 }
 

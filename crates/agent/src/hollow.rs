@@ -19,6 +19,7 @@ use crate::metrics::NodeMetrics;
 use crate::node::host_resources::{HostMonitor, HostResources};
 use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks, watch_services};
 use crate::session::MasterSession;
+use crate::session::csi_relay::CsiRelayService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
 
@@ -41,7 +42,8 @@ pub async fn run_hollow(
     );
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let node = node_service(&config, &runtime, &clock, &stop);
-    let tunnels = TunnelServer { node, stats: StatsService { runtime, metrics } };
+    let tunnels =
+        TunnelServer { node, stats: StatsService { runtime, metrics }, csi: CsiRelayService(Arc::default()) };
     let cluster_cidr = watch::Sender::default();
     tasks.spawn(MasterSession { node_name: config.name, client, pki, tunnels, cluster_cidr, stop }.run());
     while tasks.join_next().await.is_some() {}

@@ -53,6 +53,7 @@ use crate::pod::volumes::{ExternalVolumes, VolumeStore};
 use crate::pod::worker::factory::WorkerFactory;
 use crate::runtime::{check_host, monitor_host, open_runtime};
 use crate::session::MasterSession;
+use crate::session::csi_relay::CsiRelayService;
 use crate::session::node_service::NodeService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
@@ -97,6 +98,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, &clock, &stop),
         stats: StatsService { runtime: runtime.clone(), metrics },
+        csi: CsiRelayService(volumes.csi_drivers()),
     };
     tasks.spawn(system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone(), stop.clone()));
     let session = MasterSession {
@@ -251,7 +253,7 @@ pub(crate) fn spawn_storage_tasks(
 ) {
     let kubelet_dir = DataDir::new(&config.data_dir).kubelet_dir();
     tasks.spawn(
-        PluginWatcher::new(kubelet_dir, vec![volumes.csi_handler(), devices.handler()]).run(stop.clone()),
+        PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler()]).run(stop.clone()),
     );
     tasks.spawn(volumes.clone().report_to_node(stop.clone()));
     tasks.spawn(volumes.clone().reclaim_local_paths(stop.clone()));

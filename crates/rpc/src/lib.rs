@@ -16,6 +16,21 @@ pub mod node {
     }
 }
 
+/// Generated from `proto/plugins`: the APIs that plugins serve.
+pub mod plugins {
+    /// The Container Storage Interface.
+    #[allow(missing_docs, unreachable_pub, clippy::enum_variant_names)]
+    pub mod csi {
+        tonic::include_proto!("csi.v1");
+    }
+
+    /// How a plugin announces itself to a node.
+    #[allow(missing_docs, unreachable_pub)]
+    pub mod registration {
+        tonic::include_proto!("pluginregistration");
+    }
+}
+
 /// Generated from `proto/xebec/raft/v1`: the API between masters.
 pub mod raft {
     /// Version 1.

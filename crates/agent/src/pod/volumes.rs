@@ -34,6 +34,7 @@ use xebec_client::Client;
 use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
+pub(crate) use self::csi::drivers::CsiDrivers;
 pub(crate) use self::external::ExternalVolumes;
 use self::mounts::ContainerVolumes;
 use self::sandbox_writer::SandboxWriter;

@@ -5,11 +5,13 @@ use futures::StreamExt;
 use tokio::io::{AsyncWriteExt, DuplexStream};
 use tonic::Status;
 use xebec_client::Channel;
+use xebec_rpc::node::v1::csi_relay_server::CsiRelayServer;
 use xebec_rpc::node::v1::node_server::NodeServer;
 use xebec_rpc::node::v1::stats_server::StatsServer;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
+use super::csi_relay::CsiRelayService;
 use super::node_service::NodeService;
 use super::stats_service::StatsService;
 
@@ -20,10 +22,11 @@ const BUFFER_BYTES: usize = 64 << 10;
 pub(crate) struct TunnelServer {
     pub(crate) node: NodeService,
     pub(crate) stats: StatsService,
+    pub(crate) csi: CsiRelayService,
 }
 
 impl TunnelServer {
-    /// Serves `xebec.node.v1.Node` and `Stats` over a tunnel that the master requested.
+    /// Serves the services of `xebec.node.v1` over a tunnel that the master requested.
     pub(super) async fn serve(self, channel: Channel, tunnel_id: String) -> Result<(), Status> {
         let (tunnel_end, server_end) = tokio::io::duplex(BUFFER_BYTES);
         let (reader, mut writer) = tokio::io::split(tunnel_end);
@@ -36,6 +39,7 @@ impl TunnelServer {
         let server = tonic::transport::Server::builder()
             .add_service(NodeServer::new(self.node))
             .add_service(StatsServer::new(self.stats))
+            .add_service(CsiRelayServer::new(self.csi))
             .serve_with_incoming(
                 futures::stream::iter([Ok::<_, std::io::Error>(server_end)]).chain(pending_connections()),
             );

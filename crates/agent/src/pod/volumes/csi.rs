@@ -1,4 +1,4 @@
-//! The node's side of the Container Storage Interface. The controller's side belongs to a driver's sidecars.
+//! The node's side of the Container Storage Interface. The controller's side belongs to the leader or to sidecars.
 //!
 //! ```text
 //!   set up    record ─► Node lists it in use ─► attached? ─► NodeStage ─► NodePublish

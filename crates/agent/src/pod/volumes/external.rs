@@ -22,12 +22,12 @@ use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
 use super::csi::CsiVolumes;
+use super::csi::drivers::CsiDrivers;
 use super::ownership;
 use super::selinux_label::VolumeLabel;
 use super::token::TokenCache;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
-use crate::plugins::PluginHandler;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::selinux::SelinuxPolicy;
@@ -77,8 +77,8 @@ impl ExternalVolumes {
         }
     }
 
-    /// The handler that registers CSI drivers.
-    pub(crate) fn csi_handler(&self) -> Arc<dyn PluginHandler> {
+    /// The CSI drivers that are registered on this node.
+    pub(crate) fn csi_drivers(&self) -> Arc<CsiDrivers> {
         self.csi.drivers.clone()
     }
 

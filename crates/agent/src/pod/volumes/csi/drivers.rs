@@ -37,13 +37,17 @@ impl CsiDrivers {
     }
 
     pub(super) async fn connect(&self, name: &str) -> Result<DriverClient, String> {
+        DriverClient::connect(&self.socket(name)?).await
+    }
+
+    pub(crate) fn socket(&self, name: &str) -> Result<PathBuf, String> {
         let socket = self.0.borrow().get(name).map(|driver| driver.socket.clone());
         let missing = || {
             format!(
                 "CSI driver {name:?} is not registered on this node: check that its node plugin runs here"
             )
         };
-        DriverClient::connect(&socket.ok_or_else(missing)?).await
+        socket.ok_or_else(missing)
     }
 
     /// Asks a driver for its limit of volumes. After a failure, the old limit stays.
