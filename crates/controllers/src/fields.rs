@@ -36,6 +36,7 @@ pub(crate) mod condition;
 pub(crate) mod container;
 pub(crate) mod controller_revision;
 pub(crate) mod cron_job;
+pub(crate) mod csi_node;
 pub(crate) mod daemon_set;
 pub(crate) mod definition;
 pub(crate) mod deployment;

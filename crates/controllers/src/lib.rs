@@ -75,6 +75,7 @@ pub use autoscaler::{
 pub use controller::{Controller, ObjectKey};
 pub use object_link::ObjectLink;
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, Plan};
+pub use storage::csi;
 pub use storage_link::StorageLink;
 pub use view::{ClusterSettings, ClusterView};
 

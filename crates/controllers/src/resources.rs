@@ -7,6 +7,7 @@ pub(crate) const CONFIG_MAPS: &str = "configmaps";
 pub(crate) const CONTROLLER_REVISIONS: &str = "apps/controllerrevisions";
 pub(crate) const CRON_JOBS: &str = "batch/cronjobs";
 pub(crate) const CSI_DRIVERS: &str = "storage.k8s.io/csidrivers";
+pub(crate) const CSI_NODES: &str = "storage.k8s.io/csinodes";
 pub(crate) const DAEMON_SETS: &str = "apps/daemonsets";
 pub(crate) const DEPLOYMENTS: &str = "apps/deployments";
 pub(crate) const DEVICE_CLASSES: &str = "resource.k8s.io/deviceclasses";

@@ -10,6 +10,7 @@ mod attach_detach;
 mod attached_volumes;
 mod claim_binder;
 mod claim_events;
+pub mod csi;
 mod ephemeral_claims;
 mod expansion;
 mod local_path;

@@ -2,9 +2,19 @@
 
 fields! {
     Object ["storage.v1.VolumeAttachment"] {
+        DRIVER: Text = spec.attacher;
         NODE_NAME: Text = spec.nodeName;
         VOLUME_NAME: Text = spec.source.persistentVolumeName;
         ATTACHED: Boolean = status.attached;
+        METADATA: TextMap = status.attachmentMetadata;
+        ATTACH_ERROR: Struct = status.attachError;
+        DETACH_ERROR: Struct = status.detachError;
+    }
+
+    Value ["storage.v1.VolumeError"] {
+        ERROR_TIME: Time = time;
+        ERROR_MESSAGE: Text = message;
+        ERROR_CODE: Integer = errorCode;
     }
 
     Object ["storage.v1.CSIDriver"] {

@@ -8,9 +8,15 @@ fields! {
         SELECTOR: Struct = spec.selector;
         VOLUME_NAME: Text = spec.volumeName;
         ATTRIBUTES_CLASS: Text = spec.volumeAttributesClassName;
+        VOLUME_MODE: Text = spec.volumeMode;
+        SOURCE_KIND: Text = spec.dataSourceRef.kind;
+        SOURCE_NAMESPACE: Text = spec.dataSourceRef.namespace;
+        SOURCE_NAME: Text = spec.dataSourceRef.name;
         PHASE: Text = status.phase;
         BOUND_ACCESS_MODES: TextList = status.accessModes;
         CAPACITY: StorageSize = status.capacity;
+        ALLOCATED: StorageSize = status.allocatedResources;
+        RESIZE_STATES: TextMap = status.allocatedResourceStatuses;
         CURRENT_ATTRIBUTES_CLASS: Text = status.currentVolumeAttributesClassName;
         TARGET_ATTRIBUTES_CLASS: Text = status.modifyVolumeStatus.targetVolumeAttributesClassName;
     }

@@ -4,6 +4,7 @@ fields! {
     Object [
         "core.v1.Namespace",
         "core.v1.Node",
+        "core.v1.PersistentVolumeClaim",
         "core.v1.Pod",
         "core.v1.ReplicationController",
         "apps.v1.Deployment",
@@ -17,6 +18,7 @@ fields! {
     Value [
         "core.v1.NamespaceCondition",
         "core.v1.NodeCondition",
+        "core.v1.PersistentVolumeClaimCondition",
         "core.v1.PodCondition",
         "core.v1.ReplicationControllerCondition",
         "apps.v1.DeploymentCondition",

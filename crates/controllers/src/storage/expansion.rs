@@ -1,18 +1,23 @@
 //! Follows a bound claim that asks for more than it has.
 //!
 //! A folder has no size of its own, so a local-path volume only changes its numbers. A CSI volume grows by its
-//! driver's resizer and by its node.
+//! driver's controller and by its node.
 
 use xebec_api::object::Object;
 use xebec_api::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes};
 
 use super::claim_events::{COMPONENT, inform};
+use super::csi;
 use crate::fields::{claim, volume};
 use crate::plan::Plan;
+use crate::resources::CSI_DRIVERS;
 use crate::view::ClusterView;
 
 pub(super) fn reconcile(view: &dyn ClusterView, claim: &Object, volume: &Object, plan: &mut Plan) {
     if requested_bytes(claim) <= capacity_bytes(claim) {
+        return;
+    }
+    if view.get(CSI_DRIVERS, "", volume::CSI_DRIVER.get(volume)).as_ref().is_some_and(csi::wants_calls) {
         return;
     }
     if volume.annotation(PROVISIONED_BY) != Some(LOCAL_PATH_PROVISIONER) {

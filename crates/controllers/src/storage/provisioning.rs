@@ -6,14 +6,14 @@ use xebec_api::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, 
 
 use super::claim_binder::waits_for_consumer;
 use super::claim_events::{inform, warn};
-use super::local_path;
+use super::{csi, local_path};
 use crate::fields::{claim, object, storage_class};
 use crate::plan::Plan;
-use crate::resources::STORAGE_CLASSES;
+use crate::resources::{CSI_DRIVERS, STORAGE_CLASSES};
 use crate::view::ClusterView;
 
 /// Older provisioners know only the second.
-const PROVISIONER_ANNOTATIONS: [&str; 2] =
+pub(super) const PROVISIONER_ANNOTATIONS: [&str; 2] =
     ["volume.kubernetes.io/storage-provisioner", "volume.beta.kubernetes.io/storage-provisioner"];
 
 /// `class` is the claim's StorageClass, if that exists.
@@ -66,6 +66,9 @@ fn ask_external(view: &dyn ClusterView, claim: &Object, provisioner: &str, plan:
         object::ANNOTATIONS.insert(&mut annotated, key, provisioner);
     }
     plan.update(claim, annotated);
+    if view.get(CSI_DRIVERS, "", provisioner).as_ref().is_some_and(csi::wants_calls) {
+        return;
+    }
     let message = format!(
         "Waiting for a volume to be created either by the external provisioner '{provisioner}' or manually by \
          the system administrator. If this takes long, check that the provisioner is running."

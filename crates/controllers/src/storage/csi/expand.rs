@@ -1,0 +1,157 @@
+//! `ControllerExpandVolume` for a bound claim that asks for more than it has.
+//!
+//! ```text
+//!   ControllerResizeInProgress ─► NodeResizePending ─► done, by the node
+//!        │        ▲        └────► done, if no file system has to grow
+//!        ▼        │
+//!   ControllerResizeInfeasible
+//! ```
+//!
+//! `allocatedResources` has the size that the driver is asked for. It follows the claim's request only between
+//! expansions, or after the driver has said that it is infeasible.
+
+use jiff::Timestamp;
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+use xebec_api::storage::{capacity_bytes, requested_bytes};
+
+use super::call::{
+    CallFailure, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind, VolumeAccess, clamp_bytes,
+};
+use super::secrets::CallSecrets;
+use super::task::{PreparedCall, VolumeOperation};
+use super::{COMPONENT, CsiView, CsiWork, find_again, is_called};
+use crate::conditions::{self, Condition};
+use crate::fields::{claim, volume};
+use crate::plan::Plan;
+use crate::resources::{VOLUME_CLAIMS, VOLUMES};
+use crate::storage::is_reserved_for;
+
+const STORAGE: &str = "storage";
+const IN_PROGRESS: &str = "ControllerResizeInProgress";
+const RESIZING: &str = "Resizing";
+const FAILED: &str = "ControllerResizeError";
+const WAITS_FOR_NODE: &str = "FileSystemResizePending";
+
+pub(super) fn find_work(view: &dyn CsiView, claim: &Object) -> Option<CsiWork> {
+    if claim::PHASE.get(claim) != "Bound" || requested_bytes(claim) <= capacity_bytes(claim) {
+        return None;
+    }
+    let volume = view.find(VOLUMES, "", claim::VOLUME_NAME.get(claim))?;
+    let is_nodes_turn = claim::RESIZE_STATES.get(claim, STORAGE).starts_with("Node")
+        && capacity_bytes(&volume) >= requested_bytes(claim);
+    let is_due =
+        !is_nodes_turn && is_reserved_for(&volume, claim) && is_called(view, volume::CSI_DRIVER.get(&volume));
+    is_due.then(|| VolumeOperation::Expand { claim: claim.clone(), volume }.into_work())
+}
+
+pub(super) fn prepare(
+    view: &dyn CsiView,
+    claim: &Object,
+    volume: &Object,
+    capabilities: DriverCapabilities,
+    now: Timestamp,
+) -> Result<PreparedCall, CallFailure> {
+    let (mut started, mut writes) = (claim.clone(), Plan::empty());
+    let size = target_size(claim);
+    claim::ALLOCATED.set_storage(&mut started, size.clone());
+    if !capabilities.expands {
+        if !capabilities.expands_on_node {
+            return Err(CallFailure::lacks("EXPAND_VOLUME"));
+        }
+        grow_volume(volume, &size, &mut writes);
+        hand_to_node(claim, started, now, &mut writes);
+        return Ok(PreparedCall { writes, call: None });
+    }
+    let request = CsiRequest::Expand {
+        volume_id: volume::CSI_HANDLE.get(volume).to_owned(),
+        required_bytes: clamp_bytes(bytes(&size)),
+        access: VolumeAccess::from_volume(volume, capabilities),
+    };
+    let secrets = CallSecrets::read(view, volume::CONTROLLER_EXPAND_SECRET.get(volume))?;
+    claim::RESIZE_STATES.insert(&mut started, STORAGE, IN_PROGRESS);
+    conditions::remove(&mut started, WAITS_FOR_NODE);
+    set_condition(&mut started, RESIZING, String::new(), now);
+    writes.update_status(claim, started);
+    writes.record(COMPONENT, claim, RESIZING, format!("The CSI driver is resizing volume {}", volume.name()));
+    Ok(PreparedCall { writes, call: Some((request, secrets)) })
+}
+
+fn target_size(claim: &Object) -> Value {
+    let allocated = claim::ALLOCATED.storage(claim);
+    let is_begun = claim::RESIZE_STATES.get(claim, STORAGE) == IN_PROGRESS && !allocated.is_null();
+    if is_begun { allocated } else { claim::REQUESTS.storage(claim) }
+}
+
+pub(super) fn conclude(
+    view: &dyn CsiView,
+    claim: &Object,
+    volume: &Object,
+    outcome: Result<CsiAnswer, CallFailure>,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
+    let Some(claim) = find_again(view, VOLUME_CLAIMS, claim) else { return };
+    let Some(volume) = find_again(view, VOLUMES, volume) else { return };
+    match outcome {
+        Ok(CsiAnswer::Expanded { capacity_bytes, needs_node }) => {
+            // Some drivers report no size.
+            let size = Quantity::from_bytes(capacity_bytes.max(clamp_bytes(bytes(&target_size(&claim)))));
+            let size = Value::from(size.to_string());
+            grow_volume(&volume, &size, plan);
+            if needs_node {
+                hand_to_node(&claim, claim.clone(), now, plan)
+            } else {
+                finish(&claim, size, plan)
+            }
+        }
+        Ok(_) => {}
+        Err(failure) => report_failure(&claim, failure, now, plan),
+    }
+}
+
+fn grow_volume(volume: &Object, size: &Value, plan: &mut Plan) {
+    if capacity_bytes(volume) < bytes(size) {
+        let mut larger = volume.clone();
+        volume::CAPACITY.set_storage(&mut larger, size.clone());
+        plan.update(volume, larger);
+    }
+}
+
+fn hand_to_node(claim: &Object, mut pending: Object, now: Timestamp, plan: &mut Plan) {
+    [RESIZING, FAILED].iter().for_each(|kind| conditions::remove(&mut pending, kind));
+    let message = "Waiting for a node to grow the file system, which needs a pod that uses the claim";
+    set_condition(&mut pending, WAITS_FOR_NODE, message.to_owned(), now);
+    claim::RESIZE_STATES.insert(&mut pending, STORAGE, "NodeResizePending");
+    plan.update_status(claim, pending);
+    plan.record(COMPONENT, claim, "FileSystemResizeRequired", message.to_owned());
+}
+
+fn finish(claim: &Object, size: Value, plan: &mut Plan) {
+    let mut expanded = claim.clone();
+    [RESIZING, FAILED].iter().for_each(|kind| conditions::remove(&mut expanded, kind));
+    claim::RESIZE_STATES.remove(&mut expanded);
+    claim::CAPACITY.set_storage(&mut expanded, size);
+    plan.update_status(claim, expanded);
+    let message = format!("Resized volume {}", claim::VOLUME_NAME.get(claim));
+    plan.record(COMPONENT, claim, "VolumeResizeSuccessful", message);
+}
+
+fn report_failure(claim: &Object, failure: CallFailure, now: Timestamp, plan: &mut Plan) {
+    let mut failed = claim.clone();
+    if failure.kind == FailureKind::Infeasible {
+        claim::RESIZE_STATES.insert(&mut failed, STORAGE, "ControllerResizeInfeasible");
+    }
+    set_condition(&mut failed, FAILED, failure.message.clone(), now);
+    plan.warn(COMPONENT, claim, "VolumeResizeFailed", failure.message);
+    plan.update_status(claim, failed);
+}
+
+fn set_condition(claim: &mut Object, kind: &str, message: String, now: Timestamp) {
+    conditions::replace(claim, &Condition { kind, status: "True", reason: "", message }, now);
+}
+
+fn bytes(size: &Value) -> i128 {
+    Quantity::from_json(size).map_or(0, |quantity| quantity.value())
+}
