@@ -5,6 +5,7 @@
 //! machine. [`masters`] is a control plane without nodes. [`suite`] runs several tests on one cluster.
 
 pub mod child_process;
+pub mod csi_driver;
 pub mod curl;
 pub mod demo;
 pub mod folder_content;

@@ -184,7 +184,10 @@ impl ApiServer {
     }
 
     /// A new tunnel to the agent of a node.
-    pub(crate) async fn node_channel(&self, node: &str) -> Result<Channel, ApiError> {
+    ///
+    /// # Errors
+    /// `ServiceUnavailable` if the node cannot be reached.
+    pub async fn node_channel(&self, node: &str) -> Result<Channel, ApiError> {
         let unavailable = |detail: String| ApiError::new(Reason::ServiceUnavailable, detail);
         let dialer = self.dialer_slot().get();
         let dialer =

@@ -12,6 +12,7 @@
 
 mod api_services;
 mod certificate_signer;
+mod csi_calls;
 mod driver;
 mod event_aggregator;
 mod event_expiry;
@@ -203,6 +204,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(api_services::run(term.clone()));
     loops.spawn(certificate_signer::run(term.clone()));
     loops.spawn(lease_expiry::run(term.clone()));
+    loops.spawn(csi_calls::run(term.clone()));
     loops.spawn(hash_check::run(term.clone()));
     loops.spawn(event_expiry::run(term.clone()));
     loops

@@ -3,6 +3,7 @@
 
 mod autoscaling;
 mod configuration;
+mod csi;
 mod devices;
 mod jobs;
 mod lifecycle;
@@ -52,6 +53,7 @@ fn main() -> ExitCode {
             configuration::immutable_config_map_cannot_be_changed,
             secrets::values_reach_pods_and_appear_nowhere_else,
             service_account::pod_calls_the_api_with_its_own_permissions,
+            csi::driver_without_sidecars_provisions_attaches_expands_and_deletes,
             volumes::stateful_set_says_why_its_claim_is_pending,
             volumes::database_keeps_its_data_until_its_claim_is_deleted
         ],

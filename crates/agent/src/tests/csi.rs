@@ -1,7 +1,5 @@
 //! Pods with the volumes of a CSI driver.
 
-mod test_driver;
-
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 
@@ -9,8 +7,8 @@ use expect_test::expect;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use xebec_runtime::fake::Behavior;
+use xebec_tests::csi_driver::{DRIVER, TestDriver};
 
-use self::test_driver::{DRIVER, TestDriver};
 use super::claims::{
     delete_pod, enter_mount_namespace, put_bound_claim, spec_with_claim, until_refused, update,
 };

@@ -1,5 +1,7 @@
 //! A CSI driver for tests, served over Unix sockets. Its one volume is a folder, which it mounts for real.
 
+mod controller;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,55 +13,68 @@ use tokio::task::JoinSet;
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
+use xebec_rpc::plugins::csi::controller_server::ControllerServer;
+use xebec_rpc::plugins::csi::identity_server::IdentityServer;
+use xebec_rpc::plugins::csi::node_server::{Node, NodeServer};
+use xebec_rpc::plugins::csi::node_service_capability::{Rpc, Type, rpc};
+use xebec_rpc::plugins::csi::*;
+use xebec_rpc::plugins::registration::registration_server::{Registration, RegistrationServer};
+use xebec_rpc::plugins::registration::*;
 
-use crate::data_dir::DataDir;
-use crate::plugins::kubelet_dir::KubeletDir;
-use crate::plugins::proto::csi::node_server::{Node, NodeServer};
-use crate::plugins::proto::csi::node_service_capability::{Rpc, Type, rpc};
-use crate::plugins::proto::csi::*;
-use crate::plugins::proto::registration::registration_server::{Registration, RegistrationServer};
-use crate::plugins::proto::registration::*;
-
-pub(super) const DRIVER: &str = "disks.example.com";
+/// The name of the driver.
+pub const DRIVER: &str = "disks.example.com";
 const ENDPOINT: &str = "/var/lib/kubelet/plugins/csi.sock";
 
 type Answer<T> = Result<Response<T>, Status>;
 
 /// What the driver was told, and how it misbehaves.
 #[derive(Default)]
-pub(super) struct DriverState {
+pub struct DriverState {
     /// The methods that changed a volume, in their order.
-    pub(super) calls: Vec<&'static str>,
-    pub(super) staged: NodeStageVolumeRequest,
-    pub(super) published: NodePublishVolumeRequest,
-    pub(super) expanded: NodeExpandVolumeRequest,
+    pub calls: Vec<&'static str>,
+    /// The last request to create the volume.
+    pub created: CreateVolumeRequest,
+    /// The last request to stage it.
+    pub staged: NodeStageVolumeRequest,
+    /// The last request to publish it for a pod.
+    pub published: NodePublishVolumeRequest,
+    /// The last request to grow its file system.
+    pub expanded: NodeExpandVolumeRequest,
     /// The method that fails.
-    pub(super) failing: &'static str,
+    pub failing: &'static str,
     /// The driver reports success, but mounts and unmounts nothing.
-    pub(super) is_idle: bool,
+    pub is_idle: bool,
     /// How many of the node's nine slots for volumes have other devices.
-    pub(super) taken_slots: i64,
+    pub taken_slots: i64,
     /// Publishing never ends.
-    pub(super) hangs: bool,
-    pub(super) is_registered: bool,
+    pub hangs: bool,
+    /// The agent has accepted the driver.
+    pub is_registered: bool,
 }
 
+/// The driver of the node with one data folder.
 #[derive(Clone)]
-pub(super) struct TestDriver {
-    pub(super) data: PathBuf,
-    dir: KubeletDir,
+pub struct TestDriver {
+    /// The content of the volume.
+    pub data: PathBuf,
+    /// What the agent has in place of `/var/lib/kubelet`.
+    dir: PathBuf,
     state: Arc<Mutex<DriverState>>,
 }
 
 impl TestDriver {
     /// Serves until the returned tasks are dropped.
-    pub(super) fn start(data_dir: &Path) -> (Self, JoinSet<()>) {
-        let dir = DataDir::new(data_dir).kubelet_dir();
+    pub fn start(data_dir: &Path) -> (Self, JoinSet<()>) {
+        let dir = data_dir.join("kubelet");
         let driver = Self { data: data_dir.join("disk"), dir, state: Arc::default() };
         fs::create_dir(&driver.data).expect("mkdir");
         let mut tasks = JoinSet::new();
+        let plugin = Server::builder()
+            .add_service(IdentityServer::new(driver.clone()))
+            .add_service(ControllerServer::new(driver.clone()))
+            .add_service(NodeServer::new(driver.clone()));
         let services = [
-            (driver.on_host(ENDPOINT), Server::builder().add_service(NodeServer::new(driver.clone()))),
+            (driver.on_host(ENDPOINT), plugin),
             (
                 driver.registration_socket(),
                 Server::builder().add_service(RegistrationServer::new(driver.clone())),
@@ -73,17 +88,19 @@ impl TestDriver {
         (driver, tasks)
     }
 
-    pub(super) fn registration_socket(&self) -> PathBuf {
-        self.dir.registry().join("disks-reg.sock")
+    /// The socket by which the agent finds the driver.
+    pub fn registration_socket(&self) -> PathBuf {
+        self.dir.join("plugins_registry/disks-reg.sock")
     }
 
-    pub(super) fn state(&self) -> MutexGuard<'_, DriverState> {
+    /// Locks the state.
+    pub fn state(&self) -> MutexGuard<'_, DriverState> {
         self.state.lock().expect("lock is not poisoned")
     }
 
     /// The driver's pod would have these paths mounted.
     fn on_host(&self, path: &str) -> PathBuf {
-        self.dir.to_host(Path::new(path)).expect("a path in /var/lib/kubelet")
+        self.dir.join(path.strip_prefix("/var/lib/kubelet/").expect("a path in /var/lib/kubelet"))
     }
 
     fn enter(&self, method: &'static str) -> Result<MutexGuard<'_, DriverState>, Status> {
@@ -94,6 +111,11 @@ impl TestDriver {
         state.calls.push(method);
         Ok(state)
     }
+}
+
+/// The thread may have a mount namespace of its own.
+fn is_mount_point(path: &Path) -> std::io::Result<bool> {
+    Ok(fs::read_to_string("/proc/thread-self/mounts")?.contains(&format!(" {} ", path.display())))
 }
 
 #[tonic::async_trait]
@@ -167,7 +189,7 @@ impl Node for TestDriver {
         let (mut state, target) = (self.enter("publish")?, self.on_host(&request.get_ref().target_path));
         state.published = request.into_inner();
         fs::create_dir_all(&target)?;
-        if !state.is_idle && !crate::host_mounts::is_mount_point(&target)? {
+        if !state.is_idle && !is_mount_point(&target)? {
             mount(Some(&self.data), &target, None::<&str>, MsFlags::MS_BIND, None::<&str>).expect("mounts");
         }
         Ok(Response::new(NodePublishVolumeResponse {}))
@@ -178,7 +200,7 @@ impl Node for TestDriver {
         request: Request<NodeUnpublishVolumeRequest>,
     ) -> Answer<NodeUnpublishVolumeResponse> {
         let (state, target) = (self.enter("unpublish")?, self.on_host(&request.get_ref().target_path));
-        if !state.is_idle && crate::host_mounts::is_mount_point(&target)? {
+        if !state.is_idle && is_mount_point(&target)? {
             umount(&target).expect("unmounts");
         }
         Ok(Response::new(NodeUnpublishVolumeResponse {}))

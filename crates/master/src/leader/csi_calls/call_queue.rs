@@ -1,0 +1,133 @@
+//! Decides when an object gets its turn. A volume has one call at a time. After a failed call an object waits,
+//! however it changes meanwhile: reporting the failure is such a change. Pure: the time is an argument.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use xebec_controllers::ObjectKey;
+
+use crate::leader::work_queue::{WorkOutcome, WorkQueue};
+
+/// The delay after the first failed call. It doubles with every further one.
+const MIN_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(30);
+
+/// How the work on an object has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AttemptOutcome {
+    /// The call has succeeded, or the object is gone.
+    Done,
+    /// No call was due. Earlier failures still count, as for a claim that waits for another node.
+    Idle,
+    /// Another writer came first. The object is read again soon.
+    Stale,
+    /// The call has failed, or could not be made.
+    Failed,
+}
+
+/// The objects that may need work.
+pub(super) struct CallQueue {
+    keys: WorkQueue<ObjectKey>,
+    /// The last delay of each object whose call has failed, and its end.
+    backoffs: BTreeMap<ObjectKey, (Duration, Instant)>,
+    /// The volume of each object with a call in progress.
+    calling: BTreeMap<ObjectKey, String>,
+    /// Those volumes, with the objects that wait for them.
+    busy_volumes: BTreeMap<String, BTreeSet<ObjectKey>>,
+}
+
+impl CallQueue {
+    pub(super) fn new() -> Self {
+        let (backoffs, calling, busy_volumes) = Default::default();
+        Self { keys: WorkQueue::new(()), backoffs, calling, busy_volumes }
+    }
+
+    pub(super) fn add(&mut self, key: ObjectKey) {
+        self.keys.add(key);
+    }
+
+    pub(super) fn pop(&mut self, now: Instant) -> Option<ObjectKey> {
+        self.keys.pop(now)
+    }
+
+    pub(super) fn next_due(&self) -> Option<Instant> {
+        self.keys.next_due()
+    }
+
+    /// Whether a popped key may call now. If not, it is finished, and returns when it may.
+    pub(super) fn begin_call(&mut self, key: &ObjectKey, volume: &str, now: Instant) -> bool {
+        if let Some((_, end)) = self.backoffs.get(key).filter(|(_, end)| *end > now) {
+            self.keys.finish(key.clone(), WorkOutcome::Done(Some(*end - now)), now);
+            return false;
+        }
+        if let Some(waiting) = self.busy_volumes.get_mut(volume) {
+            waiting.insert(key.clone());
+            self.keys.finish(key.clone(), WorkOutcome::Done(None), now);
+            return false;
+        }
+        self.busy_volumes.insert(volume.to_owned(), BTreeSet::new());
+        self.calling.insert(key.clone(), volume.to_owned());
+        true
+    }
+
+    pub(super) fn finish(&mut self, key: ObjectKey, outcome: AttemptOutcome, now: Instant) {
+        let waiting = self.calling.remove(&key).and_then(|volume| self.busy_volumes.remove(&volume));
+        waiting.into_iter().flatten().for_each(|key| self.keys.add(key));
+        let outcome = match outcome {
+            AttemptOutcome::Done => {
+                self.backoffs.remove(&key);
+                WorkOutcome::Done(None)
+            }
+            AttemptOutcome::Idle => WorkOutcome::Done(None),
+            AttemptOutcome::Stale => WorkOutcome::Failed,
+            AttemptOutcome::Failed => {
+                let delay =
+                    self.backoffs.get(&key).map_or(MIN_BACKOFF, |(last, _)| MAX_BACKOFF.min(*last * 2));
+                self.backoffs.insert(key.clone(), (delay, now + delay));
+                WorkOutcome::Done(Some(delay))
+            }
+        };
+        self.keys.finish(key, outcome, now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(name: &str) -> ObjectKey {
+        ObjectKey::new("persistentvolumeclaims", "default", name)
+    }
+
+    fn may_call(queue: &mut CallQueue, name: &str, volume: &str, now: Instant) -> bool {
+        queue.add(key(name));
+        assert_eq!(queue.pop(now), Some(key(name)));
+        queue.begin_call(&key(name), volume, now)
+    }
+
+    #[test]
+    fn a_volume_has_one_call_at_a_time() {
+        let (mut queue, now) = (CallQueue::new(), Instant::now());
+        assert!(may_call(&mut queue, "a", "v1", now) && may_call(&mut queue, "b", "v2", now));
+        assert!(!may_call(&mut queue, "c", "v1", now));
+        assert_eq!(queue.pop(now), None);
+        queue.finish(key("a"), AttemptOutcome::Done, now);
+        assert_eq!(queue.pop(now), Some(key("c")));
+        assert!(queue.begin_call(&key("c"), "v1", now));
+    }
+
+    #[test]
+    fn a_change_does_not_shorten_the_back_off() {
+        let (mut queue, mut now, mut delays) = (CallQueue::new(), Instant::now(), Vec::new());
+        for _ in 0..7 {
+            assert!(may_call(&mut queue, "a", "v", now));
+            queue.finish(key("a"), AttemptOutcome::Failed, now);
+            assert!(!may_call(&mut queue, "a", "v", now));
+            let due = queue.next_due().expect("the key returns");
+            delays.push((due - now).as_secs());
+            now = due;
+        }
+        assert_eq!(delays, [1, 2, 4, 8, 16, 30, 30]);
+    }
+}
