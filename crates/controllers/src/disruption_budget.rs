@@ -9,11 +9,14 @@ use xebec_kinds::admission::disruption;
 use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::workload;
+use crate::object_link::{ObjectLink, candidate_selectors};
+use crate::object_update::ObjectUpdate;
 use crate::plan::Plan;
 use crate::resources::{
     DEPLOYMENTS, DISRUPTION_BUDGETS, PODS, REPLICA_SETS, REPLICATION_CONTROLLERS, STATEFUL_SETS,
 };
 use crate::view::ClusterView;
+use crate::workloads;
 
 /// The PodDisruptionBudget controller.
 pub(crate) struct DisruptionBudget;
@@ -26,10 +29,8 @@ impl Controller for DisruptionBudget {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             DISRUPTION_BUDGETS => vec![ObjectKey::from_object(DISRUPTION_BUDGETS, object)],
-            // The change may have removed labels that the budget selects, so all budgets of the
-            // namespace are affected.
             PODS | DEPLOYMENTS | REPLICA_SETS | REPLICATION_CONTROLLERS | STATEFUL_SETS => {
-                let budgets = view.list(DISRUPTION_BUDGETS, Some(object.namespace()));
+                let budgets = affected_budgets(view, resource, object);
                 budgets.iter().map(|budget| ObjectKey::from_object(DISRUPTION_BUDGETS, budget)).collect()
             }
             _ => Vec::new(),
@@ -50,6 +51,27 @@ impl Controller for DisruptionBudget {
             .map(|budget| ObjectKey::from_object(DISRUPTION_BUDGETS, budget))
             .collect()
     }
+}
+
+/// The budgets whose counts may depend on the change of a pod or workload.
+fn affected_budgets(view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<Object> {
+    let all = ObjectLink::BudgetsOfNamespace(object.namespace().into());
+    if view.count_related(&all) == 0 {
+        return Vec::new();
+    }
+    if resource != PODS {
+        let scale = |it: &Object| (workloads::replicas(it), it.controller_uid().map(str::to_owned));
+        let is_scaled = ObjectUpdate::read(view, resource, object).changes(scale);
+        return if is_scaled { view.related(&all) } else { Vec::new() };
+    }
+    // The change may have removed labels that a budget selects.
+    let previous = view.previous(PODS, object.namespace(), object.name());
+    let covering = |pod: &Object| {
+        let mut budgets = candidate_selectors(view, DISRUPTION_BUDGETS, pod);
+        budgets.retain(|budget| disruption::covers(budget, pod));
+        budgets
+    };
+    previous.iter().chain([object]).flat_map(covering).collect()
 }
 
 /// The budget with an up-to-date status.

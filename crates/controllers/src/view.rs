@@ -23,10 +23,8 @@ pub trait ClusterView {
     fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object>;
 
     /// An object as it was before the changes that [`crate::Controller::keys`] is called for. `None` if
-    /// it is new, or if that is not known.
-    fn previous(&self, _resource: &str, _namespace: &str, _name: &str) -> Option<Object> {
-        None
-    }
+    /// it is new.
+    fn previous(&self, resource: &str, namespace: &str, name: &str) -> Option<Object>;
 
     /// All objects of a resource, in one namespace or in all, in key order.
     fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object>;

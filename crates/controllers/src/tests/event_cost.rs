@@ -151,3 +151,15 @@ fn repeated_warning_reads_no_events_of_other_objects() {
     Plan::empty().warn_once(&cluster, "test", &pod, "Reason", String::new());
     assert_eq!(cluster.reads.get(), 0);
 }
+
+#[test]
+fn pod_that_leaves_one_of_many_budgets() {
+    let controllers = assert_constant_cost(&[], |cluster| {
+        for app in cluster.names(NODES) {
+            put_selecting(cluster, "policy/v1", "PodDisruptionBudget", &app, json!({"minAvailable": 1}));
+        }
+        cluster.run_by_events(&all());
+        cluster.edit(PODS, "default", "n0", |pod| pod.set(&["metadata", "labels", "app"], "none"));
+    });
+    assert_eq!(controllers, ["disruption"]);
+}

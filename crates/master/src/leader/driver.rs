@@ -2,6 +2,7 @@
 //! reconciles, on a view that contains every earlier write. Plans for different keys execute
 //! concurrently.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -27,6 +28,11 @@ const MAX_CONCURRENT_PLANS: usize = 32;
 const MAX_STALLED_PLANS: usize = 1024;
 /// The number of keys to reconcile before yielding the thread.
 const MAX_ITEMS_PER_TURN: usize = 64;
+/// The number of objects that a reconcile may read without a rest, and again for each of its writes.
+const FREE_READS: usize = 200;
+/// The rest for each further object: about ten times as long as decoding it takes.
+const REST_PER_READ: Duration = Duration::from_micros(250);
+const MAX_REST: Duration = Duration::from_secs(10);
 
 /// A controller's index, and one of its keys.
 pub(super) type WorkItem = (usize, ObjectKey);
@@ -59,6 +65,8 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         index: ObjectIndex::from_state(&state),
         kinds: term.context.api.kinds(&state),
         state,
+        earlier: None,
+        reads: Cell::default(),
         term,
     };
     let mut driver =
@@ -124,10 +132,11 @@ impl ControllerDriver {
                 for change in &changes {
                     self.view.index.apply_change(change);
                 }
-                self.view.state = state;
+                self.view.earlier = Some(std::mem::replace(&mut self.view.state, state));
                 for change in &changes {
                     self.add(&change.resource, &change.object);
                 }
+                self.view.earlier = None;
             }
             StateChanges::Resync => {
                 self.view.index = ObjectIndex::from_state(&state);
@@ -145,11 +154,15 @@ impl ControllerDriver {
             }
             let Some(work) = self.queue.pop(now) else { return false };
             self.view.controller_index = work.0;
+            self.view.reads.set(0);
             let controller = &self.controllers[work.0];
             let Some(mut plan) = self.reconcile(controller.as_ref(), &work.1) else {
                 self.queue.finish(work, WorkOutcome::Failed, now);
                 continue;
             };
+            if let Some(rest) = rest_after(self.view.reads.get(), plan.actions.len()) {
+                self.queue.rest(work.clone(), now + rest);
+            }
             if let Some(task) = plan.autoscaler_task.take() {
                 self.fetches.perform(&self.view.term, &work, task, &mut self.view.autoscalers);
             }
@@ -212,6 +225,13 @@ impl ControllerDriver {
     }
 }
 
+/// How long a key rests after a reconcile that read much and wrote little. All changes in that time cost one
+/// more reconcile, so the key of a large set takes a bounded share of the leader's time.
+fn rest_after(reads: usize, writes: usize) -> Option<Duration> {
+    let excess = reads.checked_sub(FREE_READS.saturating_mul(writes + 1))?;
+    Some(REST_PER_READ.saturating_mul(u32::try_from(excess).unwrap_or(u32::MAX)).min(MAX_REST))
+}
+
 /// Whether the plan was refused and cannot succeed before someone changes an object. Controllers
 /// report such refusals. A webhook that cannot be called refuses with `InternalError`.
 pub(super) fn is_refusal(error: &ApiError) -> bool {
@@ -228,5 +248,18 @@ fn log_plan_error(controller: &str, key: &ObjectKey, error: &ApiError) {
         tracing::debug!(controller, resource, namespace, name, "plan failed; will retry: {error}");
     } else {
         tracing::warn!(controller, resource, namespace, name, "plan failed; will retry: {error}");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_reads_without_writes_cause_a_rest() {
+        assert_eq!(rest_after(150, 0), None);
+        assert_eq!(rest_after(2200, 0), Some(Duration::from_millis(500)));
+        assert_eq!(rest_after(30_000, 500), None);
+        assert_eq!(rest_after(1_000_000, 1), Some(MAX_REST));
     }
 }

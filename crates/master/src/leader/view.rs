@@ -1,5 +1,6 @@
 //! The applied state, as controllers see it.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use xebec_api::selector::LabelSelector;
 use xebec_controllers::{AutoscalerMemory, ClusterSettings, ClusterView, ObjectKey, ObjectLink, StorageLink};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
-use xebec_state::{Key, State};
+use xebec_state::{Key, ObjectEntry, State};
 
 use crate::leader::object_index::ObjectIndex;
 use crate::leader::{LeaderTerm, time_before};
@@ -24,6 +25,10 @@ pub(crate) struct StateView {
     pub(crate) autoscalers: BTreeMap<ObjectKey, AutoscalerMemory>,
     pub(crate) term: LeaderTerm,
     pub(crate) state: Arc<State>,
+    /// The state before the changes whose keys are being queued.
+    pub(crate) earlier: Option<Arc<State>>,
+    /// The number of objects that were read.
+    pub(crate) reads: Cell<usize>,
     /// The kinds of `state`.
     pub(crate) kinds: Arc<KindRegistry>,
     pub(crate) index: ObjectIndex,
@@ -31,7 +36,12 @@ pub(crate) struct StateView {
 
 impl StateView {
     fn read(&self, key: &Key) -> Option<Object> {
-        self.state.get(key).and_then(|entry| self.term.objects.read(entry))
+        self.decode(self.state.get(key)?)
+    }
+
+    fn decode(&self, entry: &ObjectEntry) -> Option<Object> {
+        self.reads.set(self.reads.get() + 1);
+        self.term.objects.read(entry)
     }
 }
 
@@ -40,11 +50,12 @@ impl ClusterView for StateView {
         self.read(&Key::new(resource, namespace, name))
     }
 
+    fn previous(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
+        self.decode(self.earlier.as_ref()?.get(&Key::new(resource, namespace, name))?)
+    }
+
     fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object> {
-        self.state
-            .list(resource, namespace)
-            .filter_map(|(_, _, entry)| self.term.objects.read(entry))
-            .collect()
+        self.state.list(resource, namespace).filter_map(|(_, _, entry)| self.decode(entry)).collect()
     }
 
     fn names(&self, resource: &str) -> Vec<String> {
@@ -68,7 +79,7 @@ impl ClusterView for StateView {
     }
 
     fn pods_on(&self, node: &str) -> Vec<Object> {
-        self.state.pods_on(node, None).filter_map(|(_, _, entry)| self.term.objects.read(entry)).collect()
+        self.state.pods_on(node, None).filter_map(|(_, _, entry)| self.decode(entry)).collect()
     }
 
     fn count_terminated_pods(&self) -> usize {

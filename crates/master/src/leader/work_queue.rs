@@ -35,7 +35,10 @@ pub(crate) struct WorkQueue<K, O = ()> {
     ready: VecDeque<K>,
     queued: BTreeSet<K>,
     running: BTreeSet<K>,
-    /// Keys that were added while running, to be processed again.
+    /// Keys that may not start yet, and until when.
+    resting: BTreeSet<K>,
+    rest_ends: BTreeSet<(Instant, K)>,
+    /// Keys that were added while running or resting, to be processed again.
     dirty: BTreeSet<K>,
     delayed: BTreeSet<(Instant, K)>,
     due: BTreeMap<K, Instant>,
@@ -49,6 +52,8 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
             ready: VecDeque::new(),
             queued: BTreeSet::new(),
             running: BTreeSet::new(),
+            resting: BTreeSet::new(),
+            rest_ends: BTreeSet::new(),
             dirty: BTreeSet::new(),
             delayed: BTreeSet::new(),
             due: BTreeMap::new(),
@@ -56,9 +61,9 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
         }
     }
 
-    /// Queues a key. If it is running, it is queued after that.
+    /// Queues a key. If it is running or resting, it is queued after that.
     pub(crate) fn add(&mut self, key: K) {
-        if self.running.contains(&key) {
+        if self.running.contains(&key) || self.resting.contains(&key) {
             self.dirty.insert(key);
         } else if self.queued.insert(key.clone()) {
             self.observer.queued(&key);
@@ -66,8 +71,21 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
         }
     }
 
+    /// Keeps a running key from starting again before this time.
+    pub(crate) fn rest(&mut self, key: K, until: Instant) {
+        self.resting.insert(key.clone());
+        self.rest_ends.insert((until, key));
+    }
+
     /// Takes the next key. It counts as running until [`WorkQueue::finish`].
     pub(crate) fn pop(&mut self, now: Instant) -> Option<K> {
+        while let Some((at, key)) = self.rest_ends.first().filter(|(at, _)| *at <= now).cloned() {
+            self.rest_ends.remove(&(at, key.clone()));
+            self.resting.remove(&key);
+            if self.dirty.remove(&key) {
+                self.add(key);
+            }
+        }
         while let Some((at, key)) = self.delayed.first().cloned().filter(|(at, _)| *at <= now) {
             self.delayed.remove(&(at, key.clone()));
             self.due.remove(&key);
@@ -105,9 +123,9 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
         }
     }
 
-    /// When the next delayed key is due. Ignores keys that are ready.
+    /// When the next delay or rest ends. Ignores keys that are ready.
     pub(crate) fn next_due(&self) -> Option<Instant> {
-        self.delayed.first().map(|(at, _)| *at)
+        self.delayed.first().into_iter().chain(self.rest_ends.first()).map(|(at, _)| *at).min()
     }
 
     fn add_at(&mut self, key: K, at: Instant) {
@@ -161,6 +179,23 @@ mod tests {
         queue.pop(now);
         queue.finish("a", WorkOutcome::Failed, now);
         assert_eq!(queue.next_due(), Some(now + MIN_BACKOFF));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn changes_during_a_rest_cost_one_run_after_it() {
+        let mut queue = WorkQueue::new(());
+        let now = Instant::now();
+        let end = now + Duration::from_secs(1);
+        queue.add("a");
+        queue.pop(now);
+        queue.rest("a", end);
+        queue.add("a");
+        queue.finish("a", WorkOutcome::Done(None), now);
+        ["a", "b", "a"].into_iter().for_each(|key| queue.add(key));
+        assert_eq!((queue.pop(now), queue.pop(now), queue.next_due()), (Some("b"), None, Some(end)));
+        assert_eq!(queue.pop(end), Some("a"));
+        queue.finish("a", WorkOutcome::Done(None), end);
+        assert_eq!((queue.pop(end), queue.next_due()), (None, None));
     }
 
     #[tokio::test(start_paused = true)]
