@@ -15,7 +15,7 @@ use super::{claim_keys, expansion, is_reserved_for, object_keys, provisioning};
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{claim, event, object, storage_class, volume};
 use crate::plan::Plan;
-use crate::resources::{EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
+use crate::resources::{CSI_DRIVERS, EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
 use crate::storage_link::StorageLink;
 use crate::view::ClusterView;
 
@@ -44,6 +44,7 @@ impl Controller for ClaimBinder {
                 [takers, linked(StorageLink::ClaimsOfVolume(name()))].concat()
             }
             STORAGE_CLASSES => [name(), String::new()].map(StorageLink::UnboundClaims).map(linked).concat(),
+            CSI_DRIVERS => self.initial_keys(view),
             PODS if node_name(object).is_some() => claim_keys(object).collect(),
             NODES => {
                 let of_pods: Vec<_> = view.pods_on(object.name()).iter().flat_map(claim_keys).collect();

@@ -2,6 +2,7 @@
 
 mod attachments;
 mod binding;
+mod csi_calls;
 mod provisioners;
 
 use serde_json::{Value, json};
