@@ -115,6 +115,7 @@ impl VolumeStore {
                 format!("MountVolume.SetUp failed for volume {:?} : {cause}", volume.name)
             })?;
         }
+        self.container_volumes(bound, container).check_modes()?;
         if self.service_account.should_mount(bound, container).await? {
             self.service_account.write(bound).await?;
         }
@@ -162,7 +163,7 @@ impl VolumeStore {
     /// The mounts of a container: its own, then the ServiceAccount folder. The volumes must be set up.
     ///
     /// # Errors
-    /// A mount names a volume that the pod does not have, or a block volume.
+    /// A mount names a volume that the pod does not have.
     pub(crate) fn mounts(
         &self,
         bound: &BoundPod,

@@ -233,7 +233,7 @@ async fn exclusive_volume_passes_to_the_next_pod_only_after_the_first() {
     );
     run_pod(&cluster, spec_with_claim("data")).await;
     cluster.bind("b", spec_with_claim("data"));
-    until_refused(&cluster, "b", "whose access mode is ReadWriteOncePod").await;
+    until_refused(&cluster, "b", "ReadWriteOncePod access mode and is already in use by another pod").await;
     delete_pod(&cluster, "a").await;
     cluster.until_running("b").await;
     cluster.stop().await;

@@ -253,7 +253,8 @@ async fn block_volume_is_a_device_and_no_mount() {
     update(&cluster, "pv-data", |volume| volume.set(&["spec", "volumeMode"], "Block"));
     let mut spec = spec_with_claim("data");
     cluster.bind("mounts", spec.clone());
-    until_refused(&cluster, "mounts", "has volumeMode Block: list it in volumeDevices").await;
+    until_refused(&cluster, "mounts", "has volumeMode Block, but is specified in volumeMounts").await;
+    assert_eq!(cluster.container("mounts")["state"]["waiting"]["reason"], "ContainerCreating");
     spec["containers"][0]["volumeMounts"].take();
     spec["containers"][0]["volumeDevices"] = json!([{"name": "v", "devicePath": "/dev/data"}]);
     let uid = run_pod(&cluster, spec).await;

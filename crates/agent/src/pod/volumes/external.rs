@@ -111,9 +111,8 @@ impl ExternalVolumes {
     fn check_sole_user(&self, request: &VolumeRequest) -> Result<(), String> {
         let is_exclusive = request.spec_list("accessModes").iter().any(|mode| mode == "ReadWriteOncePod");
         if is_exclusive && !self.records.other_users(request.pod.uid(), request.volume.uid())?.is_empty() {
-            return Err(
-                "another pod on this node uses the volume, whose access mode is ReadWriteOncePod".to_owned()
-            );
+            return Err("volume uses the ReadWriteOncePod access mode and is already in use by another pod"
+                .to_owned());
         }
         Ok(())
     }

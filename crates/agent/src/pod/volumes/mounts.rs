@@ -20,6 +20,18 @@ pub(super) struct ContainerVolumes<'a> {
 }
 
 impl ContainerVolumes<'_> {
+    /// Checks that the container mounts no block volume, and maps no file system.
+    pub(super) fn check_modes(&self) -> Result<(), String> {
+        for VolumeMount { name, .. } in self.container.volume_mounts.iter().flatten() {
+            if self.record(find_volume(self.bound, name)?)?.is_some_and(|record| record.is_block) {
+                return Err(format!(
+                    "volume {name:?} has volumeMode Block, but is specified in volumeMounts: use volumeDevices"
+                ));
+            }
+        }
+        self.devices().map(drop)
+    }
+
     /// The mounts, in their order.
     pub(super) fn mounts(&self, env: &dyn Fn(&str) -> Option<String>) -> Result<Vec<Mount>, String> {
         self.container.volume_mounts.iter().flatten().map(|mount| self.mount(mount, env)).collect()
@@ -55,12 +67,6 @@ impl ContainerVolumes<'_> {
             return Ok((MountSource::Image { image, sub_path: part.map(|(path, _)| path) }, true));
         }
         let (folder, read_only) = match (self.record(volume)?, &volume.host_path) {
-            (Some(record), _) if record.is_block => {
-                return Err(format!(
-                    "volume {:?} has volumeMode Block: list it in volumeDevices, not in volumeMounts",
-                    volume.name
-                ));
-            }
             (Some(record), _) => (record.path, record.read_only),
             (None, Some(host)) => {
                 let path = Path::new(&host.path);
@@ -82,7 +88,7 @@ impl ContainerVolumes<'_> {
                 Ok(BlockDevice { host_path: path, container_path: (&device.device_path).into(), read_only })
             }
             _ => Err(format!(
-                "volume {:?} has volumeMode Filesystem: list it in volumeMounts, not in volumeDevices",
+                "volume {:?} has volumeMode Filesystem, but is specified in volumeDevices: use volumeMounts",
                 device.name
             )),
         }
