@@ -24,6 +24,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::statfs::{FsType, statfs};
 use nix::unistd::Pid;
 
+pub(crate) use limits::WeightScale;
 #[cfg(any(test, feature = "fake"))]
 pub(crate) use limits::check_memory_limit;
 pub use node_cgroup::{NodeCgroup, NodeLimits};
@@ -133,7 +134,7 @@ impl CgroupHierarchies {
         {
             warnings.push(format!("cgroup controllers: {error}"));
         }
-        for setting in limits::settings(&resources, self.unified()) {
+        for setting in limits::settings(&resources, self.unified(), WeightScale::Linear) {
             let folder = self.controller_folder(setting.controller, path);
             let folder = folder.ok_or_else(|| io::Error::other("the host has no such controller"));
             let written = folder.and_then(|folder| {

@@ -17,11 +17,33 @@ impl CgroupSetting {
     }
 }
 
+/// How CPU shares become a weight of cgroup v2. Siblings must use the same scale.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum WeightScale {
+    /// The kubelet's, for pods and their parents: one CPU weighs 39.
+    Linear,
+    /// libcontainer's, with which containers start: one CPU weighs 100.
+    Logarithmic,
+}
+
+impl WeightScale {
+    /// Maps 2..=262144 to 1..=10000.
+    fn weight(self, shares: u64) -> u64 {
+        match self {
+            WeightScale::Linear => 1 + (shares - 2) * 9999 / 262_142,
+            WeightScale::Logarithmic => {
+                let log = (shares as f64).log2();
+                10f64.powf((log - 1.0) * (log + 126.0) / 612.0).ceil() as u64
+            }
+        }
+    }
+}
+
 /// The settings for the limits that are present, except the CPU set.
-pub(super) fn settings(resources: &Resources, unified: bool) -> Vec<CgroupSetting> {
+pub(super) fn settings(resources: &Resources, unified: bool, scale: WeightScale) -> Vec<CgroupSetting> {
     let mut all = Vec::new();
     all.extend(resources.memory_limit_bytes.map(|bytes| memory_limit(Some(bytes), unified)));
-    all.extend(resources.cpu_request_millis.map(|millis| cpu_weight(millis, unified)));
+    all.extend(resources.cpu_request_millis.map(|millis| cpu_weight(millis, unified, scale)));
     if let Some(millis) = resources.cpu_limit_millis {
         all.extend((!unified).then(|| CgroupSetting::new("cpu", "cfs_period_us", 100_000)));
         all.push(cpu_limit(Some(millis), unified));
@@ -35,7 +57,7 @@ pub(super) fn settings(resources: &Resources, unified: bool) -> Vec<CgroupSettin
 pub(super) fn lifted_settings(resources: &Resources, unified: bool) -> Vec<CgroupSetting> {
     let lifted = [
         resources.memory_limit_bytes.is_none().then(|| memory_limit(None, unified)),
-        resources.cpu_request_millis.is_none().then(|| cpu_weight(0, unified)),
+        resources.cpu_request_millis.is_none().then(|| cpu_weight(0, unified, WeightScale::Linear)),
         resources.cpu_limit_millis.is_none().then(|| cpu_limit(None, unified)),
     ];
     lifted.into_iter().flatten().collect()
@@ -51,11 +73,10 @@ pub(crate) fn check_memory_limit(resources: &Resources, used_bytes: u64) -> Resu
     }
 }
 
-fn cpu_weight(millis: u64, unified: bool) -> CgroupSetting {
+fn cpu_weight(millis: u64, unified: bool, scale: WeightScale) -> CgroupSetting {
     let shares = cpu_shares(millis);
     match unified {
-        // The conversion of runc and systemd, from 2..262144 to 1..10000.
-        true => CgroupSetting::new("cpu", "weight", 1 + (shares - 2) * 9999 / 262_142),
+        true => CgroupSetting::new("cpu", "weight", scale.weight(shares)),
         false => CgroupSetting::new("cpu", "shares", shares),
     }
 }
@@ -105,16 +126,23 @@ mod tests {
             ..Resources::default()
         };
         assert_eq!(
-            show(settings(&resources, true)),
+            show(settings(&resources, true, WeightScale::Linear)),
             "memory.max=4096, cpu.weight=39, cpu.max=150000 100000, pids.max=9, hugetlb.2MB.max=0, \
              hugetlb.1GB.max=0"
         );
         assert_eq!(
-            show(settings(&resources, false)),
+            show(settings(&resources, false, WeightScale::Linear)),
             "memory.limit_in_bytes=4096, cpu.shares=1024, cpu.cfs_period_us=100000, cpu.cfs_quota_us=150000, \
              pids.max=9, hugetlb.2MB.limit_in_bytes=0, hugetlb.1GB.limit_in_bytes=0"
         );
         assert_eq!(show(lifted_settings(&resources, true)), "");
+    }
+
+    #[test]
+    fn resized_containers_get_the_weights_of_libcontainer() {
+        let weights =
+            [0, 100, 1000, u64::MAX].map(|millis| WeightScale::Logarithmic.weight(cpu_shares(millis)));
+        assert_eq!(weights, [1, 17, 100, 10_000]);
     }
 
     #[test]

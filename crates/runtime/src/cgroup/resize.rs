@@ -2,16 +2,21 @@
 
 use std::fs;
 
-use super::{CgroupHierarchies, limits};
+use super::{CgroupHierarchies, WeightScale, limits};
 use crate::{Resources, RuntimeError};
 
 impl CgroupHierarchies {
     /// Replaces the limits of an existing cgroup. Skips the controllers that the host lacks, as the start of
     /// a container does.
-    pub(crate) fn resize(&self, path: &str, resources: &Resources) -> Result<(), RuntimeError> {
+    pub(crate) fn resize(
+        &self,
+        path: &str,
+        resources: &Resources,
+        scale: WeightScale,
+    ) -> Result<(), RuntimeError> {
         let used_bytes = self.usage(path).map_or(0, |usage| usage.working_set_bytes);
         limits::check_memory_limit(resources, used_bytes)?;
-        let mut settings = limits::settings(resources, self.unified());
+        let mut settings = limits::settings(resources, self.unified(), scale);
         settings.extend(limits::lifted_settings(resources, self.unified()));
         for setting in settings {
             self.write_existing(path, setting.controller, &setting.file, &setting.value)?;

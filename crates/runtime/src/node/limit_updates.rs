@@ -3,6 +3,7 @@
 
 use super::sandboxes::read_json;
 use super::{NodeRuntime, run_blocking};
+use crate::cgroup::WeightScale;
 use crate::shim::protocol::RESIZED;
 use crate::shim::write_atomically;
 use crate::{ContainerSpec, Resources, RuntimeError};
@@ -20,7 +21,7 @@ impl NodeRuntime {
         let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.cgroup(uid));
         let (record, resources) = (self.run_dir(uid).join(RESIZED), Resources { cpuset: None, ..resources });
         run_blocking(move || {
-            hierarchies.resize(&cgroup, &resources)?;
+            hierarchies.resize(&cgroup, &resources, WeightScale::Linear)?;
             let bytes = serde_json::to_vec(&resources).expect("limits have only string keys");
             write_atomically(&record, &bytes)
                 .map_err(|error| RuntimeError::io("saving the pod's limits", error))
@@ -35,7 +36,7 @@ impl NodeRuntime {
         resources: Resources,
     ) -> Result<(), RuntimeError> {
         let (hierarchies, cgroup) = (self.shared.hierarchies.clone(), self.container_cgroup(uid, id)?);
-        run_blocking(move || hierarchies.resize(&cgroup, &resources)).await
+        run_blocking(move || hierarchies.resize(&cgroup, &resources, WeightScale::Logarithmic)).await
     }
 
     /// The cgroup of an existing container.
