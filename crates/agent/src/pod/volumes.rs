@@ -82,7 +82,7 @@ impl VolumeStore {
     /// A folder or a mount cannot be created.
     pub(crate) fn prepare_sandbox(&self, bound: &BoundPod) -> std::io::Result<()> {
         secret_memory::create_dirs(&self.data_dir, bound)?;
-        if bound.volumes().any(external::is_external) {
+        if has_external_volumes(bound) {
             // The host may have restarted since they were set up.
             self.external.records.clear_ready(bound.object.uid()).map_err(std::io::Error::other)?;
         }
@@ -224,6 +224,11 @@ fn remove_folder(folder: &Path) {
     if let Err(error) = host_mounts::unmount_and_remove(folder) {
         tracing::warn!(folder = %folder.display(), %error, "failed to remove folder");
     }
+}
+
+/// Whether a pod has a claim, an NFS share or a volume of a CSI driver.
+pub(crate) fn has_external_volumes(bound: &BoundPod) -> bool {
+    bound.volumes().any(external::is_external)
 }
 
 /// The folders of a pod's volumes on the node's disk, without `hostPath` and external volumes.

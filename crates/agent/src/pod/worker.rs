@@ -38,7 +38,7 @@ use super::runtime_spec::sandbox::SandboxSpecBuilder;
 use super::status::input::{ReadinessByRun, StatusInput};
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
-use super::volumes::VolumeStore;
+use super::volumes::{VolumeStore, has_external_volumes};
 use super::{machine, probe, status};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
@@ -195,7 +195,10 @@ impl PodWorker {
             // Nothing is left to do, or only kills, which take effect later.
             let must_wait = plan.steps.iter().all(|step| matches!(step, PodStep::Kill { .. }));
             let needs_final_status = |step: &PodStep| matches!(step, PodStep::StopSandbox | PodStep::Forget);
-            if must_wait || plan.steps.iter().any(needs_final_status) {
+            // The first mount of a volume can take minutes, in which the pod needs a status.
+            let is_first_start = |step: &PodStep| matches!(step, PodStep::Start { attempt: 0, .. });
+            let may_block = plan.steps.iter().any(is_first_start) && bound.is_some_and(has_external_volumes);
+            if must_wait || may_block || plan.steps.iter().any(needs_final_status) {
                 self.report(bound, sandbox.as_ref());
             }
             for step in &plan.steps {

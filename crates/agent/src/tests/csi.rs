@@ -168,6 +168,7 @@ async fn deletion_does_not_wait_for_a_hanging_mount() {
     driver.state().hangs = true;
     cluster.bind("a", spec_with_claim("data"));
     cluster.until("the mount", |_| driver.state().calls.contains(&"publish")).await;
+    cluster.until_state("a", "waiting", "ContainerCreating").await;
     delete_pod(&cluster, "a").await;
     assert_eq!(driver.state().calls, ["stage", "publish", "unpublish", "unstage"]);
     assert!(!cluster.events().concat().contains("FailedMount"), "the mount has not run into its timeout");
