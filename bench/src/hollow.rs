@@ -31,7 +31,8 @@ pub(crate) struct HollowNodes {
 impl HollowNodes {
     /// Joins nodes and waits until all take pods. `program` is `hollow_nodes`.
     pub(crate) async fn join(program: &Path, masters: &MasterGroup, count: usize) -> Result<Self> {
-        let dir = TempDir::with_prefix("xebec-bench-hollow-")?;
+        // Real nodes do not share the master's disk.
+        let dir = TempDir::with_prefix_in("xebec-bench-hollow-", "/dev/shm")?;
         fs::write(dir.path().join("token"), masters.create_token(TokenUse::Node).await?)?;
         let mut command = Command::new(program);
         command.arg(IMAGE);

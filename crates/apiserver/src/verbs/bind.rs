@@ -168,11 +168,13 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     if admission.state.get(node).is_none() {
         return Err(ApiError::new(Reason::NotFound, format!("nodes {:?} not found", binding.node)));
     }
-    let mut pod = old.clone();
+    let (read_at, mut pod) = (revision(&old), old);
+    // With a resourceVersion, encoding would copy the pod.
+    pod.remove(&["metadata", "resourceVersion"]);
     pod.set(&["spec", "nodeName"], binding.node.as_str());
     pod.remove(&["status", "nominatedNodeName"]);
     set_scheduled(&mut pod, &rfc3339(admission.now));
-    Ok((pod, revision(&old)))
+    Ok((pod, read_at))
 }
 
 fn set_scheduled(pod: &mut Object, time: &str) {
