@@ -6,3 +6,4 @@ pub(crate) mod liveness;
 pub(crate) mod node_name_claim;
 pub(crate) mod node_sessions;
 mod reception;
+pub(crate) mod returned_nodes;

@@ -34,7 +34,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -43,6 +43,7 @@ use xebec_apiserver::clock::{Clock, SystemClock};
 use xebec_controllers::ClusterSettings;
 use xebec_raft::Leadership;
 
+use crate::agents::returned_nodes::ReturnedNodes;
 use crate::leader::event_aggregator::EventAggregator;
 use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
@@ -78,8 +79,8 @@ pub(crate) struct LeaderContext {
     pub(crate) masters: MasterAddresses,
     /// The addresses of their peer ports.
     pub(crate) peers: MasterAddresses,
-    /// Notified when a node is heard from for the first time, or after a silence.
-    pub(crate) node_returned: Arc<Notify>,
+    /// The nodes that were heard from for the first time, or after a silence.
+    pub(crate) returned_nodes: Arc<ReturnedNodes>,
 }
 
 /// One term of this master's leadership.
@@ -134,7 +135,7 @@ impl LeaderContext {
             peers: Arc::new(move || {
                 for_peers.node.members().into_iter().map(|known| known.member.peer_address).collect()
             }),
-            node_returned: shared.liveness.node_returned(),
+            returned_nodes: shared.liveness.returned_nodes(),
         }
     }
 }

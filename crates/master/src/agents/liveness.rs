@@ -8,16 +8,16 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::reception::{HeartbeatReception, MAX_SILENCE};
+use super::returned_nodes::ReturnedNodes;
 
 /// When each node was last heard from.
 #[derive(Default)]
 pub(crate) struct NodeLiveness {
     nodes: Mutex<HashMap<String, Instant>>,
-    node_returned: Arc<Notify>,
+    returned_nodes: Arc<ReturnedNodes>,
     reception: Mutex<HeartbeatReception>,
 }
 
@@ -30,15 +30,15 @@ impl NodeLiveness {
         let mut nodes = self.nodes();
         let previous = nodes.get(node).copied();
         if previous.is_none_or(|previous| received_at.saturating_duration_since(previous) > MAX_SILENCE) {
-            self.node_returned.notify_one();
+            self.returned_nodes.add(node);
         }
         nodes.insert(node.to_owned(), previous.map_or(received_at, |previous| received_at.max(previous)));
     }
 
-    /// Notified when a silent or unknown node is heard from.
+    /// The silent or unknown nodes that were heard from.
     #[must_use]
-    pub(crate) fn node_returned(&self) -> Arc<Notify> {
-        self.node_returned.clone()
+    pub(crate) fn returned_nodes(&self) -> Arc<ReturnedNodes> {
+        self.returned_nodes.clone()
     }
 
     /// The time since a node was last heard from, or `None` if it never was.
@@ -76,15 +76,15 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_a_silent_node_counts_as_returned() {
         let liveness = NodeLiveness::default();
-        let node_returned = liveness.node_returned();
-        let was_notified = || node_returned.notified().now_or_never().is_some();
+        let returned_nodes = liveness.returned_nodes();
+        let has_returned = || returned_nodes.take().now_or_never() == Some(["n1".to_owned()].into());
         let silence = |node: &str| liveness.silence(node).map(|silence| silence.as_secs());
         liveness.record_heartbeat("n1", Duration::from_secs(9));
-        assert!(was_notified(), "first heartbeat");
+        assert!(has_returned(), "first heartbeat");
         liveness.record_heartbeat("n1", Duration::from_secs(8));
-        assert!(!was_notified(), "regular heartbeat");
+        assert!(!has_returned(), "regular heartbeat");
         liveness.record_heartbeat("n1", Duration::ZERO);
-        assert!(was_notified(), "heartbeat after a silence");
+        assert!(has_returned(), "heartbeat after a silence");
         liveness.record_heartbeat("n1", Duration::from_secs(5));
         assert_eq!(silence("n1"), Some(0), "an older report is ignored");
         tokio::time::advance(Duration::from_secs(7)).await;

@@ -51,7 +51,7 @@ struct ControllerDriver {
 /// Runs the controllers until the term ends. Plans in progress are dropped then.
 pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>) {
     let cancellation = term.cancellation.clone();
-    let node_returned = term.context.node_returned.clone();
+    let returned_nodes = term.context.returned_nodes.clone();
     let store = term.context.api.store().clone();
     let mut revisions = store.revisions();
     let mut stalled_calls = term.context.api.stalled_webhook_calls();
@@ -88,7 +88,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
             Some((work, measurement)) = driver.fetches.next() => driver.keep_measurement(work, measurement),
             changed = revisions.changed() => if changed.is_err() { break },
             Ok(()) = stalled_calls.changed() => {}
-            () = node_returned.notified() => driver.add_nodes(),
+            names = returned_nodes.take() => names.iter().for_each(|name| driver.add_node(name)),
             () = tokio::time::sleep_until(due) => {}
         }
     }
@@ -104,9 +104,9 @@ impl ControllerDriver {
         }
     }
 
-    /// Queues every node, because a silent one was heard from again.
-    fn add_nodes(&mut self) {
-        for node in self.view.list("nodes", None) {
+    /// Queues the keys of a node whose object has not changed.
+    fn add_node(&mut self, name: &str) {
+        if let Some(node) = self.view.get("nodes", "", name) {
             self.add("nodes", &node);
         }
     }

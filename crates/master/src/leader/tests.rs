@@ -14,7 +14,7 @@ use std::time::Duration;
 use expect_test::expect;
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
-use tokio::sync::{Notify, watch};
+use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -67,7 +67,7 @@ fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
         listening_since: Arc::new(Instant::now),
         masters: Arc::new(|| vec!["10.99.0.11:6443".to_owned()]),
         peers: Arc::new(Vec::new),
-        node_returned: Arc::new(Notify::new()),
+        returned_nodes: Arc::default(),
     })
 }
 
