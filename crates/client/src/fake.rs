@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::task::JoinHandle;
-use tokio_stream::wrappers::TcpListenerStream;
 use tokio_util::sync::CancellationToken;
 use tonic::transport::Server as TonicServer;
+use tonic::transport::server::TcpIncoming;
 use xebec_api::error::ApiError;
 use xebec_rpc::v1::resources_server::ResourcesServer;
 
@@ -72,10 +72,12 @@ impl FakeMaster {
         let service =
             FakeResources { store: Arc::clone(&store), shared: Arc::clone(&shared), cancel: cancel.clone() };
         let stop = cancel.clone().cancelled_owned();
+        // While the kernel holds back a small answer, the paused clock of a test would run on.
+        let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
         let task = tokio::spawn(async move {
             let server = TonicServer::builder().add_service(ResourcesServer::new(service));
             // A test whose server is gone fails anyway.
-            let _ = server.serve_with_incoming_shutdown(TcpListenerStream::new(listener), stop).await;
+            let _ = server.serve_with_incoming_shutdown(incoming, stop).await;
         });
         Self { store, shared, address, cancel, task: Some(task), reserved_port: None }
     }

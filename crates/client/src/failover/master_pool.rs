@@ -4,6 +4,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use rustls::ClientConfig;
+use tokio::sync::OnceCell;
 use tonic::service::interceptor::InterceptedService;
 
 use crate::credentials::bearer::BearerInterceptor;
@@ -26,9 +27,13 @@ struct PoolState {
     bearer: BearerInterceptor,
 }
 
+/// All requests that wait for a connection share one attempt, or an agent that has lost its master would
+/// start a handshake for each watch and each pod.
+type ConnectAttempt = Arc<OnceCell<Result<tonic::transport::Channel, RequestFailure>>>;
+
 struct MasterConnection {
     server: Server,
-    channel: Option<tonic::transport::Channel>,
+    attempt: ConnectAttempt,
 }
 
 impl MasterPool {
@@ -74,7 +79,7 @@ impl MasterPool {
         let mut state = self.lock();
         state.tls = tls;
         state.bearer = bearer;
-        state.masters.iter_mut().for_each(|master| master.channel = None);
+        state.masters.iter_mut().for_each(|master| master.attempt = Arc::default());
         Ok(())
     }
 
@@ -86,37 +91,34 @@ impl MasterPool {
 
     /// Returns the connection to a master, or opens one.
     pub(crate) async fn channel(&self, server: &Server) -> Result<Channel, RequestFailure> {
-        let (cached, tls, bearer) = self.cached(server);
-        if let Some(channel) = cached {
-            return Ok(InterceptedService::new(channel, bearer));
-        }
-        let channel = connector::connect(server, Arc::clone(&tls)).await;
-        let channel = channel.map_err(|error| RequestFailure::from_connect_error(&error))?;
-        let mut state = self.lock();
-        // If the credentials changed meanwhile, only this call uses the connection.
-        if Arc::ptr_eq(&state.tls, &tls)
-            && let Some(master) = state.masters.iter_mut().find(|master| master.server == *server)
-        {
-            master.channel = Some(channel.clone());
-        }
-        Ok(InterceptedService::new(channel, bearer))
+        let (attempt, tls, bearer) = self.connect_attempt(server);
+        let connect = || async move {
+            connector::connect(server, tls).await.map_err(|error| RequestFailure::from_connect_error(&error))
+        };
+        Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, bearer))
     }
 
-    fn cached(
-        &self,
-        server: &Server,
-    ) -> (Option<tonic::transport::Channel>, Arc<ClientConfig>, BearerInterceptor) {
-        let state = self.lock();
-        let master = state.masters.iter().find(|master| master.server == *server);
-        (master.and_then(|master| master.channel.clone()), Arc::clone(&state.tls), state.bearer.clone())
+    /// The attempt that has succeeded or is under way, or else a new one.
+    fn connect_attempt(&self, server: &Server) -> (ConnectAttempt, Arc<ClientConfig>, BearerInterceptor) {
+        let mut state = self.lock();
+        let attempt = state.masters.iter_mut().find(|master| master.server == *server).map(|master| {
+            if let Some(Err(_)) = master.attempt.get() {
+                master.attempt = Arc::default();
+            }
+            master.attempt.clone()
+        });
+        (attempt.unwrap_or_default(), Arc::clone(&state.tls), state.bearer.clone())
     }
 
     /// Switches to the next master after a failure, unless another request has already done so.
     /// Drops the connection if it is broken.
     pub(crate) fn mark_failed(&self, server: &Server, broken: bool) {
         let mut state = self.lock();
-        if broken && let Some(master) = state.masters.iter_mut().find(|master| master.server == *server) {
-            master.channel = None;
+        if broken
+            && let Some(master) = state.masters.iter_mut().find(|master| master.server == *server)
+            && master.attempt.initialized()
+        {
+            master.attempt = Arc::default();
         }
         if state.masters[state.current].server == *server {
             state.current = (state.current + 1) % state.masters.len();
@@ -131,6 +133,28 @@ fn tls_and_bearer(credentials: &Credentials) -> Result<(Arc<ClientConfig>, Beare
 
 impl MasterConnection {
     fn new(server: Server) -> Self {
-        Self { server, channel: None }
+        Self { server, attempt: Arc::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::future::join_all;
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::{Identity, Trust};
+
+    #[tokio::test]
+    async fn concurrent_requests_share_one_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = format!("http://{}", listener.local_addr().expect("an address"));
+        let server: Server = address.parse().expect("a server");
+        let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
+        let pool = MasterPool::new(vec![server.clone()], &anonymous).expect("a pool");
+        let channels = join_all((0..20).map(|_| pool.channel(&server))).await;
+        assert!(channels.iter().all(Result::is_ok));
+        let listener = listener.into_std().expect("a socket");
+        assert_eq!(std::iter::from_fn(|| listener.accept().ok()).count(), 1);
     }
 }
