@@ -67,7 +67,7 @@ impl WatchHub {
         after: u64,
     ) -> Result<Subscription, Compacted> {
         let mut feed = self.feed.at_least(state);
-        feed.history.events_after(&feed.state, &filter.resource, after).map(drop)?;
+        feed.history.events_after(&feed.state, &filter.resource, after, None).map(drop)?;
         let wakeup = Arc::new(Notify::new());
         let id = feed.subscribers.insert(filter, wakeup.clone(), after);
         Ok(Subscription { feed: self.feed.clone(), id, wakeup })
@@ -77,7 +77,7 @@ impl WatchHub {
     pub(crate) fn state_at(&self, state: Arc<State>, resource: &str, revision: u64) -> Option<State> {
         let feed = self.feed.at_least(state);
         let state = feed.state.clone();
-        let events: Vec<_> = feed.history.events_after(&state, resource, revision).ok()?.collect();
+        let events: Vec<_> = feed.history.events_after(&state, resource, revision, None).ok()?.collect();
         drop(feed);
         Some(state.reverted(events.iter().map(Arc::as_ref), revision))
     }
@@ -116,7 +116,7 @@ impl Subscription {
         let subscriber = subscribers.get_mut(self.id);
         let Some(position) = subscriber.unread.position() else { return FeedItem::CaughtUp(state.clone()) };
         let resource = &subscriber.filter.resource;
-        let after = |revision| history.events_after(state, resource, revision);
+        let after = |revision| history.events_after(state, resource, revision, subscriber.filter.node());
         let events = match (after(position), &subscriber.unread) {
             (Err(Compacted { floor }), _) => return FeedItem::Expired { position, floor },
             (Ok(_), UnreadEvents::Listed(revisions)) => {

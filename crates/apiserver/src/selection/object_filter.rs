@@ -68,7 +68,11 @@ impl ObjectFilter {
         if !self.labels.is_empty() && !self.labels.matches_labels(json_scan::labels(json)) {
             return Some(false);
         }
-        self.fields.matches_known(|field| json_scan::plain_text(json, field.split('.')).and_then(non_empty))
+        self.fields.matches_known(|field| {
+            let stored = json_scan::plain_text(json, field.split('.')).and_then(non_empty);
+            // Every agent asks this about every new pod, and must not decode it to learn that it has no node.
+            stored.or_else(|| (self.resource == "pods" && field == "spec.nodeName").then_some(""))
+        })
     }
 }
 

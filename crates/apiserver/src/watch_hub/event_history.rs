@@ -4,11 +4,14 @@
 //! extends them during a burst. It shares the bytes of objects with the state.
 
 use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
 use xebec_state::{Compacted, Event, State};
+
+use super::subscribers::pod_nodes;
 
 /// How long an event is kept.
 const MAX_AGE: Duration = Duration::from_secs(300);
@@ -27,9 +30,17 @@ pub(super) struct EventHistory {
 /// All events of a resource after `floor`, oldest first.
 #[derive(Default)]
 struct EventLog {
-    events: VecDeque<(Instant, Arc<Event>)>,
+    events: VecDeque<LoggedEvent>,
     floor: u64,
     bytes: usize,
+}
+
+struct LoggedEvent {
+    at: Instant,
+    /// The hashes of a pod's node after and before the change. An agent that resumes its watch skips the
+    /// pods of other nodes by these alone.
+    nodes: [Option<u64>; 2],
+    event: Arc<Event>,
 }
 
 impl EventHistory {
@@ -39,7 +50,8 @@ impl EventHistory {
         let log = log.or_insert_with(|| EventLog { floor, ..EventLog::default() });
         log.bytes += retained_bytes(&event);
         self.bytes += retained_bytes(&event);
-        log.events.push_back((now, Arc::new(event)));
+        let nodes = pod_nodes(&event).map(|node| node.map(hash_node));
+        log.events.push_back(LoggedEvent { at: now, nodes, event: Arc::new(event) });
         while self.bytes > MAX_BYTES {
             let largest = self.logs.values_mut().max_by_key(|log| log.bytes);
             self.bytes -= largest.expect("the bytes are those of the logs").drop_oldest();
@@ -49,7 +61,7 @@ impl EventHistory {
     /// Drops the events that are too old.
     pub(super) fn expire(&mut self, now: Instant) {
         self.logs.retain(|_, log| {
-            while log.events.front().is_some_and(|(at, _)| now.duration_since(*at) > MAX_AGE) {
+            while log.events.front().is_some_and(|oldest| now.duration_since(oldest.at) > MAX_AGE) {
                 self.bytes -= log.drop_oldest();
             }
             log.events.shrink_to(2 * log.events.len());
@@ -63,28 +75,37 @@ impl EventHistory {
     }
 
     /// The events after a revision. For a quiet resource, the ring of `state` reaches further back.
+    /// With a node, the pods of other nodes may be left out.
     pub(super) fn events_after<'a>(
         &'a self,
         state: &'a State,
         resource: &str,
         revision: u64,
+        node: Option<&str>,
     ) -> Result<Box<dyn Iterator<Item = Arc<Event>> + 'a>, Compacted> {
         let Some(log) = self.logs.get(resource).filter(|log| log.floor <= revision) else {
             return Ok(Box::new(state.events(resource, revision)?.cloned().map(Arc::new)));
         };
-        let start = log.events.partition_point(|(_, event)| event.revision <= revision);
-        Ok(Box::new(log.events.range(start..).map(|(_, event)| event.clone())))
+        let (start, node) =
+            (log.events.partition_point(|logged| logged.event.revision <= revision), node.map(hash_node));
+        let wanted =
+            log.events.range(start..).filter(move |logged| node.is_none() || logged.nodes.contains(&node));
+        Ok(Box::new(wanted.map(|logged| logged.event.clone())))
     }
 }
 
 impl EventLog {
     /// Returns the bytes that this frees.
     fn drop_oldest(&mut self) -> usize {
-        let (_, event) = self.events.pop_front().expect("the caller saw an event");
+        let LoggedEvent { event, .. } = self.events.pop_front().expect("the caller saw an event");
         self.floor = event.revision;
         self.bytes -= retained_bytes(&event);
         retained_bytes(&event)
     }
+}
+
+fn hash_node(name: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(name)
 }
 
 /// The new value does not count: it is in the state, or it is the previous value of a later event.

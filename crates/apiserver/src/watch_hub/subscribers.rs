@@ -114,14 +114,20 @@ fn narrowest_scope(filter: &ObjectFilter) -> WatchScope<'_> {
 
 /// The scopes that contain an object before or after its change.
 fn scopes(event: &Event) -> impl Iterator<Item = WatchScope<'_>> {
-    let pods = [&event.value, &event.previous].into_iter().filter(|_| &*event.key.resource == "pods");
-    let nodes = pods.filter_map(|pod| json_scan::plain_text(pod, ["spec", "nodeName"]));
     [None, Some(&*event.key.namespace)]
         .into_iter()
         .flat_map(|namespace| {
             [WatchScope::Namespace(namespace), WatchScope::Name(namespace, &event.key.name)]
         })
-        .chain(nodes.map(WatchScope::Node))
+        .chain(pod_nodes(event).into_iter().flatten().map(WatchScope::Node))
+}
+
+/// The node of a pod after and before its change.
+pub(super) fn pod_nodes(event: &Event) -> [Option<&str>; 2] {
+    if &*event.key.resource != "pods" {
+        return [None; 2];
+    }
+    [&event.value, &event.previous].map(|pod| json_scan::plain_text(pod, ["spec", "nodeName"]))
 }
 
 fn may_concern(event: &Event, filter: &ObjectFilter) -> bool {

@@ -97,8 +97,8 @@ async fn the_watcher_of_a_node_skips_the_events_of_other_nodes() {
     let fixture = HubFixture::new();
     let watch = fixture.idle_watch(["", "", "spec.nodeName=n1"]);
     let pod = |node: &str| json!({"spec": {"nodeName": node}}).to_string();
-    // The pod's move to the other node concerns the watcher too. Far behind, it reads everything.
-    for (own_events, expected) in [(1, 2), (100, 101), (200, 700)] {
+    // The pod's move to the other node concerns the watcher too.
+    for (own_events, expected) in [(1, 2), (100, 101), (200, 201)] {
         fixture.put("pods", pod("n1"), own_events).await;
         fixture.put("pods", pod("n2"), 500).await;
         assert_eq!(unread(&watch), Some(expected));
