@@ -64,12 +64,17 @@ impl HollowNodes {
     }
 }
 
+pub(crate) fn node_name(index: usize) -> String {
+    format!("hollow-{index}")
+}
+
 /// Nothing listens on a hollow node's address.
 fn node_config(dir: &Path, index: usize, masters: usize) -> String {
     let (dir, master, zone) = (dir.display(), client_address(index % masters), index % ZONES);
+    let name = node_name(index);
     let address = format!("10.97.{}.{}", index / 250, index % 250 + 1);
     format!(
-        "name = \"hollow-{index}\"\ndata_dir = \"{dir}/{index}\"\naddress = \"{address}\"\nmasters = [\"{master}\"]\n\
+        "name = \"{name}\"\ndata_dir = \"{dir}/{index}\"\naddress = \"{address}\"\nmasters = [\"{master}\"]\n\
          token_file = \"{dir}/token\"\n[labels]\n\"topology.kubernetes.io/zone\" = \"zone-{zone}\"\n"
     )
 }

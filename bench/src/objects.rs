@@ -10,7 +10,7 @@ use xebec_kinds::resource_table;
 use crate::wait::{is_overload, retry_overload};
 
 /// The number of concurrent creates.
-const WRITERS: usize = 32;
+const WRITERS: usize = 128;
 
 /// Creates an object of any kind, also if an answer is lost.
 pub(crate) async fn create(client: &Client, object: &Value) -> Result<()> {
