@@ -174,7 +174,8 @@ impl VolumeStager<'_> {
         if let Some(namespace) = self.job.user_namespace {
             map_ids(tree, &namespace.file).map_err(|error| {
                 io::Error::other(format!(
-                    "hostUsers: false needs a file system with id-mapped mounts: {error}"
+                    "hostUsers: false needs a file system with id-mapped mounts; NFS has none, and the tmpfs of \
+                     tokens and Secrets needs Linux 6.3: {error}"
                 ))
             })?;
         }
