@@ -7,6 +7,23 @@ GUEST_IMAGE=${XEBEC_GUEST_IMAGE:-${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest}
 
 make_guest_image() {
     [ -e "$GUEST_IMAGE/initrd" ] || "$SHARED/guest/guest.sh" make "$GUEST_IMAGE"
+    [ -e "$GUEST_IMAGE/has-nfs" ] || add_guest_packages
+}
+
+# The guests reach no mirror. The NFS server runs only when a case starts it.
+add_guest_packages() {
+    unshare --mount bash -eus "$GUEST_IMAGE" <<'EOF'
+mount -o loop "$1/disk.img" /mnt
+mount -t proc proc /mnt/proc
+for path in /dev /etc/resolv.conf; do mount --bind $path /mnt$path; done
+install /dev/stdin /mnt/usr/sbin/policy-rc.d <<<$'#!/bin/sh\nexit 101'
+chroot /mnt apt-get update -qq
+DEBIAN_FRONTEND=noninteractive chroot /mnt apt-get install -y -qq --no-install-recommends apparmor nfs-kernel-server </dev/null
+chroot /mnt systemctl disable nfs-server rpcbind rpcbind.socket nfs-client.target nfs-blkmap
+rm /mnt/usr/sbin/policy-rc.d
+umount --recursive /mnt
+touch "$1/has-nfs"
+EOF
 }
 
 # on GUEST COMMAND…: runs a command line there. Standard input is passed on.
@@ -45,7 +62,7 @@ boot_guests() {
     for guest in 1 2; do
         ip tuntap add guest$guest mode tap
         ip link set guest$guest master lan up
-        qemu-system-x86_64 -accel tcg -cpu Westmere -m 2048 -display none -serial "file:$WORK/console$guest" \
+        qemu-system-x86_64 -accel tcg -cpu Westmere -smp 2 -m 2048 -display none -serial "file:$WORK/console$guest" \
             -kernel "$GUEST_IMAGE/vmlinuz" -initrd "$GUEST_IMAGE/initrd" \
             -append 'root=/dev/vda rw console=ttyS0 net.ifnames=0 mitigations=off' \
             -drive "file=$GUEST_IMAGE/disk.img,if=virtio,format=raw,snapshot=on" -device virtio-rng-pci \

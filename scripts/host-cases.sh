@@ -4,6 +4,7 @@
 
 HOST_CASES=(
     package_serves_a_web_page_in_five_commands
+    "${POD_CASES[@]}"
     wrong_token_changes_nothing
     second_host_joins_by_the_printed_command
     pods_have_their_cgroup_settings

@@ -8,6 +8,8 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 # shellcheck source=scripts/guests.sh
 source "$ROOT/scripts/guests.sh"
+# shellcheck source=scripts/host-pod-cases.sh
+source "$ROOT/scripts/host-pod-cases.sh"
 # shellcheck source=scripts/host-cases.sh
 source "$ROOT/scripts/host-cases.sh"
 
@@ -45,7 +47,7 @@ start_registry() {
     local image=$WORK/image applet
     mkdir -p "$image/bin" "$image/www/cgi-bin"
     cp /bin/busybox "$image/bin"
-    for applet in sh httpd wget sleep cat mkdir timeout; do ln -s busybox "$image/bin/$applet"; done
+    for applet in sh httpd wget sleep cat mkdir timeout seq grep mount mountpoint fallocate; do ln -s busybox "$image/bin/$applet"; done
     echo welcome >"$image/www/index.html"
     # shellcheck disable=SC2016  # the web server sets the variable
     printf '#!/bin/sh\necho\necho "$REMOTE_ADDR"\n' >"$image/www/cgi-bin/peer"
