@@ -23,16 +23,19 @@ impl VolumeStore {
         mut desired: watch::Receiver<DesiredPod>,
         messages: mpsc::Sender<WorkerMessage>,
     ) {
+        let mut parsed: Option<BoundPod> = None;
         loop {
             let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
-            let Some(bound) = BoundPod::parse(&object) else { return };
+            let unchanged = parsed.take().filter(|bound| Arc::ptr_eq(&bound.object, &object));
+            let Some(bound) = unchanged.or_else(|| BoundPod::parse(&object)) else { return };
+            let bound = &*parsed.insert(bound);
             if has_final_phase(&bound.pod) {
                 return;
             }
-            self.refresh(&bound).await;
+            self.refresh(bound).await;
             // Critical pods are never evicted.
             if !is_critical(&bound.object)
-                && let Some(message) = empty_dir_usage::exceeded_limit(&self.data_dir, &bound).await
+                && let Some(message) = empty_dir_usage::exceeded_limit(&self.data_dir, bound).await
             {
                 // One message is enough. The worker may have ended.
                 let _ = messages.send(WorkerMessage::Evict { message, is_disruption: false }).await;
