@@ -1,7 +1,7 @@
 //! How fast one master creates and schedules pods on many hollow nodes.
 //!
-//! The agents share the machine's cores with the master. Two cases therefore pause them, as
-//! kube-scheduler's own benchmarks have no kubelets.
+//! The agents share the machine's cores with the master. They are therefore paused while the scheduler is
+//! measured, as kube-scheduler's own benchmarks have no kubelets.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -21,7 +21,8 @@ use crate::BenchOptions;
 use crate::hollow::{HollowNodes, node_name as hollow_name};
 use crate::masters::MasterGroup;
 use crate::node::pod_spec;
-use crate::objects::create_many;
+use crate::objects::{create_many, create_range};
+use crate::process::ChildProcess;
 use crate::report::{Report, goal_status};
 use crate::wait::retry_overload;
 
@@ -31,6 +32,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The pods select nodes with this label.
 const POOL_LABEL: &str = "example.com/pool";
 const CONCURRENT_PATCHES: usize = 128;
+/// With more pods starting at once, the agents in their one process miss each other's deadlines.
+const PODS_PER_WAVE: usize = 250;
 /// A pod network with room for all nodes, and timeouts that outlast the pause of the agents.
 const CLUSTER_CONFIG: &str =
     "[cluster]\npod_cidr = \"10.128.0.0/9\"\nnode_timeout_seconds = 600\neviction_timeout_seconds = 1200\n";
@@ -49,80 +52,95 @@ pub(crate) struct ScaleOptions {
     pods: usize,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum ScaleCase {
-    /// All pods exist and wait for a label of the nodes. The time counts from the first label.
-    WaitingPods,
-    /// The time counts from the first create.
-    NewPods,
-    /// Like [`ScaleCase::NewPods`], while the agents start the pods.
-    RunningAgents,
-}
-
-impl ScaleCase {
-    fn description(self) -> &'static str {
-        match self {
-            Self::WaitingPods => "waiting pods, agents paused",
-            Self::NewPods => "new pods, agents paused",
-            Self::RunningAgents => "new pods, agents running",
-        }
-    }
-}
-
-/// Runs the benchmark and adds its table to the report.
+/// Runs the benchmark and adds its tables to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     let ScaleOptions { nodes, pods, .. } = options.scale;
     ensure!(pods <= nodes * 100, "{nodes} nodes cannot hold {pods} pods: raise --nodes or lower --pods");
-    report.start_table(
-        &format!("{pods} pods on {nodes} hollow nodes"),
-        &["case", "scheduled s", "running s", "master CPU s", "master MiB", "scheduled/s", "goal", ""],
-    );
-    for case in [ScaleCase::WaitingPods, ScaleCase::NewPods, ScaleCase::RunningAgents] {
-        report.add_row(measure_case(options, case).await?);
-    }
+    let headers = ["pods", "seconds", "master CPU s", "master MiB", "pods/s", "goal", ""];
+    report.start_table(&format!("Scheduling {pods} pods on {nodes} paused hollow nodes"), &headers);
+    report.add_row(measure_waiting_pods(options).await?);
+    report.add_row(measure_new_pods(options).await?);
+    report.print_last();
+    report.start_table(&format!("Starting {pods} pods on {nodes} hollow nodes"), &headers[..5]);
+    report.add_row(measure_running_pods(options).await?);
     Ok(())
 }
 
-async fn measure_case(options: &BenchOptions, case: ScaleCase) -> Result<[String; 8]> {
-    let ScaleOptions { hollow_nodes, nodes, pods } = &options.scale;
+/// All pods exist, and wait for a label of the nodes. The time counts from the first label.
+async fn measure_waiting_pods(options: &BenchOptions) -> Result<[String; 7]> {
+    let ScaleOptions { nodes, pods, .. } = options.scale;
+    let (masters, agents, client) = boot(options).await?;
+    agents.process.signal(Signal::SIGSTOP)?;
+    create_many(&client, pods, pod).await?;
+    wait_for_all(&client, pods, &TRIED).await?;
+    let stopwatch = MasterStopwatch::start(&masters);
+    label_nodes(&client, nodes).await?;
+    wait_for_all(&client, pods, &SCHEDULED).await?;
+    stopwatch.row_with_goal("waiting", pods)
+}
+
+/// The time counts from the first create.
+async fn measure_new_pods(options: &BenchOptions) -> Result<[String; 7]> {
+    let ScaleOptions { nodes, pods, .. } = options.scale;
+    let (masters, agents, client) = boot(options).await?;
+    agents.process.signal(Signal::SIGSTOP)?;
+    label_nodes(&client, nodes).await?;
+    let stopwatch = MasterStopwatch::start(&masters);
+    create_many(&client, pods, pod).await?;
+    wait_for_all(&client, pods, &SCHEDULED).await?;
+    stopwatch.row_with_goal("with their creation", pods)
+}
+
+/// From the first create until all pods run.
+async fn measure_running_pods(options: &BenchOptions) -> Result<[String; 5]> {
+    let ScaleOptions { nodes, pods, .. } = options.scale;
+    let (masters, _agents, client) = boot(options).await?;
+    label_nodes(&client, nodes).await?;
+    let stopwatch = MasterStopwatch::start(&masters);
+    for first in (0..pods).step_by(PODS_PER_WAVE) {
+        create_range(&client, first..pods.min(first + PODS_PER_WAVE), pod_without_token).await?;
+        wait_for_pod(&client, "default", &pod_name(first), &RUNNING).await?;
+    }
+    wait_for_all(&client, pods, &RUNNING).await?;
+    stopwatch.row("created to running", pods)
+}
+
+async fn boot(options: &BenchOptions) -> Result<(MasterGroup, HollowNodes, Client)> {
+    let ScaleOptions { hollow_nodes, nodes, .. } = &options.scale;
     let program =
         hollow_nodes.as_ref().context("`scale` needs --hollow-nodes: run it through `cargo xtask bench`")?;
     let masters = MasterGroup::boot_with(&options.xebec, 1, CLUSTER_CONFIG).await?;
-    let agents = HollowNodes::join(program, &masters, *nodes).await?;
-    let (client, master) = (masters.client(0)?, &masters.processes[0]);
+    let (agents, client) = (HollowNodes::join(program, &masters, *nodes).await?, masters.client(0)?);
     wait_for_namespace(&client, "kube-system", &RUNNING).await?;
-    let pauses_agents = case != ScaleCase::RunningAgents;
-    if pauses_agents {
-        agents.process.signal(Signal::SIGSTOP)?;
+    Ok((masters, agents, client))
+}
+
+/// Measures time, and what the master uses meanwhile.
+struct MasterStopwatch<'a> {
+    master: &'a ChildProcess,
+    started_at: Instant,
+    cpu_before: Duration,
+}
+
+impl<'a> MasterStopwatch<'a> {
+    fn start(masters: &'a MasterGroup) -> Self {
+        let master = &masters.processes[0];
+        Self { master, started_at: Instant::now(), cpu_before: master.cpu_time() }
     }
-    if case == ScaleCase::WaitingPods {
-        create_many(&client, *pods, pod).await?;
-        wait_for_all(&client, *pods, &TRIED).await?;
-    } else {
-        label_nodes(&client, *nodes).await?;
+
+    fn row(&self, case: &str, pods: usize) -> Result<[String; 5]> {
+        let (time, cpu_time) = (self.started_at.elapsed(), self.master.cpu_time() - self.cpu_before);
+        let [seconds, cpu_seconds] = [time, cpu_time].map(|time| format!("{:.1}", time.as_secs_f64()));
+        let [memory, rate] =
+            [self.master.rss_mib()?, pods as f64 / time.as_secs_f64()].map(|it| format!("{it:.0}"));
+        Ok([case.to_owned(), seconds, cpu_seconds, memory, rate])
     }
-    let (start, cpu_before) = (Instant::now(), master.cpu_time());
-    if case == ScaleCase::WaitingPods {
-        label_nodes(&client, *nodes).await?;
-    } else {
-        create_many(&client, *pods, pod).await?;
+
+    fn row_with_goal(&self, case: &str, pods: usize) -> Result<[String; 7]> {
+        let status = goal_status(self.started_at.elapsed().as_secs_f64(), pods as f64 / GOAL_PODS_PER_SECOND);
+        let [case, seconds, cpu_seconds, memory, rate] = self.row(case, pods)?;
+        Ok([case, seconds, cpu_seconds, memory, rate, format!("> {GOAL_PODS_PER_SECOND:.0}"), status])
     }
-    wait_for_all(&client, *pods, &SCHEDULED).await?;
-    let (scheduled, cpu_time) = (start.elapsed(), master.cpu_time() - cpu_before);
-    if !pauses_agents {
-        wait_for_all(&client, *pods, &RUNNING).await?;
-    }
-    let seconds = |time: Duration| format!("{:.1}", time.as_secs_f64());
-    Ok([
-        case.description().to_owned(),
-        seconds(scheduled),
-        if pauses_agents { String::new() } else { seconds(start.elapsed()) },
-        seconds(cpu_time),
-        format!("{:.0}", master.rss_mib()?),
-        format!("{:.0}", *pods as f64 / scheduled.as_secs_f64()),
-        format!("> {GOAL_PODS_PER_SECOND:.0}"),
-        goal_status(scheduled.as_secs_f64(), *pods as f64 / GOAL_PODS_PER_SECOND),
-    ])
 }
 
 async fn label_nodes(client: &Client, count: usize) -> Result<()> {
@@ -146,6 +164,13 @@ fn pod(number: usize) -> Value {
     let labels = json!({"app": format!("app-{}", number / 30)});
     json!({"apiVersion": "v1", "kind": "Pod", "spec": spec,
         "metadata": {"name": pod_name(number), "namespace": "default", "labels": labels}})
+}
+
+/// An agent checks the files of a token every few seconds. For all pods, that would take more than a core.
+fn pod_without_token(number: usize) -> Value {
+    let mut pod = pod(number);
+    pod["spec"]["automountServiceAccountToken"] = false.into();
+    pod
 }
 
 /// A point in the life of a pod.

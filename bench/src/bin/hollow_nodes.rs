@@ -16,6 +16,10 @@ use xebec_runtime::fake::{Behavior, FakeRuntime};
 /// The pause between two joins, so that they do not time out behind each other.
 const JOIN_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The allocator of real agents.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     xebec_rpc::tls::install_provider();
