@@ -18,8 +18,8 @@ use crate::stats::{as_millis, median, percentile};
 
 const PODS: usize = 20;
 const REPLICAS: u64 = 50;
-const POD_GOAL_MS: f64 = 150.0;
-const REPLICAS_GOAL_MS: f64 = 2500.0;
+const POD_GOAL_MS: f64 = 60.0;
+const REPLICAS_GOAL_MS: f64 = 1200.0;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the benchmark and adds its table to the report.
