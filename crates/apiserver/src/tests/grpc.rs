@@ -98,7 +98,7 @@ async fn responses_carry_warnings() {
     assert_eq!(
         created.warnings,
         [
-            "spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod"
+            "spec.securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged"
         ]
     );
     let get = v1::GetRequest { target: target("pods", "a"), ..v1::GetRequest::default() };

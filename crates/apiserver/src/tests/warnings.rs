@@ -44,14 +44,14 @@ async fn creates_and_updates_cause_warnings_for_new_values() {
     expect![[r#"
         create
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.containers[0].securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod
+        spec.template.spec.containers[0].securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged
         {"metadata":{"labels":{"a":"b"}}}
 
         {"spec":{"replicas":2}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
         {"spec":{"template":{"spec":{"securityContext":{"windowsOptions":{"hostProcess":true}}}}}}
         spec.template.spec.containers[0].env[1]: "A" is set twice: the last value wins, and kubectl apply may drop one of them
-        spec.template.spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod
+        spec.template.spec.securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged
     "#]].assert_eq(&warnings);
 }
 
@@ -60,7 +60,7 @@ async fn system_components_and_status_writes_get_no_warnings() {
     let api = api().await;
     let pods = target("pods", "");
     let expected = [
-        "spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod",
+        "spec.securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged",
     ];
     assert_eq!(create_warnings(&api, &admin(), &pods, windows_pod("a")).await, expected);
     let leader = RequestContext::system("replicaset-controller", 1);

@@ -51,7 +51,7 @@ pub(super) const ROWS: &[TypeSupport] = &[
         types: "core.v1.WindowsSecurityContextOptions",
         supported: "gmsaCredentialSpec gmsaCredentialSpecName runAsUserName",
         partial: "",
-        unsupported: &[refused("hostProcess", NonZero, "nodes run Linux and reject the pod")],
+        unsupported: &[refused("hostProcess", NonZero, "it is for Windows; on Linux, use privileged")],
     },
     TypeSupport {
         types: "core.v1.Container",

@@ -171,7 +171,7 @@ fn unsupported_pod_fields_cause_warnings() {
         pod(),
         &expect![[r#"
             spec.containers[0].lifecycle.preStop.tcpSocket is not supported: the hook fails, as in Kubernetes; use exec or httpGet
-            spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod
+            spec.securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged
             spec.volumes[2].projected.sources[0].podCertificate.keyType is not supported: the pod waits; use ECDSAP256, ECDSAP384 or ED25519
             spec.volumes[3].gitRepo is not supported: the pod waits; clone in an init container"#]],
     );
@@ -183,7 +183,7 @@ fn pod_templates_are_searched() {
         json!({"spec": {"securityContext": {"windowsOptions": {"hostProcess": true}}, "containers": []}});
     let spec = json!({"template": template});
     for kind in ["deployments", "daemonsets", "replicasets", "replicationcontrollers"] {
-        let expected = "spec.template.spec.securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod";
+        let expected = "spec.template.spec.securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged";
         assert_eq!(warning_text(kind, &json!({"spec": spec}), None), expected, "{kind}");
     }
     let expected = "template.spec.securityContext.windowsOptions.hostProcess is not supported";
@@ -257,7 +257,7 @@ fn updates_cause_warnings_only_for_changes() {
     new["spec"]["containers"][0]["image"] = "b".into();
     new["spec"]["containers"][0]["securityContext"]["windowsOptions"]["hostProcess"] = true.into();
     new["spec"]["volumes"].as_array_mut().expect("a list").remove(0);
-    let expected = "spec.containers[0].securityContext.windowsOptions.hostProcess is not supported: nodes run Linux and reject the pod";
+    let expected = "spec.containers[0].securityContext.windowsOptions.hostProcess is not supported: it is for Windows; on Linux, use privileged";
     assert_eq!(warning_text("pods", &new, Some(&old)), expected);
 }
 

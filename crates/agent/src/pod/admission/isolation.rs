@@ -25,7 +25,6 @@ pub(crate) fn find_rejection(pod: &Pod, allowed_unsafe_sysctls: &[String]) -> Op
     let spec = pod.spec.as_ref()?;
     let checks = [
         ("PodOSNotSupported", unsupported_os(spec)),
-        ("PodOSNotSupported", windows_host_process(spec)),
         ("SysctlForbidden", sysctls::forbidden_reason(spec, allowed_unsafe_sysctls)),
         ("AppArmor", unsupported_app_armor(pod, spec, host_has_app_armor())),
     ];
@@ -58,20 +57,6 @@ fn unsupported_os(spec: &PodSpec) -> Option<String> {
     (name != "linux").then(|| format!("spec.os.name is {name:?}, but this node runs linux"))
 }
 
-fn windows_host_process(spec: &PodSpec) -> Option<String> {
-    let of_pod = spec.security_context.as_ref().and_then(|it| it.windows_options.as_ref()?.host_process);
-    let mut containers = spec.init_containers.iter().flatten().chain(&spec.containers);
-    let container = containers.find(|container| {
-        let own =
-            container.security_context.as_ref().and_then(|it| it.windows_options.as_ref()?.host_process);
-        own.or(of_pod) == Some(true)
-    })?;
-    Some(format!(
-        "container {:?} has windowsOptions.hostProcess, but this node runs linux: use privileged instead",
-        container.name
-    ))
-}
-
 fn unsupported_app_armor(pod: &Pod, spec: &PodSpec, host_has_app_armor: bool) -> Option<String> {
     let mut containers = spec.init_containers.iter().flatten().chain(&spec.containers);
     containers.find_map(|container| app_armor::resolve(pod, container, host_has_app_armor).err())
@@ -101,12 +86,7 @@ mod tests {
             (none(), none(), None),
             (none(), json!({"os": {"name": "linux"}}), None),
             (none(), json!({"os": {"name": "windows"}}), Some("PodOSNotSupported")),
-            (none(), json!({"securityContext": {"windowsOptions": {"runAsUserName": "a"}}}), None),
-            (
-                none(),
-                json!({"securityContext": {"windowsOptions": {"hostProcess": true}}}),
-                Some("PodOSNotSupported"),
-            ),
+            (none(), json!({"securityContext": {"windowsOptions": {"hostProcess": true}}}), None),
             (
                 none(),
                 json!({"securityContext": {"appArmorProfile": {"type": "Localhost"}}}),
