@@ -34,6 +34,8 @@ const POOL_LABEL: &str = "example.com/pool";
 const CONCURRENT_PATCHES: usize = 128;
 /// With more pods starting at once, the agents in their one process miss each other's deadlines.
 const PODS_PER_WAVE: usize = 250;
+/// A wave takes about a second, unless the machine is overloaded for good.
+const WAVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A pod network with room for all nodes, and timeouts that outlast the pause of the agents.
 const CLUSTER_CONFIG: &str =
     "[cluster]\npod_cidr = \"10.128.0.0/9\"\nnode_timeout_seconds = 600\neviction_timeout_seconds = 1200\n";
@@ -91,15 +93,21 @@ async fn measure_new_pods(options: &BenchOptions) -> Result<[String; 7]> {
     stopwatch.row_with_goal("with their creation", pods)
 }
 
-/// From the first create until all pods run.
+/// From the first create until all pods run, or until the machine cannot hold more.
 async fn measure_running_pods(options: &BenchOptions) -> Result<[String; 5]> {
     let ScaleOptions { nodes, pods, .. } = options.scale;
     let (masters, _agents, client) = boot(options).await?;
     label_nodes(&client, nodes).await?;
     let stopwatch = MasterStopwatch::start(&masters);
     for first in (0..pods).step_by(PODS_PER_WAVE) {
-        create_range(&client, first..pods.min(first + PODS_PER_WAVE), pod_without_token).await?;
-        wait_for_pod(&client, "default", &pod_name(first), &RUNNING).await?;
+        let wave = async {
+            create_range(&client, first..pods.min(first + PODS_PER_WAVE), pod).await?;
+            wait_for_pod(&client, "default", &pod_name(first), &RUNNING).await
+        };
+        let Ok(outcome) = tokio::time::timeout(WAVE_TIMEOUT, Box::pin(wave)).await else {
+            return stopwatch.row(&format!("stalled after {first}"), first);
+        };
+        outcome?;
     }
     wait_for_all(&client, pods, &RUNNING).await?;
     stopwatch.row("created to running", pods)
@@ -164,13 +172,6 @@ fn pod(number: usize) -> Value {
     let labels = json!({"app": format!("app-{}", number / 30)});
     json!({"apiVersion": "v1", "kind": "Pod", "spec": spec,
         "metadata": {"name": pod_name(number), "namespace": "default", "labels": labels}})
-}
-
-/// An agent checks the files of a token every few seconds. For all pods, that would take more than a core.
-fn pod_without_token(number: usize) -> Value {
-    let mut pod = pod(number);
-    pod["spec"]["automountServiceAccountToken"] = false.into();
-    pod
 }
 
 /// A point in the life of a pod.
