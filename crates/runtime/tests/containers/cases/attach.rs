@@ -1,7 +1,5 @@
 //! Attaching to the streams of running containers.
 
-use std::fs;
-
 use xebec_runtime::{ExecEvent, ExecHandle, ExecInput, Mount, MountSource, Runtime, TerminalSize};
 
 use crate::test_node::{TestNode, eventually};
@@ -85,9 +83,7 @@ pub(super) async fn older_shim_reports_unsupported_requests() {
     let node = TestNode::new().await;
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
     node.runtime.start_container("u1", node.container("a-0", "exec sleep 1000")).await.expect("starts");
-    let identity = node.dir.join("run/u1/shim.json");
-    let text = fs::read_to_string(&identity).expect("reads").replace("\"version\":5", "\"version\":1");
-    fs::write(&identity, text).expect("writes");
+    node.pretend_shim_version("u1", 1);
     let error = node.runtime.attach("u1", "a-0", false).await.expect_err("too old").to_string();
     assert!(error.contains("older version") && error.contains("logs -f"), "{error}");
     let mut with_sub_path = node.container("b-0", "exec sleep 1000");

@@ -1,7 +1,5 @@
 //! Limits that change while a pod runs, and the CPUs of a container.
 
-use std::fs;
-
 use xebec_runtime::{Resources, Runtime, SandboxSpec};
 
 use crate::test_node::{TestNode, is_unified};
@@ -54,9 +52,7 @@ pub(super) async fn resized_limits_outlast_an_older_shim() {
         .run_sandbox(SandboxSpec { resources: limits(500, 32), ..node.sandbox("u1") })
         .await
         .expect("runs");
-    let identity = node.dir.join("run/u1/shim.json");
-    let text = fs::read_to_string(&identity).expect("reads").replace("\"version\":5", "\"version\":4");
-    fs::write(&identity, text).expect("writes");
+    node.pretend_shim_version("u1", 4);
     node.runtime.update_resources("u1", None, limits(900, 64)).await.expect("raises");
     node.start_sleeper("u1", "a-0", |spec| spec.resources = limits(800, 48)).await.expect("starts");
     assert_eq!(read_limits(&node, "podu1"), [Some(90_000), Some(64 << 20)]);
