@@ -5,3 +5,4 @@ pub(crate) mod call;
 pub(crate) mod connector;
 pub(crate) mod master_pool;
 pub(crate) mod request_failure;
+mod silence;

@@ -1,11 +1,12 @@
 //! Opens a connection to a master: TCP, then TLS 1.3 unless the address is plain HTTP. HTTP/2 pings
-//! detect a dead peer within two seconds.
+//! keep it busy, so that the master's silence and the loss of its host are noticed within seconds.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
+use nix::sys::socket::{setsockopt, sockopt};
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -14,14 +15,17 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Error};
 use tower::service_fn;
 
+use crate::failover::silence::{SilenceGuard, SilenceLimit};
 use crate::server::Server;
 
-/// How long to wait for a connection. The kernel retransmits a SYN after a second, so that one lost
+/// How long to wait for a TCP connection. The kernel retransmits a SYN after a second, so that one lost
 /// packet does no harm.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Together these limit the time to detect a dead peer to two seconds.
+/// How long the master's kernel may take to acknowledge data. It does so even if the master is overloaded.
+const ACKNOWLEDGE_TIMEOUT_MS: u32 = 2000;
 const PING_INTERVAL: Duration = Duration::from_secs(1);
-const PING_TIMEOUT: Duration = Duration::from_secs(1);
+/// Longer than any [`SilenceLimit`], which decides instead.
+const PING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Flow control windows of a stream and of a connection.
 const STREAM_WINDOW: u32 = 1 << 20;
 const CONNECTION_WINDOW: u32 = 4 << 20;
@@ -30,10 +34,14 @@ trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
 
 /// Connects, and returns when the connection is established.
-pub(crate) async fn connect(server: &Server, tls: Arc<ClientConfig>) -> Result<Channel, Error> {
+pub(super) async fn connect(
+    server: &Server,
+    tls: Arc<ClientConfig>,
+    limit: Arc<SilenceLimit>,
+) -> Result<Channel, Error> {
     let endpoint = endpoint(server)?;
     let server = server.clone();
-    let connector = service_fn(move |_| connect_stream(server.clone(), tls.clone()));
+    let connector = service_fn(move |_| connect_stream(server.clone(), tls.clone(), limit.clone()));
     endpoint.connect_with_connector(connector).await
 }
 
@@ -44,7 +52,6 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
     Ok(Endpoint::from_shared(address)?
         .origin(origin)
         .user_agent(concat!("xebec/", env!("CARGO_PKG_VERSION")))?
-        .connect_timeout(CONNECT_TIMEOUT)
         .http2_keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
@@ -52,9 +59,12 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
         .initial_connection_window_size(CONNECTION_WINDOW))
 }
 
-async fn connect_stream(server: Server, tls: Arc<ClientConfig>) -> io::Result<TokioIo<Box<dyn ByteStream>>> {
-    let tcp = TcpStream::connect((server.host(), server.port())).await?;
-    tcp.set_nodelay(true)?;
+async fn connect_stream(
+    server: Server,
+    tls: Arc<ClientConfig>,
+    limit: Arc<SilenceLimit>,
+) -> io::Result<TokioIo<Box<dyn ByteStream>>> {
+    let tcp = SilenceGuard::new(connect_tcp(&server).await?, limit);
     if server.is_plain() {
         return Ok(TokioIo::new(Box::new(tcp)));
     }
@@ -62,4 +72,12 @@ async fn connect_stream(server: Server, tls: Arc<ClientConfig>) -> io::Result<To
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
     let tls = TlsConnector::from(tls).connect(name, tcp).await?;
     Ok(TokioIo::new(Box::new(tls)))
+}
+
+async fn connect_tcp(server: &Server) -> io::Result<TcpStream> {
+    let tcp = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect((server.host(), server.port()))).await;
+    let tcp = tcp.map_err(|_| io::Error::new(io::ErrorKind::TimedOut, "timed out connecting"))??;
+    tcp.set_nodelay(true)?;
+    setsockopt(&tcp, sockopt::TcpUserTimeout, &ACKNOWLEDGE_TIMEOUT_MS)?;
+    Ok(tcp)
 }

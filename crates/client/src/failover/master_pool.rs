@@ -11,6 +11,7 @@ use crate::credentials::bearer::BearerInterceptor;
 use crate::credentials::{Credentials, TlsError};
 use crate::failover::connector;
 use crate::failover::request_failure::RequestFailure;
+use crate::failover::silence::SilenceLimit;
 use crate::server::Server;
 
 /// A connection to a master that adds the client's token, for any service.
@@ -31,9 +32,11 @@ struct PoolState {
 /// start a handshake for each watch and each pod.
 type ConnectAttempt = Arc<OnceCell<Result<tonic::transport::Channel, RequestFailure>>>;
 
+#[derive(Clone)]
 struct MasterConnection {
     server: Server,
     attempt: ConnectAttempt,
+    silence_limit: Arc<SilenceLimit>,
 }
 
 impl MasterPool {
@@ -91,23 +94,25 @@ impl MasterPool {
 
     /// Returns the connection to a master, or opens one.
     pub(crate) async fn channel(&self, server: &Server) -> Result<Channel, RequestFailure> {
-        let (attempt, tls, bearer) = self.connect_attempt(server);
+        let (MasterConnection { attempt, silence_limit, .. }, tls, bearer) = self.connection(server);
         let connect = || async move {
-            connector::connect(server, tls).await.map_err(|error| RequestFailure::from_connect_error(&error))
+            let channel = connector::connect(server, tls, silence_limit).await;
+            channel.map_err(|error| RequestFailure::from_connect_error(&error))
         };
         Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, bearer))
     }
 
-    /// The attempt that has succeeded or is under way, or else a new one.
-    fn connect_attempt(&self, server: &Server) -> (ConnectAttempt, Arc<ClientConfig>, BearerInterceptor) {
+    /// The connection that is open or being opened, or else a new one.
+    fn connection(&self, server: &Server) -> (MasterConnection, Arc<ClientConfig>, BearerInterceptor) {
         let mut state = self.lock();
-        let attempt = state.masters.iter_mut().find(|master| master.server == *server).map(|master| {
+        let known = state.masters.iter_mut().find(|master| master.server == *server).map(|master| {
             if let Some(Err(_)) = master.attempt.get() {
                 master.attempt = Arc::default();
             }
-            master.attempt.clone()
+            master.clone()
         });
-        (attempt.unwrap_or_default(), Arc::clone(&state.tls), state.bearer.clone())
+        let connection = known.unwrap_or_else(|| MasterConnection::new(server.clone()));
+        (connection, Arc::clone(&state.tls), state.bearer.clone())
     }
 
     /// Switches to the next master after a failure, unless another request has already done so.
@@ -133,7 +138,7 @@ fn tls_and_bearer(credentials: &Credentials) -> Result<(Arc<ClientConfig>, Beare
 
 impl MasterConnection {
     fn new(server: Server) -> Self {
-        Self { server, attempt: Arc::default() }
+        Self { server, attempt: Arc::default(), silence_limit: Arc::default() }
     }
 }
 
