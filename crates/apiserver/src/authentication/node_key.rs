@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_state::{Key, State};
+use xebec_state::{Key, State, json_scan};
 
 use crate::User;
 use crate::authentication::unauthorized;
@@ -55,7 +55,12 @@ pub(crate) fn extra(public_key: &[u8]) -> BTreeMap<String, Vec<String>> {
 /// Rejects an agent whose Node is bound to another key.
 pub(crate) fn check(user: &User, state: &State) -> Result<(), ApiError> {
     let (Some(name), Some(proven)) = (user.node(), proven_by(user)) else { return Ok(()) };
-    let node = state.get(&Key::new("nodes", "", name)).and_then(|entry| codec::decode(entry).ok());
+    let Some(entry) = state.get(&Key::new("nodes", "", name)) else { return Ok(()) };
+    // Every request of an agent passes here, so the usual case decodes nothing.
+    if json_scan::plain_text(&entry.value, ["metadata", "annotations", NODE_KEY]) == Some(proven) {
+        return Ok(());
+    }
+    let node = codec::decode(entry).ok();
     match node.as_ref().and_then(bound_to) {
         Some(bound) if bound != proven => Err(unauthorized(key_mismatch_message(name))),
         _ => Ok(()),
