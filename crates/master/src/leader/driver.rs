@@ -11,6 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_api::pod::condition;
 use xebec_controllers::{ClusterView as _, Controller, MetricMeasurement, ObjectKey, Plan};
 
 use crate::leader::LeaderTerm;
@@ -88,7 +89,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
             Some((work, measurement)) = driver.fetches.next() => driver.keep_measurement(work, measurement),
             changed = revisions.changed() => if changed.is_err() { break },
             Ok(()) = stalled_calls.changed() => {}
-            names = returned_nodes.take() => names.iter().for_each(|name| driver.add_node(name)),
+            names = returned_nodes.take() => names.iter().for_each(|name| driver.add_returned_node(name)),
             () = tokio::time::sleep_until(due) => {}
         }
     }
@@ -104,9 +105,12 @@ impl ControllerDriver {
         }
     }
 
-    /// Queues the keys of a node whose object has not changed.
-    fn add_node(&mut self, name: &str) {
-        if let Some(node) = self.view.get("nodes", "", name) {
+    /// Queues the keys of a node whose heartbeats have resumed. For a node that is still ready nothing has
+    /// changed, and after a stall of this master that is every node.
+    fn add_returned_node(&mut self, name: &str) {
+        let is_ready =
+            |node: &Object| condition(node, "Ready").is_some_and(|ready| ready["status"] == "True");
+        if let Some(node) = self.view.get("nodes", "", name).filter(|node| !is_ready(node)) {
             self.add("nodes", &node);
         }
     }
