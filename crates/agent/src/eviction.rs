@@ -196,9 +196,7 @@ impl EvictionLoop {
                 if grace > 0 && self.update_pressure().is_some_and(|shortage| !shortage.is_soft) {
                     return EvictionProgress::HardShortage;
                 }
-                let Ok(sandboxes) = self.runtime.list().await else { continue };
-                if !sandboxes.iter().any(|sandbox| sandbox.pod_uid == uid && has_running_containers(sandbox))
-                {
+                if !self.runtime.sandbox(uid).is_some_and(|sandbox| has_running_containers(&sandbox)) {
                     return EvictionProgress::Ended;
                 }
             }

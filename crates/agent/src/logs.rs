@@ -12,7 +12,6 @@ use std::io::{self, BufRead, BufReader, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use jiff::Timestamp;
 use tokio::sync::mpsc;
 
@@ -52,7 +51,7 @@ pub(crate) async fn stream_log(
     path: PathBuf,
     options: LogOptions,
     out: mpsc::Sender<Vec<u8>>,
-    has_ended: impl Fn() -> BoxFuture<'static, bool>,
+    has_ended: impl FnMut() -> bool,
 ) {
     if let Err(error) = follow(&path, &options, &out, has_ended).await {
         tracing::debug!(path = %path.display(), %error, "failed to read container log");
@@ -63,7 +62,7 @@ async fn follow(
     path: &Path,
     options: &LogOptions,
     out: &mpsc::Sender<Vec<u8>>,
-    has_ended: impl Fn() -> BoxFuture<'static, bool>,
+    mut has_ended: impl FnMut() -> bool,
 ) -> io::Result<()> {
     let mut log = LogReader::open(path)?;
     if options.tail.is_some() || options.since.is_some() {
@@ -75,7 +74,7 @@ async fn follow(
     let mut remaining_bytes = options.limit_bytes.unwrap_or(u64::MAX);
     loop {
         // Checked before the read, so that nothing is lost that the run wrote last.
-        let had_ended = !options.follow || has_ended().await;
+        let had_ended = !options.follow || has_ended();
         while let Some(mut text) = log.next_batch(options.timestamps)? {
             text.truncate(usize::try_from(remaining_bytes).unwrap_or(usize::MAX));
             remaining_bytes -= text.len() as u64;

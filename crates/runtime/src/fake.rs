@@ -322,6 +322,10 @@ impl Runtime for FakeRuntime {
         Ok(self.current_state().sandboxes.values().map(|entry| entry.sandbox.clone()).collect())
     }
 
+    fn sandbox(&self, pod_uid: &str) -> Option<Sandbox> {
+        self.current_state().sandboxes.get(pod_uid).map(|entry| entry.sandbox.clone())
+    }
+
     fn events(&self) -> broadcast::Receiver<RuntimeEvent> {
         self.events.subscribe()
     }

@@ -324,6 +324,10 @@ impl Runtime for NodeRuntime {
         Ok(self.sandboxes().values().map(|entry| entry.sandbox.clone()).collect())
     }
 
+    fn sandbox(&self, pod_uid: &str) -> Option<Sandbox> {
+        self.sandboxes().get(pod_uid).map(|entry| entry.sandbox.clone())
+    }
+
     fn pod_root(&self, pod_uid: &str) -> Option<PathBuf> {
         let sandbox = self.sandbox(pod_uid).filter(|sandbox| sandbox.alive)?;
         Some(PathBuf::from(format!("/proc/{}/root", sandbox.pid)))

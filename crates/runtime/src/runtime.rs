@@ -75,6 +75,9 @@ pub trait Runtime: Send + Sync + 'static {
     /// All sandboxes on this node, sorted by uid.
     async fn list(&self) -> Result<Vec<Sandbox>, RuntimeError>;
 
+    /// The sandbox of a pod, as [`Runtime::list`] has it.
+    fn sandbox(&self, pod_uid: &str) -> Option<Sandbox>;
+
     /// The path prefix for access to a sandbox's mount namespace from the host. `None` if the
     /// sandbox is not alive.
     fn pod_root(&self, _pod_uid: &str) -> Option<PathBuf> {

@@ -18,7 +18,7 @@ async fn read_all(options: LogOptions) -> String {
 
 async fn read_log(path: PathBuf, options: LogOptions) -> String {
     let (sender, mut receiver) = mpsc::channel(16);
-    stream_log(path, options, sender, || Box::pin(async { true })).await;
+    stream_log(path, options, sender, || true).await;
     let mut collected = Vec::new();
     while let Some(part) = receiver.recv().await {
         collected.extend(part);
@@ -102,10 +102,7 @@ async fn followed_log_survives_rotation() {
     let ended_flag = has_ended.clone();
     let followed = path.clone();
     let options = LogOptions { follow: true, ..LogOptions::default() };
-    let task = tokio::spawn(stream_log(followed, options, sender, move || {
-        let ended_flag = ended_flag.clone();
-        Box::pin(async move { ended_flag.load(Ordering::SeqCst) })
-    }));
+    let task = tokio::spawn(stream_log(followed, options, sender, move || ended_flag.load(Ordering::SeqCst)));
     let mut found = Vec::new();
     let mut until = async |expected: &str| {
         while found.len() < expected.len() {

@@ -21,7 +21,7 @@ use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
-use xebec_runtime::{Runtime, RuntimeError, Sandbox};
+use xebec_runtime::{Runtime, Sandbox};
 
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
@@ -170,13 +170,7 @@ impl PodWorker {
     /// Executes steps until none are left, then reports the status.
     async fn sync(&mut self, bound: Option<&BoundPod>) -> SyncOutcome {
         for _ in 0..MAX_ROUNDS {
-            let sandbox = match self.sandbox().await {
-                Ok(sandbox) => sandbox,
-                Err(error) => {
-                    tracing::error!(%error, "failed to list sandboxes");
-                    return SyncOutcome::Wait(RETRY_INTERVAL);
-                }
-            };
+            let sandbox = self.runtime.sandbox(&self.uid);
             self.replace_runs_with_old_address(bound, sandbox.as_ref());
             self.finish_late_starts(bound, sandbox.as_ref()).await;
             self.sync_probes(bound, sandbox.as_ref());
@@ -232,11 +226,6 @@ impl PodWorker {
             // The task was aborted, so an error is expected.
             let _ = (&mut self.refresher).await;
         }
-    }
-
-    async fn sandbox(&self) -> Result<Option<Sandbox>, RuntimeError> {
-        let all = self.runtime.list().await?;
-        Ok(all.into_iter().find(|sandbox| sandbox.pod_uid == self.uid))
     }
 
     /// The address of the pod.

@@ -14,7 +14,7 @@ use crate::image::private_dir;
 use crate::selinux::level::pick_level;
 use crate::shim::protocol::{CONFIG, Request, ShimConfig};
 use crate::shim::write_atomically;
-use crate::{ContainerSpec, RuntimeError, Sandbox, SandboxSpec};
+use crate::{ContainerSpec, Runtime as _, RuntimeError, Sandbox, SandboxSpec};
 
 /// The timeout for the creation of a sandbox.
 const LAUNCH_TIMEOUT: Duration = Duration::from_secs(30);

@@ -13,7 +13,7 @@ use super::NodeRuntime;
 use super::client::ShimConnection;
 use crate::shim::protocol::{CONFIG, IDENTITY, Request, Response, STATE, ShimConfig, ShimIdentity};
 use crate::shim::{boot_id, start_ticks};
-use crate::{ContainerState, RuntimeError, Sandbox, SandboxSpec};
+use crate::{ContainerState, Runtime as _, RuntimeError, Sandbox, SandboxSpec};
 
 /// The file that marks a completely launched sandbox, including its network.
 pub(super) const READY: &str = "ready";
@@ -198,10 +198,6 @@ impl NodeRuntime {
             entry.sandbox.alive = false;
         }
         self.notify(uid);
-    }
-
-    pub(super) fn sandbox(&self, uid: &str) -> Option<Sandbox> {
-        self.sandboxes().get(uid).map(|entry| entry.sandbox.clone())
     }
 
     /// Returns a sandbox, or an error if it does not exist.

@@ -155,7 +155,7 @@ impl PodWorker {
         let drain_delay = bound.map_or(Duration::ZERO, |bound| {
             endpoint_drain::drain_delay(&self.services, bound, &self.history)
         });
-        let hook_target = self.hook_target(bound, id).await;
+        let hook_target = self.hook_target(bound, id);
         let hook = hook_target.and_then(|target| Some((target.clone(), target.pre_stop()?)));
         if drain_delay.is_zero() && hook.is_none() {
             return self.signal(id, libc::SIGTERM).await;
@@ -183,8 +183,8 @@ impl PodWorker {
 
     /// Starts the `postStart` hook of a run. The run counts as running when the hook succeeds, and stops when
     /// it fails.
-    async fn start_post_start_hook(&mut self, bound: &BoundPod, id: &str) {
-        let hook_target = self.hook_target(Some(bound), id).await;
+    fn start_post_start_hook(&mut self, bound: &BoundPod, id: &str) {
+        let hook_target = self.hook_target(Some(bound), id);
         let Some((hook_target, hook)) =
             hook_target.and_then(|target| Some((target.clone(), target.post_start()?)))
         else {
@@ -212,10 +212,10 @@ impl PodWorker {
         });
     }
 
-    async fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
+    fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
         let container = find_container(&bound?.pod, parse_run_id(id)?.0)?.clone();
         container.lifecycle.as_ref()?;
-        let ip = self.address(bound, self.sandbox().await.ok()?.as_ref());
+        let ip = self.address(bound, self.runtime.sandbox(&self.uid).as_ref());
         Some(HookTarget {
             runtime: self.runtime.clone(),
             pod_uid: self.uid.clone(),
@@ -274,7 +274,7 @@ impl PodWorker {
         let events = &self.events;
         events.normal(&bound.object, container, "Created", format!("Created container: {container}"));
         events.normal(&bound.object, container, "Started", format!("Started container {container}"));
-        self.start_post_start_hook(bound, &run_id(container, attempt)).await;
+        self.start_post_start_hook(bound, &run_id(container, attempt));
     }
 
     /// Returns `Pending` if the image must be pulled first, if a drain has begun, or if the pod was deleted
@@ -285,7 +285,7 @@ impl PodWorker {
         container: &str,
         attempt: u32,
     ) -> Result<Poll<()>, StartError> {
-        let sandbox = self.sandbox().await.ok().flatten();
+        let sandbox = self.runtime.sandbox(&self.uid);
         let spec = tokio::select! {
             biased;
             // The spec may wait for a master, while the pod's other containers must stop.
@@ -309,7 +309,7 @@ impl PodWorker {
     async fn remove_old_runs(&self, bound: &BoundPod, container: &str, attempt: u32) {
         let Some(first_kept @ 1..) = attempt.checked_sub(1) else { return };
         termination_message::remove_run_files(&self.data_dir, bound, container, first_kept);
-        let Some(sandbox) = self.sandbox().await.ok().flatten() else { return };
+        let Some(sandbox) = self.runtime.sandbox(&self.uid) else { return };
         let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run_id(&state.id)?, state)));
         for (_, state) in runs.filter(|((name, n), _)| *name == container && *n < first_kept) {
             if let Err(error) = self.runtime.remove_container(&self.uid, &state.id).await {

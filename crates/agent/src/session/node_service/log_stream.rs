@@ -2,10 +2,8 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::StreamExt;
-use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -69,27 +67,19 @@ fn run_has_ended(
     pod_uid: String,
     container: String,
     path: PathBuf,
-) -> impl Fn() -> BoxFuture<'static, bool> {
+) -> impl FnMut() -> bool {
     let run = run_id(&container, logs::parse_attempt(&path).unwrap_or_default());
-    let seen = Arc::new(AtomicBool::new(false));
+    let mut was_seen = false;
     move || {
-        let (runtime, pod_uid, run, seen) = (runtime.clone(), pod_uid.clone(), run.clone(), seen.clone());
         let replaced =
             path.parent().and_then(|folder| logs::find_run_log(folder, false)).as_ref() != Some(&path);
-        Box::pin(async move {
-            let Ok(sandboxes) = runtime.list().await else { return false };
-            let Some(sandbox) =
-                sandboxes.into_iter().find(|sandbox| sandbox.pod_uid == pod_uid && sandbox.alive)
-            else {
-                return true;
-            };
-            match sandbox.containers.iter().find(|state| state.id == run) {
-                Some(state) => {
-                    seen.store(true, Ordering::Relaxed);
-                    !is_running(state)
-                }
-                None => replaced || seen.load(Ordering::Relaxed),
+        let Some(sandbox) = runtime.sandbox(&pod_uid).filter(|sandbox| sandbox.alive) else { return true };
+        match sandbox.containers.iter().find(|state| state.id == run) {
+            Some(state) => {
+                was_seen = true;
+                !is_running(state)
             }
-        })
+            None => replaced || was_seen,
+        }
     }
 }
