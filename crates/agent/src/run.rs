@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
 use xebec_kinds::resource_table;
 use xebec_runtime::Runtime;
@@ -161,7 +162,8 @@ pub(crate) fn spawn_pod_tasks(
     stop: &CancellationToken,
 ) -> PodTasks {
     let data_dir = DataDir::new(&config.data_dir);
-    let (pods, pod_changes) = Cache::start(client.clone(), pods_on_node(&config.name));
+    let (pods, pod_changes) =
+        Cache::start_with(client.clone(), pods_on_node(&config.name), without_field_owners);
     let (events, queued_events) = EventRecorder::new(clock.clone());
     let event_sender = EventSender { node_name: config.name.clone(), client: client.clone() };
     let eviction = EvictionLoop::new(
@@ -364,4 +366,10 @@ fn pods_on_node(node_name: &str) -> CacheSelection {
     let mut selection = CacheSelection::all(resource_table::find("", "pods").expect("a built-in kind"));
     selection.field_selector = format!("spec.nodeName={node_name}");
     selection
+}
+
+/// The field owners take most of a decoded pod's memory, and an update without them keeps them.
+fn without_field_owners(mut pod: Object) -> Object {
+    pod.remove(&["metadata", "managedFields"]);
+    pod
 }

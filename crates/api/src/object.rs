@@ -66,7 +66,7 @@ impl Object {
     /// # Errors
     /// [`ObjectError::WrongType`] with the path of the field.
     pub fn typed<T: DeserializeOwned>(&self) -> Result<T, ObjectError> {
-        serde_path_to_error::deserialize(self.clone().into_value()).map_err(|error| ObjectError::WrongType {
+        serde_path_to_error::deserialize(self.as_map()).map_err(|error| ObjectError::WrongType {
             field: error.path().to_string(),
             message: error.inner().to_string(),
         })

@@ -46,9 +46,8 @@ fn conditions(old: &Value, reported: &Value, now: Timestamp) -> Value {
 pub(crate) fn is_equivalent(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Object(a), Value::Object(b)) => {
-            let keys = a.keys().chain(b.keys());
-            let field = |map: &serde_json::Map<String, Value>, key| map.get(key).cloned().unwrap_or_default();
-            keys.into_iter().all(|key| is_equivalent(&field(a, key), &field(b, key)))
+            a.iter().all(|(key, value)| is_equivalent(value, &other[key]))
+                && b.iter().all(|(key, value)| value.is_null() || a.contains_key(key))
         }
         (Value::Array(a), Value::Array(b)) => {
             a.len() == b.len() && a.iter().zip(b).all(|(one, other)| is_equivalent(one, other))

@@ -108,7 +108,8 @@ async fn write(
     report: &StatusReport,
 ) -> Result<(), ApiError> {
     let resource = resource_table::find("", "pods").expect("a built-in kind");
-    let mut base = newer_object(&report.object, stored.as_ref()).clone();
+    stored.take_if(|stored| revision(stored) <= revision(&report.object));
+    let mut base = stored.as_ref().unwrap_or(&report.object).clone();
     for _ in 0..MAX_CONFLICTS {
         let old = base.get(&["status"]).cloned().unwrap_or_default();
         let merged = status::merge(&old, &report.status, clock.now());
@@ -134,7 +135,6 @@ async fn write(
     Err(ApiError::new(Reason::Conflict, "every attempt conflicted with another write"))
 }
 
-fn newer_object<'a>(watched: &'a Object, stored: Option<&'a Object>) -> &'a Object {
-    let version = |object: &Object| object.resource_version().parse::<u64>().unwrap_or_default();
-    stored.filter(|stored| version(stored) > version(watched)).unwrap_or(watched)
+fn revision(object: &Object) -> u64 {
+    object.resource_version().parse().unwrap_or_default()
 }
