@@ -216,6 +216,7 @@ impl VolumeStore {
     pub(crate) fn remove_volumes(&self, uid: &str) {
         self.contents.forget(uid);
         self.service_account.forget(uid);
+        self.writer.forget(uid);
         remove_folder(&self.data_dir.pod_volumes(uid));
     }
 }

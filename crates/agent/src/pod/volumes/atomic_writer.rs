@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use nix::unistd::geteuid;
 
 /// A file in a volume.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct VolumeFile {
     pub(crate) bytes: Vec<u8>,
     pub(crate) mode: u32,

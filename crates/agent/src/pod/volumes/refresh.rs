@@ -54,7 +54,7 @@ impl VolumeStore {
         let is_written = |name: &str| self.writer.is_written(bound, name);
         for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
             let outcome = match self.contents.volume_files(bound, volume, SourceFreshness::Recent).await {
-                Ok(Some(files)) => self.writer.write(bound, &volume.name, &files),
+                Ok(Some(files)) => self.writer.update(bound, &volume.name, &files),
                 Ok(None) => Ok(()),
                 Err(error) => Err(error),
             };

@@ -1,7 +1,9 @@
 //! Writes volume contents through the root of a pod's sandbox, where secret volumes are mounted in memory.
 
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf, absolute};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use xebec_runtime::Runtime;
 
@@ -10,18 +12,22 @@ use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
 
+/// The hash of the files that each volume got last, by the pod's UID and the volume's name.
+type WrittenHashes = BTreeMap<String, BTreeMap<String, u64>>;
+
 /// Writes the volumes whose contents come from the API.
 pub(super) struct SandboxWriter {
     data_dir: DataDir,
     runtime: Arc<dyn Runtime>,
     clock: Clock,
-    /// Prevents a start and a refresh from writing the same volume at once.
-    write_lock: Mutex<()>,
+    hasher: RandomState,
+    /// Its lock also prevents a start and a refresh from writing the same volume at once.
+    written: Mutex<WrittenHashes>,
 }
 
 impl SandboxWriter {
     pub(super) fn new(data_dir: DataDir, runtime: Arc<dyn Runtime>, clock: Clock) -> Self {
-        Self { data_dir, runtime, clock, write_lock: Mutex::default() }
+        Self { data_dir, runtime, clock, hasher: RandomState::new(), written: Mutex::default() }
     }
 
     /// Replaces the files of a volume.
@@ -32,10 +38,34 @@ impl SandboxWriter {
         files: &atomic_writer::VolumeFiles,
     ) -> Result<(), String> {
         let path = self.path_in_sandbox(bound, name)?;
-        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut written = self.written();
+        let hashes = written.entry(bound.object.uid().to_owned()).or_default();
+        hashes.remove(name);
         let group = fs_group::fs_group(&bound.pod);
-        let written = atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now());
-        written.map(drop).map_err(|error| format!("{}: {error}", path.display()))
+        atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now())
+            .map_err(|error| format!("{}: {error}", path.display()))?;
+        hashes.insert(name.to_owned(), self.hasher.hash_one(files));
+        Ok(())
+    }
+
+    /// Like [`SandboxWriter::write`], but does not read the volume if it has got these files last.
+    pub(super) fn update(
+        &self,
+        bound: &BoundPod,
+        name: &str,
+        files: &atomic_writer::VolumeFiles,
+    ) -> Result<(), String> {
+        let last = self.written().get(bound.object.uid()).and_then(|hashes| hashes.get(name).copied());
+        if last == Some(self.hasher.hash_one(files)) { Ok(()) } else { self.write(bound, name, files) }
+    }
+
+    /// Forgets the volumes of a pod that is gone.
+    pub(super) fn forget(&self, uid: &str) {
+        self.written().remove(uid);
+    }
+
+    fn written(&self) -> MutexGuard<'_, WrittenHashes> {
+        self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the volume was written before.
