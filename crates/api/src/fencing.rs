@@ -34,9 +34,19 @@ pub fn is_of_stateful_set(pod: &Object) -> bool {
         .any(|owner| owner["kind"] == "StatefulSet" && owner["controller"] == true)
 }
 
-/// Whether a pod runs only under its node's lease. This includes the orphans of a StatefulSet, which another
-/// set may adopt while the node is cut off.
+/// Whether a pod has the name and the hostname of a StatefulSet's pod. Neither can change, so such a pod has
+/// needed the lease since its creation, whoever owned it when its node was cut off.
+#[must_use]
+pub fn has_ordinal_identity(pod: &Object) -> bool {
+    pod.text(&["spec", "hostname"]) == pod.name()
+        && pod.name().rsplit_once('-').is_some_and(|(_, ordinal)| ordinal.parse::<u32>().is_ok())
+}
+
+/// Whether a pod runs only under its node's lease. This includes orphans, which a StatefulSet may adopt while
+/// the node is cut off.
 #[must_use]
 pub fn needs_lease(pod: &Object) -> bool {
-    is_of_stateful_set(pod) || pod.labels().any(|(key, _)| key == "statefulset.kubernetes.io/pod-name")
+    is_of_stateful_set(pod)
+        || has_ordinal_identity(pod)
+        || pod.labels().any(|(key, _)| key == "statefulset.kubernetes.io/pod-name")
 }

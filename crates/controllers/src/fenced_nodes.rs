@@ -4,7 +4,7 @@
 //! the node gets its lease back.
 
 use jiff::Timestamp;
-use xebec_api::fencing::{FENCED, is_of_stateful_set};
+use xebec_api::fencing::{FENCED, has_ordinal_identity, is_of_stateful_set};
 use xebec_api::object::Object;
 use xebec_api::taint::taints;
 
@@ -69,7 +69,8 @@ fn delete_pods(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut
     for pod in view.pods_on(node.name()) {
         // A replacement that insists on this node waits for it, or it would be replaced without end.
         let is_replacement = !pod.is_terminating() && object::CREATION_TIMESTAMP.get(&pod) >= fenced_at;
-        if is_of_stateful_set(&pod) && !is_replacement && !pods::is_force_deleted(&pod) {
+        let has_ended = is_of_stateful_set(&pod) && has_ordinal_identity(&pod);
+        if has_ended && !is_replacement && !pods::is_force_deleted(&pod) {
             let message = format!("Node {} has fenced itself, so this pod no longer runs", node.name());
             pods::mark_disrupted(&pod, "DeletionByPodGC", &message, now, plan);
             plan.delete_with_grace(PODS, &pod, Some(0));
@@ -90,7 +91,8 @@ mod tests {
     fn put_pod(cluster: &mut TestCluster, name: &str, kind: &str) {
         let owner =
             json!({"apiVersion": "apps/v1", "kind": kind, "name": "x", "uid": "x", "controller": true});
-        cluster.put(json!({"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "n1", "containers": []},
+        cluster.put(json!({"apiVersion": "v1", "kind": "Pod",
+            "spec": {"nodeName": "n1", "hostname": name, "containers": []},
             "metadata": {"namespace": "default", "name": name, "ownerReferences": [owner]}}));
     }
 
@@ -100,6 +102,8 @@ mod tests {
         cluster.put_node("n1");
         put_pod(&mut cluster, "db-0", "StatefulSet");
         put_pod(&mut cluster, "web", "ReplicaSet");
+        put_pod(&mut cluster, "adopted-0", "StatefulSet");
+        cluster.edit_unchecked(PODS, "default", "adopted-0", |pod| pod.set(&["spec", "hostname"], "by-hand"));
         cluster.advance(100);
         let mark = json!([{"key": FENCED, "effect": "NoSchedule", "timeAdded": rfc3339(cluster.now)}]);
         cluster.edit(NODES, "", "n1", |node| node.set(&["spec", "taints"], mark));
