@@ -71,6 +71,9 @@ pub(crate) fn scheduled_job_sees_the_exit_code_of_its_deleted_pod(demo: &Demo) {
     demo.xctl(&["delete", "pods", "-l", &format!("job-name={job}")]).expect("the Job releases the pod");
     let failed = wait_for_object(demo, "job", &job, |job| job["status"]["conditions"][1]["type"] == "Failed");
     assert_eq!(failed["status"]["conditions"][1]["reason"], "PodFailurePolicy");
+    let why = demo.xctl(&["why", &format!("job/{job}")]).expect("the CronJob keeps its last failed Job");
+    assert!(why.starts_with(&format!("Job {job} has failed by its podFailurePolicy; ")), "{why}");
+    assert!(!why.contains(". "), "one sentence has the cause and the fix: {why}");
     demo.xctl(&["delete", "cronjob", "tick"]).expect("the CronJob exists");
     wait_until_no_pod_has(demo, "app=tick");
 }

@@ -49,6 +49,15 @@ fn query(demo: &Demo, sql: &str) -> String {
     eventually(sql, TIMEOUT, || exec_shell(demo, "pg-0", &format!("psql -U postgres -qAtc '{sql}'")))
 }
 
+/// Evicts only the database, because the cluster is shared. Its new pod has to wait for the node.
+fn drain_and_uncordon(demo: &Demo) {
+    let node = xctl(demo, "get pod pg-0 -o jsonpath={.spec.nodeName}");
+    let node = node.trim();
+    xctl(demo, &format!("drain {node} --pod-selector=app=pg --timeout=60s"));
+    wait_for_object(demo, "pod", "pg-0", |pod| pod["status"]["conditions"][0]["reason"] == "Unschedulable");
+    xctl(demo, &format!("uncordon {node}"));
+}
+
 pub(crate) fn stateful_set_says_why_its_claim_is_pending(demo: &Demo) {
     demo.apply(&DATABASE.replace("pg", "lost").replace("accessModes", "storageClassName: fast, accessModes"));
     eventually("the explanation", TIMEOUT, || {
@@ -64,8 +73,9 @@ pub(crate) fn database_keeps_its_data_until_its_claim_is_deleted(demo: &Demo) {
     import_postgres(demo);
     demo.apply(DATABASE);
     query(demo, "create table if not exists steps (step int primary key)");
-    let disruptions: [&dyn Fn(); 4] = [
+    let disruptions: [&dyn Fn(); 5] = [
         &|| drop(xctl(demo, "delete pod pg-0")),
+        &|| drain_and_uncordon(demo),
         &|| {
             [&[][..], &["--resume"]]
                 .iter()

@@ -227,6 +227,37 @@ async fn claim_grows_while_its_pod_runs() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn expansion_gets_its_own_secret() {
+    let Some((cluster, driver, _tasks)) = start(json!({"attachRequired": false})).await else { return };
+    let metadata = json!({"name": "resizer", "namespace": "storage"});
+    cluster.put(json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"pin": "dw=="}}));
+    update(&cluster, "pv-data", |volume| volume.set(&["spec", "csi", "nodeExpandSecretRef"], metadata));
+    run_pod(&cluster, spec_with_claim("data")).await;
+    update(&cluster, "pv-data", |volume| volume.set(&["spec", "capacity", "storage"], "2Gi"));
+    update(&cluster, "data", |claim| {
+        claim.set(&["status", "conditions"], json!([{"type": "FileSystemResizePending", "status": "True"}]))
+    });
+    cluster.until("the expansion", |_| driver.state().expanded.capacity_range.is_some()).await;
+    assert_eq!(driver.state().expanded.secrets, [("pin".into(), "w".into())].into());
+    delete_pod(&cluster, "a").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn tokens_move_from_the_volume_context_to_the_secrets_if_the_driver_asks() {
+    const TOKENS: &str = "csi.storage.k8s.io/serviceAccount.tokens";
+    let spec = json!({"attachRequired": false, "tokenRequests": [{"audience": "vault"}],
+        "serviceAccountTokenInSecrets": true});
+    let Some((cluster, driver, _tasks)) = start(spec).await else { return };
+    run_pod(&cluster, spec_with_claim("data")).await;
+    let published = driver.state().published.clone();
+    assert!(published.secrets[TOKENS].starts_with(r#"{"vault":{"#));
+    assert_eq!(published.volume_context.get(TOKENS), None);
+    delete_pod(&cluster, "a").await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn inline_volume_needs_the_consent_of_its_driver() {
     let Some((cluster, driver, _tasks)) = start(json!({})).await else { return };
     cluster.bind(

@@ -3,6 +3,7 @@
 use expect_test::expect;
 
 use super::*;
+use crate::tests::with;
 
 const DRIVER: &str = "gpu.example.com";
 
@@ -136,6 +137,40 @@ fn only_the_whole_newest_generation_of_a_pool_counts() {
     assert!(allocate(&mut inventory, "claim", one_request(json!({}))).ends_with("all slices of a pool"));
     apply(&mut inventory, "resourceslices", "new-2", slice(2, 2, json!([gpu("e", "1Gi", 0)])));
     assert_eq!(allocate(&mut inventory, "claim", one_request(json!({"allocationMode": "All"}))), "r=d r=e");
+}
+
+/// An inventory whose only slice leaves the choice of nodes to each device.
+fn inventory_with_per_device_nodes(devices: Value) -> DeviceInventory {
+    let mut inventory = inventory();
+    let spec = with(with(slice(1, 1, devices), "nodeName", Value::Null), "perDeviceNodeSelection", true);
+    apply(&mut inventory, "resourceslices", "n1", spec);
+    inventory
+}
+
+#[test]
+fn each_device_of_a_slice_may_select_its_own_nodes() {
+    let zone = json!({"matchExpressions": [{"key": "zone", "operator": "In", "values": ["b"]}]});
+    let mut inventory = inventory_with_per_device_nodes(json!([
+        {"name": "far", "nodeName": "n2"},
+        {"name": "near", "nodeName": "n1"},
+        {"name": "shared", "allNodes": true},
+        {"name": "zonal", "nodeSelector": {"nodeSelectorTerms": [zone]}},
+    ]));
+    let all = one_request(json!({"allocationMode": "All"}));
+    assert_eq!(allocate(&mut inventory, "claim", all), "r=near r=shared");
+}
+
+#[test]
+fn a_device_that_binds_to_its_node_keeps_the_claim_there() {
+    let share_on = |node: &str, binds: bool| {
+        let device = json!({"name": "a", "allNodes": true, "bindsToNode": binds});
+        let mut inventory = inventory_with_per_device_nodes(json!([device]));
+        assert_eq!(allocate(&mut inventory, "claim", one_request(json!({}))), "r=a");
+        inventory.allocate(&pod("guest", "claim"), node, &BTreeMap::new()).map(drop)
+    };
+    assert_eq!(share_on("n2", false), Ok(()));
+    assert_eq!(share_on("n1", true), Ok(()));
+    assert_eq!(share_on("n2", true), Err("resourceclaim not available on the node".to_owned()));
 }
 
 #[test]

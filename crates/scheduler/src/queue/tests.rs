@@ -53,6 +53,18 @@ fn a_pod_with_affinity_waits_for_a_pod_with_the_label() {
 }
 
 #[test]
+fn a_gated_pod_is_placed_once_its_last_gate_is_removed() {
+    let gated = |gates: &[&str]| {
+        let gates: Vec<_> = gates.iter().map(|name| json!({"name": name})).collect();
+        with(pod("p", "1"), "spec.schedulingGates", gates)
+    };
+    let mut scheduler = TestScheduler::with_two_nodes();
+    assert_eq!(scheduler.put("pods", gated(&["quota", "review"])).pass(), "");
+    assert_eq!(scheduler.put("pods", gated(&["review"])).pass(), "");
+    assert_eq!(scheduler.put("pods", gated(&[])).pass(), "p -> n1");
+}
+
+#[test]
 fn the_back_off_doubles_up_to_a_limit() {
     let mut scheduler = full_cluster();
     let mut delays_ms = Vec::new();

@@ -314,6 +314,37 @@ fn schedule_individually(nodes: &[TestNode], pods: &[PodInfo]) -> String {
 }
 
 #[test]
+fn node_affinity_policy_decides_whether_excluded_zones_count() {
+    let nodes =
+        zoned_nodes(json!({"metadata": {"namespace": "default", "name": "w", "labels": {"app": "web"}}}));
+    let place = |policy: &str| {
+        let extra = json!({"maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule", "nodeAffinityPolicy": policy});
+        let spec = json!({"nodeSelector": {"kubernetes.io/hostname": "a1"},
+            "topologySpreadConstraints": [term("web", "zone", extra)]});
+        schedule_individually(&nodes, &[labeled("p", json!({"app": "web"}), spec)])
+    };
+    assert_eq!(place("Honor"), "p -> a1\n");
+    assert_eq!(
+        place("Ignore"),
+        "p: 0/4 nodes are available: 1 node(s) didn't match pod topology spread constraints, \
+         3 node(s) didn't match Pod's node affinity/selector.\n"
+    );
+}
+
+#[test]
+fn mismatch_label_keys_select_only_pods_with_another_value() {
+    let labels = json!({"app": "db", "tenant": "x"});
+    let nodes = zoned_nodes(json!({"metadata": {"namespace": "default", "name": "db", "labels": labels}}));
+    let place = |tenant: &str| {
+        let near = term("db", "kubernetes.io/hostname", json!({"mismatchLabelKeys": ["tenant"]}));
+        let pod = labeled("p", json!({"tenant": tenant}), required_affinity("podAffinity", near));
+        schedule_individually(&nodes, &[pod])
+    };
+    assert_eq!(place("y"), "p -> a1\n");
+    assert_eq!(place("x"), "p: 0/4 nodes are available: 4 node(s) didn't match pod affinity rules.\n");
+}
+
+#[test]
 fn preferences_select_among_feasible_nodes() {
     let mut running_pod =
         json!({"metadata": {"namespace": "default", "name": "w", "labels": {"app": "web"}}});

@@ -183,6 +183,24 @@ fn provisioning_needs_the_topology_and_the_capacity() {
 }
 
 #[test]
+fn the_maximum_volume_size_limits_a_claim_despite_free_capacity() {
+    let capacity = |maximum: &str| {
+        json!({"metadata": {"name": "c"}, "storageClassName": "late", "nodeTopology": {},
+            "capacity": "100Gi", "maximumVolumeSize": maximum})
+    };
+    let driver = json!({"metadata": {"name": "csi"}, "spec": {"storageCapacity": true}});
+    let mut scheduler = cluster(class("csi"));
+    scheduler
+        .put("storage.k8s.io/csidrivers", driver)
+        .put("storage.k8s.io/csistoragecapacities", capacity("1Gi"))
+        .put(CLAIMS, claim("data", "2Gi"))
+        .put("pods", user("db", "0", &["data"]));
+    assert_eq!(scheduler.pass(), "db: 0/2 nodes are available: 2 node(s) did not have enough free storage.");
+    scheduler.put("storage.k8s.io/csistoragecapacities", capacity("2Gi"));
+    assert_eq!(scheduler.pass(), r#"db waits on n1, writes ["data"]"#);
+}
+
+#[test]
 fn local_path_needs_an_agent_with_a_folder() {
     let mut scheduler = cluster(class("xebec.io/local-path"));
     scheduler.put(CLAIMS, claim("data", "1Gi")).put("pods", user("db", "0", &["data"]));
