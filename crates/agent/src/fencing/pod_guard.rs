@@ -5,6 +5,7 @@ use std::io;
 
 use futures::future::join_all;
 use jiff::Timestamp;
+use tokio::time::timeout;
 use xebec_api::object::Object;
 
 use super::SelfFencing;
@@ -83,16 +84,27 @@ impl<'a> PodGuard<'a> {
     pub(super) async fn stop_pods(&mut self) -> bool {
         // A start that is under way needs the sandbox, so it fails.
         self.node.permits.send_replace(StartPermit::NONE);
-        let node = self.node;
-        let stops = self.record.pods.iter().cloned().map(|uid| async move {
-            let error = node.stop_pod(&uid).await.err()?;
-            tracing::error!(uid, error, "failed to stop a pod of a StatefulSet");
-            Some(uid)
-        });
-        let remaining = join_all(stops).await;
-        self.record.pods = remaining.into_iter().flatten().collect();
+        // A pod without such volumes may be the CSI plugin that has to unmount them, so it goes last.
+        let (users, others): (Vec<_>, Vec<_>) =
+            self.record.pods.iter().cloned().partition(|uid| self.node.volumes.must_release(uid));
+        for uids in [users, others] {
+            let are_gone = join_all(uids.iter().map(|uid| self.stop_pod(uid))).await;
+            for (uid, _) in uids.iter().zip(&are_gone).filter(|(_, is_gone)| **is_gone) {
+                self.record.pods.remove(uid);
+            }
+            if are_gone.contains(&false) {
+                break;
+            }
+        }
         self.save();
         self.record.pods.is_empty()
+    }
+
+    /// Gives up in time for a renewal, which may still spare the host.
+    async fn stop_pod(&self, uid: &str) -> bool {
+        let stopped = timeout(self.config().lease_length() / 3, self.node.stop_pod(uid)).await;
+        let log = |error: &String| tracing::error!(uid, error, "failed to stop a pod of a StatefulSet");
+        stopped.unwrap_or_else(|_| Err("timed out".to_owned())).inspect_err(log).is_ok()
     }
 
     pub(super) fn disarm(mut self) -> Result<(), AgentError> {

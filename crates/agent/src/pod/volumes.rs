@@ -198,6 +198,11 @@ impl VolumeStore {
         ContainerVolumes { data_dir: &self.data_dir, records: &self.external.records, bound, container }
     }
 
+    /// Whether external volumes of a pod may be mounted.
+    pub(crate) fn must_release(&self, uid: &str) -> bool {
+        !self.external.records.list_pod(uid).is_ok_and(|records| records.is_empty())
+    }
+
     /// Unmounts the external volumes of a pod that has no sandbox. Their data stays.
     ///
     /// # Errors

@@ -108,6 +108,24 @@ async fn agent_that_restarts_without_a_master_keeps_the_lease_and_the_promise() 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_pod_that_may_be_a_csi_plugin_outlives_the_users_of_volumes() {
+    let mut node = FencingNode::start().await;
+    let mut plugin = single_container("app", "Always");
+    plugin["hostname"] = "plugin-0".into();
+    node.cluster.bind("plugin-0", plugin);
+    node.cluster.until_running("plugin-0").await;
+    let uid = node.cluster.pod("db-0").expect("a pod").uid().to_owned();
+    let records = node.cluster.config.data_dir.join("volume-records").join(uid);
+    fs::create_dir_all(&records).expect("a folder");
+    fs::write(records.join("data.json"), "damaged").expect("a file");
+    node.cluster.api.stop().await;
+    assert_eq!(node.running_after(35).await, ["plugin-0", "web"]);
+    fs::remove_dir_all(&records).expect("removed");
+    assert_eq!(node.running_after(10).await, ["web"]);
+    node.cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn watchdog_starves_while_a_volume_cannot_be_released() {
     let mut node = FencingNode::start().await;
     let uid = node.cluster.pod("db-0").expect("a pod").uid().to_owned();

@@ -138,7 +138,7 @@ impl VolumeRecords {
     }
 
     /// The records of a pod, with the names of their volumes.
-    pub(super) fn list_pod(&self, uid: &str) -> Result<Vec<(String, VolumeRecord)>, String> {
+    pub(crate) fn list_pod(&self, uid: &str) -> Result<Vec<(String, VolumeRecord)>, String> {
         let mut records = Vec::new();
         for name in list_folder(&self.root.join(uid))?.iter().filter_map(|file| file.strip_suffix(".json")) {
             records.extend(self.get(uid, name)?.map(|record| (name.to_owned(), record)));
