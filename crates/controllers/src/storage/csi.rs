@@ -11,6 +11,7 @@
 mod attach;
 mod call;
 mod class_parameters;
+mod clone_source;
 mod create;
 mod delete;
 mod expand;
@@ -30,14 +31,15 @@ use super::volume_key;
 use crate::controller::ObjectKey;
 use crate::fields::{attachment, object, volume};
 use crate::plan::Plan;
-use crate::resources::{CSI_DRIVERS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
+use crate::resources::{CSI_DRIVERS, STORAGE_CLASSES, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 
 /// The annotation of a CSIDriver whose controller service the leader calls, with the value `true`.
 const CONTROLLER_CALLS: &str = "xebec.io/controller-calls";
 /// The author of writes and events.
 pub const COMPONENT: &str = "csi-controller";
 /// The resources whose changes [`affected_keys`] must see.
-pub const WATCHED_RESOURCES: [&str; 4] = [CSI_DRIVERS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES];
+pub const WATCHED_RESOURCES: [&str; 5] =
+    [CSI_DRIVERS, STORAGE_CLASSES, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES];
 
 /// Read access to the newest objects. A task reads them again after each wait.
 pub trait CsiView {
@@ -66,6 +68,8 @@ pub fn affected_keys(view: &dyn CsiView, resource: &str, object: &Object) -> Vec
             return [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|all| view.keys(all)).concat();
         }
         VOLUME_ATTACHMENTS => volume_key(attachment::VOLUME_NAME.get(object)),
+        STORAGE_CLASSES => return view.keys(VOLUME_CLAIMS),
+        VOLUME_CLAIMS => clone_source::key(object),
         VOLUMES => Some(claim_key(object)),
         _ => None,
     };
@@ -76,7 +80,9 @@ pub fn affected_keys(view: &dyn CsiView, resource: &str, object: &Object) -> Vec
 pub fn find_work(view: &dyn CsiView, key: &ObjectKey) -> Option<CsiWork> {
     let object = view.find(&key.resource, &key.namespace, &key.name)?;
     match key.resource.as_str() {
-        VOLUME_CLAIMS => create::find_work(view, &object).or_else(|| expand::find_work(view, &object)),
+        VOLUME_CLAIMS => create::find_work(view, &object)
+            .or_else(|| clone_source::find_work(view, &object))
+            .or_else(|| expand::find_work(view, &object)),
         VOLUMES => delete::find_work(view, &object),
         _ => attach::find_work(view, &object),
     }

@@ -16,7 +16,8 @@ use super::class_parameters::{ClassParameters, PROVISIONER_SECRET, VOLUME_SECRET
 use super::secrets::CallSecrets;
 use super::task::{PreparedCall, VolumeOperation};
 use super::{
-    COMPONENT, CsiView, CsiWork, delete, find_again, is_called, placement, update_work, with_finalizer,
+    COMPONENT, CsiView, CsiWork, clone_source, delete, find_again, is_called, placement, update_work,
+    with_finalizer,
 };
 use crate::fields::{claim, object, storage_class, volume};
 use crate::plan::Plan;
@@ -33,8 +34,16 @@ pub(super) fn volume_name(claim: &Object) -> String {
 pub(super) fn find_work(view: &dyn CsiView, claim: &Object) -> Option<CsiWork> {
     match find_class_if_due(view, claim) {
         Some(class) => Some(VolumeOperation::Create { claim: claim.clone(), class }.into_work()),
+        None if waits_for_class(view, claim) => None,
         None => update_work(claim, with_finalizer(claim, FINALIZER, false)),
     }
+}
+
+/// A class is changed by deleting it and creating it again. A call may still be unanswered meanwhile.
+fn waits_for_class(view: &dyn CsiView, claim: &Object) -> bool {
+    claim::VOLUME_NAME.get(claim).is_empty()
+        && !claim.is_terminating()
+        && class_name(claim).is_some_and(|name| view.find(STORAGE_CLASSES, "", name).is_none())
 }
 
 fn find_class_if_due(view: &dyn CsiView, claim: &Object) -> Option<Object> {
@@ -80,6 +89,7 @@ pub(super) fn prepare(
     };
     let secrets = CallSecrets::read(view, parameters.secret(PROVISIONER_SECRET)?.as_ref())?;
     let mut writes = Plan::empty();
+    clone_source::protect(view, claim, &mut writes);
     writes.update(claim, with_finalizer(claim, FINALIZER, true));
     writes.record(
         COMPONENT,
@@ -131,7 +141,8 @@ pub(super) fn source_volume(
         return Err(refuse("is in another namespace: clone a claim of the same namespace"));
     }
     let source = view.find(VOLUME_CLAIMS, claim.namespace(), name).ok_or_else(|| refuse("does not exist"))?;
-    let is_bound = claim::PHASE.get(&source) == "Bound" && !source.is_terminating();
+    let is_kept = !source.is_terminating() || clone_source::is_protected(&source);
+    let is_bound = claim::PHASE.get(&source) == "Bound" && is_kept;
     let volume = view.find(VOLUMES, "", claim::VOLUME_NAME.get(&source)).filter(|_| is_bound);
     let volume = volume.ok_or_else(|| refuse("is not bound, or is being deleted"))?;
     let problems = [

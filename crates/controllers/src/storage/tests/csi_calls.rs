@@ -5,7 +5,7 @@ mod new_volumes;
 
 use super::*;
 use crate::csi::*;
-use crate::resources::VOLUME_ATTACHMENTS;
+use crate::resources::{STORAGE_CLASSES, VOLUME_ATTACHMENTS};
 
 const FULL: DriverCapabilities = DriverCapabilities {
     has_topology: true,

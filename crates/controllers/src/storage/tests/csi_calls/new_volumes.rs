@@ -116,6 +116,35 @@ fn a_clone_is_made_on_the_node_of_its_source() {
 }
 
 #[test]
+fn a_deleted_source_stays_until_its_clone_is_bound() {
+    let (mut cluster, _) = provisioned();
+    let source = json!({"kind": "PersistentVolumeClaim", "name": "data"});
+    put_claim(&mut cluster, "copy", &json!({"storageClassName": "fast", "dataSource": source}));
+    creation(&mut cluster, Err(failure(FailureKind::Uncertain)));
+    cluster.delete(VOLUME_CLAIMS, "default", "data", None);
+    assert_eq!(creation(&mut cluster, Ok(created())).source_volume_id.as_deref(), Some("h"));
+    let copy = stored_claim(&cluster, "copy");
+    let woken = affected_keys(&cluster, VOLUME_CLAIMS, &copy);
+    assert!(woken.contains(&ObjectKey::new(VOLUME_CLAIMS, "default", "data")));
+    next_task(&mut cluster).expect("the source's volume is deleted now");
+    assert_eq!(cluster.get(VOLUME_CLAIMS, "default", "data"), None);
+}
+
+#[test]
+fn an_unanswered_call_is_repeated_when_its_class_returns() {
+    let mut cluster = with_claim(&json!({}), &json!({}));
+    creation(&mut cluster, Err(failure(FailureKind::Uncertain)));
+    let class = cluster.get(STORAGE_CLASSES, "", "fast").expect("the class exists");
+    cluster.delete(STORAGE_CLASSES, "", "fast", None);
+    assert_eq!(next_task(&mut cluster), None);
+    put_storage(&mut cluster, "StorageClass", "fast", &json!({"provisioner": "d.io"}));
+    let woken = affected_keys(&cluster, STORAGE_CLASSES, &class);
+    assert_eq!(woken, [ObjectKey::new(VOLUME_CLAIMS, "default", "data")]);
+    cluster.delete(VOLUME_CLAIMS, "default", "data", None);
+    creation(&mut cluster, Ok(created()));
+}
+
+#[test]
 fn what_cannot_be_honoured_is_refused_before_the_call() {
     let secret = |name: &str, namespace: &str| json!({"csi.storage.k8s.io/secret-name": name, "csi.storage.k8s.io/secret-namespace": namespace});
     let source = |kind: &str| json!({"dataSource": {"kind": kind, "name": "old"}});

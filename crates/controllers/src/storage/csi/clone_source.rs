@@ -1,0 +1,41 @@
+//! Keeps a claim that is being cloned. Its volume must not be deleted while a driver copies it, and a repeated
+//! `CreateVolume` needs it too.
+
+use xebec_api::object::Object;
+
+use super::{CsiView, CsiWork, is_called, update_work, with_finalizer};
+use crate::controller::ObjectKey;
+use crate::fields::{claim, object, volume};
+use crate::plan::Plan;
+use crate::resources::{VOLUME_CLAIMS, VOLUMES};
+
+const FINALIZER: &str = "provisioner.storage.kubernetes.io/cloning-protection";
+
+/// The key of the claim that `clone` names as its source.
+pub(super) fn key(clone: &Object) -> Option<ObjectKey> {
+    (claim::SOURCE_KIND.get(clone) == "PersistentVolumeClaim")
+        .then(|| ObjectKey::new(VOLUME_CLAIMS, clone.namespace(), claim::SOURCE_NAME.get(clone)))
+}
+
+pub(super) fn protect(view: &dyn CsiView, clone: &Object, plan: &mut Plan) {
+    if let Some(source) = key(clone).and_then(|key| view.find(VOLUME_CLAIMS, &key.namespace, &key.name)) {
+        plan.update(&source, with_finalizer(&source, FINALIZER, true));
+    }
+}
+
+pub(super) fn is_protected(source: &Object) -> bool {
+    object::FINALIZERS.contains(source, FINALIZER)
+}
+
+/// Ends the protection once every clone is bound or gone. A driver's sidecars end their own.
+pub(super) fn find_work(view: &dyn CsiView, source: &Object) -> Option<CsiWork> {
+    is_protected(source).then_some(())?;
+    let volume = view.find(VOLUMES, "", claim::VOLUME_NAME.get(source))?;
+    is_called(view, volume::CSI_DRIVER.get(&volume)).then_some(())?;
+    let source_key = Some(ObjectKey::from_object(VOLUME_CLAIMS, source));
+    let neighbors = view.keys(VOLUME_CLAIMS).into_iter().filter(|key| key.namespace == source.namespace());
+    let has_waiting_clone = neighbors
+        .filter_map(|key| view.find(VOLUME_CLAIMS, &key.namespace, &key.name))
+        .any(|clone| key(&clone) == source_key && claim::VOLUME_NAME.get(&clone).is_empty());
+    update_work(source, with_finalizer(source, FINALIZER, has_waiting_clone))
+}
