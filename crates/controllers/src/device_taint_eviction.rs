@@ -43,6 +43,9 @@ impl Controller for DeviceTaintEviction {
             return plan;
         }
         plan.requeue(RECHECK_INTERVAL);
+        if key.resource == RESOURCE_SLICES && is_outdated(view, &source) {
+            return plan;
+        }
         let mut evicted = BTreeMap::new();
         let mut needs_taint_times = false;
         for claim in view.list(RESOURCE_CLAIMS, None) {
@@ -71,6 +74,15 @@ impl Controller for DeviceTaintEviction {
         };
         keys_of(RESOURCE_SLICES).chain(keys_of(DEVICE_TAINT_RULES)).collect()
     }
+}
+
+/// Whether the driver has published a newer generation of the slice's pool. The scheduler reads only that.
+fn is_outdated(view: &dyn ClusterView, slice: &Object) -> bool {
+    view.list(RESOURCE_SLICES, None).iter().any(|other| {
+        device::SLICE_DRIVER.get(other) == device::SLICE_DRIVER.get(slice)
+            && device::SLICE_POOL.get(other) == device::SLICE_POOL.get(slice)
+            && device::SLICE_GENERATION.get(other) > device::SLICE_GENERATION.get(slice)
+    })
 }
 
 /// A `NoExecute` taint and its devices.
@@ -117,7 +129,7 @@ fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a
     limiting
 }
 
-/// `None` means forever. As for nodes, the shortest time of the matching tolerations counts.
+/// `None` means forever. The shortest time of the matching tolerations counts, unless one has no limit.
 fn tolerated_seconds(allocated: &Value, taint: &Value) -> Option<u64> {
     let value = device::VALUE.get(taint).to_owned();
     let taint = Taint { value, ..Taint::new(device::KEY.get(taint), NO_EXECUTE) };
@@ -129,11 +141,9 @@ fn tolerated_seconds(allocated: &Value, taint: &Value) -> Option<u64> {
         seconds: device::TOLERATION_SECONDS.find(toleration),
     };
     let tolerations = device::TOLERATIONS.get(allocated).iter().map(parse);
-    let mut matching = tolerations.filter(|toleration| toleration.tolerates(&taint)).peekable();
-    if matching.peek().is_none() {
-        return Some(0);
-    }
-    matching.filter_map(|it| it.seconds).min().map(|seconds| u64::try_from(seconds).unwrap_or_default())
+    let matching = tolerations.filter(|toleration| toleration.tolerates(&taint));
+    let seconds = matching.map(|toleration| toleration.seconds).min().unwrap_or(Some(0))?;
+    Some(u64::try_from(seconds).unwrap_or_default())
 }
 
 /// The active pods for which a claim is reserved.

@@ -38,7 +38,8 @@ fn a_rule_evicts_the_users_of_the_devices_that_it_selects() {
     let mut cluster = TestCluster::new();
     put_user(&mut cluster, "a", json!([]));
     put_user(&mut cluster, "b", json!([{"key": "cold", "operator": "Exists"}]));
-    put_user(&mut cluster, "c", json!([{"key": "hot", "operator": "Exists"}]));
+    let briefly = json!({"operator": "Exists", "tolerationSeconds": 0});
+    put_user(&mut cluster, "c", json!([briefly, {"key": "hot", "operator": "Exists"}]));
     put_rule(&mut cluster, "mild", json!({}), "NoSchedule");
     put_rule(&mut cluster, "no-selector", Value::Null, NO_EXECUTE);
     put_rule(&mut cluster, "other-pool", json!({"pool": "n2"}), NO_EXECUTE);
@@ -64,4 +65,19 @@ fn a_toleration_lasts_for_its_seconds_from_the_taint() {
     assert_eq!(survivors_after(&mut cluster, 0), ["a", "b", "c"]);
     assert_eq!(survivors_after(&mut cluster, 58), ["a", "b", "c"]);
     assert_eq!(survivors_after(&mut cluster, 2), ["c"]);
+}
+
+#[test]
+fn only_the_newest_generation_of_a_pool_evicts() {
+    let mut cluster = TestCluster::new();
+    for (generation, name) in [(1, "a"), (2, "b")] {
+        put_user(&mut cluster, name, json!([]));
+        let devices = json!([{"name": name, "taints": [{"key": "hot", "effect": NO_EXECUTE}]}]);
+        let pool = json!({"name": "n1", "generation": generation});
+        cluster.put(
+            json!({"apiVersion": "resource.k8s.io/v1", "kind": "ResourceSlice", "metadata": {"name": name},
+            "spec": {"driver": "gpu", "pool": pool, "nodeName": "n1", "devices": devices}}),
+        );
+    }
+    assert_eq!(survivors_after(&mut cluster, 0), ["a"]);
 }

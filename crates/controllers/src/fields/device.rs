@@ -8,6 +8,7 @@ fields! {
     Object ["resource.v1.ResourceSlice"] {
         SLICE_DRIVER: Text = spec.driver;
         SLICE_POOL: Text = spec.pool.name;
+        SLICE_GENERATION: Integer = spec.pool.generation;
         SLICE_DEVICES: List = spec.devices;
     }
 
