@@ -51,8 +51,7 @@ impl Controller for DaemonSet {
             }
             (DAEMON_SETS, _) => set_keys(namespace, object.name(), view.names(NODES)),
             (CONTROLLER_REVISIONS, Some(set)) => set_keys(namespace, set, view.names(NODES)),
-            (PODS, Some(set)) => set_keys(namespace, set, target_node(object)),
-            (PODS, None) => keys_for_other_pod(view, object),
+            (PODS, _) => keys_for_pod(view, object, owner),
             (CONTROLLER_REVISIONS, None) => owner_keys(view, object, "DaemonSet", DAEMON_SETS),
             (NODES, _) => keys_for_node(view, object),
             _ => Vec::new(),
@@ -85,16 +84,16 @@ fn set_keys(namespace: &str, set: &str, nodes: impl IntoIterator<Item = String>)
     on_nodes.chain([ObjectKey::new(DAEMON_SETS, namespace, set)]).collect()
 }
 
-/// The keys of the sets that could adopt a pod, or else of the set that a user has just taken it from.
-fn keys_for_other_pod(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
-    let adopters = owner_keys(view, pod, "DaemonSet", DAEMON_SETS);
+/// The keys of a pod's set or of those that could adopt it, and of the set that a user has just taken it from.
+fn keys_for_pod(view: &dyn ClusterView, pod: &Object, owner: Option<&str>) -> Vec<ObjectKey> {
+    let keys_of = |set: &str| set_keys(pod.namespace(), set, target_node(pod));
+    let mut keys = owner.map_or_else(|| owner_keys(view, pod, "DaemonSet", DAEMON_SETS), keys_of);
     // Every pod that a set has created has a node affinity.
-    if !adopters.is_empty() || pod::REQUIRED_NODE_AFFINITY.get(pod).is_none() {
-        return adopters;
-    }
-    let previous = view.previous(PODS, pod.namespace(), pod.name());
+    let previous =
+        pod::REQUIRED_NODE_AFFINITY.get(pod).and_then(|_| view.previous(PODS, pod.namespace(), pod.name()));
     let former_set = previous.as_ref().and_then(|previous| controller_name(previous, "DaemonSet"));
-    former_set.map(|set| set_keys(pod.namespace(), set, target_node(pod))).unwrap_or_default()
+    keys.extend(former_set.filter(|set| Some(*set) != owner).into_iter().flat_map(keys_of));
+    keys
 }
 
 /// The keys of the sets whose placement on a node has changed.
