@@ -117,6 +117,34 @@ fn validate_mounts(container: &FieldRef<'_>, volumes: &BTreeSet<&str>, errors: &
             errors.push(expression.invalid("subPathExpr and subPath are mutually exclusive"));
         }
         validate_sub_path(&expression, errors);
+        validate_mount_options(container, &mount, errors);
+    }
+}
+
+fn validate_mount_options(container: &FieldRef<'_>, mount: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    let propagation = mount.key("mountPropagation");
+    propagation.validate_one_of(&["Bidirectional", "HostToContainer", "None"], errors);
+    if propagation.text() == "Bidirectional" && !container.key("securityContext").key("privileged").is_true()
+    {
+        errors.push(
+            propagation
+                .forbidden("Bidirectional mount propagation is available only to privileged containers"),
+        );
+    }
+    let recursive = mount.key("recursiveReadOnly");
+    recursive.validate_one_of(&["Disabled", "Enabled", "IfPossible"], errors);
+    if matches!(recursive.text(), "Enabled" | "IfPossible") {
+        if !mount.key("readOnly").is_true() {
+            errors.push(recursive.forbidden("may only be specified when readOnly is true"));
+        }
+        if !matches!(propagation.text(), "" | "None") {
+            errors.push(
+                recursive.forbidden("may only be specified when mountPropagation is None or not specified"),
+            );
+        }
+    }
+    for option in mount.items("bindMountOptions") {
+        option.require_one_of(&["nodev", "noexec", "nosuid"], errors);
     }
 }
 

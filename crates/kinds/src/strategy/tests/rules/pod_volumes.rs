@@ -70,3 +70,22 @@ fn trust_bundles_and_certificates_are_checked() {
         sources[5].podCertificate.certificateChainPath: Invalid value: "e": conflicting duplicate paths
     "#]].assert_eq(&create_errors(&pod).replace("spec.volumes[0].projected.", ""));
 }
+
+#[test]
+fn options_of_a_mount_must_be_able_to_take_effect() {
+    let both_ways = json!({"name": "v", "mountPath": "/a", "mountPropagation": "Bidirectional"});
+    let pod = pod(json!({"volumes": [{"name": "v", "emptyDir": {}}], "containers": [
+        {"name": "a", "image": "b", "securityContext": {"privileged": true}, "volumeMounts": [both_ways,
+            {"name": "v", "mountPath": "/b", "readOnly": true, "recursiveReadOnly": "Enabled", "bindMountOptions": ["noexec"]}]},
+        {"name": "b", "image": "b", "volumeMounts": [both_ways,
+            {"name": "v", "mountPath": "/b", "recursiveReadOnly": "IfPossible", "mountPropagation": "HostToContainer"},
+            {"name": "v", "mountPath": "/c", "recursiveReadOnly": "enabled", "mountPropagation": "rshared", "bindMountOptions": ["ro"]}]}]}));
+    expect![[r#"
+        spec.containers[1].volumeMounts[0].mountPropagation: Forbidden: Bidirectional mount propagation is available only to privileged containers
+        spec.containers[1].volumeMounts[1].recursiveReadOnly: Forbidden: may only be specified when readOnly is true
+        spec.containers[1].volumeMounts[1].recursiveReadOnly: Forbidden: may only be specified when mountPropagation is None or not specified
+        spec.containers[1].volumeMounts[2].mountPropagation: Unsupported value: "rshared": supported values: "Bidirectional", "HostToContainer", "None"
+        spec.containers[1].volumeMounts[2].recursiveReadOnly: Unsupported value: "enabled": supported values: "Disabled", "Enabled", "IfPossible"
+        spec.containers[1].volumeMounts[2].bindMountOptions[0]: Unsupported value: "ro": supported values: "nodev", "noexec", "nosuid"
+    "#]].assert_eq(&create_errors(&pod));
+}
