@@ -123,6 +123,7 @@ fn body(row: &Resource) -> Value {
         "PriorityLevelConfiguration" => {
             json!({"spec": {"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}}})
         }
+        "ControllerRevision" => json!({"data": {"a": 1}, "revision": 1}),
         "PriorityClass" => json!({"value": 7}),
         "CertificateSigningRequest" => {
             json!({"spec": {"request": super::signing_requests::encoded_request("dev"), "usages": ["client auth"],

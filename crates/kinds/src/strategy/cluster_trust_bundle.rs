@@ -35,7 +35,7 @@ impl Strategy for ClusterTrustBundle {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![super::columns_only::cell(object, &["spec", "signerName"])]
+        vec![super::cell_format::cell(object, &["spec", "signerName"])]
     }
 }
 

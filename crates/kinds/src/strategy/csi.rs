@@ -8,7 +8,7 @@ use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_api::storage::ATTRIBUTES_CLASS_PROTECTION;
 
-use super::columns_only::cell;
+use super::cell_format::cell;
 use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
 use super::persistent_volume::add_finalizer;
 use super::pod_template::validate_label_selector;

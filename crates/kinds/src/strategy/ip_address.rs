@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use xebec_api::object::Object;
 
-use super::columns_only::cell;
+use super::cell_format::cell;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of IPAddresses.

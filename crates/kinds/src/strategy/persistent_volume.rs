@@ -6,7 +6,7 @@ use xebec_api::name::{self, RuleResult};
 use xebec_api::object::{Object, list};
 use xebec_api::storage::{VOLUME_PROTECTION, class_name};
 
-use super::columns_only::cell;
+use super::cell_format::cell;
 use super::csi::driver_name;
 use super::defaults::{set_default, spec};
 use super::persistent_volume_claim::validate_access_modes;

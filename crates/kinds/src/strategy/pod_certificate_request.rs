@@ -6,8 +6,8 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 
+use super::cell_format::cell;
 use super::cluster_trust_bundle::qualified_signer;
-use super::columns_only::cell;
 use super::defaults::{set_default, set_empty_status, spec};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 
-use super::columns_only::cell;
+use super::cell_format::cell;
 use super::defaults::{items_mut, map_mut, set_default, set_empty_status, spec};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};

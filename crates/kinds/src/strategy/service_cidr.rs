@@ -5,7 +5,7 @@ use xebec_api::error::FieldError;
 use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 
-use super::columns_only::cell;
+use super::cell_format::cell;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 

@@ -73,3 +73,23 @@ fn replication_controllers() {
     "#]]
     .assert_eq(&create_errors(&controller));
 }
+
+#[test]
+fn the_handler_of_a_class_and_the_data_of_a_revision_are_required_and_fixed() {
+    let class = |rest| super::manifest("node.k8s.io/v1", "RuntimeClass", rest);
+    let revision = |rest| super::manifest("apps/v1", "ControllerRevision", rest);
+    let errors = [
+        create_errors(&class(json!({}))),
+        update_errors(&class(json!({"handler": "a"})), &class(json!({"handler": "b"}))),
+        create_errors(&revision(json!({"revision": -1}))),
+        update_errors(&revision(json!({"data": {"a": 1}})), &revision(json!({"data": {"a": 2}}))),
+    ];
+    expect![[r#"
+        handler: Required value
+        handler: Invalid value: "a": field is immutable
+        data: Required value
+        revision: Invalid value: -1: must be greater than or equal to 0
+        data: Invalid value: {"a":1}: field is immutable
+    "#]]
+    .assert_eq(&errors.concat());
+}

@@ -1,0 +1,19 @@
+//! Leases.
+
+use xebec_api::object::Object;
+
+use super::cell_format::cell;
+use crate::resource::{Column, Strategy};
+
+/// The strategy of Leases.
+pub(crate) struct Lease;
+
+impl Strategy for Lease {
+    fn columns(&self) -> &'static [Column] {
+        const { &[Column::new("HOLDER")] }
+    }
+
+    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+        vec![cell(object, &["spec", "holderIdentity"])]
+    }
+}
