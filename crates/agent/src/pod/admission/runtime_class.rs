@@ -19,13 +19,11 @@ pub(crate) async fn check(client: &Client, pod: &Pod) -> Result<(), String> {
     let resource = resource_table::find("node.k8s.io", "runtimeclasses").expect("a built-in kind");
     let found = client.find(resource, "", name).await;
     let found = found.map_err(|error| format!("reading RuntimeClass {name:?}: {}", error.message))?;
-    let class = found.ok_or_else(|| {
-        format!("RuntimeClass {name:?} does not exist: create it, or remove spec.runtimeClassName")
-    })?;
+    let class = found.ok_or_else(|| format!("RuntimeClass {name:?} does not exist: create it"))?;
     match class.text(&["handler"]) {
         RUNTIME_HANDLER => Ok(()),
         handler => Err(format!(
-            "RuntimeClass {name:?} has the handler {handler:?}, but this node has only {RUNTIME_HANDLER:?}: remove spec.runtimeClassName"
+            "RuntimeClass {name:?} has the handler {handler:?}, but this node has only {RUNTIME_HANDLER:?}: create the pod without spec.runtimeClassName"
         )),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 use xebec_client::Cache;
 use xebec_runtime::Runtime;
 
@@ -31,6 +31,10 @@ async fn collect(runtime: &dyn Runtime, pods: &Cache) {
 
 fn image_names(pod: &Object) -> impl Iterator<Item = String> {
     let lists = ["initContainers", "containers", "ephemeralContainers"].into_iter();
-    let containers = lists.filter_map(|list| pod.get(&["spec", list])?.as_array()).flatten();
-    containers.filter_map(|container| container["image"].as_str().map(str::to_owned))
+    let containers = lists.filter_map(|field| pod.get(&["spec", field])?.as_array()).flatten();
+    let volumes = list(pod, &["spec", "volumes"]).map(|volume| &volume["image"]["reference"]);
+    containers
+        .map(|container| &container["image"])
+        .chain(volumes)
+        .filter_map(|name| name.as_str().map(str::to_owned))
 }
