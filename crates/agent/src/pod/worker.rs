@@ -95,6 +95,8 @@ pub(crate) struct PodWorker {
     volumes_removed: bool,
     /// Node pressure was checked for this pod.
     admission_checked: bool,
+    /// No scheduler has checked that the pod fits, and this node has not yet.
+    awaits_room: bool,
     /// The node's address was checked for this pod.
     address_checked: bool,
     /// Keeps the pod's volumes up to date.
@@ -180,7 +182,7 @@ impl PodWorker {
             self.replace_outdated_runs(bound, sandbox.as_ref());
             self.resize(bound, sandbox.as_ref()).await;
             let now = self.clock.now();
-            self.reject_under_pressure(bound, sandbox.as_ref());
+            self.begin_admission(bound, sandbox.as_ref());
             self.enforce_deadline(bound, now);
             self.cancel_obsolete_pulls(bound);
             self.remove_finished_volumes(bound, sandbox.as_ref());

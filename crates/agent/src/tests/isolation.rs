@@ -109,8 +109,8 @@ async fn pod_waits_for_its_runtime_handler_and_namespaces() {
     let mut events: Vec<&str> = events.iter().filter_map(|event| Some(event.split_once(' ')?.1)).collect();
     events.sort_unstable();
     expect![[r#"
-        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "later" does not exist: create it, or remove spec.runtimeClassName
-        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "sandboxed" has the handler "runsc", but this node has only "runc": remove spec.runtimeClassName
+        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "later" does not exist: create it
+        Warning FailedCreatePodSandBox Failed to create pod sandbox: RuntimeClass "sandboxed" has the handler "runsc", but this node has only "runc": create the pod without spec.runtimeClassName
         Warning FailedCreatePodSandBox Failed to create pod sandbox: spec.hostUsers is false, but spec.hostPID is true: remove one of the two"#]].assert_eq(&events.join("\n"));
     assert!(uids.iter().all(|uid| cluster.runtime.sandbox_spec(uid).is_none()));
     assert_eq!(cluster.container("users")["state"]["waiting"]["reason"], "ContainerCreating");

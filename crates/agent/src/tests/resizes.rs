@@ -153,6 +153,25 @@ async fn resize_waits_for_room_on_the_node() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn pod_that_bypasses_the_scheduler_needs_room() {
+    let (cluster, _) = cluster_with_pod(sized_pod(size("200m", "64Mi"))).await;
+    let node = CapacityReader::new(&cluster.config, &HostMonitor::new(Default::default)).allocatable();
+    let rest = sized_pod(size(&format!("{}m", node.cpu_millis - 200), "64Mi"));
+    cluster.bind_without_scheduler("huge", sized_pod(size("1m", "1Ei")));
+    cluster.until("a rejection", |cluster| cluster.status("huge")["reason"] == "OutOfmemory").await;
+    cluster.bind_without_scheduler("b", rest.clone());
+    cluster.bind_without_scheduler("c", rest);
+    let outcomes = |cluster: &TestCluster| {
+        let mut phases = ["b", "c"].map(|name| cluster.status(name)["phase"].to_string());
+        phases.sort();
+        phases.concat()
+    };
+    cluster.until("one of two runs", |cluster| outcomes(cluster) == r#""Failed""Running""#).await;
+    assert!(["b", "c"].iter().any(|name| cluster.status(name)["reason"] == "OutOfcpu"));
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn resize_while_the_agent_is_down_takes_effect() {
     let (mut cluster, uid) = cluster_with_pod(sized_pod(size("200m", "64Mi"))).await;
     cluster.restart().await;

@@ -173,13 +173,22 @@ impl TestCluster {
     }
 
     /// Binds a pod to this node, as the API would store it. Returns its UID.
-    pub(super) fn bind(&self, name: &str, mut spec: Value) -> String {
+    pub(super) fn bind(&self, name: &str, spec: Value) -> String {
+        self.put_pod(name, spec, json!([{"type": "PodScheduled", "status": "True"}]))
+    }
+
+    /// Like [`TestCluster::bind`], for a pod that names the node itself.
+    pub(super) fn bind_without_scheduler(&self, name: &str, spec: Value) -> String {
+        self.put_pod(name, spec, json!([]))
+    }
+
+    fn put_pod(&self, name: &str, mut spec: Value, conditions: Value) -> String {
         spec["nodeName"] = "n1".into();
         spec["automountServiceAccountToken"] =
             spec["automountServiceAccountToken"].as_bool().unwrap_or(false).into();
         self.put(json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default"},
-            "spec": spec, "status": {"phase": "Pending", "qosClass": "BestEffort"},
+            "spec": spec, "status": {"phase": "Pending", "qosClass": "BestEffort", "conditions": conditions},
         }))
     }
 

@@ -1,15 +1,16 @@
 //! Grants new sizes to the pods of this node, one at a time, so that their requests never exceed what the node
-//! can allocate. The scheduler does the same for new pods.
+//! can allocate. The scheduler does the same for new pods, except for those that name their node themselves.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use xebec_api::object::Object;
-use xebec_api::pod::{is_terminal, requests};
+use xebec_api::pod::{condition, is_terminal, requests};
 use xebec_client::Cache;
 
 use super::totals::SizeAmounts;
 use crate::node::capacity::CapacityReader;
+use crate::pod::admission::isolation::PodRejection;
 
 /// Why the node does not grant a size.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +39,7 @@ impl ResizeRefusal {
 pub(crate) struct ResizeAllocator {
     pods: Arc<Cache>,
     capacity: CapacityReader,
-    /// The requests of resized pods by UID. Their status shows a grant only later.
+    /// The requests of resized and admitted pods by UID. Their status shows a grant only later.
     grants: Mutex<BTreeMap<String, SizeAmounts>>,
 }
 
@@ -52,21 +53,51 @@ impl ResizeAllocator {
     /// # Errors
     /// The node has no room for a request that grows.
     pub(crate) fn allocate(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
-        let node = self.capacity.allocatable();
-        let node = SizeAmounts { cpu_millis: node.cpu_millis.into(), memory_bytes: node.memory_bytes.into() };
         let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut others = self.pods.list();
-        others.retain(|pod| pod.uid() != desired.uid() && !is_terminal(pod));
-        let is_present = |uid: &str| uid == desired.uid() || others.iter().any(|pod| pod.uid() == uid);
-        grants.retain(|uid, _| is_present(uid));
-        let held =
-            others.iter().map(|pod| grants.get(pod.uid()).copied().unwrap_or_else(|| reported_requests(pod)));
-        let used = held.fold(SizeAmounts::default(), |sum, held| sum.combine(held, i128::saturating_add));
-        let wanted = requests(desired).into();
-        check_room(requests(allocated).into(), wanted, used, node)?;
+        let (wanted, used) = (requests(desired).into(), self.used_by_others(&mut grants, desired.uid()));
+        check_room(requests(allocated).into(), wanted, used, self.allocatable())?;
         grants.insert(desired.uid().to_owned(), wanted);
         Ok(())
     }
+
+    /// Grants its requests to a pod that no scheduler has placed, or says why not.
+    pub(crate) fn admit(&self, pod: &Object) -> Option<PodRejection> {
+        let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
+        let wanted: SizeAmounts = requests(pod).into();
+        let all = [wanted, self.used_by_others(&mut grants, pod.uid()), self.allocatable()];
+        let resources = [
+            ("OutOfcpu", "cpu", all.map(|it| it.cpu_millis)),
+            ("OutOfmemory", "memory", all.map(|it| it.memory_bytes)),
+        ];
+        for (reason, name, [wanted, used, node]) in resources {
+            if wanted > 0 && wanted > node - used {
+                return Some(PodRejection { reason, message: shortage_message(name, wanted, used, node) });
+            }
+        }
+        grants.insert(pod.uid().to_owned(), wanted);
+        None
+    }
+
+    fn allocatable(&self) -> SizeAmounts {
+        let node = self.capacity.allocatable();
+        SizeAmounts { cpu_millis: node.cpu_millis.into(), memory_bytes: node.memory_bytes.into() }
+    }
+
+    /// Also drops the grants of pods that have ended.
+    fn used_by_others(&self, grants: &mut BTreeMap<String, SizeAmounts>, own_uid: &str) -> SizeAmounts {
+        let mut others = self.pods.list();
+        others.retain(|pod| pod.uid() != own_uid && !is_terminal(pod));
+        grants.retain(|uid, _| uid == own_uid || others.iter().any(|pod| pod.uid() == uid));
+        let held = others.iter().filter_map(|pod| {
+            grants.get(pod.uid()).copied().or_else(|| is_placed(pod).then(|| reported_requests(pod)))
+        });
+        held.fold(SizeAmounts::default(), |sum, held| sum.combine(held, i128::saturating_add))
+    }
+}
+
+/// Whether a scheduler has placed the pod, or this node has reported on it.
+pub(crate) fn is_placed(pod: &Object) -> bool {
+    condition(pod, "PodScheduled").is_some()
 }
 
 fn reported_requests(pod: &Object) -> SizeAmounts {
@@ -93,9 +124,13 @@ fn check_room(
         return Err(ResizeRefusal::Infeasible(message));
     }
     match growing.iter().find(|(_, [_, wanted, used, node])| *wanted > node - used) {
-        Some((name, [_, wanted, used, node])) => Err(ResizeRefusal::Deferred(format!(
-            "Node didn't have enough resource: {name}, requested: {wanted}, used: {used}, capacity: {node}"
-        ))),
+        Some((name, [_, wanted, used, node])) => {
+            Err(ResizeRefusal::Deferred(shortage_message(name, *wanted, *used, *node)))
+        }
         None => Ok(()),
     }
+}
+
+fn shortage_message(name: &str, wanted: i128, used: i128, node: i128) -> String {
+    format!("Node didn't have enough resource: {name}, requested: {wanted}, used: {used}, capacity: {node}")
 }

@@ -103,12 +103,13 @@ impl PodWorker {
         Ok(false)
     }
 
-    /// Creates the sandbox, unless this node cannot give the pod the isolation or the ports that it requests.
+    /// Creates the sandbox, unless this node cannot give the pod the isolation, the ports or the room that it requests.
     async fn run_sandbox(&mut self, bound: &BoundPod) -> Result<(), RuntimeError> {
         let rejection = self
             .sandbox_specs
             .find_rejection(&bound.pod)
-            .or_else(|| host_ports::find_conflict(&bound.object, &self.pods));
+            .or_else(|| host_ports::find_conflict(&bound.object, &self.pods))
+            .or_else(|| self.awaits_room.then(|| self.allocator.admit(&bound.object))?);
         if let Some(PodRejection { reason, message }) = rejection {
             if isolation::must_delay_rejection(&bound.pod, self.clock.now()) {
                 return Err(RuntimeError::Invalid(message));
@@ -116,6 +117,7 @@ impl PodWorker {
             self.reject(bound, reason, message);
             return Ok(());
         }
+        self.awaits_room = false;
         isolation::check_user_namespace(&bound.pod).map_err(RuntimeError::Invalid)?;
         runtime_class::check(&self.client, &bound.pod).await.map_err(RuntimeError::Invalid)?;
         let prepared = self.volumes.prepare_sandbox(bound);

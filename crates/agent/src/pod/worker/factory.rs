@@ -93,6 +93,7 @@ impl WorkerFactory {
             pre_stops: BTreeMap::new(),
             volumes_removed: false,
             admission_checked: false,
+            awaits_room: false,
             address_checked: false,
             refresher: tokio::spawn(self.volumes.clone().keep_updated(desired, messages.clone())),
             messages,

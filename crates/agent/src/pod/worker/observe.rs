@@ -13,7 +13,8 @@ use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_i
 use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
 use crate::pod::machine::restart_policy::restarts_on_failure;
 use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_restart_policy};
-use crate::pod::priority::drain_stage;
+use crate::pod::priority::{drain_stage, is_critical};
+use crate::pod::resize::allocator::is_placed;
 use crate::pod::static_pods::is_static_uid;
 use crate::pod::{machine, probe, termination_message};
 
@@ -191,9 +192,9 @@ impl PodWorker {
         self.history.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
     }
 
-    /// Rejects a new pod while the node is under pressure. Checked once: a pod that was admitted, also by an
-    /// earlier agent, stays until it is evicted.
-    pub(super) fn reject_under_pressure(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
+    /// Rejects a new pod while the node is under pressure, and notes whether it needs room. Checked once: a pod
+    /// that was admitted, also by an earlier agent, stays until it is evicted.
+    pub(super) fn begin_admission(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         if std::mem::replace(&mut self.admission_checked, true) {
             return;
         }
@@ -202,6 +203,7 @@ impl PodWorker {
         if was_admitted || sandbox.is_some() || has_final_phase(&bound.pod) {
             return;
         }
+        self.awaits_room = !is_placed(&bound.object) && !is_critical(&bound.object);
         let pressure = *self.pressure.borrow();
         let Some(cause) = pressure_rejection(&bound.object, pressure) else { return };
         self.reject(bound, "Evicted", cause);

@@ -3,7 +3,7 @@
 use expect_test::expect;
 use serde_json::json;
 
-use super::super::create_errors;
+use super::super::{create_errors, update_errors};
 use super::manifest;
 
 #[test]
@@ -76,8 +76,8 @@ fn replication_controllers() {
 
 #[test]
 fn the_handler_of_a_class_and_the_data_of_a_revision_are_required_and_fixed() {
-    let class = |rest| super::manifest("node.k8s.io/v1", "RuntimeClass", rest);
-    let revision = |rest| super::manifest("apps/v1", "ControllerRevision", rest);
+    let class = |rest| manifest("node.k8s.io/v1", "RuntimeClass", rest);
+    let revision = |rest| manifest("apps/v1", "ControllerRevision", rest);
     let errors = [
         create_errors(&class(json!({}))),
         update_errors(&class(json!({"handler": "a"})), &class(json!({"handler": "b"}))),
