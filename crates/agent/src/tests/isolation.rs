@@ -215,6 +215,9 @@ async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
     let mounts = cluster.runtime.container_spec(&uid, "web.0").expect("the runtime has the spec").mounts;
     let protected: Vec<bool> = mounts.iter().map(|mount| mount.recursive_read_only).collect();
     assert_eq!(protected, [false, true, false]);
+    let reported =
+        [0, 1, 2].map(|index| cluster.container("a")["volumeMounts"][index]["recursiveReadOnly"].clone());
+    assert_eq!(reported, ["Disabled", "Enabled", "Disabled"]);
     cluster.stop().await;
 }
 

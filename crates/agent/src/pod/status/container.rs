@@ -1,6 +1,6 @@
 //! Builds the status of one container: its state, its last state and its readiness.
 
-use k8s_openapi::api::core::v1::{Container, ContainerStatus};
+use k8s_openapi::api::core::v1::{Container, ContainerStatus, VolumeMount};
 use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
 use xebec_runtime::{ContainerPhase, ContainerState};
@@ -134,8 +134,22 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
     {
         status["stopSignal"] = signal.into();
     }
+    if let Some(mounts) = container.volume_mounts.as_ref().filter(|mounts| !mounts.is_empty()) {
+        status["volumeMounts"] = mounts.iter().map(mount_status).collect();
+    }
     if let Some(last) = last_terminated_state(input, container, run, failed, has_ended) {
         status["lastState"] = json!({"terminated": last});
+    }
+    status
+}
+
+/// `IfPossible` is always possible: a container does not start without it.
+fn mount_status(mount: &VolumeMount) -> Value {
+    let mut status = json!({"name": mount.name, "mountPath": mount.mount_path});
+    if mount.read_only == Some(true) {
+        let is_recursive = matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"));
+        status["readOnly"] = true.into();
+        status["recursiveReadOnly"] = if is_recursive { "Enabled" } else { "Disabled" }.into();
     }
     status
 }
