@@ -1,5 +1,5 @@
 //! The fields of pods and pod templates. A node honors a field, or refuses the pod and says why. The
-//! fields of features that Kubernetes has turned off by default are dropped.
+//! fields of features that Kubernetes has turned off by default are dropped. Those for Windows do not apply.
 
 use super::ReportedValues::{AllBut, NonZero};
 use super::storage_fields::{DRIVER_VOLUMES, REMOVED_VOLUMES};
