@@ -18,6 +18,7 @@ HOST_CASES=(
     removal_keeps_only_the_data
     purge_leaves_nothing
     archive_upgrades_the_released_binary
+    stored_workloads_come_to_life
     archive_purge_leaves_nothing
 )
 
@@ -193,6 +194,28 @@ purge_leaves_nothing() {
     done
 }
 
+# The release stores these without acting on them.
+stored_workloads() {
+    local container='name: app, image: nginx, imagePullPolicy: Never'
+    local job="{template: {spec: {restartPolicy: Never, containers: [{$container, command: [sh, -c, exit]}]}}}"
+    cat <<EOF
+{apiVersion: batch/v1, kind: Job, metadata: {name: once}, spec: $job}
+---
+{apiVersion: batch/v1, kind: CronJob, metadata: {name: often}, spec: {schedule: "* * * * *", jobTemplate: {spec: $job}}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec: {containers: [{$container, command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}]}
+  volumeClaimTemplates:
+  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+EOF
+}
+
 archive_upgrades_the_released_binary() {
     zstd -dc "$SHARED/released/2ec7fc9-xebec.zst" | on 2 install /dev/stdin /usr/local/bin/xebec
     on 2 install -D /dev/stdin images/nginx.tar <"$WORK/nginx.tar"
@@ -202,12 +225,19 @@ archive_upgrades_the_released_binary() {
     await "the release answers" on 2 "$old_xctl create deployment nginx --image=nginx"
     await "its pod runs" on 2 "$old_xctl rollout status deployment/nginx"
     before=$(web_server_pids 2)
+    stored_workloads | on 2 "$old_xctl apply -f -"
 
     on 2 'rm /etc/systemd/system/xebec.service; archive/install.sh; systemctl enable xebec'
     on 2 xctl expose deployment nginx --port=80 --type=LoadBalancer
     await "port 80 answers" serves_port_80 2
     await "the old pod reaches its Service" on 2 xctl exec deployment/nginx -- wget -qO- nginx
     [ "$(web_server_pids 2)" = "$before" ] || die "the container was restarted"
+}
+
+stored_workloads_come_to_life() {
+    await "the Job completes" on 2 "xctl get job once -o json | jq -e '.status.succeeded == 1'"
+    await "the StatefulSet has its volume" on 2 xctl exec db-0 -- mkdir -p /data/folder
+    await "the CronJob runs" on 2 "xctl get cronjob often -o json | jq -e .status.lastSuccessfulTime"
 }
 
 archive_purge_leaves_nothing() {
