@@ -15,15 +15,15 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Error};
 use tower::service_fn;
 
-use crate::failover::silence::{SilenceGuard, SilenceLimit};
+use crate::failover::silence::{SilenceGuard, SilenceLimit, TICK};
 use crate::server::Server;
 
 /// How long to wait for a TCP connection. The kernel retransmits a SYN after a second, so that one lost
 /// packet does no harm.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
-/// How long the master's kernel may take to acknowledge data. It does so even if the master is overloaded.
+/// How long the master's kernel may take to acknowledge data. It does so even if the master is overloaded,
+/// until the master's receive buffer is full.
 const ACKNOWLEDGE_TIMEOUT_MS: u32 = 2000;
-const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// Longer than any [`SilenceLimit`], which decides instead.
 const PING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Flow control windows of a stream and of a connection.
@@ -52,7 +52,7 @@ fn endpoint(server: &Server) -> Result<Endpoint, Error> {
     Ok(Endpoint::from_shared(address)?
         .origin(origin)
         .user_agent(concat!("xebec/", env!("CARGO_PKG_VERSION")))?
-        .http2_keep_alive_interval(PING_INTERVAL)
+        .http2_keep_alive_interval(TICK)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW)
@@ -64,14 +64,14 @@ async fn connect_stream(
     tls: Arc<ClientConfig>,
     limit: Arc<SilenceLimit>,
 ) -> io::Result<TokioIo<Box<dyn ByteStream>>> {
-    let tcp = SilenceGuard::new(connect_tcp(&server).await?, limit);
+    let tcp = connect_tcp(&server).await?;
     if server.is_plain() {
-        return Ok(TokioIo::new(Box::new(tcp)));
+        return Ok(TokioIo::new(Box::new(SilenceGuard::new(tcp, limit))));
     }
     let name = ServerName::try_from(server.host().to_owned())
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    let tls = TlsConnector::from(tls).connect(name, tcp).await?;
-    Ok(TokioIo::new(Box::new(tls)))
+    let tls = limit.wait_for(TlsConnector::from(tls).connect(name, tcp)).await?;
+    Ok(TokioIo::new(Box::new(SilenceGuard::new(tls, limit))))
 }
 
 async fn connect_tcp(server: &Server) -> io::Result<TcpStream> {

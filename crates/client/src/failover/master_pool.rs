@@ -144,8 +144,12 @@ impl MasterConnection {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use futures::future::join_all;
+    use tokio::io::AsyncReadExt as _;
     use tokio::net::TcpListener;
+    use tokio::time::timeout;
 
     use super::*;
     use crate::{Identity, Trust};
@@ -161,5 +165,19 @@ mod tests {
         assert!(channels.iter().all(Result::is_ok));
         let listener = listener.into_std().expect("a socket");
         assert_eq!(std::iter::from_fn(|| listener.accept().ok()).count(), 1);
+    }
+
+    #[tokio::test]
+    async fn a_master_that_answers_no_ping_loses_its_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let address = format!("http://{}", listener.local_addr().expect("an address"));
+        let server: Server = address.parse().expect("a server");
+        let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
+        let pool = MasterPool::new(vec![server.clone()], &anonymous).expect("a pool");
+        let _channel = pool.channel(&server).await.expect("the kernel accepts");
+        let (mut socket, _) = listener.accept().await.expect("a connection");
+        // Well before hyper's own timeout.
+        let closed = timeout(Duration::from_secs(30), socket.read_to_end(&mut Vec::new())).await.map(drop);
+        closed.expect("the client hangs up");
     }
 }
