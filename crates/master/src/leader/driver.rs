@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::fencing::renews_lease;
 use xebec_api::object::Object;
 use xebec_api::pod::condition;
 use xebec_controllers::{ClusterView as _, Controller, MetricMeasurement, ObjectKey, Plan};
@@ -105,12 +106,14 @@ impl ControllerDriver {
         }
     }
 
-    /// Queues the keys of a node whose heartbeats have resumed. For a node that is still ready nothing has
+    /// Queues the keys of a node whose heartbeats have resumed. For a node that is not marked as lost nothing has
     /// changed, and after a stall of this master that is every node.
     fn add_returned_node(&mut self, name: &str) {
         let is_ready =
             |node: &Object| condition(node, "Ready").is_some_and(|ready| ready["status"] == "True");
-        if let Some(node) = self.view.get("nodes", "", name).filter(|node| !is_ready(node)) {
+        if let Some(node) =
+            self.view.get("nodes", "", name).filter(|node| !is_ready(node) || !renews_lease(node))
+        {
             self.add("nodes", &node);
         }
     }
