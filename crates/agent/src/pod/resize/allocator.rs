@@ -71,6 +71,8 @@ impl ResizeAllocator {
         ];
         for (reason, name, [wanted, used, node]) in resources {
             if wanted > 0 && wanted > node - used {
+                // It holds nothing while it waits for its rejection.
+                grants.insert(pod.uid().to_owned(), SizeAmounts::default());
                 return Some(PodRejection { reason, message: shortage_message(name, wanted, used, node) });
             }
         }
