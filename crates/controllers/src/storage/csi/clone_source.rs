@@ -3,11 +3,11 @@
 
 use xebec_api::object::Object;
 
-use super::{CsiView, CsiWork, is_called, update_work, with_finalizer};
+use super::{CsiView, CsiWork, update_work, with_finalizer};
 use crate::controller::ObjectKey;
-use crate::fields::{claim, object, volume};
+use crate::fields::{claim, object};
 use crate::plan::Plan;
-use crate::resources::{VOLUME_CLAIMS, VOLUMES};
+use crate::resources::VOLUME_CLAIMS;
 
 const FINALIZER: &str = "provisioner.storage.kubernetes.io/cloning-protection";
 
@@ -27,11 +27,9 @@ pub(super) fn is_protected(source: &Object) -> bool {
     object::FINALIZERS.contains(source, FINALIZER)
 }
 
-/// Ends the protection once every clone is bound or gone. A driver's sidecars end their own.
+/// Ends the protection once every clone is bound or gone. So would the driver's sidecars.
 pub(super) fn find_work(view: &dyn CsiView, source: &Object) -> Option<CsiWork> {
     is_protected(source).then_some(())?;
-    let volume = view.find(VOLUMES, "", claim::VOLUME_NAME.get(source))?;
-    is_called(view, volume::CSI_DRIVER.get(&volume)).then_some(())?;
     let source_key = Some(ObjectKey::from_object(VOLUME_CLAIMS, source));
     let neighbors = view.keys(VOLUME_CLAIMS).into_iter().filter(|key| key.namespace == source.namespace());
     let has_waiting_clone = neighbors
