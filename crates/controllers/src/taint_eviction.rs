@@ -20,7 +20,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
 
-use self::destinations::Destinations;
+use self::destinations::DestinationNodes;
 use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{node, object, owner_reference, pod};
@@ -81,7 +81,7 @@ struct NodeFacts<'a> {
     is_lost: bool,
     is_shutting_down: bool,
     is_out_of_service: bool,
-    destinations: RefCell<Destinations<'a>>,
+    destinations: RefCell<DestinationNodes<'a>>,
 }
 
 impl<'a> NodeFacts<'a> {
@@ -91,7 +91,7 @@ impl<'a> NodeFacts<'a> {
             is_lost: node_health::is_lost(view, node, now),
             is_shutting_down: node_health::is_shutting_down(node),
             is_out_of_service: node_health::is_out_of_service(node),
-            destinations: Destinations::new(node_health::healthy_peers(view, node, now)).into(),
+            destinations: DestinationNodes::new(node_health::healthy_peers(view, node, now)).into(),
         }
     }
 

@@ -6,12 +6,12 @@ use xebec_api::object::Object;
 use xebec_api::taint::{Taint, taints, tolerations};
 
 /// The nodes that could take pods. Reads only as many as the questions need, and none twice.
-pub(super) struct Destinations<'a> {
+pub(super) struct DestinationNodes<'a> {
     read: Vec<Object>,
     unread: Box<dyn Iterator<Item = Object> + 'a>,
 }
 
-impl<'a> Destinations<'a> {
+impl<'a> DestinationNodes<'a> {
     pub(super) fn new(nodes: impl Iterator<Item = Object> + 'a) -> Self {
         Self { read: Vec::new(), unread: Box::new(nodes) }
     }
