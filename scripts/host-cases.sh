@@ -194,7 +194,7 @@ purge_leaves_nothing() {
     done
 }
 
-# The release stores these without acting on them.
+# The release stores these without acting on them. It refuses the mount of a claim template.
 stored_workloads() {
     local container='name: app, image: nginx, imagePullPolicy: Never'
     local job="{template: {spec: {restartPolicy: Never, containers: [{$container, command: [sh, -c, exit]}]}}}"
@@ -210,9 +210,15 @@ spec:
   selector: {matchLabels: {app: db}}
   template:
     metadata: {labels: {app: db}}
-    spec: {containers: [{$container, command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}]}
-  volumeClaimTemplates:
-  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers: [{$container, command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 EOF
 }
 
@@ -238,6 +244,9 @@ stored_workloads_come_to_life() {
     await "the Job completes" on 2 "xctl get job once -o json | jq -e '.status.succeeded == 1'"
     await "the StatefulSet has its volume" on 2 xctl exec db-0 -- mkdir -p /data/folder
     await "the CronJob runs" on 2 "xctl get cronjob often -o json | jq -e .status.lastSuccessfulTime"
+    # A purge would keep the files of the claim.
+    on 2 'xctl delete statefulset db; xctl delete pvc data'
+    await "the volume is gone" on 2 "xctl get pv -o json | jq -e '.items | length == 0'"
 }
 
 archive_purge_leaves_nothing() {
