@@ -1,24 +1,38 @@
-//! Locates the binaries under test in Cargo's target directory.
+//! The programs under test. Cargo does not know that the tests need them, so each test process has them
+//! built before it runs the first one: no test runs a stale binary.
 
+use std::env;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
-/// The folder of the binaries under test.
+use crate::child_process::expect_success;
+
+/// The environment variable that names a `xebec` to test instead, with `guestbook` beside it.
+const BINARY_VARIABLE: &str = "XEBEC_TEST_BINARY";
+
+static XEBEC: LazyLock<PathBuf> =
+    LazyLock::new(|| env::var_os(BINARY_VARIABLE).map_or_else(build_programs, PathBuf::from));
+
+/// The folder of the profile that the running test was built with.
 ///
 /// # Panics
 /// If the test does not run from Cargo's target directory.
 #[must_use]
 pub fn profile_dir() -> PathBuf {
-    let test = std::env::current_exe().expect("a test has a path");
+    let test = env::current_exe().expect("a test has a path");
     let deps = test.parent().expect("the test binary is in deps/");
     deps.parent().expect("deps/ is in the profile's directory").to_owned()
 }
 
 /// The path of the `xebec` binary.
+///
+/// # Panics
+/// If it cannot be built.
 #[must_use]
 pub fn xebec() -> PathBuf {
-    profile_dir().join("xebec")
+    XEBEC.clone()
 }
 
 /// Returns a command that runs the `xebec` binary under the name `xctl`.
@@ -27,4 +41,29 @@ pub fn xctl() -> Command {
     let mut command = Command::new(xebec());
     command.arg0("xctl");
     command
+}
+
+/// Builds the programs into the folder of the running test, and returns the path of `xebec`.
+fn build_programs() -> PathBuf {
+    let dir = profile_dir();
+    let profile = dir.file_name().filter(|name| *name != "debug").unwrap_or("dev".as_ref());
+    let target_dir = dir.ancestors().nth(2).expect("a profile's directory is TARGET/TRIPLE/PROFILE");
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
+    cargo.args(["build", "--quiet", "--locked", "--bin=xebec", "--bin=xctl", "--bin=guestbook"]);
+    // These select the features of `cargo test --workspace`, so that nothing is compiled twice.
+    cargo.args(["--workspace", "--examples"]);
+    cargo.arg("--profile").arg(profile).arg("--target-dir").arg(target_dir);
+    // Cargo describes the test's package in the environment. Build scripts would take that for a change.
+    for (name, _) in env::vars_os() {
+        if name.to_str().is_some_and(describes_package) {
+            cargo.env_remove(name);
+        }
+    }
+    expect_success(&mut cargo);
+    dir.join("xebec")
+}
+
+fn describes_package(variable: &str) -> bool {
+    variable.starts_with("CARGO_PKG_") || variable.starts_with("CARGO_MANIFEST_")
 }

@@ -152,7 +152,7 @@ fn assert_port_forwarding(demo: &Demo, xctl: &Xctl) {
 
 fn exec_passes_the_terminal_size_and_restores_the_terminal(demo: &Demo) {
     // up.sh creates this symlink next to the binary.
-    let xctl = programs::profile_dir().join("xctl");
+    let xctl = programs::xebec().with_file_name("xctl");
     let xctl = format!("{} --kubeconfig {}", xctl.display(), demo.kubeconfig().display());
     let exec = format!("{xctl} exec -it box -c server -- sh -c 'test -t 0 && stty size; exit 5'");
     let script = format!("stty rows 33 cols 101; {exec}; echo code=$?; stty -a");
