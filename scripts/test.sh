@@ -15,8 +15,4 @@ else
 fi
 # The tests build grpcurl, kubectl and helm with it.
 command -v go >/dev/null || die "go is missing: install Go 1.26 or newer (https://go.dev/dl)"
-# The same targets and features as `cargo test`, so that nothing is compiled twice.
-cargo build --locked --workspace --all-targets
-# The test `binary` checks how the release binary is linked.
-cargo build --locked --release --package xebec --package guestbook
 exec cargo test --workspace --locked "$@"

@@ -1,4 +1,5 @@
-//! The release and debug binaries: static linking, size, durability of acknowledged writes, and encryption.
+//! The binary itself: static linking, durability of acknowledged writes, and encryption.
+//! `cargo xtask release-check` runs these tests again with the release binary.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,43 +11,22 @@ use xebec_tests::standalone_master::StandaloneMaster;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{folder_content, programs};
 
-const MAX_RELEASE_BYTES: u64 = 60_000_000;
 const WRITES: usize = 10;
 const BOOTSTRAP_ATTEMPTS: usize = 5;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Returns the path of the release binary, which `scripts/test.sh` builds.
-fn release_binary() -> PathBuf {
-    let path = programs::profile_dir().with_file_name("release").join("xebec");
-    assert!(path.exists(), "{} is missing: run cargo build --release --package xebec", path.display());
-    path
-}
-
 #[test]
-fn the_binary_is_static_and_small() {
-    for binary in [programs::xebec(), release_binary()] {
-        let output = Command::new("ldd").arg(&binary).output().expect("ldd starts");
-        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        let is_static = text.contains("statically linked") || text.contains("not a dynamic executable");
-        assert!(is_static, "{}: {text}", binary.display());
-    }
-    let size = fs::metadata(release_binary()).expect("the file exists").len();
-    assert!(size < MAX_RELEASE_BYTES, "the release binary has {size} bytes");
+fn the_binary_is_static() {
+    let output = Command::new("ldd").arg(programs::xebec()).output().expect("ldd starts");
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(text.contains("statically linked") || text.contains("not a dynamic executable"), "{text}");
 }
 
+/// The log is synced between any two write responses. The master must never use libc's `sync_file_range`,
+/// which sled calls but which does not guarantee durability.
 #[test]
-fn the_debug_binary_syncs_before_it_answers() {
-    assert_syncs_before_each_response(StandaloneMaster::new(&programs::xebec(), "127.77.1.1"));
-}
-
-#[test]
-fn the_release_binary_syncs_before_it_answers() {
-    assert_syncs_before_each_response(StandaloneMaster::new(&release_binary(), "127.77.2.1"));
-}
-
-/// Asserts that the log is synced between any two write responses. The master must never use libc's
-/// `sync_file_range`, which sled calls but which does not guarantee durability.
-fn assert_syncs_before_each_response(mut master: StandaloneMaster) {
+fn the_master_syncs_before_it_answers() {
+    let mut master = StandaloneMaster::new(&programs::xebec(), "127.77.1.1");
     master.start(&["-f", "-y", "-e", "trace=fdatasync,sync_file_range"]);
     let xctl = master.xctl();
     eventually("the first answer", TIMEOUT, || {

@@ -1,5 +1,6 @@
 //! Runs cargo and other programs for the tasks.
 
+use std::env;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -18,6 +19,11 @@ impl WorkspaceDirs {
     pub(crate) fn locate() -> Result<Self> {
         let metadata = MetadataCommand::new().no_deps().exec().context("cargo metadata")?;
         Ok(Self { root: metadata.workspace_root.into(), target: metadata.target_directory.into() })
+    }
+
+    /// The folder with the released data and the recipe of the test hosts.
+    pub(crate) fn shared(&self) -> PathBuf {
+        env::var_os("XEBEC_SHARED").map_or_else(|| self.root.join("../shared"), PathBuf::from)
     }
 }
 

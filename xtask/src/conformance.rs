@@ -6,7 +6,7 @@ mod selection;
 mod suite;
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};
 use clap::Args;
@@ -15,6 +15,9 @@ use self::demo_cluster::DemoCluster;
 use self::selection::is_expected_failure;
 use self::suite::{ConformanceSuite, TestResults};
 use crate::commands::{WorkspaceDirs, build_release};
+
+const DEFAULT_JOBS: u32 = 6;
+const DEFAULT_MINUTES: u32 = 60;
 
 /// Arguments of `conformance`.
 #[derive(Args)]
@@ -28,11 +31,18 @@ pub(crate) struct ConformanceArgs {
     #[arg(long)]
     binary: Option<PathBuf>,
     /// The number of tests that run at the same time.
-    #[arg(long, default_value_t = 6)]
+    #[arg(long, default_value_t = DEFAULT_JOBS)]
     jobs: u32,
     /// The time limit for the parallel tests, and again for the serial ones.
-    #[arg(long, default_value_t = 60)]
+    #[arg(long, default_value_t = DEFAULT_MINUTES)]
     minutes: u32,
+}
+
+impl ConformanceArgs {
+    pub(crate) fn whole_suite(binary: &Path) -> Self {
+        let binary = Some(binary.to_owned());
+        Self { names: Vec::new(), quick: false, binary, jobs: DEFAULT_JOBS, minutes: DEFAULT_MINUTES }
+    }
 }
 
 /// Builds the suite, boots a cluster, runs the selected tests and prints their results.

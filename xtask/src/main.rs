@@ -3,10 +3,12 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
 mod bench;
+mod checklist;
 mod commands;
 mod conformance;
 mod facts;
 mod package;
+mod release_check;
 mod verify;
 
 use std::process::ExitCode;
@@ -18,6 +20,8 @@ use clap::Parser;
 enum Task {
     /// Check format, source layout, dependencies, licenses, clippy and docs. Changes nothing.
     Verify,
+    /// Check the release binary: its tests, the released data, conformance and the host test. Needs root.
+    ReleaseCheck(release_check::ReleaseCheckArgs),
     /// Regenerate the table of Kubernetes' types and fields. Needs `go` and the network.
     Facts,
     /// Make the Debian package and the tar archive in target/package.
@@ -37,6 +41,7 @@ enum Task {
 fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Verify => verify::run(),
+        Task::ReleaseCheck(args) => release_check::run(args),
         Task::Facts => facts::run(),
         Task::Package(args) => package::run(args).map(drop),
         Task::HostTest(args) => package::test_on_hosts(args),

@@ -22,6 +22,12 @@ pub(crate) struct PackageArgs {
     binary: Option<PathBuf>,
 }
 
+impl PackageArgs {
+    pub(crate) fn with_binary(binary: &Path) -> Self {
+        Self { binary: Some(binary.to_owned()) }
+    }
+}
+
 /// Makes both files in `target/package`, and prints and returns their paths.
 pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
     let dirs = WorkspaceDirs::locate()?;

@@ -8,10 +8,11 @@ mod source_files;
 mod unused_dependencies;
 
 use std::process::Command;
-use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use cargo_metadata::{Metadata, MetadataCommand};
+
+use crate::checklist::Checklist;
 
 type Check = fn(&Metadata) -> Result<()>;
 
@@ -34,21 +35,11 @@ const CHECKS: &[(&str, Check)] = &[
 /// Names the checks that failed.
 pub(crate) fn run() -> Result<()> {
     let metadata = MetadataCommand::new().exec().context("cargo metadata")?;
-    let mut failed = Vec::new();
+    let mut checklist = Checklist::new("verify");
     for (name, check) in CHECKS {
-        let start = Instant::now();
-        let outcome = check(&metadata);
-        let verdict = if outcome.is_ok() { "ok" } else { "FAILED" };
-        println!("verify: {name}: {verdict} ({:.1} s)", start.elapsed().as_secs_f32());
-        if let Err(error) = outcome {
-            println!("{error:#}");
-            failed.push(*name);
-        }
+        checklist.run(name, || check(&metadata));
     }
-    if !failed.is_empty() {
-        bail!("verify failed: {}", failed.join(", "));
-    }
-    Ok(())
+    checklist.finish()
 }
 
 /// Turns the violations that a check found into its result.

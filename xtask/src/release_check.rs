@@ -1,0 +1,69 @@
+//! `cargo xtask release-check`: the checks that need the release binary or take too long for CI. It
+//! continues after a failed part, so that one run shows every problem.
+
+mod released_data;
+
+use std::fs;
+use std::path::{self, Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::{Args, ValueEnum};
+
+use crate::checklist::Checklist;
+use crate::commands::{WorkspaceDirs, build_release, run_checked};
+use crate::{conformance, package};
+
+/// Arguments of `release-check`.
+#[derive(Args)]
+pub(crate) struct ReleaseCheckArgs {
+    /// The parts to run. By default, all.
+    parts: Vec<CheckPart>,
+    /// A binary to use instead of a release build, with `guestbook` beside it.
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+enum CheckPart {
+    /// Print the binary's size, and test how it links and that it syncs.
+    Binary,
+    /// Open the data of every release.
+    ReleasedData,
+    /// Run Kubernetes' conformance suite.
+    Conformance,
+    /// Install, upgrade, reboot and remove the packages on two virtual hosts.
+    HostTest,
+}
+
+/// Builds the release binary and runs the parts with it.
+///
+/// # Errors
+/// Names the parts that failed.
+pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
+    let dirs = WorkspaceDirs::locate()?;
+    let binary = match args.binary {
+        Some(binary) => path::absolute(binary)?,
+        None => build_release(&dirs.target, &["xebec", "guestbook"])?.join("xebec"),
+    };
+    ensure!(binary.is_file(), "{} is not a file: name a xebec binary with --binary", binary.display());
+    let mut checklist = Checklist::new("release-check");
+    for part in if args.parts.is_empty() { CheckPart::value_variants() } else { &args.parts } {
+        let value = part.to_possible_value().expect("no part is hidden");
+        checklist.run(value.get_name(), || match part {
+            CheckPart::Binary => test_binary(&binary),
+            CheckPart::ReleasedData => released_data::check(&dirs.shared().join("released"), &binary),
+            CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
+            CheckPart::HostTest => package::test_on_hosts(package::PackageArgs::with_binary(&binary)),
+        });
+    }
+    checklist.finish()
+}
+
+fn test_binary(binary: &Path) -> Result<()> {
+    let size_bytes = fs::metadata(binary).with_context(|| binary.display().to_string())?.len();
+    println!("{} has {:.1} MB", binary.display(), size_bytes as f64 / 1e6);
+    let mut cargo = Command::new("cargo");
+    cargo.args(["test", "--workspace", "--locked", "--test", "binary"]);
+    run_checked(cargo.env("XEBEC_TEST_BINARY", binary).env("XEBEC_TEST_NO_SKIPS", "1"))
+}

@@ -1,0 +1,129 @@
+//! Checks that the data of every release opens whole. The release's own binary and the new one each open a
+//! copy, and the new one must serve every object with the same identity and content.
+//!
+//! For each release, the folder has `COMMIT-xebec.zst` and `COMMIT-data.tar.zst`. The archive has `m1.toml`,
+//! data folders of that master, and backups.
+
+mod trial_master;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+
+use self::trial_master::TrialMaster;
+use crate::checklist::Checklist;
+use crate::commands::run_checked;
+
+/// Kinds whose objects a running master replaces by itself.
+const VOLATILE_KINDS: &[&str] = &["Endpoints", "EndpointSlice", "Event", "Lease", "Pod"];
+
+/// Fields that change when controllers run.
+const VOLATILE_FIELDS: &[&str] = &["status", "resourceVersion", "generation", "managedFields"];
+
+/// Opens every data folder and backup of every release in `released`.
+///
+/// # Errors
+/// Names those that do not open whole.
+pub(super) fn check(released: &Path, binary: &Path) -> Result<()> {
+    let files = list_folder(released).context("set XEBEC_SHARED to the folder that contains it")?;
+    let commits: Vec<&str> =
+        files.iter().filter_map(|file| file.file_name()?.to_str()?.strip_suffix("-data.tar.zst")).collect();
+    ensure!(!commits.is_empty(), "{} has no COMMIT-data.tar.zst", released.display());
+    let mut checklist = Checklist::new("released data");
+    for commit in commits {
+        let release = tempfile::tempdir()?;
+        let released_binary = unpack_release(released, commit, release.path())?;
+        for data in list_folder(release.path())? {
+            if data.is_dir() || data.extension().is_some_and(|extension| extension == "backup") {
+                let name = format!("{commit} {}", data.strip_prefix(release.path())?.display());
+                checklist.run(&name, || compare_binaries(&data, &released_binary, binary));
+            }
+        }
+    }
+    checklist.finish()
+}
+
+fn list_folder(folder: &Path) -> Result<Vec<PathBuf>> {
+    let entries = fs::read_dir(folder).with_context(|| format!("cannot read {}", folder.display()))?;
+    let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}
+
+/// Unpacks the data and the binary of a release into `dir`, and returns the path of the binary.
+fn unpack_release(released: &Path, commit: &str, dir: &Path) -> Result<PathBuf> {
+    let archive = released.join(format!("{commit}-data.tar.zst"));
+    run_checked(Command::new("tar").args(["--zstd", "-xf"]).arg(archive).arg("-C").arg(dir))?;
+    let (packed, binary) = (released.join(format!("{commit}-xebec.zst")), dir.join("xebec"));
+    run_checked(Command::new("zstd").args(["--quiet", "--decompress"]).arg(packed).arg("-o").arg(&binary))?;
+    fs::set_permissions(&binary, fs::Permissions::from_mode(0o755))?;
+    Ok(binary)
+}
+
+fn compare_binaries(data: &Path, released_binary: &Path, binary: &Path) -> Result<()> {
+    let expected = index_objects(TrialMaster::start(released_binary, data)?.list_objects()?);
+    let served = index_objects(TrialMaster::start(binary, data)?.list_objects()?);
+    ensure!(!expected.is_empty(), "the release itself serves none of its objects");
+    let losses: Vec<String> = expected
+        .iter()
+        .filter_map(|(name, old)| find_loss(old, served.get(name).unwrap_or(&Value::Null), name))
+        .collect();
+    ensure!(losses.is_empty(), "{}", losses.join("\n"));
+    println!("{} objects are the same", expected.len());
+    Ok(())
+}
+
+fn index_objects(objects: Vec<Value>) -> BTreeMap<String, Value> {
+    let entry = |object: Value| {
+        let (kind, name) = (object["kind"].as_str()?, object["metadata"]["name"].as_str()?);
+        let key = (!VOLATILE_KINDS.contains(&kind)).then(|| format!("{kind}/{name}"))?;
+        Some((key, object))
+    };
+    objects.into_iter().filter_map(entry).collect()
+}
+
+/// Describes the first value of `old` that `new` lacks. `new` may have more fields, such as new defaults.
+fn find_loss(old: &Value, new: &Value, path: &str) -> Option<String> {
+    match (old, new) {
+        (Value::Object(fields), Value::Object(_)) => fields
+            .iter()
+            .filter(|(name, _)| !VOLATILE_FIELDS.contains(&name.as_str()))
+            .find_map(|(name, value)| find_loss(value, &new[name], &format!("{path}.{name}"))),
+        (Value::Array(items), Value::Array(_)) => items
+            .iter()
+            .enumerate()
+            .find_map(|(index, item)| find_loss(item, &new[index], &format!("{path}[{index}]"))),
+        _ => (old != new).then(|| format!("{path} was {old} and is {new}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn additions_and_volatile_fields_are_no_loss() {
+        let old = json!({"spec": {"ports": [{"port": 80}]}, "status": {"ready": 0}});
+        let new = json!({"spec": {"ports": [{"port": 80, "protocol": "TCP"}]}, "status": {"ready": 1}});
+        assert_eq!(find_loss(&old, &new, "a"), None);
+    }
+
+    #[test]
+    fn changed_and_missing_values_are_losses() {
+        let old = json!({"ports": [80, 443]});
+        for (new, loss) in [
+            (json!({"ports": [81, 443]}), "a.ports[0] was 80 and is 81"),
+            (json!({"ports": [80]}), "a.ports[1] was 443 and is null"),
+            (Value::Null, r#"a was {"ports":[80,443]} and is null"#),
+        ] {
+            assert_eq!(find_loss(&old, &new, "a").as_deref(), Some(loss));
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A master that runs on a copy of a release's data folder or backup.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::commands::{read_output, run_checked};
+
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The namespace of the objects that every release has stored.
+const NAMESPACE: &str = "--namespace=harbour";
+
+/// The running master. Dropping it kills the process and removes the copy.
+pub(super) struct TrialMaster {
+    binary: PathBuf,
+    /// The unpacked archive of the release.
+    release: PathBuf,
+    process: Child,
+    dir: TempDir,
+}
+
+impl TrialMaster {
+    /// Starts `binary` on a copy of `data`, and waits until it answers.
+    pub(super) fn start(binary: &Path, data: &Path) -> Result<Self> {
+        let release = data.parent().context("the data has no parent folder")?.to_owned();
+        let dir = tempfile::tempdir()?;
+        let (copy, config) = (dir.path().join("data"), dir.path().join("m1.toml"));
+        if data.is_dir() {
+            run_checked(Command::new("cp").arg("--archive").arg(data).arg(&copy))?;
+        } else {
+            let mut restore = Command::new(binary);
+            restore.args(["ctl", "cluster", "restore"]).arg(data).arg("--data-dir").arg(&copy);
+            read_output(restore.arg("--passphrase-file").arg(release.join("backup.passphrase")))?;
+        }
+        let mut settings =
+            fs::read_to_string(release.join("m1.toml"))?.replace("DIR", &dir.path().to_string_lossy());
+        if data.join("encryption.json").exists() {
+            settings += &format!("\nencryption_provider_config = {:?}\n", release.join("encryption.yaml"));
+        }
+        fs::write(&config, settings)?;
+        let log = File::create(dir.path().join("log"))?;
+        let process = Command::new(binary).args(["master", "--config"]).arg(&config).stderr(log).spawn()?;
+        let mut master = Self { binary: binary.to_owned(), release, process, dir };
+        master.await_kubeconfig(&config)?;
+        Ok(master)
+    }
+
+    /// Returns the objects of the release's manifests, and all others of their namespace.
+    pub(super) fn list_objects(&self) -> Result<Vec<Value>> {
+        let resources = self.xctl(&["api-resources", "--namespaced", "--output=name"])?;
+        let mut objects = self.get(&[&resources.replace('\n', ","), NAMESPACE])?;
+        for manifest in ["objects.yaml", "more-objects.yaml"].map(|name| self.release.join(name)) {
+            if manifest.exists() {
+                objects.extend(self.get(&["--filename", &manifest.to_string_lossy()])?);
+            }
+        }
+        Ok(objects)
+    }
+
+    fn await_kubeconfig(&mut self, config: &Path) -> Result<()> {
+        let mut write_kubeconfig = Command::new(&self.binary);
+        write_kubeconfig.args(["kubeconfig", "--config"]).arg(config);
+        write_kubeconfig.stdout(Stdio::null()).stderr(Stdio::null());
+        let deadline = Instant::now() + START_TIMEOUT;
+        while !write_kubeconfig.status()?.success() {
+            let is_starting = self.process.try_wait()?.is_none() && Instant::now() < deadline;
+            let log = || fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
+            ensure!(is_starting, "{} does not start:\n{}", self.binary.display(), log());
+            thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    fn get(&self, selection: &[&str]) -> Result<Vec<Value>> {
+        let mut list: Value =
+            serde_json::from_str(&self.xctl(&[&["get", "--output=json"], selection].concat())?)?;
+        Ok(serde_json::from_value(list["items"].take())?)
+    }
+
+    fn xctl(&self, args: &[&str]) -> Result<String> {
+        let kubeconfig = self.dir.path().join("admin.kubeconfig");
+        read_output(Command::new(&self.binary).arg("ctl").arg("--kubeconfig").arg(kubeconfig).args(args))
+    }
+}
+
+impl Drop for TrialMaster {
+    fn drop(&mut self) {
+        // It may have exited already.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
