@@ -4,10 +4,11 @@
 //! name by a rename once it is on disk. A crash before that leaves a partial file: the next restore
 //! replaces it, and a master refuses it instead of founding an empty cluster.
 
-use std::fs::{self, DirBuilder, DirEntry, File, TryLockError};
+use std::fs::{self, DirEntry, File, TryLockError};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
+
+use xebec_durable::{AtomicFile, PRIVATE_MODE, create_folder, sync_folder};
 
 use crate::archive::{Archive, CHUNK_BYTES};
 use crate::encryption::read_chunks;
@@ -41,21 +42,19 @@ fn holds_data(entry: &DirEntry) -> bool {
 /// # Errors
 /// If the folder is in use or cannot be written.
 pub fn store(data_dir: &Path, archive: Archive) -> Result<(), BackupError> {
-    DirBuilder::new().recursive(true).mode(0o700).create(data_dir)?;
+    create_folder(data_dir)?;
     let folder = File::open(data_dir)?;
     folder.try_lock().map_err(|error| match error {
         TryLockError::WouldBlock => BackupError::Locked,
         TryLockError::Error(error) => error.into(),
     })?;
     check_unused(data_dir)?;
-    let partial = data_dir.join(PARTIAL_FILE);
-    if_found(fs::remove_file(&partial))?;
-    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&partial)?;
+    let mut file =
+        AtomicFile::create_at(&data_dir.join(STAGED_FILE), data_dir.join(PARTIAL_FILE), PRIVATE_MODE)?;
     archive.encode().try_for_each(|chunk| file.write_all(&chunk))?;
-    file.sync_all()?;
-    fs::rename(&partial, data_dir.join(STAGED_FILE))?;
-    folder.sync_all()?;
-    Ok(File::open(data_dir.join(".."))?.sync_all()?)
+    file.commit()?;
+    // The user may have made the folder a moment ago.
+    Ok(sync_folder(&data_dir.join(".."))?)
 }
 
 /// Reads the staged archive, if there is one.
@@ -78,7 +77,7 @@ pub fn remove(data_dir: &Path) -> Result<(), BackupError> {
     let staged = data_dir.join(STAGED_FILE);
     if staged.exists() {
         fs::remove_file(staged)?;
-        File::open(data_dir)?.sync_all()?;
+        sync_folder(data_dir)?;
     }
     Ok(())
 }

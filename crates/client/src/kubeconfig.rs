@@ -15,11 +15,10 @@
 mod file;
 
 use std::fs;
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use xebec_api::text_file;
+use xebec_durable::write_user_file;
 
 use crate::credentials::Credentials;
 use crate::server::Server;
@@ -103,15 +102,8 @@ impl Kubeconfig {
     /// # Errors
     /// The file cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), KubeconfigError> {
-        let write = || -> std::io::Result<()> {
-            let temporary = path.with_extension("new");
-            let mut options = fs::OpenOptions::new();
-            let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-            file.write_all(self.to_yaml().as_bytes())?;
-            file.sync_all()?;
-            fs::rename(&temporary, path)
-        };
-        write().map_err(|error| KubeconfigError::new(path, error.to_string()))
+        write_user_file(path, self.to_yaml().as_bytes())
+            .map_err(|error| KubeconfigError::new(path, error.to_string()))
     }
 }
 

@@ -41,7 +41,7 @@ use std::io::{self, Read, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::net::UnixListener;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use nix::unistd::ForkResult;
 
@@ -140,7 +140,7 @@ fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<Str
         boot_id: boot_id(),
         version: VERSION,
     };
-    write_atomically(&dir.join(IDENTITY), &serde_json::to_vec(&identity)?)?;
+    xebec_durable::write_without_sync(&dir.join(IDENTITY), &serde_json::to_vec(&identity)?)?;
     Ok((server::ShimServer::new(config, namespaces, listener, on_idle)?, warnings))
 }
 
@@ -175,13 +175,4 @@ pub(crate) fn boot_id() -> String {
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut options = fs::OpenOptions::new();
     options.write(true).create(true).truncate(true).mode(0o600).open(path)?.write_all(bytes)
-}
-
-/// Replaces a file atomically, readable only by root. It need not survive a power failure, because
-/// the processes that it describes do not either. Use [`crate::write_durably`] for persistent data.
-pub(crate) fn write_atomically(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut partial = PathBuf::from(path).into_os_string();
-    partial.push(".partial");
-    write_private(Path::new(&partial), bytes)?;
-    fs::rename(&partial, path)
 }

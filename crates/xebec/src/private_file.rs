@@ -1,17 +1,15 @@
 //! Writes files that hold secrets.
 
 use std::fs;
-use std::path::{self, Path};
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
 
 /// Replaces a file atomically by one that only its owner can read, and creates its folder.
 pub(crate) fn write_private(path: &Path, text: &str) -> Result<()> {
     let write = || {
-        // A configuration file that is a symbolic link stays one.
-        let path = fs::canonicalize(path).or_else(|_| path::absolute(path))?;
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        xebec_runtime::write_durably(&path, text.as_bytes())
+        xebec_durable::write_user_file(path, text.as_bytes())
     };
     write().with_context(|| path.display().to_string())
 }

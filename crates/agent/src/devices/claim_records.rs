@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use xebec_api::name;
 use xebec_api::object::{Object, list};
+use xebec_durable::{create_folder, write_durably};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimRecord {
@@ -53,12 +54,8 @@ impl ClaimRecords {
     pub(super) fn put(&self, record: &ClaimRecord) -> Result<(), String> {
         let path = self.file(&record.uid);
         let write = || -> io::Result<()> {
-            fs::create_dir_all(&self.folder)?;
-            let draft = path.with_extension("new");
-            let mut file = fs::File::create(&draft)?;
-            file.write_all(&serde_json::to_vec(record)?)?;
-            file.sync_all()?;
-            fs::rename(draft, &path)
+            create_folder(&self.folder)?;
+            write_durably(&path, &serde_json::to_vec(record)?)
         };
         write().map_err(|error| format!("cannot write {}: {error}", path.display()))
     }

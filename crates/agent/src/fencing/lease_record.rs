@@ -7,6 +7,7 @@ use std::{fs, io};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use xebec_durable::{write_durably, write_without_sync};
 
 use super::fencing_config::FencingConfig;
 use crate::node::boot_id;
@@ -47,12 +48,7 @@ impl LeaseRecord {
     /// Only the file's existence must survive a power failure, so a renewal does not wait for the disk.
     pub(super) fn save(&self, path: &Path) -> io::Result<()> {
         let bytes = serde_json::to_vec(self)?;
-        if !path.exists() {
-            return xebec_runtime::write_durably(path, &bytes);
-        }
-        let partial = path.with_extension("partial");
-        fs::write(&partial, bytes)?;
-        fs::rename(partial, path)
+        if path.exists() { write_without_sync(path, &bytes) } else { write_durably(path, &bytes) }
     }
 
     /// The lease counts from the request, since the answer may have been under way for any time.

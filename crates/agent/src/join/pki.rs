@@ -1,8 +1,6 @@
 //! The node's key and certificates on disk. Every file is private and is replaced atomically.
 
 use std::fs;
-use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
@@ -42,19 +40,7 @@ impl NodePki {
 
     pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), AgentError> {
         let path = self.path(name);
-        let temporary = path.with_extension("part");
-        let write = || {
-            let mut file = fs::OpenOptions::new()
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .mode(0o600)
-                .open(&temporary)?;
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            fs::rename(&temporary, &path)
-        };
-        write().map_err(|source| AgentError::Io { path: path.clone(), source })
+        xebec_durable::write_durably(&path, bytes).map_err(|source| AgentError::Io { path, source })
     }
 
     /// Returns a key, and creates it if there is none. It is stored before the first request: a node
@@ -88,9 +74,8 @@ impl NodePki {
 }
 
 fn create_private_folder(path: &Path) -> Result<(), AgentError> {
-    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    let private = created.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
-    private.map_err(|source| AgentError::Io { path: path.to_owned(), source })
+    xebec_durable::create_private_folder(path)
+        .map_err(|source| AgentError::Io { path: path.to_owned(), source })
 }
 
 pub(super) fn signing_request(key: &KeyPair) -> Result<String, AgentError> {

@@ -258,18 +258,9 @@ fn context_mut<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mappin
 
 /// Writes the file atomically, readable by its owner only.
 fn write(path: &Path, config: &Mapping) -> Result<()> {
-    use std::io::Write as _;
-    use std::os::unix::fs::OpenOptionsExt as _;
-    let temporary = path.with_extension("new");
-    let write = || -> std::io::Result<()> {
-        let text = serde_yaml_ng::to_string(config).map_err(std::io::Error::other)?;
-        let mut options = std::fs::OpenOptions::new();
-        let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        file.sync_all()?;
-        std::fs::rename(&temporary, path)
-    };
-    write().with_context(|| format!("cannot write {}", path.display()))
+    let text = serde_yaml_ng::to_string(config)?;
+    xebec_durable::write_user_file(path, text.as_bytes())
+        .with_context(|| format!("cannot write {}", path.display()))
 }
 
 #[cfg(test)]

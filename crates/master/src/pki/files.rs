@@ -1,8 +1,6 @@
 //! A master's certificates and keys under `pki/`, readable only by their owner.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::Write as _;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::error::MasterError;
@@ -54,9 +52,8 @@ impl PkiFiles {
 /// # Errors
 /// [`MasterError::Io`].
 pub(crate) fn create_private_folder(path: &Path) -> Result<(), MasterError> {
-    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
-    let private = created.and_then(|()| fs::set_permissions(path, fs::Permissions::from_mode(0o700)));
-    private.map_err(|source| MasterError::Io { path: path.to_owned(), source })
+    xebec_durable::create_private_folder(path)
+        .map_err(|source| MasterError::Io { path: path.to_owned(), source })
 }
 
 /// Writes a file atomically and durably, readable only by its owner. A master that loses its
@@ -65,15 +62,6 @@ pub(crate) fn create_private_folder(path: &Path) -> Result<(), MasterError> {
 /// # Errors
 /// [`MasterError::Io`].
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), MasterError> {
-    let temporary = path.with_extension("part");
-    let write = || {
-        let mut file =
-            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(&temporary, path)?;
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
-    };
-    write().map_err(|source| MasterError::Io { path: path.to_owned(), source })
+    xebec_durable::write_durably(path, bytes)
+        .map_err(|source| MasterError::Io { path: path.to_owned(), source })
 }

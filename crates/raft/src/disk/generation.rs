@@ -4,7 +4,7 @@
 //! their key. So a new generation grows beside the old one, also if `log/` is a disk of its own, and no
 //! database is ever moved.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -58,7 +58,7 @@ fn remove_stale_entries(folder: &Path, current: &Path) -> io::Result<()> {
             } else {
                 fs::remove_file(path)?
             }
-            File::open(folder)?.sync_all()?;
+            xebec_durable::sync_folder(folder)?;
         }
     }
     Ok(())

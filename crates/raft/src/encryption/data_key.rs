@@ -1,11 +1,12 @@
 //! The random key of a data folder. It reaches the disk only wrapped by a provider.
 
 use std::fmt;
-use std::fs::{self, File};
+use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use xebec_durable::sync_folder;
 
 use super::EncryptionError;
 use super::provider::{KeyEnvelope, KeyProvider, ProviderName};
@@ -84,15 +85,13 @@ impl DataKey {
     /// Makes this the key of a folder, atomically and durably.
     pub(super) fn store(&self, dir: &Path) -> Result<(), DataDirError> {
         let path = dir.join(DATA_KEY_FILE);
-        let sync = |folder: &Path| File::open(folder)?.sync_all();
         let stored = match &self.wrapped {
             // The data folder itself may be new.
-            Some(wrapped) => {
-                private_file::write_json(dir, DATA_KEY_FILE, wrapped).and_then(|()| sync(&dir.join("..")))
-            }
+            Some(wrapped) => private_file::write_json(dir, DATA_KEY_FILE, wrapped)
+                .and_then(|()| sync_folder(&dir.join(".."))),
             None => match fs::remove_file(&path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-                removed => removed.and_then(|()| sync(dir)),
+                removed => removed.and_then(|()| sync_folder(dir)),
             },
         };
         stored.map_err(|source| DataDirError::Io { path, source })

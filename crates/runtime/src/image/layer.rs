@@ -22,11 +22,11 @@ use nix::sys::stat::{Mode, SFlag, UtimensatFlags};
 use nix::sys::time::TimeSpec;
 use nix::unistd::{Gid, Uid, UnlinkatFlags};
 use tar::{Entry, EntryType};
+use xebec_durable::rename_durably;
 
 use super::digest::HashingStream;
 use super::rooted_dir::{RootedDir, c_string, clean, set_xattr};
 use super::{Digest, rooted_dir};
-use crate::durable::rename_durably;
 
 const WHITEOUT: &[u8] = b".wh.";
 const OPAQUE: &[u8] = b".wh..wh..opq";

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use oci_spec::image::{Descriptor, MediaType};
+use xebec_durable::AtomicFile;
 
 use super::archive::unnamed_file;
 use super::digest::HashingStream;
@@ -34,20 +35,13 @@ pub fn pack(options: &PackOptions, output: &Path) -> Result<Digest, RuntimeError
     if !options.dir.is_dir() {
         return Err(RuntimeError::Invalid(format!("{} is not a folder", options.dir.display())));
     }
-    let partial = output.with_extension("partial");
-    let packed = write_archive(options, &name, &partial).and_then(|digest| {
-        std::fs::rename(&partial, output)?;
-        Ok(digest)
-    });
-    packed.map_err(|error| {
-        // A leftover file is harmless.
-        let _ = std::fs::remove_file(&partial);
+    write_archive(options, &name, output).map_err(|error| {
         RuntimeError::io(format!("packing {} into {}", options.dir.display(), output.display()), error)
     })
 }
 
-fn write_archive(options: &PackOptions, name: &ImageName, partial: &Path) -> io::Result<Digest> {
-    let mut layer = tempfile_beside(partial)?;
+fn write_archive(options: &PackOptions, name: &ImageName, output: &Path) -> io::Result<Digest> {
+    let mut layer = tempfile_beside(output)?;
     let (diff_id, layer_digest, size) = write_layer(&options.dir, &mut layer)?;
     layer.rewind()?;
     let config = encode::config(options.process.clone(), &diff_id);
@@ -56,14 +50,14 @@ fn write_archive(options: &PackOptions, name: &ImageName, partial: &Path) -> io:
     let index = encode::index(&manifest, name);
     let digest = Digest::from_bytes(&manifest);
 
-    let mut tar = tar::Builder::new(BufWriter::new(File::create(partial)?));
+    let mut tar = tar::Builder::new(BufWriter::new(AtomicFile::create_hidden(output, 0o666)?));
     append(&mut tar, "oci-layout", br#"{"imageLayoutVersion":"1.0.0"}"#)?;
     append(&mut tar, "index.json", &index)?;
     append(&mut tar, &blob_path(&digest), &manifest)?;
     append(&mut tar, &blob_path(&Digest::from_bytes(&config)), &config)?;
     let mut header = file_header(size, 0o644);
     tar.append_data(&mut header, blob_path(&layer_digest), layer)?;
-    tar.into_inner()?.into_inner().map_err(|error| error.into_error())?.sync_all()?;
+    tar.into_inner()?.into_inner().map_err(|error| error.into_error())?.commit()?;
     Ok(digest)
 }
 

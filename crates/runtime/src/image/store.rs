@@ -17,18 +17,18 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
+use xebec_durable::{AtomicFile, PRIVATE_MODE};
 
 use super::pull_dir::is_pull_dir;
 use super::references::ImageReference;
 use super::{Digest, ImageName, ProcessConfig, decode};
 use crate::RuntimeError;
-use crate::durable::replace_durably;
 
 /// The image store of a node.
 #[derive(Debug, Clone)]
@@ -206,11 +206,10 @@ impl ImageStore {
     pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), RuntimeError> {
         let name = path.file_name().expect("every path here has a name").to_string_lossy();
         let partial = self.tmp().join(format!("{name}.{}", std::process::id()));
-        let written = replace_durably(path, &partial, bytes);
-        if written.is_err() {
-            // Report the error of the write.
-            let _ = fs::remove_file(&partial);
-        }
+        let written = AtomicFile::create_at(path, partial, PRIVATE_MODE).and_then(|mut file| {
+            file.write_all(bytes)?;
+            file.commit()
+        });
         written.map_err(|error| RuntimeError::io(format!("writing {}", path.display()), error))
     }
 

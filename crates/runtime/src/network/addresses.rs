@@ -12,9 +12,10 @@ use std::path::{Path, PathBuf};
 
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
+use xebec_durable::write_durably;
 
 use super::pod_range::pod_addresses;
-use crate::{RuntimeError, write_durably};
+use crate::RuntimeError;
 
 pub(super) struct PodAddresses {
     path: PathBuf,

@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
+use xebec_durable::write_without_sync;
+
 use super::image_leases::{lease_images, release_images};
 use super::sandboxes::{READY, live_identity};
 use super::{NodeRuntime, run_blocking};
@@ -13,7 +15,6 @@ use crate::id_range::IdRange;
 use crate::image::private_dir;
 use crate::selinux::level::pick_level;
 use crate::shim::protocol::{CONFIG, Request, ShimConfig};
-use crate::shim::write_atomically;
 use crate::{ContainerSpec, Runtime as _, RuntimeError, Sandbox, SandboxSpec};
 
 /// The timeout for the creation of a sandbox.
@@ -186,5 +187,5 @@ fn prepare(config: &ShimConfig) -> io::Result<()> {
         private_dir(dir)?;
     }
     fs::create_dir_all(&config.spec.log_dir)?;
-    write_atomically(&config.run_dir.join(CONFIG), &serde_json::to_vec(config)?)
+    write_without_sync(&config.run_dir.join(CONFIG), &serde_json::to_vec(config)?)
 }

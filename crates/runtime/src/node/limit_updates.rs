@@ -1,11 +1,11 @@
 //! Changes the limits of running pods. The agent writes the cgroups itself, so that it also works for the
 //! shims of earlier versions.
+use xebec_durable::write_without_sync;
 
 use super::sandboxes::read_json;
 use super::{NodeRuntime, run_blocking};
 use crate::cgroup::WeightScale;
 use crate::shim::protocol::RESIZED;
-use crate::shim::write_atomically;
 use crate::{ContainerSpec, Resources, RuntimeError};
 
 /// Earlier shims ignore the CPU set and the huge pages of a container. On cgroup v1, they also reset the
@@ -23,7 +23,7 @@ impl NodeRuntime {
         run_blocking(move || {
             hierarchies.resize(&cgroup, &resources, WeightScale::Linear)?;
             let bytes = serde_json::to_vec(&resources).expect("limits have only string keys");
-            write_atomically(&record, &bytes)
+            write_without_sync(&record, &bytes)
                 .map_err(|error| RuntimeError::io("saving the pod's limits", error))
         })
         .await

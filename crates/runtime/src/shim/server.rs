@@ -11,6 +11,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
+use xebec_durable::write_without_sync;
 
 use super::command::ExecCommand;
 use super::connection::Connection;
@@ -19,7 +20,6 @@ use super::frame::FrameKind;
 use super::helper::HelperProcess;
 use super::protocol::{Response, STATE, ShimConfig};
 use super::sandbox::SandboxNamespaces;
-use super::write_atomically;
 use crate::cgroup::CgroupHierarchies;
 
 /// The maximum number of connections.
@@ -310,7 +310,7 @@ impl ShimServer {
         let response = self.state();
         let bytes = serde_json::to_vec(&response).expect("a state has only string keys");
         // A full disk must not stop the pod. The file is only used if the shim is dead.
-        let _ = write_atomically(&self.config.run_dir.join(STATE), &bytes);
+        let _ = write_without_sync(&self.config.run_dir.join(STATE), &bytes);
         // Disconnects clients that do not read. They can reconnect.
         let stuck = |connection: &Connection| connection.watching && connection.is_full();
         self.connections.retain(|_, connection| !stuck(connection));

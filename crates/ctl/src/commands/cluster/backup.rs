@@ -1,9 +1,8 @@
 //! `cluster backup` streams the cluster's state from a master into an encrypted file. The file gets its
 //! name only once it is complete and on disk.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::num::NonZeroUsize;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -15,6 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tonic::{Code, Status, Streaming};
 use xebec_backup::{BackupWriter, is_backup};
 use xebec_client::{ApiError, Reason};
+use xebec_durable::{AtomicFile, PRIVATE_MODE, create_folder};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_rpc::v1::cluster_client::ClusterClient;
@@ -54,8 +54,7 @@ pub(super) async fn run(session: &Session, args: &BackupArgs, out: &mut Output) 
     ensure!(is_replaceable(&path), "{} exists and is not a backup: choose another name", path.display());
     let passphrase = args.passphrase.read_confirmed(out)?;
     if is_folder {
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(target);
-        created.with_context(|| format!("cannot create the folder {}", target.display()))?;
+        create_folder(target).with_context(|| format!("cannot create the folder {}", target.display()))?;
     }
     let report = until_interrupted(save(session, &path, &passphrase)).await;
     out.line(report.with_context(|| format!("cannot back up to {}", path.display()))?)?;
@@ -82,9 +81,8 @@ async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T
 async fn save(session: &Session, path: &Path, passphrase: &[u8]) -> Result<String> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     ensure!(folder.is_dir(), "there is no folder {}: create it", folder.display());
-    // A temporary file has mode 600.
-    let file = tempfile::Builder::new().prefix(".xebec-").suffix(".part").tempfile_in(folder)?;
-    let mut writer = BackupWriter::new(file.as_file(), passphrase)?;
+    let mut file = AtomicFile::create_hidden(path, PRIVATE_MODE)?;
+    let mut writer = BackupWriter::new(&mut file, passphrase)?;
     let mut stream = Box::pin(open_stream(session)).await?;
     let Summary { revision, objects } = loop {
         match next_part(&mut stream).await? {
@@ -93,9 +91,8 @@ async fn save(session: &Session, path: &Path, passphrase: &[u8]) -> Result<Strin
         }
     };
     let hash = writer.finish()?;
-    file.as_file().sync_all()?;
-    let size = HumanBytes(file.persist(path).map_err(|failure| failure.error)?.metadata()?.len());
-    File::open(folder)?.sync_all()?;
+    file.commit()?;
+    let size = HumanBytes(fs::metadata(path)?.len());
     Ok(format!("saved {}: {objects} objects at revision {revision}, {size}\nsha256 {hash}", path.display()))
 }
 

@@ -3,14 +3,14 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_api::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_api::time::parse;
-use xebec_runtime::write_durably;
+use xebec_durable::{create_folder, sync_folder, write_durably};
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;
@@ -75,14 +75,14 @@ impl LocalPathRoot {
 
     fn create(&self, folder: &Path, mark: &Path) -> io::Result<()> {
         // Any user of a pod may write to its volume, but no user of the host can reach it.
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.root)?;
+        create_folder(&self.root)?;
         fs::create_dir_all(folder)?;
         // A restored folder keeps its mode. An empty one may be left from an interrupted attempt.
         if fs::read_dir(folder)?.next().is_none() {
             fs::set_permissions(folder, fs::Permissions::from_mode(0o777))?;
         }
-        File::open(&self.root)?.sync_all()?;
-        fs::create_dir_all(&self.marks)?;
+        sync_folder(&self.root)?;
+        create_folder(&self.marks)?;
         write_durably(mark, b"")
     }
 

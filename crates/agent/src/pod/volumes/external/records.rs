@@ -12,7 +12,7 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
-use xebec_runtime::write_durably;
+use xebec_durable::{create_folder, write_durably};
 
 use crate::host_mounts;
 use crate::pod::volumes::csi::CsiVolume;
@@ -99,7 +99,7 @@ impl VolumeRecords {
         }
         let path = self.file(uid, name, "json");
         let write = || {
-            fs::create_dir_all(self.root.join(uid))?;
+            create_folder(&self.root.join(uid))?;
             write_durably(&path, &serde_json::to_vec(record)?)
         };
         write().map_err(|error| describe(&path, &error))?;
