@@ -1,4 +1,4 @@
-//! The binary itself: static linking, durability of acknowledged writes, and encryption.
+//! The binary itself: static linking, name resolution, durability of acknowledged writes, and encryption.
 //! `cargo xtask release-check` runs these tests again with the release binary.
 
 use std::fs;
@@ -7,6 +7,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use xebec_tests::skips::root_or_skip;
 use xebec_tests::standalone_master::StandaloneMaster;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{folder_content, programs};
@@ -20,6 +21,42 @@ fn the_binary_is_static() {
     let output = Command::new("ldd").arg(programs::xebec()).output().expect("ldd starts");
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(text.contains("statically linked") || text.contains("not a dynamic executable"), "{text}");
+}
+
+/// A module of the host's glibc would crash the static binary.
+#[test]
+fn names_resolve_without_the_modules_of_nsswitch_conf() {
+    const RUN_TRACED: &str = r#"mount --bind nsswitch.conf /etc/nsswitch.conf && mount --bind hosts /etc/hosts &&
+        exec strace -f -o trace -e trace=openat,connect "$@""#;
+    if !root_or_skip("namespaces") {
+        return;
+    }
+    let dir = tempfile::tempdir().expect("a folder");
+    let kubeconfig = "{current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}],
+        clusters: [{name: a, cluster: {server: 'https://far.test:6443', certificate-authority: ca.crt}}],
+        users: [{name: a, user: {token: a}}]}";
+    let ca = rcgen::generate_simple_self_signed([]).expect("a certificate").cert.pem();
+    let files = [
+        ("nsswitch.conf", "hosts: foreign files"),
+        ("hosts", "127.77.5.1 far.test"),
+        ("config", kubeconfig),
+        ("ca.crt", &ca),
+    ];
+    for (name, text) in files {
+        fs::write(dir.path().join(name), format!("{text}\n")).expect("the file is written");
+    }
+    for args in [
+        "ctl --kubeconfig config get pods --request-timeout=1s",
+        "ctl --kubeconfig config apply -f http://far.test/a.yaml",
+    ] {
+        let mut command = Command::new("unshare");
+        command.args(["--net", "--mount", "sh", "-c", RUN_TRACED, "sh"]).arg(programs::xebec());
+        command.args(args.split(' ')).current_dir(&dir).env("NO_PROXY", "far.test");
+        let output = command.output().expect("unshare starts");
+        let trace = fs::read_to_string(dir.path().join("trace")).expect("strace ran");
+        assert!(trace.contains("127.77.5.1"), "{args} did not resolve the name: {output:?}");
+        assert!(!trace.contains("libnss_"), "{args} looked for a module");
+    }
 }
 
 /// The log is synced between any two write responses. The master must never use libc's `sync_file_range`,

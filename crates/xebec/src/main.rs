@@ -16,6 +16,7 @@ mod image;
 mod join;
 mod kubeconfig;
 mod master;
+mod name_services;
 mod node_args;
 mod node_name;
 mod private_file;
@@ -90,6 +91,7 @@ enum XebecCommand {
 
 fn main() -> ExitCode {
     disable_huge_pages();
+    name_services::use_builtin_services();
     let program = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     if program.file_name().is_some_and(|name| name == "xctl") {
         return xctl(std::env::args_os().skip(1).collect());

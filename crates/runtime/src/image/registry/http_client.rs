@@ -31,8 +31,6 @@ pub(in crate::image) struct HttpClient {
 
 impl HttpClient {
     pub(in crate::image) async fn new(mut endpoint: Endpoint, retry: RetryPolicy) -> Result<Self, PullError> {
-        #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
-        use_builtin_name_services();
         let tls = endpoint.tls.clone();
         let tls = run_blocking(move || Ok(tls::client_config(&tls))).await?;
         let builder = reqwest::Client::builder()
@@ -123,22 +121,4 @@ pub(super) async fn require_success(response: Response, subject: &str) -> Result
         message = format!("{message}: {:.200}", detail.replace(char::is_control, " "));
     }
     Err(RequestFailure::from_status(status, Duration::from_secs(retry_after_secs), message))
-}
-
-/// Limits this process to `/etc/hosts` and DNS, which are part of glibc. For other services in
-/// `nsswitch.conf`, such as Fedora's `myhostname`, a static binary loads modules that were built
-/// for another glibc, and can crash.
-#[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
-#[allow(unsafe_code, reason = "libc does not declare this function of <nss.h>")]
-fn use_builtin_name_services() {
-    use std::ffi::{c_char, c_int};
-    unsafe extern "C" {
-        fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
-    }
-    static CONFIGURED: std::sync::Once = std::sync::Once::new();
-    CONFIGURED.call_once(|| {
-        // SAFETY: both strings are static and end with NUL. glibc does not free the previous list,
-        // which a concurrent lookup may still use.
-        unsafe { __nss_configure_lookup(c"hosts".as_ptr(), c"files dns".as_ptr()) };
-    });
 }

@@ -19,8 +19,7 @@ async fn proxy_variables_and_dns_apply() {
     }
     run_command_line("ip link set lo up");
     let node = TestNode::with_config("configs: {'*': {tls: {insecure_skip_verify: true}}}");
-    // No host has this module, so names resolve only by the built-in services.
-    for (name, text) in [("nsswitch.conf", "hosts: absent\n"), ("resolv.conf", "nameserver 127.0.0.1\n")] {
+    for (name, text) in [("nsswitch.conf", "hosts: dns\n"), ("resolv.conf", "nameserver 127.0.0.1\n")] {
         let file = node.dir.path().join(name);
         fs::write(&file, text).expect("write");
         run_command_line(&format!("mount --bind {} /etc/{name}", file.display()));
