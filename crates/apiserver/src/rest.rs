@@ -52,6 +52,8 @@ pub(crate) use discovery::catalog::ExternalVersion;
 pub(crate) use metrics::pod_metrics_list;
 pub use query::Query;
 pub use reply::Reply;
+#[cfg(feature = "fuzz")]
+pub use streams::check_spdy;
 
 use crate::ApiServer;
 

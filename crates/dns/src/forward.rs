@@ -6,6 +6,8 @@
 //! multiplying.
 
 mod exchange;
+#[cfg(feature = "fuzz")]
+pub(crate) mod fuzz;
 mod resolv_conf;
 mod response_cache;
 mod upstream_response;

@@ -20,4 +20,6 @@ mod zone_watch;
 mod tests;
 
 pub use config::{ApiAccess, ConfigError, DnsConfig};
+#[cfg(feature = "fuzz")]
+pub use forward::fuzz::check_dns;
 pub use server::{DnsError, run};

@@ -13,6 +13,8 @@
 
 mod chunk_parser;
 mod connection_state;
+#[cfg(feature = "fuzz")]
+pub(crate) mod fuzz;
 pub(crate) mod head;
 
 use std::io::{self, IoSlice};

@@ -22,6 +22,8 @@ mod table_watch;
 mod upstream;
 
 pub use config::{ConfigError, IngressConfig};
+#[cfg(feature = "fuzz")]
+pub use guard::fuzz::{check_chunks, check_head};
 pub use table_watch::{IngressError, run};
 
 #[cfg(test)]

@@ -39,3 +39,12 @@ pub(crate) use rooted_dir::{RootedDir, c_string, openat2};
 pub(crate) use store::private_dir;
 pub use store::{Image, ImageStore};
 pub use system::{SYSTEM_ENTRYPOINT, system_image_name};
+
+/// Unpacks a layer into an empty folder.
+///
+/// # Errors
+/// If the layer is invalid.
+#[cfg(feature = "fuzz")]
+pub fn unpack_layer(layer: &[u8], dir: &std::path::Path) -> std::io::Result<()> {
+    layer::unpack(layer, dir).map(drop)
+}

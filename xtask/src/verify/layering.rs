@@ -73,7 +73,7 @@ const IMPURE_CRATES: &[&str] =
     &["tokio", "tonic", "sled", "rand", "openraft", "libcontainer", "nix", "libc", "uuid"];
 
 /// Crates above all layers.
-const TOOLING_CRATES: &[&str] = &["bench", "tests"];
+const TOOLING_CRATES: &[&str] = &["bench", "fuzz", "tests"];
 
 /// Checks the normal dependencies of every library.
 ///

@@ -20,6 +20,8 @@ use axum::extract::Request;
 use axum::response::Response;
 use xebec_api::error::{ApiError, Reason};
 
+#[cfg(feature = "fuzz")]
+pub use self::spdy::fuzz::check_spdy;
 use super::{Query, Reply};
 use crate::{ApiServer, RequestContext, Target};
 

@@ -3,6 +3,8 @@
 //! This codec is pure and keeps no connection state. It skips frames that pod streams do not
 //! need. An oversized or malformed frame is an error that ends the connection.
 
+#[cfg(feature = "fuzz")]
+pub(super) mod fuzz;
 mod headers;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
