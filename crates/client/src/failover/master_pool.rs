@@ -154,13 +154,19 @@ mod tests {
     use super::*;
     use crate::{Identity, Trust};
 
-    #[tokio::test]
-    async fn concurrent_requests_share_one_connection() {
+    /// A master that only listens, and a pool with it.
+    async fn pool_of_a_silent_master() -> (TcpListener, Server, MasterPool) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
         let server: Server = address.parse().expect("a server");
         let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
         let pool = MasterPool::new(vec![server.clone()], &anonymous).expect("a pool");
+        (listener, server, pool)
+    }
+
+    #[tokio::test]
+    async fn concurrent_requests_share_one_connection() {
+        let (listener, server, pool) = pool_of_a_silent_master().await;
         let channels = join_all((0..20).map(|_| pool.channel(&server))).await;
         assert!(channels.iter().all(Result::is_ok));
         let listener = listener.into_std().expect("a socket");
@@ -169,11 +175,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_master_that_answers_no_ping_loses_its_connection() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = format!("http://{}", listener.local_addr().expect("an address"));
-        let server: Server = address.parse().expect("a server");
-        let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
-        let pool = MasterPool::new(vec![server.clone()], &anonymous).expect("a pool");
+        let (listener, server, pool) = pool_of_a_silent_master().await;
         let _channel = pool.channel(&server).await.expect("the kernel accepts");
         let (mut socket, _) = listener.accept().await.expect("a connection");
         // Well before hyper's own timeout.
