@@ -5,6 +5,17 @@ use std::fmt;
 
 use serde_json::{Value, json};
 
+use crate::excerpt::shorten;
+
+/// The maximum length of an error's message. Messages quote input, which may have megabytes.
+const MAX_MESSAGE_BYTES: usize = 32 << 10;
+/// The maximum length of a cause's message. It has room for the 5 KiB that a CEL rule may return.
+const MAX_CAUSE_BYTES: usize = 8 << 10;
+/// The maximum length of a field's path and of an object's name in an error.
+const MAX_NAME_BYTES: usize = 1 << 10;
+/// How many causes an error lists.
+const MAX_CAUSES: usize = 100;
+
 /// The reason of a failure, spelled as `Status.reason` in Kubernetes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Reason {
@@ -119,7 +130,7 @@ impl Reason {
 }
 
 /// An invalid field, as in `Status.details.causes`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FieldError {
     /// The path of the field, such as `spec.containers[0].image`.
     pub field: String,
@@ -160,7 +171,9 @@ impl FieldError {
 
     /// An error with any Kubernetes cause type as its reason.
     pub fn new(reason: &str, field: impl Into<String>, message: impl Into<String>) -> Self {
-        Self { field: field.into(), reason: reason.into(), message: message.into() }
+        let (field, message) =
+            (shorten(field.into(), MAX_NAME_BYTES), shorten(message.into(), MAX_CAUSE_BYTES));
+        Self { field, reason: reason.into(), message }
     }
 }
 
@@ -180,7 +193,8 @@ pub struct ApiError {
 impl ApiError {
     /// An error without details.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
-        Self { reason, message: message.into(), causes: Vec::new(), details: serde_json::Map::new() }
+        let message = shorten(message.into(), MAX_MESSAGE_BYTES);
+        Self { reason, message, causes: Vec::new(), details: serde_json::Map::new() }
     }
 
     /// The error `pods "web" not found`, with details.
@@ -202,21 +216,22 @@ impl ApiError {
         Self::for_object(Reason::Conflict, group, plural, name, why)
     }
 
-    /// The error `Deployment.apps "web" is invalid: …`, with all causes in one line.
+    /// The error `Deployment.apps "web" is invalid: …`, with the first causes in one line.
     #[must_use]
-    pub fn invalid(group: &str, kind: &str, name: &str, causes: Vec<FieldError>) -> Self {
-        let dot = if group.is_empty() { "" } else { "." };
-        let list: Vec<String> =
+    pub fn invalid(group: &str, kind: &str, name: &str, mut causes: Vec<FieldError>) -> Self {
+        let unlisted = causes.len().saturating_sub(MAX_CAUSES);
+        causes.truncate(MAX_CAUSES);
+        causes.shrink_to_fit();
+        let mut list: Vec<String> =
             causes.iter().map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
-        let message = format!("{kind}{dot}{group} {name:?} is invalid: {}", list.join("; "));
-        let mut error = Self::for_object(Reason::Invalid, group, kind, name, "");
-        error.message = message;
-        error.causes = causes;
-        error
+        list.extend((unlisted > 0).then(|| format!("and {unlisted} more")));
+        let why = format!("is invalid: {}", list.join("; "));
+        Self { causes, ..Self::for_object(Reason::Invalid, group, kind, name, &why) }
     }
 
     fn for_object(reason: Reason, group: &str, plural: &str, name: &str, why: &str) -> Self {
         let dot = if group.is_empty() { "" } else { "." };
+        let name = &*shorten(name.to_owned(), MAX_NAME_BYTES);
         let mut error = Self::new(reason, format!("{plural}{dot}{group} {name:?} {why}"));
         for (key, value) in [("name", name), ("group", group), ("kind", plural)] {
             if !value.is_empty() {

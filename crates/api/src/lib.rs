@@ -7,9 +7,11 @@
 
 pub mod config_text;
 pub mod error;
+pub mod excerpt;
 pub mod fencing;
 pub mod host_port;
 pub mod json_path;
+pub mod json_size;
 pub mod name;
 pub mod node_affinity;
 pub mod node_labels;

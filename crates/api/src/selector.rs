@@ -111,6 +111,12 @@ impl LabelSelector {
         })
     }
 
+    /// The number of requirements.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.requirements.len()
+    }
+
     /// Whether there are no requirements.
     #[must_use]
     pub fn is_empty(&self) -> bool {

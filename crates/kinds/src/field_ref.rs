@@ -4,9 +4,16 @@
 
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
+use xebec_api::excerpt::shorten;
+use xebec_api::json_size;
 use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+
+/// How much of a value an error quotes.
+const MAX_QUOTED_BYTES: usize = 1 << 10;
+/// A larger list or map is not quoted: each of its items may cause an error that names it.
+const MAX_QUOTED_VALUES: usize = 256;
 
 static MISSING: Value = Value::Null;
 
@@ -96,6 +103,13 @@ impl<'a> FieldRef<'a> {
 
     // ---- errors ----
 
+    fn quoted(&self) -> String {
+        if json_size::has_more_values([self.value], MAX_QUOTED_VALUES) {
+            return if self.value.is_array() { "[…]" } else { "{…}" }.to_owned();
+        }
+        shorten(self.value.to_string(), MAX_QUOTED_BYTES)
+    }
+
     pub(crate) fn required(&self, detail: &str) -> FieldError {
         let colon = if detail.is_empty() { "" } else { ": " };
         FieldError::required(self.path.clone(), format!("Required value{colon}{detail}"))
@@ -103,7 +117,7 @@ impl<'a> FieldRef<'a> {
 
     pub(crate) fn invalid(&self, detail: &str) -> FieldError {
         // Kubernetes shows a missing string as an empty one.
-        let value = if self.is_set() { self.value.to_string() } else { "\"\"".to_owned() };
+        let value = if self.is_set() { self.quoted() } else { "\"\"".to_owned() };
         FieldError::invalid(self.path.clone(), format!("Invalid value: {value}: {detail}"))
     }
 
@@ -112,7 +126,7 @@ impl<'a> FieldRef<'a> {
     }
 
     pub(crate) fn duplicate(&self) -> FieldError {
-        let message = format!("Duplicate value: {}", self.value);
+        let message = format!("Duplicate value: {}", self.quoted());
         FieldError::new("FieldValueDuplicate", self.path.clone(), message)
     }
 

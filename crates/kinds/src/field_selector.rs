@@ -33,6 +33,12 @@ impl FieldSelector {
         Ok(Self { requirements })
     }
 
+    /// The number of requirements.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.requirements.len()
+    }
+
     /// Checks that a kind supports all fields of the selector.
     ///
     /// # Errors

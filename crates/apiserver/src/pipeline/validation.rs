@@ -3,6 +3,8 @@
 //! The response lists all violations at once. An update may keep violations that the stored object
 //! already has.
 
+use std::collections::HashSet;
+
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
@@ -72,7 +74,7 @@ pub(crate) fn run(
     if let Some(old) = old.filter(|_| !own.is_empty()) {
         // Violations in the stored object may stay. Otherwise its status could not be updated, and
         // it could not be deleted.
-        let known = row.strategy.validate(old);
+        let known: HashSet<_> = row.strategy.validate(old).into_iter().collect();
         own.retain(|cause| !known.contains(cause));
     }
     causes.extend(own);

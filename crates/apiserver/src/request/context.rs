@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use xebec_api::excerpt::shorten;
 
 use crate::audit::AuditTrail;
 
@@ -108,10 +109,13 @@ pub struct Warnings(Arc<Mutex<Vec<String>>>);
 impl Warnings {
     /// The maximum number of warnings in a response. More are dropped.
     const MAX_WARNINGS: usize = 32;
+    /// The maximum length of a warning, which may quote input.
+    const MAX_BYTES: usize = 4 << 10;
 
     /// Adds a warning, unless it is already there.
     pub fn add(&self, text: impl Into<String>) {
-        let (mut list, text) = (self.0.lock().unwrap_or_else(PoisonError::into_inner), text.into());
+        let text = shorten(text.into(), Self::MAX_BYTES);
+        let mut list = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if list.len() < Self::MAX_WARNINGS && !list.contains(&text) {
             list.push(text);
         }

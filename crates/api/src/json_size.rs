@@ -1,0 +1,75 @@
+//! Measures JSON values. A tree can take a hundred times the memory of its text, so a limit on the text
+//! alone does not bound it.
+
+use std::io;
+
+use serde::Serialize;
+use serde_json::Value;
+
+/// The memory of a value without its text and children.
+pub const VALUE_BYTES: usize = size_of::<Value>();
+/// The memory that the first entry of a map allocates: a B-tree node with room for eleven.
+pub const MAP_BYTES: usize = 640;
+
+/// The approximate memory of a value.
+#[must_use]
+pub fn tree_bytes(value: &Value) -> usize {
+    let parts = match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(tree_bytes).sum(),
+        Value::Object(map) if !map.is_empty() => {
+            MAP_BYTES + map.iter().map(|(key, value)| key.len() + tree_bytes(value)).sum::<usize>()
+        }
+        _ => 0,
+    };
+    VALUE_BYTES + parts
+}
+
+/// The length of a value as compact JSON.
+#[must_use]
+pub fn text_bytes(value: &impl Serialize) -> usize {
+    let mut counter = ByteCounter(0);
+    serde_json::to_writer(&mut counter, value).map_or(usize::MAX, |()| counter.0)
+}
+
+/// Whether these values and their descendants are more than `count`. It visits no more than that.
+pub fn has_more_values<'a>(values: impl IntoIterator<Item = &'a Value>, count: usize) -> bool {
+    values.into_iter().try_fold(count, count_down).is_none()
+}
+
+fn count_down(left: usize, value: &Value) -> Option<usize> {
+    let left = left.checked_sub(1)?;
+    match value {
+        Value::Array(items) => items.iter().try_fold(left, count_down),
+        Value::Object(map) => map.values().try_fold(left, count_down),
+        _ => Some(left),
+    }
+}
+
+struct ByteCounter(usize);
+
+impl io::Write for ByteCounter {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 += bytes.len();
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn value_is_measured_as_text_as_tree_and_by_count() {
+        let value = json!({"a": [1, "x\n", {}]});
+        assert_eq!(text_bytes(&value), value.to_string().len());
+        assert_eq!(tree_bytes(&value), 5 * VALUE_BYTES + MAP_BYTES + 3);
+        assert_eq!([4, 5].map(|count| has_more_values([&value], count)), [true, false]);
+    }
+}
