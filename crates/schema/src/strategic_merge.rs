@@ -14,6 +14,7 @@
 //! patch; decoding rejects it later.
 
 mod directives;
+mod indexed_list;
 mod item_identity;
 mod lists;
 mod manifest;

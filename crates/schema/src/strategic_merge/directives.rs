@@ -1,5 +1,7 @@
 //! Parses the directives of a patch and removes them from it.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value};
 
 use super::PatchError;
@@ -59,13 +61,13 @@ pub(super) fn map_directive(patch: &Map<String, Value>) -> Result<MapDirective, 
 }
 
 /// The keys that `$retainKeys` keeps. They must include all keys of the patch.
-pub(super) fn retained_keys(patch: &Map<String, Value>) -> Result<Option<Vec<&str>>, PatchError> {
+pub(super) fn retained_keys(patch: &Map<String, Value>) -> Result<Option<BTreeSet<&str>>, PatchError> {
     let Some(value) = patch.get(RETAIN_KEYS) else { return Ok(None) };
     let error = |message: String| PatchError::new(message).with_parent(RETAIN_KEYS);
     let names = value.as_array().and_then(|names| names.iter().map(Value::as_str).collect());
-    let names: Vec<&str> = names.ok_or_else(|| error("expected a list of field names".into()))?;
+    let names: BTreeSet<&str> = names.ok_or_else(|| error("expected a list of field names".into()))?;
     for (field, value) in patch {
-        if matches!(key(field), PatchKey::Field(_)) && !value.is_null() && !names.contains(&field.as_str()) {
+        if matches!(key(field), PatchKey::Field(_)) && !value.is_null() && !names.contains(field.as_str()) {
             return Err(error(format!("{field:?} is set by the patch, so it must be listed here")));
         }
     }

@@ -62,10 +62,11 @@ impl ItemIdentity {
         match self {
             Self::Value => a == b,
             Self::Keys { others, .. } => {
-                let other = |item: &Value, (key, default): &(&str, Value)| {
-                    item.get(key).filter(|value| !value.is_null()).unwrap_or(default).clone()
+                let is_equal = |(key, default): &(&str, Value)| {
+                    let [a, b] = [a, b].map(|item| item.get(key).filter(|value| !value.is_null()));
+                    a.unwrap_or(default) == b.unwrap_or(default)
                 };
-                self.merge_keys_equal(a, b) && others.iter().all(|key| other(a, key) == other(b, key))
+                self.merge_keys_equal(a, b) && others.iter().all(is_equal)
             }
         }
     }
@@ -85,18 +86,6 @@ impl ItemIdentity {
         }
     }
 
-    /// The index of an item in a list. `patch_lists` are the items that the patch changes and those that it
-    /// orders.
-    pub(super) fn find(&self, list: &[Value], item: &Value, patch_lists: [&[Value]; 2]) -> Option<usize> {
-        let exact = list.iter().position(|other| self.all_keys_equal(other, item));
-        let has_no_duplicate =
-            |items: &[Value]| items.iter().filter(|other| self.merge_keys_equal(other, item)).count() < 2;
-        let is_unambiguous = || patch_lists.into_iter().all(has_no_duplicate);
-        exact.or_else(|| {
-            list.iter().position(|other| self.merge_keys_equal(other, item)).filter(|_| is_unambiguous())
-        })
-    }
-
     /// Whether `change` contains all keys of an item, even as null, and so refers to this item.
     pub(super) fn refers_by_all_keys(&self, change: &Value, item: &Value) -> bool {
         match self {
@@ -107,14 +96,17 @@ impl ItemIdentity {
         }
     }
 
+    /// The merge key of an item. A plain value is its own.
+    pub(super) fn merge_key<'v>(&self, item: &'v Value) -> Option<&'v Value> {
+        match self {
+            Self::Value => Some(item),
+            Self::Keys { merge_key, .. } => item.get(merge_key),
+        }
+    }
+
     /// Whether the merge keys are equal.
     pub(super) fn merge_keys_equal(&self, a: &Value, b: &Value) -> bool {
-        match self {
-            Self::Value => a == b,
-            Self::Keys { merge_key, .. } => {
-                a.get(merge_key).is_some() && a.get(merge_key) == b.get(merge_key)
-            }
-        }
+        self.merge_key(a).is_some_and(|key| Some(key) == self.merge_key(b))
     }
 }
 

@@ -1,17 +1,20 @@
 //! Merges lists: replaces them, or merges them item by item where the schema says so. Deletions are
 //! applied first, as in Kubernetes.
 
+use std::collections::HashSet;
+
 use serde_json::{Map, Value};
 
 use super::directives::{self, MapDirective};
+use super::indexed_list::{IndexedList, ListIndex};
 use super::item_identity::{self, ItemIdentity};
-use super::manifest::ManifestValues;
+use super::manifest::{ManifestItems, ManifestValues};
 use super::merge_schema::MergeSchema;
 use super::{PatchError, maps, order, shared_keys};
 
 /// Merges a patch into a list. The result has the order of the patch if it specifies one.
 pub(super) fn merge(
-    mut list: Vec<Value>,
+    list: Vec<Value>,
     patch: &[Value],
     element_order: Option<&Value>,
     schema: MergeSchema,
@@ -21,31 +24,34 @@ pub(super) fn merge(
         return Ok(directives::list_without_directives(patch));
     };
     let element_order = element_order.map(expect_list).transpose()?;
-    if let Some(merged) = shared_keys::merge_manifest(&list, element_order, manifest, &identity, item_schema)?
-    {
+    let (length, manifest) = (list.len(), manifest.items(&identity)?);
+    let mut list = IndexedList::new(&identity, list)?;
+    if let Some(merged) = shared_keys::merge_manifest(&list, element_order, &manifest, item_schema)? {
         return Ok(merged);
     }
-    let (deletions, changes) = split(patch, element_order, &identity)?;
-    let changed: Vec<Value> = changes.iter().map(|(_, item)| (*item).clone()).collect();
-    let order = element_order.unwrap_or(&changed);
-    let length = list.len();
+
+    let element_order = element_order.map(|order| ListIndex::new(&identity, order)).transpose()?;
+    let (deletions, changes) = split(patch, element_order.as_ref(), &identity)?;
+    let changed = ListIndex::new(&identity, changes.iter().map(|(_, item)| *item))?;
+    let order = element_order.as_ref().unwrap_or(&changed);
     if patch.iter().any(directives::is_replace_marker) {
-        list.clear();
+        list = IndexedList::new(&identity, [])?;
     }
-    for deletion in deletions {
-        shared_keys::delete(&mut list, deletion, &changed, element_order, &identity);
+    for deletion in ListIndex::new(&identity, deletions)?.into_items() {
+        shared_keys::delete(&mut list, deletion, &changed, element_order.as_ref());
     }
-    let mut old_order = list.clone();
+    let mut old_order: Vec<Value> = list.iter().cloned().collect();
     for (index, item) in changes {
-        merge_item(&mut list, item, [&changed, order], &identity, item_schema, manifest)
+        merge_item(&mut list, item, [&changed, order], item_schema, &manifest)
             .map_err(|error| error.with_parent(&format!("[{index}]")))?;
     }
+    let list: Vec<Value> = list.into_items().collect();
     if element_order.is_some() {
         // New items take the positions of deleted ones, so that renaming an item does not move it.
         let freed = old_order.len()..length.min(list.len());
         old_order.extend_from_slice(&list[freed]);
     }
-    Ok(order::arrange(list, order, &old_order, &identity))
+    Ok(order::arrange(list, order, &ListIndex::new(&identity, &old_order)?))
 }
 
 type ItemPatches<'p> = Vec<(usize, &'p Value)>;
@@ -53,7 +59,7 @@ type ItemPatches<'p> = Vec<(usize, &'p Value)>;
 /// The items that a patch deletes, and those that it changes or adds with their indices.
 fn split<'p>(
     patch: &'p [Value],
-    element_order: Option<&[Value]>,
+    element_order: Option<&ListIndex<'_>>,
     identity: &ItemIdentity,
 ) -> Result<(Vec<&'p Value>, ItemPatches<'p>), PatchError> {
     let mut deletions = Vec::new();
@@ -64,7 +70,7 @@ fn split<'p>(
             let map_directive =
                 item.as_object().map_or(Ok(MapDirective::Merge), directives::map_directive)?;
             if map_directive != MapDirective::Delete {
-                check_order(item, element_order, identity)?;
+                check_order(item, element_order)?;
             }
             Ok(map_directive)
         };
@@ -76,37 +82,31 @@ fn split<'p>(
     Ok((deletions, changes))
 }
 
+/// `patch_lists` are the items that the patch changes and those that it orders.
 fn merge_item(
-    list: &mut Vec<Value>,
+    list: &mut IndexedList<'_, Value>,
     item: &Value,
-    patch_lists: [&[Value]; 2],
-    identity: &ItemIdentity,
+    patch_lists: [&ListIndex<'_>; 2],
     schema: MergeSchema,
-    manifest: ManifestValues<'_>,
+    manifest: &ManifestItems<'_>,
 ) -> Result<(), PatchError> {
-    match (identity.find(list, item, patch_lists), item) {
-        (Some(index), Value::Object(patch)) => {
-            let old = match std::mem::take(&mut list[index]) {
-                Value::Object(old) => old,
-                _ => Map::new(),
-            };
-            let manifest = manifest.item(identity, item);
-            list[index] = Value::Object(maps::merge(old, patch, schema, manifest)?);
-        }
-        (Some(_), _) => {}
-        (None, _) => list.extend(directives::without_directives(item)),
+    let position = list.closest(item, || patch_lists.iter().all(|items| items.count(item) < 2));
+    let Some(live) = position.and_then(|position| list.get_mut(position)) else {
+        return directives::without_directives(item).map_or(Ok(()), |item| list.push(item));
+    };
+    if let Value::Object(patch) = item {
+        let old = match live.take() {
+            Value::Object(old) => old,
+            _ => Map::new(),
+        };
+        *live = Value::Object(maps::merge(old, patch, schema, manifest.item(item))?);
     }
     Ok(())
 }
 
 /// Checks that the order of the patch includes an added item.
-fn check_order(
-    item: &Value,
-    element_order: Option<&[Value]>,
-    identity: &ItemIdentity,
-) -> Result<(), PatchError> {
-    let is_listed = |order: &[Value]| order.iter().any(|reference| identity.refers_to(reference, item));
-    if element_order.is_none_or(|order| order.is_empty() || is_listed(order)) {
+fn check_order(item: &Value, element_order: Option<&ListIndex<'_>>) -> Result<(), PatchError> {
+    if element_order.is_none_or(|order| order.iter().next().is_none() || order.reference_to(item).is_some()) {
         return Ok(());
     }
     Err(PatchError::new("this item is missing from the list's $setElementOrder"))
@@ -121,14 +121,15 @@ pub(super) fn reorder(
     let element_order = expect_list(element_order)?;
     if let (Some(Value::Array(items)), Some((identity, _))) = (list, item_identity::for_list(schema)) {
         let old = items.clone();
-        *items = order::arrange(std::mem::take(items), element_order, &old, &identity);
+        let (order, old) = (ListIndex::new(&identity, element_order)?, ListIndex::new(&identity, &old)?);
+        *items = order::arrange(std::mem::take(items), &order, &old);
     }
     Ok(())
 }
 
 /// Deletes values from a list of scalars.
 pub(super) fn delete_values(list: Option<&mut Value>, values: &Value) -> Result<(), PatchError> {
-    let values = expect_list(values)?;
+    let values: HashSet<&Value> = expect_list(values)?.iter().collect();
     if let Some(Value::Array(items)) = list {
         items.retain(|item| !values.contains(item));
     }

@@ -4,8 +4,10 @@
 //! They are used only where a patch is ambiguous, see [`super::shared_keys`].
 
 use serde_json::{Map, Value};
-use xebec_api::object::LAST_APPLIED;
+use xebec_api::object::{LAST_APPLIED, MAX_ANNOTATIONS_BYTES};
 
+use super::PatchError;
+use super::indexed_list::ListIndex;
 use super::item_identity::ItemIdentity;
 
 /// The previous and the current manifest, read from the object and the patch.
@@ -24,12 +26,19 @@ pub(super) struct ManifestValues<'m> {
     pub(super) current: Option<&'m Value>,
 }
 
+/// The items of one list in both manifests.
+pub(super) struct ManifestItems<'m> {
+    pub(super) previous: ListIndex<'m>,
+    pub(super) current: ListIndex<'m>,
+}
+
 impl AppliedManifests {
     /// Reads the manifests. Only patches by `kubectl apply` have them.
     pub(super) fn read(object: &Map<String, Value>, patch: &Map<String, Value>) -> Self {
         let read = |map: &Map<String, Value>| {
             let text = map.get("metadata")?.get("annotations")?.get(LAST_APPLIED)?.as_str()?;
-            serde_json::from_str(text).ok()
+            // A longer one is refused later.
+            (text.len() <= MAX_ANNOTATIONS_BYTES).then(|| serde_json::from_str(text).ok())?
         };
         let current: Option<Value> = read(patch);
         Self { previous: current.as_ref().and_then(|_| read(object)), current }
@@ -48,11 +57,19 @@ impl<'m> ManifestValues<'m> {
         Self { previous: field(self.previous), current: field(self.current) }
     }
 
-    /// The values for an item of a list.
-    pub(super) fn item(self, identity: &ItemIdentity, item: &Value) -> Self {
-        let find = |list: Option<&'m Value>| {
-            list?.as_array()?.iter().find(|other| identity.all_keys_equal(other, item))
+    /// The items of these lists.
+    pub(super) fn items(self, identity: &'m ItemIdentity) -> Result<ManifestItems<'m>, PatchError> {
+        let index = |list: Option<&'m Value>| {
+            ListIndex::new(identity, list.and_then(Value::as_array).into_iter().flatten())
         };
-        Self { previous: find(self.previous), current: find(self.current) }
+        Ok(ManifestItems { previous: index(self.previous)?, current: index(self.current)? })
+    }
+}
+
+impl<'m> ManifestItems<'m> {
+    /// The values for an item.
+    pub(super) fn item(&self, item: &Value) -> ManifestValues<'m> {
+        let find = |list: &ListIndex<'m>| list.get(list.exact(item)?).copied();
+        ManifestValues { previous: find(&self.previous), current: find(&self.current) }
     }
 }

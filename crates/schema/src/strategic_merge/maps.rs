@@ -20,7 +20,7 @@ pub(super) fn merge(
         MapDirective::Merge => {}
     }
     if let Some(kept) = directives::retained_keys(patch)? {
-        map.retain(|name, _| kept.contains(&name.as_str()));
+        map.retain(|name, _| kept.contains(name.as_str()));
     }
     for (name, value) in patch {
         let outcome = match directives::key(name) {

@@ -10,44 +10,41 @@
 
 use serde_json::{Map, Value};
 
-use super::item_identity::ItemIdentity;
-use super::manifest::ManifestValues;
+use super::indexed_list::{IndexedList, ListIndex};
+use super::manifest::{ManifestItems, ManifestValues};
 use super::merge_schema::MergeSchema;
 use super::{PatchError, maps};
 
 /// Merges a list with shared merge keys by its manifests. `None` if no merge key is shared, or there is
 /// no manifest that belongs to this patch.
 pub(super) fn merge_manifest(
-    old: &[Value],
+    old: &IndexedList<'_, Value>,
     element_order: Option<&[Value]>,
-    manifest: ManifestValues<'_>,
-    identity: &ItemIdentity,
+    ManifestItems { previous, current }: &ManifestItems<'_>,
     schema: MergeSchema,
 ) -> Result<Option<Vec<Value>>, PatchError> {
-    if !identity.shares_merge_keys() {
-        return Ok(None);
-    }
-    let list = |value: Option<&Value>| value.and_then(Value::as_array).cloned().unwrap_or_default();
-    let (previous, current) = (list(manifest.previous), list(manifest.current));
-    let manifest_matches_patch = element_order.is_some_and(|element_order| {
-        element_order.len() == current.len()
-            && element_order
-                .iter()
-                .zip(&current)
-                .all(|(reference, item)| identity.merge_keys_equal(reference, item))
-    });
-    if !manifest_matches_patch
-        || ![old, &previous, &current].into_iter().any(|list| has_shared_key(list, identity))
+    let identity = old.identity;
+    let matches_patch = |element_order: &[Value]| {
+        let requested = element_order.iter().map(|reference| identity.merge_key(reference));
+        requested.clone().all(|key| key.is_some())
+            && requested.eq(current.iter().map(|item| identity.merge_key(item)))
+    };
+    if !identity.shares_merge_keys()
+        || !element_order.is_some_and(matches_patch)
+        || !(old.has_shared_key() || previous.has_shared_key() || current.has_shared_key())
     {
         return Ok(None);
     }
-    let mut rest = old.to_vec();
-    let mut merged = Vec::with_capacity(current.len());
-    for item in &current {
-        let last_applied = counterpart(&previous, item, [&previous, &current], identity);
-        let last_applied = last_applied.and_then(|index| previous[index].as_object());
-        let live = counterpart(&rest, item, [old, &current], identity).map(|index| rest.remove(index));
-        merged.push(match (live, item) {
+
+    let mut rest = IndexedList::new(identity, old.iter().cloned())?;
+    let mut merged = Vec::new();
+    for item in current.iter() {
+        // The merge key alone pairs two items only if each is the only one with it.
+        let is_only = current.count(item) == 1;
+        let last_applied = previous.closest(item, || is_only && previous.count(item) == 1);
+        let last_applied = last_applied.and_then(|position| previous.get(position)?.as_object());
+        let live = rest.closest(item, || is_only && old.count(item) == 1);
+        merged.push(match (live.and_then(|position| rest.remove(position)), item) {
             (Some(Value::Object(live)), Value::Object(current)) => Value::Object(maps::merge(
                 live,
                 &difference(last_applied, current),
@@ -58,26 +55,8 @@ pub(super) fn merge_manifest(
         });
     }
     // Items that others added are kept.
-    rest.retain(|item| !previous.iter().any(|other| identity.all_keys_equal(other, item)));
-    merged.extend(rest);
+    merged.extend(rest.into_items().filter(|item| previous.exact(item).is_none()));
     Ok(Some(merged))
-}
-
-/// The index of the item with equal keys, or of the only item with that merge key in both lists.
-fn counterpart(list: &[Value], item: &Value, both: [&[Value]; 2], identity: &ItemIdentity) -> Option<usize> {
-    let is_only =
-        |list: &[Value]| list.iter().filter(|other| identity.merge_keys_equal(other, item)).count() == 1;
-    let exact = list.iter().position(|other| identity.all_keys_equal(other, item));
-    exact.or_else(|| {
-        let by_merge_key = list.iter().position(|other| identity.merge_keys_equal(other, item));
-        by_merge_key.filter(|_| both.into_iter().all(is_only))
-    })
-}
-
-fn has_shared_key(list: &[Value], identity: &ItemIdentity) -> bool {
-    list.iter()
-        .enumerate()
-        .any(|(index, item)| list[..index].iter().any(|other| identity.merge_keys_equal(other, item)))
 }
 
 /// The patch that sets the values of `current` and removes those that only `last_applied` has.
@@ -99,29 +78,28 @@ fn difference(last_applied: Option<&Map<String, Value>>, current: &Map<String, V
 /// Deletes all items with the merge key of `deletion`. If several items share the key, those that
 /// `changes` names by all keys are kept, and as many as `element_order` still contains.
 pub(super) fn delete(
-    list: &mut Vec<Value>,
+    list: &mut IndexedList<'_, Value>,
     deletion: &Value,
-    changes: &[Value],
-    element_order: Option<&[Value]>,
-    identity: &ItemIdentity,
+    changes: &ListIndex<'_>,
+    element_order: Option<&ListIndex<'_>>,
 ) {
-    let is_target = |item: &Value| identity.refers_to(deletion, item);
-    let present = list.iter().filter(|item| is_target(item)).count();
-    if present < 2 || !identity.shares_merge_keys() {
-        list.retain(|item| !is_target(item));
-        return;
+    let identity = list.identity;
+    let is_target = |(_, item): &(usize, &Value)| identity.refers_to(deletion, item);
+    let mut targets: Vec<_> = list.with_merge_key(deletion).filter(is_target).collect();
+    if targets.len() > 1 && identity.shares_merge_keys() {
+        let is_added = |(_, change): &(usize, &Value)| {
+            list.position(change, |item| identity.refers_by_all_keys(change, item)).is_none()
+        };
+        let added = changes.with_merge_key(deletion).filter(is_target).filter(is_added).count();
+        let ordered = element_order.map_or(0, |element_order| element_order.count(deletion));
+        let surplus = targets.len().saturating_sub(ordered.saturating_sub(added));
+        targets.retain(|(_, item)| {
+            changes.position(item, |change| identity.refers_by_all_keys(change, item)).is_none()
+        });
+        targets.truncate(surplus);
     }
-    let is_kept = |item: &Value| changes.iter().any(|change| identity.refers_by_all_keys(change, item));
-    let added = changes.iter().filter(|change| {
-        is_target(change) && !list.iter().any(|item| identity.refers_by_all_keys(change, item))
-    });
-    let ordered_count = element_order.map_or(0, |element_order| {
-        element_order.iter().filter(|reference| identity.merge_keys_equal(reference, deletion)).count()
-    });
-    let mut surplus = present.saturating_sub(ordered_count.saturating_sub(added.count()));
-    list.retain(|item| {
-        let is_deleted = surplus > 0 && is_target(item) && !is_kept(item);
-        surplus -= usize::from(is_deleted);
-        !is_deleted
-    });
+    let positions: Vec<usize> = targets.into_iter().map(|(position, _)| position).collect();
+    for position in positions {
+        list.remove(position);
+    }
 }

@@ -25,6 +25,29 @@ fn patched(spec: Value, patch: Value) -> Result<Value, String> {
     patched.map(|mut object| object.remove("spec").unwrap_or_default()).map_err(|error| error.to_string())
 }
 
+/// Comparing each item with each other takes minutes here.
+#[test]
+fn long_lists_merge_in_linear_time() {
+    let variables = |value: &str| -> Vec<Value> {
+        (0..20_000).map(|n| json!({"name": format!("V{n}"), "value": value})).collect()
+    };
+    let reversed: Vec<Value> = variables("new").into_iter().rev().collect();
+    let spec = json!({"containers": [{"name": "a", "env": variables("old")}]});
+    let patch =
+        json!({"containers": [{"name": "a", "env": variables("new"), "$setElementOrder/env": reversed}]});
+    let started = std::time::Instant::now();
+    assert!(patched(spec, patch) == Ok(json!({"containers": [{"name": "a", "env": reversed}]})));
+    assert!(started.elapsed().as_secs() < 60);
+}
+
+#[test]
+fn few_items_may_share_a_merge_key() {
+    let refused = patched(json!({"containers": []}), json!({"containers": vec![json!({"name": "a"}); 33]}));
+    let expected = "spec.containers: more than 32 items have the merge key \"a\": \
+                    remove the duplicates, or use a JSON patch";
+    assert_eq!(refused, Err(expected.into()));
+}
+
 /// A container from a small set of names, ports and variables, so that generated cases overlap.
 fn container() -> impl Strategy<Value = Value> {
     let ports = prop::collection::btree_map(0..4_u16, any::<bool>(), 0..3);
