@@ -16,10 +16,11 @@ mod writer;
 
 use serde_json::{Map, Value};
 
-pub use self::encoder::{encode, watch_frame};
+pub use self::encoder::{ListEncoder, encode, watch_frame};
 use self::wire::{FieldReader, Payload};
 pub(crate) use self::writer::MessageWriter;
 use crate::schema_table::{self, DELETE_OPTIONS, TypeSchema};
+use crate::text_format::budget::{BudgetExceeded, ByteBudget};
 
 /// The media type of a body.
 pub const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";
@@ -54,6 +55,12 @@ impl ProtobufError {
     }
 }
 
+impl From<BudgetExceeded> for ProtobufError {
+    fn from(error: BudgetExceeded) -> Self {
+        Self::new(error.to_string())
+    }
+}
+
 fn prefix(path: &str) -> String {
     if path.is_empty() { String::new() } else { format!("{path}: ") }
 }
@@ -63,12 +70,20 @@ fn prefix(path: &str) -> String {
 /// # Errors
 /// The body is invalid or of an unknown kind.
 pub fn decode(body: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
+    decode_within(body, usize::MAX)
+}
+
+/// Like [`decode`], with as much memory as a JSON document of `max_bytes` may take.
+///
+/// # Errors
+/// The body is invalid, too large or of an unknown kind.
+pub fn decode_within(body: &[u8], max_bytes: usize) -> Result<Map<String, Value>, ProtobufError> {
     let unknown = body.strip_prefix(MAGIC).ok_or_else(|| ProtobufError::new("does not begin with k8s\\0"))?;
     let RuntimeUnknown { api_version, kind, raw } = RuntimeUnknown::read(unknown)?;
     let schema = message_type(api_version, kind).ok_or_else(|| {
         ProtobufError::new(format!("no kind {kind:?} is registered for version {api_version:?}"))
     })?;
-    let mut object = message::decode(schema, raw)?;
+    let mut object = message::decode(schema, raw, ByteBudget::for_tree(max_bytes))?;
     object.insert("apiVersion".into(), api_version.into());
     object.insert("kind".into(), kind.into());
     Ok(object)

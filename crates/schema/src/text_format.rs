@@ -1,7 +1,7 @@
 //! Parses JSON and YAML documents. Clients and servers share this code, so they read a document
 //! alike.
 
-mod budget;
+pub(crate) mod budget;
 mod duplicates;
 pub mod json;
 pub mod yaml;

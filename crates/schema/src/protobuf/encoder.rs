@@ -17,18 +17,59 @@ type JsonMap = Map<String, Value>;
 #[must_use]
 pub fn encode(object: &JsonMap) -> Option<Vec<u8>> {
     let (api_version, kind) = (object.get("apiVersion")?.as_str()?, object.get("kind")?.as_str()?);
-    let item_kind = kind.strip_suffix("List");
-    let layout = ObjectLayout::for_kind(api_version, item_kind.unwrap_or(kind))?;
+    if let Some(list) = ListEncoder::new(object) {
+        let items = object.get("items").and_then(Value::as_array).into_iter().flatten();
+        let items: Vec<u8> = items.filter_map(Value::as_object).flat_map(|item| list.item(item)).collect();
+        return Some([list.start(items.len()), items].concat());
+    }
+    let layout = ObjectLayout::for_kind(api_version, kind)?;
+    let mut out = envelope(api_version, kind);
+    out.message(2, |out| layout.write_object(out, object));
+    Some(out.finish())
+}
+
+fn envelope(api_version: &str, kind: &str) -> MessageWriter {
     let mut out = MessageWriter::after(MAGIC);
     out.message(1, |out| {
         out.text(1, api_version);
         out.text(2, kind);
     });
-    out.message(2, |out| match item_kind {
-        Some(_) => layout.write_list(out, object),
-        None => layout.write_object(out, object),
-    });
-    Some(out.finish())
+    out
+}
+
+/// Encodes a list item by item: its start, and then each item.
+pub struct ListEncoder {
+    layout: ObjectLayout,
+    envelope: Vec<u8>,
+    metadata: Vec<u8>,
+}
+
+impl ListEncoder {
+    /// The encoder for a list, whose items it ignores. `None` if it is no list or has no protobuf form.
+    #[must_use]
+    pub fn new(list: &JsonMap) -> Option<Self> {
+        let (api_version, kind) = (list.get("apiVersion")?.as_str()?, list.get("kind")?.as_str()?);
+        let layout = ObjectLayout::for_kind(api_version, kind.strip_suffix("List")?)?;
+        let mut metadata = MessageWriter::after(&[]);
+        write_metadata(&mut metadata, LIST_META, list);
+        Some(Self { layout, envelope: envelope(api_version, kind).finish(), metadata: metadata.finish() })
+    }
+
+    /// What precedes items that have this length together.
+    #[must_use]
+    pub fn start(&self, items_bytes: usize) -> Vec<u8> {
+        let mut out = MessageWriter::after(&self.envelope);
+        out.header(2, self.metadata.len() + items_bytes);
+        [&out.finish()[..], &self.metadata].concat()
+    }
+
+    /// Encodes an item.
+    #[must_use]
+    pub fn item(&self, item: &JsonMap) -> Vec<u8> {
+        let mut out = MessageWriter::after(&[]);
+        out.message(2, |out| self.layout.write_object(out, item));
+        out.finish()
+    }
 }
 
 /// Encodes an event of a watch, after its length in four bytes. Returns `None` where [`encode`] does.
@@ -63,14 +104,6 @@ impl ObjectLayout {
         match self {
             Self::Whole(schema) => write_fields(out, schema, object),
             Self::MetadataOnly => write_metadata(out, OBJECT_META, object),
-        }
-    }
-
-    fn write_list(self, out: &mut MessageWriter, list: &JsonMap) {
-        write_metadata(out, LIST_META, list);
-        let items = list.get("items").and_then(Value::as_array).into_iter().flatten();
-        for item in items.filter_map(Value::as_object) {
-            out.message(2, |out| self.write_object(out, item));
         }
     }
 }

@@ -4,26 +4,35 @@
 //! the outer one, protobuf nests a message.
 
 use serde_json::{Map, Value};
+use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
 
 use super::scalars;
 use super::wire::{FieldReader, Payload};
 use super::{MAX_DEPTH, ProtobufError};
 use crate::normal_form::is_omitted;
-use crate::schema_table::{self, FieldSchema, JSON_SCHEMA, Shape, TypeSchema};
+use crate::schema_table::{self, FieldSchema, JSON_SCHEMA, Scalar, Shape, TypeSchema};
+use crate::text_format::budget::ByteBudget;
 
 /// Decodes a message of a type.
-pub(super) fn decode(schema: &TypeSchema, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
-    MessageDecoder { depth: 0 }.fields(schema, bytes)
+pub(super) fn decode(
+    schema: &TypeSchema,
+    bytes: &[u8],
+    budget: ByteBudget,
+) -> Result<Map<String, Value>, ProtobufError> {
+    MessageDecoder { depth: 0, budget }.fields(schema, bytes)
 }
 
 struct MessageDecoder {
     depth: usize,
+    /// The memory that is left. Four bytes of a message can become a map.
+    budget: ByteBudget,
 }
 
 impl MessageDecoder {
     fn fields(&mut self, schema: &TypeSchema, bytes: &[u8]) -> Result<Map<String, Value>, ProtobufError> {
         let mut map = Map::new();
         self.decode_into(schema, &mut Vec::new(), bytes, &mut map)?;
+        self.budget.take(if map.is_empty() { 0 } else { MAP_BYTES })?;
         Ok(map)
     }
 
@@ -69,6 +78,7 @@ impl MessageDecoder {
                 let (key, value) = self.entry(inner, payload.bytes()?)?;
                 let values = map.entry(field.name).or_insert_with(|| Value::Object(Map::new()));
                 if let Value::Object(values) = values {
+                    self.budget.take(if values.is_empty() { MAP_BYTES } else { 0 })?;
                     values.insert(key, value);
                 }
                 Ok(())
@@ -94,6 +104,7 @@ impl MessageDecoder {
         if let (Shape::Scalar(scalar), Payload::Bytes(bytes)) = (shape, payload)
             && scalars::is_number(*scalar)
         {
+            self.budget.take(bytes.len() * VALUE_BYTES)?;
             items.extend(scalars::decode_packed(*scalar, bytes)?);
             return Ok(());
         }
@@ -119,7 +130,9 @@ impl MessageDecoder {
     }
 
     fn value(&mut self, shape: &Shape, payload: Payload<'_>) -> Result<Value, ProtobufError> {
+        self.budget.take(VALUE_BYTES)?;
         match shape {
+            Shape::Scalar(Scalar::Object | Scalar::Any) => scalars::json(payload.bytes()?, &self.budget),
             Shape::Scalar(scalar) => scalars::decode_scalar(*scalar, payload),
             Shape::Type(name) => self.decode_type(name, payload.bytes()?),
             // Protobuf maps cannot contain lists, so a message with the list as field 1 wraps it.
@@ -139,7 +152,7 @@ impl MessageDecoder {
     }
 
     fn decode_type(&mut self, name: &str, bytes: &[u8]) -> Result<Value, ProtobufError> {
-        if let Some(value) = scalars::decode_special_type(name, bytes)? {
+        if let Some(value) = scalars::decode_special_type(name, bytes, &self.budget)? {
             return Ok(value);
         }
         if let Some(alternatives) = SchemaAlternatives::for_type(name) {

@@ -10,8 +10,10 @@ use xebec_api::time;
 use super::ProtobufError;
 use super::wire::{FieldReader, Payload, wrong_type};
 use crate::schema_table::{self, Scalar};
+use crate::text_format::budget::ByteBudget;
+use crate::text_format::json::parse_from;
 
-/// Decodes a scalar.
+/// Decodes a scalar other than embedded JSON.
 pub(super) fn decode_scalar(scalar: Scalar, payload: Payload<'_>) -> Result<Value, ProtobufError> {
     Ok(match (scalar, payload) {
         (Scalar::String, payload) => payload.text()?.into(),
@@ -25,8 +27,7 @@ pub(super) fn decode_scalar(scalar: Scalar, payload: Payload<'_>) -> Result<Valu
         (Scalar::Int64, payload) => payload.varint()?.cast_signed().into(),
         (Scalar::Double, Payload::Fixed64(bits)) => f64::from_bits(bits).into(),
         (Scalar::Double, Payload::Fixed32(bits)) => f64::from(f32::from_bits(bits)).into(),
-        (Scalar::Double, _) => return Err(wrong_type()),
-        (Scalar::Object | Scalar::Any, payload) => json(payload.bytes()?)?,
+        (Scalar::Double | Scalar::Object | Scalar::Any, _) => return Err(wrong_type()),
     })
 }
 
@@ -51,7 +52,11 @@ pub(super) fn decode_packed(scalar: Scalar, mut bytes: &[u8]) -> Result<Vec<Valu
 }
 
 /// Decodes types whose JSON form is not a map of their fields; `None` for all others.
-pub(super) fn decode_special_type(name: &str, bytes: &[u8]) -> Result<Option<Value>, ProtobufError> {
+pub(super) fn decode_special_type(
+    name: &str,
+    bytes: &[u8],
+    budget: &ByteBudget,
+) -> Result<Option<Value>, ProtobufError> {
     Ok(Some(match name {
         schema_table::TIME => timestamp(bytes, time::rfc3339)?,
         schema_table::MICRO_TIME => timestamp(bytes, time::rfc3339_micro)?,
@@ -59,7 +64,7 @@ pub(super) fn decode_special_type(name: &str, bytes: &[u8]) -> Result<Option<Val
         schema_table::INT_OR_STRING => int_or_string(bytes)?,
         schema_table::RAW_EXTENSION | schema_table::FIELDS_V1 | schema_table::JSON => {
             match first_field(bytes)? {
-                Some(payload) => json(payload.bytes()?)?,
+                Some(payload) => json(payload.bytes()?, budget)?,
                 None => Value::Null,
             }
         }
@@ -78,11 +83,14 @@ fn first_field(bytes: &[u8]) -> Result<Option<Payload<'_>>, ProtobufError> {
     Ok(found)
 }
 
-fn json(bytes: &[u8]) -> Result<Value, ProtobufError> {
+/// Decodes embedded JSON.
+pub(super) fn json(bytes: &[u8], budget: &ByteBudget) -> Result<Value, ProtobufError> {
     if bytes.is_empty() {
         return Ok(Value::Null);
     }
-    serde_json::from_slice(bytes).map_err(|error| ProtobufError::new(format!("invalid JSON: {error}")))
+    parse_from(bytes, budget)
+        .map(|parsed| parsed.value)
+        .map_err(|error| ProtobufError::new(format!("invalid JSON: {error}")))
 }
 
 fn quantity(bytes: &[u8]) -> Result<Value, ProtobufError> {

@@ -133,7 +133,7 @@ fn nesting_depth_is_limited() {
     }
     let schema = schema_table::get("apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps")
         .expect("a schema");
-    let error = message::decode(schema, &nested).expect_err("refused");
+    let error = message::decode(schema, &nested, super::ByteBudget::new(usize::MAX)).expect_err("refused");
     assert_eq!(error.message, "messages are nested too deeply");
 }
 
@@ -155,4 +155,14 @@ proptest! {
         message[at % length] = byte;
         let _ = decode(&message);
     }
+}
+
+#[test]
+fn a_body_decodes_within_its_memory() {
+    let containers = vec![serde_json::json!({"name": "a"}); 1_000];
+    let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": containers}});
+    let body = super::encode(pod.as_object().expect("a map")).expect("a protobuf form");
+    assert!(super::decode_within(&body, 64 << 10).is_ok());
+    let refused = super::decode_within(&body, 16 << 10).expect_err("too many maps").to_string();
+    assert_eq!(refused, "spec.containers: the document has too many values: split it into several objects");
 }

@@ -44,7 +44,8 @@ impl MessageWriter {
         self.bytes[start..].rotate_left(length);
     }
 
-    fn header(&mut self, number: u32, length: usize) {
+    /// Starts a field whose `length` bytes follow.
+    pub(crate) fn header(&mut self, number: u32, length: usize) {
         encoding::encode_key(number, WireType::LengthDelimited, &mut self.bytes);
         encoding::encode_varint(length as u64, &mut self.bytes);
     }

@@ -4,8 +4,10 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Number, Value};
+use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
 
 use super::ParsedValue;
+use super::budget::ByteBudget;
 use super::duplicates::DuplicateFields;
 use crate::field_path::{FieldPath, PathSegment};
 
@@ -14,8 +16,21 @@ use crate::field_path::{FieldPath, PathSegment};
 /// # Errors
 /// The position and the reason.
 pub fn parse(bytes: &[u8]) -> serde_json::Result<ParsedValue> {
+    parse_within(bytes, usize::MAX)
+}
+
+/// Like [`parse`], with as much memory as a document of `max_bytes` may take.
+///
+/// # Errors
+/// The position and the reason.
+pub fn parse_within(bytes: &[u8], max_bytes: usize) -> serde_json::Result<ParsedValue> {
+    parse_from(bytes, &ByteBudget::for_tree(max_bytes))
+}
+
+/// Like [`parse`], and takes the memory from a budget.
+pub(crate) fn parse_from(bytes: &[u8], budget: &ByteBudget) -> serde_json::Result<ParsedValue> {
     let mut json = serde_json::Deserializer::from_slice(bytes);
-    let parsed = <ParsedValue as serde::Deserialize>::deserialize(&mut json)?;
+    let parsed = read(&mut json, budget)?;
     json.end()?;
     Ok(parsed)
 }
@@ -32,22 +47,27 @@ pub fn parse_stream(text: &str) -> impl Iterator<Item = (usize, serde_json::Resu
 
 impl<'de> serde::Deserialize<'de> for ParsedValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let duplicates = DuplicateFields::default();
-        let value =
-            ValueReader { path: FieldPath::ROOT, duplicates: &duplicates }.deserialize(deserializer)?;
-        Ok(duplicates.with_value(value))
+        read(deserializer, &ByteBudget::new(usize::MAX))
     }
+}
+
+fn read<'de, D: Deserializer<'de>>(deserializer: D, budget: &ByteBudget) -> Result<ParsedValue, D::Error> {
+    let duplicates = DuplicateFields::default();
+    let value =
+        ValueReader { path: FieldPath::ROOT, duplicates: &duplicates, budget }.deserialize(deserializer)?;
+    Ok(duplicates.with_value(value))
 }
 
 /// Parses the value at a position.
 struct ValueReader<'a> {
     path: FieldPath<'a>,
     duplicates: &'a DuplicateFields,
+    budget: &'a ByteBudget,
 }
 
 impl ValueReader<'_> {
     fn child<'b>(&'b self, segment: PathSegment<'b>) -> ValueReader<'b> {
-        ValueReader { path: self.path.child(segment), duplicates: self.duplicates }
+        ValueReader { path: self.path.child(segment), duplicates: self.duplicates, budget: self.budget }
     }
 }
 
@@ -55,6 +75,7 @@ impl<'de> DeserializeSeed<'de> for ValueReader<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        self.budget.take(VALUE_BYTES).map_err(Error::custom)?;
         deserializer.deserialize_any(self)
     }
 }
@@ -105,6 +126,9 @@ impl<'de> Visitor<'de> for ValueReader<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
         let mut map = Map::new();
         while let Some(name) = fields.next_key::<String>()? {
+            if map.is_empty() {
+                self.budget.take(MAP_BYTES).map_err(Error::custom)?;
+            }
             let child = self.child(PathSegment::Field(&name));
             if map.contains_key(&name) {
                 self.duplicates.record(&child.path);

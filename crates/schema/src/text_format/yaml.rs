@@ -10,6 +10,7 @@
 //! [YAML 1.1]: https://yaml.org/spec/1.1/
 
 mod convert;
+mod expansion;
 mod node;
 mod quote_escape;
 mod scalar;
@@ -38,6 +39,11 @@ impl YamlError {
     fn new(line: usize, message: impl Into<String>) -> Self {
         Self { line, message: message.into(), is_too_large: false }
     }
+
+    fn too_large() -> Self {
+        let message = "the document exceeds the size limit when its aliases are expanded";
+        Self { is_too_large: true, ..Self::new(0, message) }
+    }
 }
 
 impl fmt::Display for YamlError {
@@ -52,7 +58,7 @@ impl fmt::Display for YamlError {
 impl std::error::Error for YamlError {}
 
 /// Parses a single document; an empty one is null. It has the type `object_type` unless it names its
-/// kind. Its JSON form may have at most `max_bytes` bytes.
+/// kind. Its JSON form may have at most `max_bytes` bytes, and its aliases expand in proportion to its length.
 ///
 /// # Errors
 /// The line and the reason.
@@ -61,7 +67,7 @@ pub fn parse(
     object_type: Option<&'static TypeSchema>,
     max_bytes: usize,
 ) -> Result<ParsedValue, YamlError> {
-    match node::compose(text)? {
+    match node::compose(text, max_bytes)? {
         Some(root) => convert::to_json(&root, object_type, &ByteBudget::new(max_bytes)),
         None => Ok(ParsedValue::default()),
     }

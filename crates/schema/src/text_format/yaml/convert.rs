@@ -210,10 +210,7 @@ impl Converter<'_> {
 }
 
 fn too_large(_: BudgetExceeded) -> YamlError {
-    YamlError {
-        is_too_large: true,
-        ..YamlError::new(0, "the document exceeds the size limit when its aliases are expanded")
-    }
+    YamlError::too_large()
 }
 
 fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlError> {

@@ -1,5 +1,5 @@
-//! Composes a document into a tree and resolves its anchors. A document that is messages are nested too deeplyly,
-//! also through an alias, is an error.
+//! Composes a document into a tree and resolves its anchors. A document that is nested too deeply or is too
+//! large, also through an alias, is an error.
 
 use std::collections::HashMap;
 use std::io::{BufReader, Chain, Read};
@@ -7,9 +7,11 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 
 use libyaml_safer::{Encoding, Event, EventData, Parser, ScalarStyle};
+use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
 use xebec_api::text_file::{explain_stray_character, has_stray_space};
 
 use super::YamlError;
+use super::expansion::TreeExpansion;
 use super::quote_escape::EscapedQuotes;
 
 /// The maximum number of nested lists and maps, as for JSON.
@@ -65,9 +67,18 @@ impl Node {
 /// A node, and the depth of lists and maps in it.
 type NodeWithDepth = (Node, usize);
 
+/// A node that aliases can refer to.
+struct AnchoredNode {
+    node: Rc<Node>,
+    levels: usize,
+    /// Its memory with its own aliases expanded.
+    bytes: usize,
+}
+
 /// Parses the only document of a text; `None` if it has none.
-pub(super) fn compose(text: &str) -> Result<Option<Node>, YamlError> {
+pub(super) fn compose(text: &str, max_bytes: usize) -> Result<Option<Node>, YamlError> {
     let text = trim_blank_last_line(text.trim_start_matches('\u{feff}'));
+    let expansion = TreeExpansion::new(text, max_bytes)?;
     let quotes = EscapedQuotes::new(text);
     // The parser panics if a block scalar ends without a line end.
     let lacks_line_end = !quotes.text.ends_with(['\n', '\r']);
@@ -76,7 +87,8 @@ pub(super) fn compose(text: &str) -> Result<Option<Node>, YamlError> {
     parser.set_encoding(Encoding::Utf8);
     parser.set_input(BufReader::new(quotes.text.as_bytes().chain(line_end)));
     let added_line_end = lacks_line_end.then_some(quotes.text.len() as u64 + 1);
-    let mut composer = TreeComposer { quotes: &quotes, parser, added_line_end, anchors: HashMap::new() };
+    let mut composer =
+        TreeComposer { quotes: &quotes, parser, added_line_end, anchors: HashMap::new(), expansion };
     loop {
         match composer.next()?.data {
             EventData::StreamEnd => return Ok(None),
@@ -109,8 +121,8 @@ struct TreeComposer<'t> {
     parser: Parser<BufReader<Chain<&'t [u8], &'t [u8]>>>,
     /// The offset after the line break that was appended to the text, if any.
     added_line_end: Option<u64>,
-    /// The nodes of the anchors, with their depth.
-    anchors: HashMap<String, (Rc<Node>, usize)>,
+    anchors: HashMap<String, AnchoredNode>,
+    expansion: TreeExpansion,
 }
 
 impl TreeComposer<'_> {
@@ -126,6 +138,8 @@ impl TreeComposer<'_> {
     fn node(&mut self, event: Event, level: usize) -> Result<NodeWithDepth, YamlError> {
         let line = line_of(&event);
         let end = Some(event.end_mark.index);
+        let bytes_before = self.expansion.bytes();
+        self.count(&event.data)?;
         let (anchor, (node, levels)) = match event.data {
             EventData::Alias { anchor } => return self.alias(&anchor, line, level),
             EventData::Scalar { anchor, tag, mut value, style, .. } => {
@@ -143,16 +157,29 @@ impl TreeComposer<'_> {
         };
         let Some(anchor) = anchor else { return Ok((node, levels)) };
         let node = Rc::new(node);
-        self.anchors.insert(anchor, (Rc::clone(&node), levels));
+        let bytes = self.expansion.bytes() - bytes_before;
+        self.anchors.insert(anchor, AnchoredNode { node: Rc::clone(&node), levels, bytes });
         Ok((Node::Shared(node), levels))
     }
 
-    fn alias(&self, anchor: &str, line: usize, level: usize) -> Result<NodeWithDepth, YamlError> {
+    /// Counts the memory of a node without its children.
+    fn count(&mut self, start: &EventData) -> Result<(), YamlError> {
+        let (tag, bytes) = match start {
+            EventData::Scalar { tag, value, .. } => (tag, value.len()),
+            EventData::SequenceStart { tag, .. } | EventData::MappingStart { tag, .. } => (tag, 0),
+            _ => return Ok(()),
+        };
+        self.expansion.repeat(tag.as_ref().map_or(0, String::len))?;
+        self.expansion.add(VALUE_BYTES + bytes)
+    }
+
+    fn alias(&mut self, anchor: &str, line: usize, level: usize) -> Result<NodeWithDepth, YamlError> {
         // An anchor is defined after its value, so a node cannot contain itself.
-        let (node, levels) = self.anchors.get(anchor).ok_or_else(|| {
+        let AnchoredNode { node, levels, bytes } = self.anchors.get(anchor).ok_or_else(|| {
             YamlError::new(line, format!("*{anchor}: there is no anchor &{anchor} before it"))
         })?;
         check_level(level + levels, line)?;
+        self.expansion.repeat(*bytes)?;
         Ok((Node::Shared(Rc::clone(node)), *levels))
     }
 
@@ -177,6 +204,9 @@ impl TreeComposer<'_> {
             let event = self.next()?;
             if event.data == EventData::MappingEnd {
                 return Ok((Node::Mapping(entries), deepest + 1));
+            }
+            if entries.is_empty() {
+                self.expansion.add(MAP_BYTES)?;
             }
             let line = line_of(&event);
             let (key, _) = self.node(event, level)?;

@@ -184,6 +184,31 @@ fn errors_name_the_line() {
 }
 
 #[test]
+fn aliases_expand_in_proportion_to_the_document() {
+    let levels = |first: &str, next: fn(String) -> String, count: usize| {
+        let aliases = |level: usize| vec![format!("*l{}", level - 1); 10].join(",");
+        let rest: String = (1..=count).map(|n| format!("l{n}: &l{n} {}\n", next(aliases(n)))).collect();
+        format!("l0: &l0 {first}\n{rest}")
+    };
+    let long = "x".repeat(100_000);
+    for (what, bomb) in [
+        ("less than a megabyte of JSON", levels("{a: 1}", |all| format!("[{all}]"), 4)),
+        ("merges of nothing", levels("{}", |all| format!("{{<<: [{all}]}}"), 20)),
+        ("keys", format!("a: &a {long}\nb: {{<<: [{}]}}", "{*a : 1},".repeat(20_000))),
+        ("tags", format!("%TAG !e! tag:{long}\n---\n[{}]", "!e!a 1,".repeat(20_000))),
+        ("maps", format!("[{}]", "{a},".repeat(200_000))),
+    ] {
+        assert!(parse(&bomb, None, MAX_BYTES).expect_err(what).is_too_large, "{what}");
+    }
+    let directives: String = (0..65).map(|n| format!("%TAG !e{n}! tag:a\n")).collect();
+    let refused = parse(&format!("{directives}---\na"), None, MAX_BYTES).expect_err("too many");
+    assert_eq!(refused.message, "more than 64 %TAG directives");
+
+    let shared = format!("env: &env [{}]\nuses: [{}]", "{name: A, value: b},".repeat(30), "*env,".repeat(60));
+    assert!(parse(&shared, None, MAX_BYTES).is_ok());
+}
+
+#[test]
 fn size_of_aliases_is_checked_before_expansion() {
     let text = "x".repeat(1 << 20);
     let aliases = "*a, ".repeat(600_000);
