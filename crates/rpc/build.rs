@@ -25,7 +25,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(Path::new(&out).join("descriptors.bin"), encode_message(&descriptors))?;
     let paths = format!("&{:?}", client_streaming(&descriptors));
     std::fs::write(Path::new(&out).join("client_streaming.rs"), paths)?;
-    tonic_prost_build::configure().bytes(".").compile_fds(descriptors)?;
+    tonic_prost_build::configure()
+        .bytes(".")
+        .extern_path(".google.protobuf.Struct", "crate::encoded_struct::EncodedStruct")
+        .compile_fds(descriptors)?;
     // No master serves these, so reflection does not know them.
     let plugins = protox::compile(["plugins/csi.proto", "plugins/plugin_registration.proto"], [root])?;
     tonic_prost_build::configure().btree_map(".").build_transport(false).compile_fds(plugins)?;

@@ -6,6 +6,7 @@ use serde_json::{Map, Number, Value};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 
+use crate::encoded_struct::EncodedStruct;
 use crate::v1::{self, object::Body};
 
 /// The largest integer that a double holds without loss, 2^53.
@@ -16,7 +17,9 @@ const MAX_SAFE_INTEGER: f64 = 9_007_199_254_740_992.0;
 pub fn encode(object: &Object, encoding: v1::Encoding) -> v1::Object {
     let body = match encoding {
         v1::Encoding::Json => Body::Json(object.to_json().into()),
-        v1::Encoding::Unspecified | v1::Encoding::Struct => Body::Struct(to_struct(object.as_map())),
+        v1::Encoding::Unspecified | v1::Encoding::Struct => {
+            Body::Struct(EncodedStruct::new(&to_struct(object.as_map())))
+        }
     };
     v1::Object { body: Some(body) }
 }
@@ -41,7 +44,10 @@ pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
         Some(Body::Json(json)) => {
             serde_json::from_slice(&json).map_err(|error| bad_request(format!("object.json: {error}")))
         }
-        Some(Body::Struct(fields)) => Ok(Value::Object(from_struct(fields))),
+        Some(Body::Struct(encoded)) => match encoded.to_struct() {
+            Ok(fields) => Ok(Value::Object(from_struct(fields))),
+            Err(error) => Err(bad_request(format!("object.struct: {error}"))),
+        },
         None => Err(bad_request("object: required, as `struct` or as `json`".into())),
     }
 }
