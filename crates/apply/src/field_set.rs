@@ -120,6 +120,11 @@ impl FieldSet {
         });
     }
 
+    /// Whether a path of field names, or one below it, is in the set.
+    pub(crate) fn touches(&self, path: &[&str]) -> bool {
+        path.iter().try_fold(self, |set, name| set.children.get(&field_step(name))).is_some()
+    }
+
     pub(crate) fn is_subset(&self, other: &Self) -> bool {
         let is_covered =
             |(step, child): (_, &Self)| other.children.get(step).is_some_and(|other| child.is_subset(other));

@@ -22,6 +22,12 @@ pub trait KindVersions: Sync {
     /// The fields of a version that the request can change.
     fn scope(&self, version: &str) -> &WriteScope;
 
+    /// The path of a field that an object may not have because of the choice in another, such as the
+    /// parameters of a strategy that it no longer uses.
+    fn ruled_out_field(&self, _object: &Object) -> Option<&'static [&'static str]> {
+        None
+    }
+
     /// Converts an object between two different versions that have a schema.
     fn convert<'a>(&'a self, object: Object, from: &'a str, to: &'a str) -> Conversion<'a>;
 }

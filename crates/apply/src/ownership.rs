@@ -13,7 +13,7 @@ use crate::comparison::{FieldChanges, compare};
 use crate::conflicts::Conflicts;
 use crate::field_set::FieldSet;
 use crate::kind_versions::KindVersions;
-use crate::managed_fields::{ManagerId, OwnedFields, Owners};
+use crate::managed_fields::{ManagerId, Operation, OwnedFields, Owners};
 use crate::merge::merge_entries;
 use crate::merge_schema::MergeSchema;
 use crate::prune::prune;
@@ -93,10 +93,24 @@ impl ManagedWrite<'_> {
             }
             new = prune(self.kind, new, self.version, &previous, owned).await?;
         }
+        self.drop_ruled_out_field(&mut new, configuration, owners);
         let changes = self.find_changes(self.version, &self.schema, live, &new);
         let conflicts = self.take_fields(live, &new, &changes, owners).await?;
         self.record(applied, if new == *live { previous.time } else { self.time.to_owned() }, owners);
         Ok((new, conflicts))
+    }
+
+    /// A default that no applier asks for gives way to the configuration. No apply could remove it
+    /// otherwise. Updates own every default of what they write, so they do not hold it.
+    fn drop_ruled_out_field(&self, new: &mut Object, configuration: &Object, others: &Owners) {
+        let Some(path) = self.kind.ruled_out_field(new) else { return };
+        let is_applied = configuration.get(path).is_some_and(|value| !value.is_null())
+            || others
+                .iter()
+                .any(|(manager, owned)| manager.operation == Operation::Apply && owned.fields.touches(path));
+        if !is_applied {
+            new.remove(path);
+        }
     }
 
     /// Adapts the owners to versions and schemas that have changed since they wrote.

@@ -253,6 +253,12 @@ pub trait Strategy: Send + Sync {
     /// before defaulting.
     fn prepare_update(&self, _new: &mut Object, _old: &Object) {}
 
+    /// The path of a field with a default that the object may not have because of the choice in another
+    /// field. Server-side apply removes it, unless an applier asks for it.
+    fn ruled_out_field(&self, _object: &Object) -> Option<&'static [&'static str]> {
+        None
+    }
+
     /// Validates `metadata.name`.
     ///
     /// # Errors

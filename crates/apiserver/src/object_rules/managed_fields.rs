@@ -29,6 +29,10 @@ pub(crate) enum FieldOwners {
 }
 
 impl FieldOwners {
+    pub(crate) fn is_applied(&self) -> bool {
+        matches!(self, Self::Applied(_))
+    }
+
     /// Sets the entries of `new`. The write of a whole object does this before admission.
     pub(crate) async fn record(
         self,
@@ -142,6 +146,10 @@ impl KindVersions for WrittenKind<'_> {
 
     fn scope(&self, _: &str) -> &WriteScope {
         self.scope
+    }
+
+    fn ruled_out_field(&self, object: &Object) -> Option<&'static [&'static str]> {
+        self.row.strategy.ruled_out_field(object)
     }
 
     fn convert<'a>(&'a self, object: Object, from: &'a str, to: &'a str) -> Conversion<'a> {

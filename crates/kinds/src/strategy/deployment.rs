@@ -24,6 +24,14 @@ impl Strategy for Deployment {
         pod_template::default_fields(spec);
     }
 
+    fn ruled_out_field(&self, object: &Object) -> Option<&'static [&'static str]> {
+        (object.text(&["spec", "strategy", "type"]) == "Recreate").then_some(&[
+            "spec",
+            "strategy",
+            "rollingUpdate",
+        ])
+    }
+
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();

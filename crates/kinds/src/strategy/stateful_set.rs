@@ -48,6 +48,14 @@ impl Strategy for StatefulSet {
         items_mut(spec, "volumeClaimTemplates").for_each(default_claim);
     }
 
+    fn ruled_out_field(&self, object: &Object) -> Option<&'static [&'static str]> {
+        (object.text(&["spec", "updateStrategy", "type"]) == "OnDelete").then_some(&[
+            "spec",
+            "updateStrategy",
+            "rollingUpdate",
+        ])
+    }
+
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();

@@ -1,6 +1,7 @@
 //! Server-side apply.
 
 mod custom_kinds;
+mod defaults;
 mod migration;
 mod refusals;
 

@@ -1,6 +1,8 @@
 //! Preserves the allocated addresses and node ports of a Service when an update omits them.
 
-use serde_json::{Map, Value};
+use std::collections::{HashMap, HashSet};
+
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
 
@@ -28,6 +30,13 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
         new.remove(&["spec", "externalTrafficPolicy"]);
     }
     let (new_kind, old_kind) = (kind(new).to_owned(), kind(old).to_owned());
+    if old_kind == "LoadBalancer" && new_kind != old_kind {
+        drop_unchanged(
+            new,
+            old,
+            &["allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass"],
+        );
+    }
     if new_kind == "ExternalName" {
         if old_kind != "ExternalName" {
             drop_allocated(new, old);
@@ -41,7 +50,9 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
     }
     if has_node_ports(new) && has_node_ports(old) {
         keep_node_ports(new, old);
-        keep(new, old, "healthCheckNodePort");
+        if new_kind == "LoadBalancer" {
+            keep(new, old, "healthCheckNodePort");
+        }
     } else if !has_node_ports(new) && has_node_ports(old) {
         drop_node_ports(new, old);
     }
@@ -58,16 +69,24 @@ fn keep(new: &mut Object, old: &Object, field: &str) {
 /// Removes the addresses if the new type has none. Addresses that the update sets explicitly are kept,
 /// and validation rejects them.
 fn drop_allocated(new: &mut Object, old: &Object) {
-    for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] {
+    drop_unchanged(
+        new,
+        old,
+        &["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"],
+    );
+    drop_node_ports(new, old);
+}
+
+fn drop_unchanged(new: &mut Object, old: &Object, fields: &[&str]) {
+    for field in fields {
         if new.get(&["spec", field]) == old.get(&["spec", field]) {
             new.remove(&["spec", field]);
         }
     }
-    drop_node_ports(new, old);
 }
 
 fn drop_node_ports(new: &mut Object, old: &Object) {
-    let given: Vec<Value> = ports(old).filter_map(|port| port.get("nodePort").cloned()).collect();
+    let given: HashSet<&Value> = ports(old).filter_map(|port| port.get("nodePort")).collect();
     if let Some(spec) = new.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) {
         for port in items_mut(spec, "ports") {
             if port.get("nodePort").is_some_and(|port| given.contains(port)) {
@@ -79,19 +98,21 @@ fn drop_node_ports(new: &mut Object, old: &Object) {
 }
 
 fn keep_node_ports(new: &mut Object, old: &Object) {
-    let same = |port: &Map<String, Value>, other: &Value| {
-        let protocol = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("TCP").to_owned();
-        port.get("port") == other.get("port")
-            && protocol(port.get("protocol")) == protocol(other.get("protocol"))
+    let identity = |number: Option<&Value>, protocol: Option<&Value>| {
+        (number.cloned(), protocol.and_then(Value::as_str).unwrap_or("TCP").to_owned())
     };
-    let taken: Vec<Value> = ports(new).filter_map(|port| port.get("nodePort").cloned()).collect();
+    let mut previous = HashMap::new();
+    for port in ports(old) {
+        previous.entry(identity(port.get("port"), port.get("protocol"))).or_insert(port.get("nodePort"));
+    }
+    let taken: HashSet<Value> = ports(new).filter_map(|port| port.get("nodePort").cloned()).collect();
     let Some(spec) = new.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) else { return };
     for port in items_mut(spec, "ports") {
         if port.get("nodePort").is_some_and(|number| number != 0) {
             continue;
         }
-        let before = ports(old).find(|other| same(port, other)).and_then(|other| other.get("nodePort"));
-        if let Some(number) = before.filter(|number| !taken.contains(number)) {
+        let before = previous.get(&identity(port.get("port"), port.get("protocol"))).copied().flatten();
+        if let Some(number) = before.filter(|number| !taken.contains(*number)) {
             port.insert("nodePort".to_owned(), number.clone());
         }
     }
