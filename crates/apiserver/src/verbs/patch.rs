@@ -4,6 +4,7 @@
 //! A patch with `metadata.resourceVersion` applies to that version only.
 
 pub(crate) mod operations;
+mod pointer;
 
 use std::borrow::Borrow;
 use std::future::ready;

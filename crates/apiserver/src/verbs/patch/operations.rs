@@ -1,20 +1,39 @@
-//! JSON patches (RFC 6902), with limits that are checked before each operation.
+//! JSON patches (RFC 6902), with limits that are checked at each operation.
+//!
+//! Kubernetes departs from the RFC, and clients and webhooks rely on it: an index may be negative,
+//! `replace` may set a missing field, and a missing field or `value` counts as null in `test` and `copy`.
 //!
 //! A small patch can be expensive: `copy` can double the document (CVE-2019-1002100), and `move` can
 //! nest it until recursive code overflows the stack.
 
-use json_patch::{PatchError, PatchOperation};
-use serde::Deserialize as _;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::json_size::{VALUE_BYTES, tree_bytes};
 
+use super::pointer::Location;
 use crate::object_rules::depth::{self, MAX_LEVELS};
 
 /// The maximum number of operations, as in Kubernetes.
 const MAX_OPERATIONS: usize = 10_000;
-/// The maximum memory that the operations of a patch may copy and move. It is several times the size of
-/// the largest object and keeps patches fast.
+/// The maximum memory that the copies of a patch add. It is several times the size of the largest object.
+const MAX_COPIED_BYTES: usize = 8 << 20;
+/// The maximum memory that the operations of a patch move or shift, which keeps patches fast.
 const MAX_MOVED_BYTES: usize = 32 << 20;
+
+/// Why an operation does not apply.
+#[derive(Debug, thiserror::Error)]
+enum OperationError {
+    #[error("path is invalid")]
+    InvalidPath,
+    #[error("\"from\" path is invalid")]
+    InvalidFrom,
+    #[error("value did not match")]
+    TestFailed,
+    #[error("\"op\" must be add, remove, replace, move, copy or test")]
+    UnknownOperation,
+    #[error(transparent)]
+    OverLimit(#[from] ApiError),
+}
 
 /// Applies a patch. After an error the document is partly patched and must be dropped.
 ///
@@ -22,7 +41,8 @@ const MAX_MOVED_BYTES: usize = 32 << 20;
 /// `BadRequest` for an invalid patch or one that nests too deeply, `RequestEntityTooLarge` over the
 /// limits, and `Invalid` if an operation does not apply to the document.
 pub(crate) fn apply(document: &mut Value, patch: &Value) -> Result<(), ApiError> {
-    apply_until_failure(document, patch)?.map_or(Ok(()), |failure| Err(rejected(&failure)))
+    apply_until_failure(document, patch)?
+        .map_or(Ok(()), |(number, error)| Err(rejected(patch, number, &error)))
 }
 
 /// The patched document, or the original one if a `test` fails. Policies make patches conditional this way.
@@ -30,126 +50,125 @@ pub(crate) fn apply_if_tests_pass(document: &Value, patch: &Value) -> Result<Val
     let mut patched = document.clone();
     match apply_until_failure(&mut patched, patch)? {
         None => Ok(patched),
-        Some(failure) if patch[failure.operation]["op"] == "test" => Ok(document.clone()),
-        Some(failure) => Err(rejected(&failure)),
+        Some((number, _)) if patch[number]["op"] == "test" => Ok(document.clone()),
+        Some((number, error)) => Err(rejected(patch, number, &error)),
     }
 }
 
-/// Returns the failure of the first operation that does not apply.
-fn apply_until_failure(document: &mut Value, patch: &Value) -> Result<Option<PatchError>, ApiError> {
-    let count = patch.as_array().map_or(0, Vec::len);
+/// Returns the number and the failure of the first operation that does not apply.
+fn apply_until_failure(
+    document: &mut Value,
+    patch: &Value,
+) -> Result<Option<(usize, OperationError)>, ApiError> {
+    let is_operation = |operation: &Value| operation["op"].is_string() && operation["path"].is_string();
+    let Some(operations) = patch.as_array().filter(|operations| operations.iter().all(is_operation)) else {
+        let message = "a JSON patch must be a list of operations, each with \"op\" and \"path\"";
+        return Err(ApiError::new(Reason::BadRequest, message));
+    };
+    let count = operations.len();
     if count > MAX_OPERATIONS {
         let message =
             format!("the allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {count}");
         return Err(ApiError::new(Reason::RequestEntityTooLarge, message));
     }
-    let operations = Vec::<PatchOperation>::deserialize(patch).map_err(|error| {
-        ApiError::new(Reason::BadRequest, format!("a JSON patch must be a list of operations: {error}"))
-    })?;
-    let mut budget = MAX_MOVED_BYTES;
+    let mut patcher = DocumentPatcher { document, copied_bytes: 0, moved_bytes: 0 };
     for (number, operation) in operations.iter().enumerate() {
-        budget = budget.checked_sub(moved_bytes(document, operation)).ok_or_else(too_large_error)?;
-        if nests_too_deep(document, operation) {
-            return Err(depth::too_deep());
-        }
-        if confirms_missing_field(document, operation) {
-            continue;
-        }
-        create_replaced_field(document, operation);
-        if let Err(mut failure) = json_patch::patch_unsafe(document, std::slice::from_ref(operation)) {
-            failure.operation = number;
-            return Ok(Some(failure));
+        match patcher.run(operation) {
+            Ok(()) => {}
+            Err(OperationError::OverLimit(error)) => return Err(error),
+            Err(error) => return Ok(Some((number, error))),
         }
     }
     Ok(None)
 }
 
-/// Unlike the RFC, Kubernetes lets a missing field pass a `test` for null. kube-rs adds finalizers this way.
-fn confirms_missing_field(document: &Value, operation: &PatchOperation) -> bool {
-    let PatchOperation::Test(test) = operation else { return false };
-    let parent = test.path.split_back().and_then(|(parent, _)| document.pointer(parent.as_str()));
-    test.value.is_null()
-        && parent.is_some_and(Value::is_object)
-        && document.pointer(test.path.as_str()).is_none()
+/// A document, and what the operations on it have cost.
+struct DocumentPatcher<'a> {
+    document: &'a mut Value,
+    copied_bytes: usize,
+    moved_bytes: usize,
 }
 
-/// Unlike the RFC, Kubernetes lets `replace` set a missing field, and webhooks rely on that.
-fn create_replaced_field(document: &mut Value, operation: &PatchOperation) {
-    if let PatchOperation::Replace(replace) = operation
-        && let Some((parent, field)) = replace.path.split_back()
-        && let Some(Value::Object(map)) = document.pointer_mut(parent.as_str())
-    {
-        map.entry(field.decoded()).or_insert(Value::Null);
+impl DocumentPatcher<'_> {
+    fn run(&mut self, operation: &Value) -> Result<(), OperationError> {
+        let (path, value) = (operation["path"].as_str().unwrap_or_default(), &operation["value"]);
+        let from = || operation["from"].as_str().ok_or(OperationError::InvalidFrom);
+        match operation["op"].as_str().unwrap_or_default() {
+            "add" => self.add(path, value.clone()),
+            "remove" => self.remove(path)?.map(drop).ok_or(OperationError::InvalidPath),
+            "replace" => {
+                check_depth(path, value)?;
+                let replaced =
+                    Location::find(self.document, path).and_then(|place| place.replace(value.clone()));
+                replaced.ok_or(OperationError::InvalidPath)
+            }
+            "move" => {
+                let moved = self.remove(from()?)?.ok_or(OperationError::InvalidFrom)?;
+                charge(&mut self.moved_bytes, tree_bytes(&moved), MAX_MOVED_BYTES)?;
+                self.add(path, moved)
+            }
+            "copy" => {
+                let source = read(self.document, from()?).ok_or(OperationError::InvalidFrom)?;
+                charge(&mut self.copied_bytes, tree_bytes(source), MAX_COPIED_BYTES)?;
+                let copy = source.clone();
+                self.add(path, copy)
+            }
+            "test" => {
+                let found = read(self.document, path).ok_or(OperationError::InvalidPath)?;
+                (found == value).then_some(()).ok_or(OperationError::TestFailed)
+            }
+            _ => Err(OperationError::UnknownOperation),
+        }
+    }
+
+    fn add(&mut self, path: &str, value: Value) -> Result<(), OperationError> {
+        check_depth(path, &value)?;
+        let shifted = Location::find(self.document, path).and_then(|place| place.add(value));
+        let shifted = shifted.ok_or(OperationError::InvalidPath)?;
+        Ok(charge(&mut self.moved_bytes, shifted * VALUE_BYTES, MAX_MOVED_BYTES)?)
+    }
+
+    /// Returns the removed value, if there is one.
+    fn remove(&mut self, path: &str) -> Result<Option<Value>, ApiError> {
+        let Some((value, shifted)) = Location::find(self.document, path).and_then(Location::remove) else {
+            return Ok(None);
+        };
+        charge(&mut self.moved_bytes, shifted * VALUE_BYTES, MAX_MOVED_BYTES)?;
+        Ok(Some(value))
     }
 }
 
-/// The value that an operation adds to the document, and its path.
-fn added_value<'a>(document: &'a Value, operation: &'a PatchOperation) -> Option<(&'a str, &'a Value)> {
-    match operation {
-        PatchOperation::Add(op) => Some((op.path.as_str(), &op.value)),
-        PatchOperation::Replace(op) => Some((op.path.as_str(), &op.value)),
-        PatchOperation::Copy(op) => Some((op.path.as_str(), document.pointer(op.from.as_str())?)),
-        PatchOperation::Move(op) => Some((op.path.as_str(), document.pointer(op.from.as_str())?)),
-        PatchOperation::Remove(_) | PatchOperation::Test(_) => None,
+/// The value at a path. A missing field of a map is null.
+fn read<'a>(document: &'a mut Value, path: &str) -> Option<&'a Value> {
+    static MISSING: Value = Value::Null;
+    match Location::find(document, path)? {
+        Location::Field(map, name) => Some(map.get(&name).unwrap_or(&MISSING)),
+        other => other.value().map(|value| &*value),
     }
 }
 
 /// Each step of the path is a level above the added value.
-fn nests_too_deep(document: &Value, operation: &PatchOperation) -> bool {
-    added_value(document, operation).is_some_and(|(path, value)| {
-        let above = path.bytes().filter(|byte| *byte == b'/').count();
-        depth::exceeds(value, MAX_LEVELS.saturating_sub(above))
-    })
+fn check_depth(path: &str, value: &Value) -> Result<(), ApiError> {
+    let above = path.bytes().filter(|byte| *byte == b'/').count();
+    if depth::exceeds(value, MAX_LEVELS.saturating_sub(above)) { Err(depth::too_deep()) } else { Ok(()) }
 }
 
-/// The memory that an operation copies or moves, except for values from the patch.
-fn moved_bytes(document: &Value, operation: &PatchOperation) -> usize {
-    let own = match operation {
-        PatchOperation::Copy(_) | PatchOperation::Move(_) => {
-            added_value(document, operation).map_or(0, |(_, value)| bytes(value))
-        }
-        _ => 0,
-    };
-    let (taken, put) = match operation {
-        PatchOperation::Remove(op) => (Some(op.path.as_str()), None),
-        PatchOperation::Add(op) => (None, Some(op.path.as_str())),
-        PatchOperation::Copy(op) => (None, Some(op.path.as_str())),
-        PatchOperation::Move(op) => (Some(op.from.as_str()), Some(op.path.as_str())),
-        PatchOperation::Replace(_) | PatchOperation::Test(_) => (None, None),
-    };
-    own + [taken, put].into_iter().flatten().map(|path| shifted_bytes(document, path)).sum::<usize>()
-}
-
-/// The size of the list items that shift when an item is added or removed.
-fn shifted_bytes(document: &Value, path: &str) -> usize {
-    let Some((parent, index)) = path.rsplit_once('/') else { return 0 };
-    let length = document.pointer(parent).and_then(Value::as_array).map_or(0, Vec::len);
-    let behind = length.saturating_sub(index.parse().unwrap_or(length));
-    behind * size_of::<Value>()
-}
-
-/// The approximate size of a value in memory.
-fn bytes(value: &Value) -> usize {
-    let parts = match value {
-        Value::String(text) => text.len(),
-        Value::Array(items) => items.iter().map(bytes).sum(),
-        Value::Object(map) => {
-            map.iter().map(|(key, value)| size_of::<String>() + key.len() + bytes(value)).sum()
-        }
-        _ => 0,
-    };
-    size_of::<Value>() + parts
-}
-
-fn too_large_error() -> ApiError {
+fn charge(spent: &mut usize, bytes: usize, limit: usize) -> Result<(), ApiError> {
+    *spent += bytes;
+    if *spent <= limit {
+        return Ok(());
+    }
     let message = format!(
-        "the JSON patch copies and moves more than {MAX_MOVED_BYTES} bytes: send the values themselves, or several patches"
+        "the JSON patch copies and moves more than {limit} bytes: send the values themselves, or several patches"
     );
-    ApiError::new(Reason::RequestEntityTooLarge, message)
+    Err(ApiError::new(Reason::RequestEntityTooLarge, message))
 }
 
-fn rejected(error: &PatchError) -> ApiError {
-    ApiError::new(Reason::Invalid, format!("the server rejected the JSON patch: {error}"))
+fn rejected(patch: &Value, number: usize, error: &OperationError) -> ApiError {
+    let path = patch[number]["path"].as_str().unwrap_or_default();
+    let message =
+        format!("the server rejected the JSON patch: operation '/{number}' failed at path '{path}': {error}");
+    ApiError::new(Reason::Invalid, message)
 }
 
 #[cfg(test)]
@@ -186,6 +205,44 @@ mod tests {
         assert_eq!([replace("/a~1b"), replace("/a/b")], [Some(json!({"a/b": 1})), None]);
     }
 
+    /// The results follow from the source of `gopkg.in/evanphx/json-patch.v4`, which Kubernetes uses.
+    #[test]
+    fn operations_depart_from_the_rfc_as_in_kubernetes() {
+        let (unchanged, refused) = (json!([1, 2, [3]]), Value::Null);
+        for (operation, expected) in [
+            (json!({"op": "add", "path": "/a/-1", "value": 9}), json!([1, 2, [3], 9])),
+            (json!({"op": "add", "path": "/a/-2", "value": 9}), json!([1, 2, 9, [3]])),
+            (json!({"op": "add", "path": "/a/-4", "value": 9}), json!([9, 1, 2, [3]])),
+            (json!({"op": "add", "path": "/a/-5", "value": 9}), refused.clone()),
+            (json!({"op": "add", "path": "/a/4", "value": 9}), refused.clone()),
+            (json!({"op": "add", "path": "/a/-1/-1", "value": 9}), json!([1, 2, [3, 9]])),
+            (json!({"op": "add", "path": "/a/0"}), json!([null, 1, 2, [3]])),
+            (json!({"op": "remove", "path": "/a/-1"}), json!([1, 2])),
+            (json!({"op": "remove", "path": "/a/-3"}), json!([2, [3]])),
+            (json!({"op": "remove", "path": "/a/-4"}), refused.clone()),
+            (json!({"op": "remove", "path": "/a/-"}), refused.clone()),
+            (json!({"op": "remove", "path": "/a/01"}), json!([1, [3]])),
+            (json!({"op": "remove", "path": "/a/+1"}), json!([1, [3]])),
+            (json!({"op": "remove", "path": "/a/-9223372036854775808"}), refused.clone()),
+            (json!({"op": "replace", "path": "/a/-1", "value": 9}), json!([1, 2, 9])),
+            (json!({"op": "replace", "path": "/a/3", "value": 9}), refused.clone()),
+            (json!({"op": "move", "from": "/a/0", "path": "/a/-1"}), json!([2, [3], 1])),
+            (json!({"op": "move", "from": "/a/-1", "path": "/a/-2"}), json!([1, [3], 2])),
+            (json!({"op": "move", "from": "/b", "path": "/a/0"}), refused.clone()),
+            (json!({"op": "move", "from": "/a", "path": "/a/0"}), refused.clone()),
+            (json!({"op": "copy", "from": "/a/-2", "path": "/a/-1"}), json!([1, 2, [3], 2])),
+            (json!({"op": "copy", "from": "/b", "path": "/a/-"}), json!([1, 2, [3], null])),
+            (json!({"op": "test", "path": "/a/-1/-1", "value": 3}), unchanged.clone()),
+            (json!({"op": "test", "path": "/a/-1", "value": 3}), refused.clone()),
+            (json!({"op": "test", "path": "/b"}), unchanged.clone()),
+            (json!({"op": "add", "path": "/b~c", "value": 9}), unchanged),
+            (json!({"op": "append", "path": "/a", "value": 9}), refused),
+        ] {
+            let result = patched(json!({"a": [1, 2, [3]]}), json!([operation])).unwrap_or_default();
+            assert_eq!(result["a"], expected, "{operation}");
+        }
+    }
+
     #[test]
     fn operations_are_applied_in_order() {
         let patch = json!([
@@ -209,7 +266,7 @@ mod tests {
         let grow: Vec<Value> =
             (0..35).map(|n| json!({"op": "copy", "from": "/data", "path": format!("/data/{n}")})).collect();
         let refused = patched(json!({"data": {"a": "b"}}), grow.into()).expect_err("refused");
-        assert!(refused.starts_with("the JSON patch copies and moves more than 33554432 bytes"), "{refused}");
+        assert!(refused.starts_with("the JSON patch copies and moves more than 8388608 bytes"), "{refused}");
     }
 
     /// Without a limit, this request overflows a master's stack.

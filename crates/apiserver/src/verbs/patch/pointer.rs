@@ -1,0 +1,72 @@
+//! JSON pointers (RFC 6901) as Kubernetes reads them: a negative index counts from the end of its list.
+
+use serde_json::{Map, Value};
+
+/// A place in a document, which may be empty.
+pub(super) enum Location<'a> {
+    Root(&'a mut Value),
+    Field(&'a mut Map<String, Value>, String),
+    Item(&'a mut Vec<Value>, String),
+}
+
+impl<'a> Location<'a> {
+    /// The place that a pointer names. `None` if its parent does not exist.
+    pub(super) fn find(document: &'a mut Value, pointer: &str) -> Option<Self> {
+        if pointer.is_empty() {
+            return Some(Self::Root(document));
+        }
+        pointer.strip_prefix('/')?.split('/').try_fold(Self::Root(document), |parent, step| {
+            let step = step.replace("~1", "/").replace("~0", "~");
+            match parent.value()? {
+                Value::Object(map) => Some(Self::Field(map, step)),
+                Value::Array(items) => Some(Self::Item(items, step)),
+                _ => None,
+            }
+        })
+    }
+
+    /// The value, if there is one.
+    pub(super) fn value(self) -> Option<&'a mut Value> {
+        match self {
+            Self::Root(value) => Some(value),
+            Self::Field(map, name) => map.get_mut(&name),
+            Self::Item(items, step) => position(&step, items.len()).map(|index| &mut items[index]),
+        }
+    }
+
+    /// Sets a field, whether or not it exists, or an existing item.
+    pub(super) fn replace(self, value: Value) -> Option<()> {
+        match self {
+            Self::Field(map, name) => drop(map.insert(name, value)),
+            other => *other.value()? = value,
+        }
+        Some(())
+    }
+
+    /// Sets a field or inserts an item. `-` and `-1` append. Returns how many items shift.
+    pub(super) fn add(self, value: Value) -> Option<usize> {
+        let Self::Item(items, step) = self else { return self.replace(value).map(|()| 0) };
+        let index = if step == "-" { items.len() } else { position(&step, items.len() + 1)? };
+        items.insert(index, value);
+        Some(items.len() - index - 1)
+    }
+
+    /// Returns the removed value, and how many items shift.
+    pub(super) fn remove(self) -> Option<(Value, usize)> {
+        match self {
+            Self::Root(_) => None,
+            Self::Field(map, name) => Some((map.remove(&name)?, 0)),
+            Self::Item(items, step) => {
+                let index = position(&step, items.len())?;
+                Some((items.remove(index), items.len() - index))
+            }
+        }
+    }
+}
+
+/// The one of `count` positions that a step names.
+fn position(step: &str, count: usize) -> Option<usize> {
+    let index: isize = step.parse().ok()?;
+    let position = if index < 0 { count.checked_add_signed(index)? } else { index.unsigned_abs() };
+    (position < count).then_some(position)
+}
