@@ -24,6 +24,7 @@ mod fairness;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod grpc;
+mod long_work;
 pub mod metrics;
 mod monitoring;
 mod object_rules;

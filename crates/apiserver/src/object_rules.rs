@@ -6,4 +6,5 @@ pub(crate) mod depth;
 pub(crate) mod managed_fields;
 pub(crate) mod metadata;
 mod pod_certificate;
+pub(crate) mod size;
 pub(crate) mod trust_bundle;

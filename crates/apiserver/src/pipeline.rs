@@ -15,12 +15,16 @@ mod plugins;
 mod proposal_outcome;
 mod propose;
 pub(crate) mod quota;
+pub(crate) mod received_body;
 mod validation;
 mod warnings;
 mod write_request;
 
 use std::future::ready;
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 
+use futures::FutureExt as _;
 use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
@@ -32,6 +36,7 @@ pub(crate) use authorization::{Selectors, refused};
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use flow_control::FlowControl;
 pub(crate) use propose::WriteDecision;
+pub(crate) use received_body::ReceivedBody;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
@@ -40,7 +45,10 @@ use self::plugins::{
     storage_class,
 };
 use crate::object_rules::metadata;
-use crate::{ApiServer, RequestContext, Target, Verb};
+use crate::{ApiServer, RequestContext, Target, Verb, long_work};
+
+const TIMED_OUT: &str = "the request did not complete within its deadline";
+const PANICKED: &str = "the request met a bug in the master, whose log has the details";
 
 /// Runs the stages between decode and propose on an object with complete metadata.
 pub(crate) async fn admit(
@@ -61,7 +69,9 @@ pub(crate) async fn admit(
     if let Some(dynamic) = &mut dynamic {
         dynamic.mutate(new, old, &|new| mutate(admission, new, old)).await?;
     }
-    validation::run(admission, new, old)?;
+    let has_long_rules =
+        admission.target.row.custom.is_some() && received_body::is_long_for_cel(new.as_map().values());
+    long_work::run(has_long_rules, || validation::run(admission, new, old))?;
     pod_security::check(admission, new, old)?;
     external_ips::check(admission, new, old)?;
     limits::check(admission, new, old)?;
@@ -130,18 +140,19 @@ impl ApiServer {
         selectors: Selectors<'_>,
         handler: impl Future<Output = Result<T, ApiError>>,
     ) -> Result<T, ApiError> {
-        self.run_with_body(ctx, verb, target, selectors, ready(Ok(())), |()| handler).await
+        self.run_with_body(ctx, verb, target, selectors, ready(Ok(ReceivedBody::small(()))), |()| handler)
+            .await
     }
 
     /// Like [`ApiServer::run`], for a verb with a body. The body is received and decoded after
-    /// authorization, and the request takes a processing slot only afterwards.
-    pub(crate) async fn run_with_body<B, T, W>(
+    /// authorization, and the request takes a processing slot only afterwards. A panic ends only this request.
+    pub(crate) async fn run_with_body<'b, B, T, W>(
         &self,
         ctx: &RequestContext,
         verb: Verb,
         target: &Target,
         selectors: Selectors<'_>,
-        body: impl Future<Output = Result<B, ApiError>>,
+        body: impl Future<Output = Result<ReceivedBody<'b, B>, ApiError>>,
         handler: impl FnOnce(B) -> W,
     ) -> Result<T, ApiError>
     where
@@ -162,20 +173,45 @@ impl ApiServer {
                 validation::check_manager(ctx)?;
             }
             let body_slot = self.flow().acquire_body_slot(ctx, verb).await?;
-            let body = body.await?;
+            let ReceivedBody { is_large, decode, turns_out_large } = body.await?;
+            let mut is_large = is_large || self.works_on_large_objects(verb, target);
+            let mut _large_slot = self.flow().acquire_large_slot(ctx, is_large).await?;
+            let body = long_work::run(is_large, decode)?;
+            if !is_large && turns_out_large(&body) {
+                is_large = true;
+                _large_slot = self.flow().acquire_large_slot(ctx, is_large).await?;
+            }
             // The queue of the priority level bounds the request from here on.
             drop(body_slot);
             let _seat = self.acquire_seat(ctx, &attributes).await?;
-            handler(body).await
+            long_work::drive(is_large, pin!(handler(body))).await
         };
         let timer = self.monitoring().requests.start(verb);
-        let outcome = match tokio::time::timeout(ctx.timeout, request).await {
-            Ok(outcome) => outcome,
-            Err(_) => Err(timeout_error(verb)),
+        // What requests share is immutable, or behind locks that are never left half changed.
+        let outcome = match tokio::time::timeout(ctx.timeout, AssertUnwindSafe(request).catch_unwind()).await
+        {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_)) => Err(unfinished_error(verb, Reason::InternalError, PANICKED)),
+            Err(_) => Err(unfinished_error(verb, Reason::Timeout, TIMED_OUT)),
         };
         timer.finish(target, outcome.as_ref().err());
         audit::record(ctx, verb, target, outcome.as_ref().err());
         outcome
+    }
+
+    fn works_on_large_objects(&self, verb: Verb, target: &Target) -> bool {
+        match verb {
+            // They read in batches, and let other tasks run in between.
+            Verb::List | Verb::Watch => false,
+            Verb::DeleteCollection => true,
+            _ if target.name.is_empty() => false,
+            _ => {
+                let state = self.state();
+                state
+                    .get(&target.stored().key())
+                    .is_some_and(|entry| entry.value.len() > received_body::LARGE_BYTES)
+            }
+        }
     }
 }
 
@@ -185,8 +221,8 @@ fn never_stored_error(target: &Target, verb: Verb) -> ApiError {
     ApiError::new(Reason::MethodNotAllowed, message)
 }
 
-fn timeout_error(verb: Verb) -> ApiError {
+fn unfinished_error(verb: Verb, reason: Reason, cause: &str) -> ApiError {
     let hint =
         if verb.is_read() { "" } else { "; the write may have happened: read again before you repeat it" };
-    ApiError::new(Reason::Timeout, format!("the request did not complete within its deadline{hint}"))
+    ApiError::new(reason, format!("{cause}{hint}"))
 }

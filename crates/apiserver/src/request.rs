@@ -100,7 +100,7 @@ pub struct ListOptions {
     pub label_selector: String,
     /// The field selector, such as `spec.nodeName=n1`.
     pub field_selector: String,
-    /// The number of objects per page, 0 for all.
+    /// The most objects of a page, which also ends at a size in bytes. 0 for all.
     pub limit: usize,
     /// The `continue` token of the previous page.
     pub continue_token: String,
@@ -136,6 +136,11 @@ impl<T> Page<T> {
 }
 
 impl Page<ObjectEntry> {
+    /// The size of the objects as JSON.
+    pub(crate) fn bytes(&self) -> usize {
+        self.items.iter().map(|entry| entry.value.len()).sum()
+    }
+
     pub(crate) fn decode(self) -> Result<Page, ApiError> {
         let items = self.items.iter().map(codec::decode).collect::<Result<_, _>>()?;
         Ok(self.with_items(items))

@@ -48,6 +48,10 @@ const USER_BYTES: usize = 4 * 1024 * 1024 + 5;
 /// The time in which a user's message must arrive.
 const USER_TIME: Duration = Duration::from_secs(30);
 
+/// Every user may call this method, and each two bytes of its message can become a string.
+const DISCOVER: &str = "/xebec.v1.Resources/Discover";
+const DISCOVER_BYTES: usize = 256 << 10;
+
 struct CallGate {
     server: Arc<ApiServer>,
     anonymous: Arc<AnonymousCalls>,
@@ -115,7 +119,8 @@ impl CallGate {
         }
         // The sender holds a slot until the message has arrived.
         let slot = self.server.flow().acquire_body_slot(&context, Verb::Create).await?;
-        let limits = MessageLimits { bytes: USER_BYTES, time: USER_TIME.min(context.timeout / 10 * 9) };
+        let bytes = if path == DISCOVER { DISCOVER_BYTES } else { USER_BYTES };
+        let limits = MessageLimits { bytes, time: USER_TIME.min(context.timeout / 10 * 9) };
         let body = if path == REFLECTION || CLIENT_STREAMING.contains(&path) {
             AwaitedMessage::first(body, limits, slot)
         } else {

@@ -4,20 +4,27 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
+use prost::Message as _;
 use serde_json::Value;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_rpc::object;
 use xebec_rpc::v1;
+use xebec_schema::text_format::json;
 use xebec_state::ObjectEntry;
 
+use crate::pipeline::ReceivedBody;
+use crate::pipeline::received_body::{LARGE_BYTES, MAX_BODY_BYTES, max_body_bytes};
 use crate::store::{codec, stored_json};
 use crate::watch_hub::shared_results::SharedResults;
 use crate::{
     ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, StoredEvent, Target,
-    WatchEvent, WatchKind, WatchOptions,
+    WatchEvent, WatchKind, WatchOptions, long_work,
 };
+
+/// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory.
+const MAX_WHOLE_LIST_BYTES: usize = 16 << 20;
 
 /// The target that a request names.
 pub(super) async fn target(server: &ApiServer, target: Option<v1::Target>) -> Result<Target, ApiError> {
@@ -76,13 +83,50 @@ pub(super) fn delete_options(request: &v1::DeleteRequest) -> DeleteOptions {
     }
 }
 
-pub(super) fn patch(kind: v1::patch_request::Type, body: Option<v1::Object>) -> Result<Patch, ApiError> {
-    let value: Value = object::decode_value(body)?;
-    Ok(match kind {
-        v1::patch_request::Type::Json => Patch::Json(value),
-        v1::patch_request::Type::Strategic => Patch::Strategic(value),
-        _ => Patch::Merge(value),
-    })
+/// The object of a request, not yet decoded.
+pub(super) fn object_body(
+    row: &Resource,
+    body: Option<v1::Object>,
+) -> Result<ReceivedBody<'static, Object>, ApiError> {
+    let is_large = check_length(body.as_ref(), max_body_bytes(row))? > LARGE_BYTES;
+    Ok(ReceivedBody::object(is_large, || match decode_value(body)? {
+        Value::Object(map) => Ok(Object::from_map(map)),
+        other => {
+            Err(ApiError::new(Reason::BadRequest, format!("object: expected a JSON object, got {other}")))
+        }
+    }))
+}
+
+/// The patch of a request, not yet decoded.
+pub(super) fn patch_body(
+    kind: v1::patch_request::Type,
+    body: Option<v1::Object>,
+) -> Result<ReceivedBody<'static, Patch>, ApiError> {
+    let patch = match kind {
+        v1::patch_request::Type::Json => Patch::Json,
+        v1::patch_request::Type::Strategic => Patch::Strategic,
+        _ => Patch::Merge,
+    };
+    let is_large = check_length(body.as_ref(), MAX_BODY_BYTES)? > LARGE_BYTES;
+    Ok(ReceivedBody::patch(is_large, move || decode_value(body).map(patch)))
+}
+
+/// Returns the length of a body, unless it exceeds the limit.
+fn check_length(body: Option<&v1::Object>, max_bytes: usize) -> Result<usize, ApiError> {
+    let length = body.map_or(0, v1::Object::encoded_len);
+    if length > max_bytes {
+        let message = format!("the object has {length} bytes; the limit of a request is {max_bytes}");
+        return Err(ApiError::new(Reason::RequestEntityTooLarge, message));
+    }
+    Ok(length)
+}
+
+fn decode_value(body: Option<v1::Object>) -> Result<Value, ApiError> {
+    let Some(v1::Object { body: Some(v1::object::Body::Json(text)) }) = &body else {
+        return object::decode_value(body);
+    };
+    let parsed = json::parse_within(text, MAX_BODY_BYTES).map(|parsed| parsed.value);
+    parsed.map_err(|error| ApiError::new(Reason::BadRequest, format!("object.json: {error}")))
 }
 
 /// The response with an object and the warnings of the request.
@@ -100,8 +144,16 @@ pub(super) fn page(
         v1::Encoding::Json => Ok(json_object(stored_json::to_bytes(entry))),
         _ => codec::decode(entry).map(|item| object::encode(&item, encoding)),
     };
+    let bytes = page.bytes();
+    if bytes > MAX_WHOLE_LIST_BYTES && page.items.len() > 1 {
+        let message = format!(
+            "the list has {bytes} bytes, and one message holds {MAX_WHOLE_LIST_BYTES}: set `limit` and follow `continue`"
+        );
+        return Err(ApiError::new(Reason::BadRequest, message));
+    }
+    let builds_large_trees = encoding != v1::Encoding::Json && bytes > LARGE_BYTES;
     Ok(v1::ListResponse {
-        items: page.items.iter().map(item).collect::<Result<_, _>>()?,
+        items: long_work::run(builds_large_trees, || page.items.iter().map(item).collect::<Result<_, _>>())?,
         resource_version: page.revision.to_string(),
         r#continue: page.continue_token,
         remaining_item_count: page.remaining,

@@ -7,7 +7,6 @@ use futures::{Stream, StreamExt, TryStreamExt, stream};
 use tonic::{Request, Response, Status};
 use xebec_api::error::ApiError;
 use xebec_rpc::error::to_status;
-use xebec_rpc::object;
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
 
@@ -72,7 +71,7 @@ impl ResourcesService {
         let encoding = request.encoding();
         let target = convert::target(&self.server, request.target).await?;
         let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
-        let body = async { object::decode(request.object) };
+        let body = async { convert::object_body(&target.row, request.object) };
         let object = self.server.create_from(&ctx, &target, body).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
@@ -85,7 +84,7 @@ impl ResourcesService {
         let encoding = request.encoding();
         let target = convert::target(&self.server, request.target).await?;
         let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
-        let body = async { object::decode(request.object) };
+        let body = async { convert::object_body(&target.row, request.object) };
         let object = self.server.update_from(&ctx, &target, body).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
@@ -95,7 +94,7 @@ impl ResourcesService {
         let (encoding, kind) = (request.encoding(), request.r#type());
         let target = convert::target(&self.server, request.target).await?;
         let ctx = convert::with_write_options(ctx, request.field_manager, request.dry_run);
-        let body = async { convert::patch(kind, request.patch) };
+        let body = async { convert::patch_body(kind, request.patch) };
         let object = self.server.patch_from(&ctx, &target, body).await?;
         Ok(convert::response(&ctx, &object, encoding))
     }
@@ -105,7 +104,7 @@ impl ResourcesService {
         let encoding = request.encoding();
         let target = convert::target(&self.server, request.target).await?;
         let ctx = RequestContext { field_manager: request.field_manager, dry_run: request.dry_run, ..ctx };
-        let body = async { object::decode(request.object) };
+        let body = async { convert::object_body(&target.row, request.object) };
         let applied = self.server.apply_from(&ctx, &target, request.force, body).await?;
         Ok(convert::response(&ctx, &applied.object, encoding))
     }

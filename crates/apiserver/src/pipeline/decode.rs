@@ -9,9 +9,6 @@ use xebec_kinds::resource::Resource;
 use crate::object_rules::depth;
 use crate::{FieldValidation, RequestContext, Target};
 
-/// The maximum size of an object as JSON, as in Kubernetes.
-const MAX_BYTES: usize = 3 * 512 * 1024;
-
 /// The kind of request body. Unknown fields make a complete object a `BadRequest`, and the result of a
 /// patch `Invalid`.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -101,17 +98,13 @@ fn not_an_object(row: &Resource, detail: &str) -> ApiError {
     bad_request(format!("{kind} in version {version:?} cannot be handled as a {kind}: {detail}"))
 }
 
-/// Checks the fields and the size.
+/// Checks the names and types of the fields.
 fn check_fields(
     ctx: &RequestContext,
     object: &mut Object,
     target: &Target,
     body_kind: BodyKind,
 ) -> Result<(), ApiError> {
-    let size = object.to_json().len();
-    if size > MAX_BYTES {
-        return Err(bad_request(format!("the object has {size} bytes; the limit is {MAX_BYTES}")));
-    }
     let row = &target.row;
     let explained = ctx.field_validation == FieldValidation::Explained;
     let decoded =

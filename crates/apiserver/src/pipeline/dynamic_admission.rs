@@ -40,6 +40,8 @@ use self::stalled_calls::StallCounter;
 use super::{AdmissionContext, forbidden};
 use crate::authentication;
 use crate::compiled::Compiled;
+use crate::long_work;
+use crate::pipeline::received_body::is_long_for_cel;
 use crate::store::codec;
 use crate::{AccessRequest, DeleteOptions};
 
@@ -121,7 +123,8 @@ impl<'a> DynamicAdmission<'a> {
         evaluate: impl FnOnce(ExpressionInput<'_>) -> T,
     ) -> T {
         let authorize = |check: &AccessCheck| self.authorize(check);
-        evaluate(ExpressionInput { view, namespace: &self.namespace_value, params, authorize: &authorize })
+        let input = ExpressionInput { view, namespace: &self.namespace_value, params, authorize: &authorize };
+        long_work::run(is_long_for_cel([&view.object]), || evaluate(input))
     }
 
     fn authorize(&self, check: &AccessCheck) -> AccessDecision {

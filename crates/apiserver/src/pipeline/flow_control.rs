@@ -1,10 +1,12 @@
 //! Stage 3: limits concurrent requests. [`crate::fairness`] hands out the seats for processing them.
 //!
-//! Two more limits apply earlier, each with a share per user. One is for bodies that are being
-//! received, so that slow senders do not block others. The other is for refusals that are decided
-//! again, so that unauthorized users do not overload the leader.
+//! Three more limits apply earlier, each with a share per user:
 //!
-//! The cluster's own components are exempt from these two: without them the cluster could not
+//! - bodies that are being received, so that slow senders do not block others;
+//! - refusals that are decided again, so that unauthorized users do not overload the leader;
+//! - large requests, so that few of their trees are in memory at once.
+//!
+//! The cluster's own components are exempt from these: without them the cluster could not
 //! recover from the overload.
 
 use std::collections::HashMap;
@@ -23,19 +25,27 @@ const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A user gets at most a quarter of the slots.
 const MAX_SHARE_DIVISOR: usize = 4;
+/// How many large requests a master processes at once.
+const LARGE_REQUEST_SLOTS: usize = 16;
 
 /// The limits for concurrent requests.
 pub(crate) struct FlowControl {
     pub(crate) policy: Compiled<FairnessPolicy>,
     bodies: FairShareLimit,
     refusals: FairShareLimit,
+    large_requests: FairShareLimit,
 }
 
 impl FlowControl {
     pub(crate) fn new(max_in_flight: usize) -> Self {
         let slots = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
         let (bodies, refusals) = (FairShareLimit::new(slots), FairShareLimit::new(slots));
-        Self { policy: Compiled::default(), bodies, refusals }
+        Self {
+            policy: Compiled::default(),
+            bodies,
+            refusals,
+            large_requests: FairShareLimit::new(LARGE_REQUEST_SLOTS),
+        }
     }
 
     /// Takes a slot for receiving a request body, or returns `TooManyRequests` after a timeout.
@@ -48,6 +58,18 @@ impl FlowControl {
             return Ok(None);
         }
         self.bodies.take(&ctx.user.name).await
+    }
+
+    /// Takes a slot if the request `is_large`, or returns `TooManyRequests` after a timeout.
+    pub(crate) async fn acquire_large_slot(
+        &self,
+        ctx: &RequestContext,
+        is_large: bool,
+    ) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
+        if !is_large || is_exempt(ctx) {
+            return Ok(None);
+        }
+        self.large_requests.take(tenant(&ctx.user.name)).await
     }
 
     /// Takes a slot for deciding a refusal again, or returns `TooManyRequests` after a timeout.
@@ -89,6 +111,14 @@ impl FairShareLimit {
         let mut shares = self.shares.lock().unwrap_or_else(PoisonError::into_inner);
         shares.retain(|_, share| Arc::strong_count(share) > 1);
         shares.entry(user.to_owned()).or_insert_with(|| Arc::new(Semaphore::new(self.share))).clone()
+    }
+}
+
+/// The ServiceAccounts of a namespace have one share, since whoever edits it can create any number.
+fn tenant(user: &str) -> &str {
+    match user.rsplit_once(':') {
+        Some((namespace, _)) if user.starts_with("system:serviceaccount:") => namespace,
+        _ => user,
     }
 }
 
@@ -137,6 +167,20 @@ mod tests {
         assert!(flow.acquire_body_slot(&user_context("a"), Verb::Create).await.is_ok());
         let known = flow.bodies.shares.lock().expect("lock is not poisoned").len();
         assert_eq!(known, 1, "idle users are removed");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_accounts_of_a_namespace_share_their_slots_for_large_requests() {
+        let flow = FlowControl::new(800);
+        let (mut held, mut admitted) = (Vec::new(), Vec::new());
+        for account in ["a:1", "a:2", "a:3", "a:4", "a:5", "b:1"] {
+            let ctx = user_context(&format!("system:serviceaccount:{account}"));
+            let slot = flow.acquire_large_slot(&ctx, true).await;
+            admitted.push(slot.is_ok());
+            held.push(slot);
+            assert!(flow.acquire_large_slot(&ctx, false).await.is_ok(), "small requests need no slot");
+        }
+        assert_eq!(admitted, [true, true, true, true, false, true]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -19,8 +19,7 @@ use xebec_schema::schema_table;
 use xebec_schema::text_format::yaml::YamlError;
 use xebec_schema::text_format::{ParsedValue, json, yaml};
 
-/// The maximum size of a body, also after decompression, as in Kubernetes.
-const MAX_BYTES: usize = 3 * 1024 * 1024;
+use crate::pipeline::received_body::LARGE_BYTES;
 /// The maximum time for receiving a body.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -38,6 +37,8 @@ enum Encoding {
 pub(super) struct RawBody {
     bytes: Bytes,
     media_type: String,
+    /// The limit of the body, which also bounds what it decodes to.
+    max_bytes: usize,
 }
 
 /// Receives the body of a request. This may take most of the request's time, so that the sender still
@@ -46,15 +47,19 @@ pub(super) struct RawBody {
 ///
 /// # Errors
 /// `RequestEntityTooLarge`, `Timeout` for a slow body, `BadRequest` for an incomplete one.
-pub(super) async fn receive(request: Request<Body>, within: Duration) -> Result<RawBody, ApiError> {
+pub(super) async fn receive(
+    request: Request<Body>,
+    max_bytes: usize,
+    within: Duration,
+) -> Result<RawBody, ApiError> {
     let media_type = media_type(request.headers());
-    let body = Limited::new(request.into_body(), MAX_BYTES);
+    let body = Limited::new(request.into_body(), max_bytes);
     let read = tokio::time::timeout(RECEIVE_TIMEOUT.min(within / 10 * 9), body.collect()).await;
     let read = read.map_err(|_| ApiError::new(Reason::Timeout, "timed out reading the request body"))?;
     match read {
-        Ok(read) => Ok(RawBody { bytes: read.to_bytes(), media_type }),
+        Ok(read) => Ok(RawBody { bytes: read.to_bytes(), media_type, max_bytes }),
         Err(error) if error.is::<LengthLimitError>() => {
-            let message = format!("Request entity too large: limit is {MAX_BYTES}");
+            let message = format!("Request entity too large: limit is {max_bytes}");
             Err(ApiError::new(Reason::RequestEntityTooLarge, message))
         }
         Err(error) => Err(bad_request(format!("cannot read the request body: {error}"))),
@@ -70,6 +75,12 @@ impl RawBody {
     /// Whether the body is empty.
     pub(super) fn is_empty(&self) -> bool {
         self.bytes.is_empty()
+    }
+
+    /// Whether decoding can take much time or memory: the body is long, or may be YAML with aliases.
+    pub(super) fn is_large(&self) -> bool {
+        self.bytes.len() > LARGE_BYTES
+            || (self.media_type.ends_with("yaml") && self.bytes.contains(&b'&') && self.bytes.contains(&b'*'))
     }
 
     /// The object in the body and its duplicate fields. An object without a kind has the kind of `row`.
@@ -109,15 +120,15 @@ impl RawBody {
             return Ok(ParsedValue::default());
         }
         match encoding {
-            Encoding::Json => json::parse(&self.bytes)
+            Encoding::Json => json::parse_within(&self.bytes, self.max_bytes)
                 .map_err(|error| bad_request(format!("the request body is not valid JSON: {error}"))),
             Encoding::Yaml => {
                 let text = text_file::decode(self.bytes.to_vec())
                     .map_err(|error| bad_request(format!("the request body is not valid YAML: {error}")))?;
                 let object_type = row.and_then(|row| schema_table::for_kind(&row.api_version(), row.kind()));
-                yaml::parse(&text, object_type, MAX_BYTES).map_err(|error| yaml_error(&error))
+                yaml::parse(&text, object_type, self.max_bytes).map_err(|error| yaml_error(&error))
             }
-            Encoding::Protobuf => protobuf::decode(&self.bytes)
+            Encoding::Protobuf => protobuf::decode_within(&self.bytes, self.max_bytes)
                 .map(|map| ParsedValue { value: Value::Object(map), ..ParsedValue::default() })
                 .map_err(|error| bad_request(format!("the request body is not valid protobuf: {error}"))),
         }
@@ -162,7 +173,8 @@ fn into_object(value: Value) -> Result<Object, ApiError> {
 
 fn yaml_error(error: &YamlError) -> ApiError {
     if error.is_too_large {
-        let message = format!("Request entity too large: as JSON it has more than {MAX_BYTES} bytes");
+        let message =
+            "Request entity too large: the YAML expands too far: use fewer aliases, or split the object";
         return ApiError::new(Reason::RequestEntityTooLarge, message);
     }
     bad_request(format!("the request body is not valid YAML: {error}"))

@@ -1,65 +1,135 @@
-//! Writes a list as JSON while the client reads it. The items share their bytes with the state.
+//! Writes a list while the client reads it. The items share their bytes with the state, and at most one of
+//! them is a tree at a time.
 
 use bytes::Bytes;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use xebec_api::error::{ApiError, Reason};
+use xebec_schema::protobuf::ListEncoder;
+use xebec_schema::text_format::yaml;
 use xebec_state::ObjectEntry;
 
+use super::negotiate::MediaType;
 use super::represent::Representation;
-use crate::{Page, Target};
+use crate::{Page, Target, long_work};
 
 /// A chunk ends with the item that reaches this size.
 const CHUNK_BYTES: usize = 128 << 10;
 
-/// The chunks of a list.
+/// A list before it is encoded.
 pub(super) struct ListBody {
     target: Target,
     representation: Representation,
-    items: std::vec::IntoIter<ObjectEntry>,
+    /// The fields apart from the items.
+    head: Map<String, Value>,
+    items_key: &'static str,
+    page: Page<ObjectEntry>,
+}
+
+/// The chunks of an encoded list.
+pub(super) struct ListChunks {
+    list: ListBody,
+    format: ListFormat,
+    next_item: usize,
     /// The start of the next chunk, `None` after the last one.
     start: Option<Vec<u8>>,
+}
+
+enum ListFormat {
+    Json,
+    Yaml,
+    Protobuf(ListEncoder),
 }
 
 impl ListBody {
     pub(super) fn new(target: Target, representation: Representation, page: Page<ObjectEntry>) -> Self {
         let (head, items_key) = representation.list_head(&target, &page);
-        let mut start = Value::Object(head).to_string();
-        start.pop();
-        start.extend([",\"", items_key, "\":["]);
-        Self { target, representation, items: page.items.into_iter(), start: Some(start.into()) }
+        Self { target, representation, head, items_key, page }
     }
 
-    fn fill(&mut self, mut chunk: Vec<u8>) -> Result<Bytes, ApiError> {
-        while let Some(item) = self.items.next() {
-            self.representation.write_item(&mut chunk, &self.target, &item)?;
-            if self.items.len() == 0 {
-                break;
-            }
-            chunk.push(b',');
-            if chunk.len() >= CHUNK_BYTES {
-                self.start = Some(Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 8));
-                return Ok(chunk.into());
-            }
-        }
-        chunk.extend_from_slice(b"]}\n");
-        Ok(chunk.into())
+    /// The size of the items as they are stored.
+    pub(super) fn bytes(&self) -> usize {
+        self.page.bytes()
     }
 
-    /// The list as a tree, for other encodings.
-    pub(super) fn into_value(self) -> Result<Value, ApiError> {
-        let json = self.collect::<Result<Vec<_>, _>>()?.concat();
+    /// The whole list as a tree.
+    pub(super) fn into_value(mut self) -> Result<Value, ApiError> {
+        let items = self.page.items.iter().map(|entry| self.item_tree(entry).map(Value::Object));
+        let items = items.collect::<Result<Value, _>>()?;
+        self.head.insert(self.items_key.into(), items);
+        Ok(self.head.into())
+    }
+
+    /// The chunks in a media type, or as JSON if the list has no such form. YAML needs at least one item.
+    pub(super) fn into_chunks(self, media: MediaType) -> Result<ListChunks, ApiError> {
+        let head = Value::Object(self.head.clone());
+        let encoder = (media == MediaType::Protobuf).then(|| ListEncoder::new(&self.head)).flatten();
+        let (start, format) = if let Some(encoder) = encoder {
+            // The length precedes the items, so they are encoded twice rather than kept.
+            let lengths = self.page.items.iter().map(|entry| Ok(encoder.item(&self.item_tree(entry)?).len()));
+            let length = long_work::run(true, || lengths.sum::<Result<usize, ApiError>>())?;
+            (encoder.start(length), ListFormat::Protobuf(encoder))
+        } else if media == MediaType::Yaml {
+            (format!("{}{}:\n", yaml::to_string(&head), self.items_key).into(), ListFormat::Yaml)
+        } else {
+            let mut start = head.to_string();
+            start.pop();
+            start.extend([",\"", self.items_key, "\":["]);
+            (start.into(), ListFormat::Json)
+        };
+        Ok(ListChunks { list: self, format, next_item: 0, start: Some(start) })
+    }
+
+    fn item_tree(&self, entry: &ObjectEntry) -> Result<Map<String, Value>, ApiError> {
+        let mut json = Vec::new();
+        self.representation.write_item(&mut json, &self.target, entry)?;
         serde_json::from_slice(&json).map_err(|error| {
             ApiError::new(Reason::InternalError, format!("a stored object cannot be read: {error}"))
         })
+    }
+}
+
+impl ListChunks {
+    pub(super) fn content_type(&self) -> &'static str {
+        match self.format {
+            ListFormat::Json => "application/json",
+            ListFormat::Yaml => "application/yaml",
+            ListFormat::Protobuf(_) => xebec_schema::protobuf::MEDIA_TYPE,
+        }
     }
 
     /// Whether all chunks were taken.
     pub(super) fn is_finished(&self) -> bool {
         self.start.is_none()
     }
+
+    fn fill(&mut self, mut chunk: Vec<u8>) -> Result<Bytes, ApiError> {
+        let list = &self.list;
+        while let Some(entry) = list.page.items.get(self.next_item) {
+            if chunk.len() >= CHUNK_BYTES {
+                self.start = Some(Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 8));
+                return Ok(chunk.into());
+            }
+            match &self.format {
+                ListFormat::Json => {
+                    chunk.extend((self.next_item > 0).then_some(b','));
+                    list.representation.write_item(&mut chunk, &list.target, entry)?;
+                }
+                ListFormat::Yaml => {
+                    let sequence = Value::Array(vec![list.item_tree(entry)?.into()]);
+                    chunk.extend_from_slice(yaml::to_string(&sequence).as_bytes());
+                }
+                ListFormat::Protobuf(encoder) => chunk.extend(encoder.item(&list.item_tree(entry)?)),
+            }
+            self.next_item += 1;
+        }
+        if matches!(self.format, ListFormat::Json) {
+            chunk.extend_from_slice(b"]}\n");
+        }
+        Ok(chunk.into())
+    }
 }
 
-impl Iterator for ListBody {
+impl Iterator for ListChunks {
     type Item = Result<Bytes, ApiError>;
 
     fn next(&mut self) -> Option<Self::Item> {

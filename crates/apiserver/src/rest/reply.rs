@@ -27,6 +27,9 @@ const RETRY_SECONDS: u64 = 1;
 /// The maximum length of a warning in bytes. Longer warnings are truncated.
 const MAX_WARNING_BYTES: usize = 512;
 
+/// The maximum size of a list that is encoded at once, from a tree. A larger one is not indented.
+const MAX_TREE_LIST_BYTES: usize = 1 << 20;
+
 /// How to encode the response to a request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Reply {
@@ -105,14 +108,15 @@ impl Reply {
         build_response(code, content_type, Body::from(compressed_bytes.unwrap_or(bytes)), is_compressed)
     }
 
-    /// The response with a list. Only compact JSON is sent while it is written.
-    pub(super) fn send_list(&self, mut list: ListBody) -> Result<Response, ApiError> {
-        if self.pretty || self.media != MediaType::Json {
+    /// The response with a list. A large one is sent while it is written.
+    pub(super) fn send_list(&self, list: ListBody) -> Result<Response, ApiError> {
+        if (self.pretty || self.media != MediaType::Json) && list.bytes() <= MAX_TREE_LIST_BYTES {
             return Ok(self.send(StatusCode::OK, &list.into_value()?));
         }
-        let first = list.next().transpose()?.unwrap_or_default();
+        let mut list = list.into_chunks(self.media)?;
+        let (content_type, first) = (list.content_type(), list.next().transpose()?.unwrap_or_default());
         if list.is_finished() {
-            return Ok(self.bytes_response(StatusCode::OK, "application/json", first.into()));
+            return Ok(self.bytes_response(StatusCode::OK, content_type, first.into()));
         }
         let chunks = std::iter::once(Ok(first)).chain(list.map(|chunk| chunk.map_err(io::Error::other)));
         let body = if self.gzip {
@@ -120,7 +124,7 @@ impl Reply {
         } else {
             chunked_body(chunks)
         };
-        Ok(build_response(StatusCode::OK, "application/json", body, self.gzip))
+        Ok(build_response(StatusCode::OK, content_type, body, self.gzip))
     }
 
     fn json<T: Serialize>(&self, value: &T) -> Vec<u8> {

@@ -21,7 +21,8 @@ use super::streams::{self, StreamRequest};
 use super::table_response::IncludeObject;
 use super::watch::EventEncoder;
 use super::{Query, Reply, RestApi, aggregated_api, negotiate, options, reply};
-use crate::pipeline::decode;
+use crate::pipeline::received_body::{MAX_SHORT_BODY_BYTES, max_body_bytes};
+use crate::pipeline::{ReceivedBody, decode};
 use crate::request::option_parsing;
 use crate::{ApiServer, DeleteOptions, FieldValidation, Patch, RequestContext, Target, Verb};
 
@@ -151,14 +152,14 @@ impl ResourceRequest {
 
     async fn create(self, request: Request) -> Result<Response, ApiError> {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
-        let body = async { self.decode_object(&ctx, &self.receive(request).await?) };
+        let body = self.receive_object(&ctx, request);
         let object = self.server.create_from(&ctx, &self.target, body).await?;
         Ok(self.send(StatusCode::CREATED, object))
     }
 
     async fn update(self, request: Request) -> Result<Response, ApiError> {
         let ctx = options::write(self.ctx.clone(), &self.query)?;
-        let body = async { self.decode_object(&ctx, &self.receive(request).await?) };
+        let body = self.receive_object(&ctx, request);
         let object = self.server.update_from(&ctx, &self.target, body).await?;
         Ok(self.send(StatusCode::OK, object))
     }
@@ -170,9 +171,12 @@ impl ResourceRequest {
                 let detail = "Forbidden: may not be specified for non-apply patch";
                 return Err(option_parsing::invalid("force", detail));
             }
-            let (patch, duplicates) = patch(&self.receive(request).await?)?;
-            decode::check_duplicates(&ctx, &self.target.row, None, &duplicates)?;
-            Ok(patch)
+            let (body, ctx, row) = (self.receive(request).await?, &ctx, &self.target.row);
+            Ok(ReceivedBody::patch(body.is_large(), move || {
+                let (patch, duplicates) = patch(&body)?;
+                decode::check_duplicates(ctx, row, None, &duplicates)?;
+                Ok(patch)
+            }))
         };
         let object = self.server.patch_from(&ctx, &self.target, body).await?;
         Ok(self.send(StatusCode::OK, object))
@@ -183,20 +187,29 @@ impl ResourceRequest {
         let unnamed = RequestContext { field_manager: String::new(), ..self.ctx.clone() };
         let ctx = options::write(unnamed, &self.query)?;
         let body = async {
-            let is_strict = ctx.field_validation == FieldValidation::Strict;
-            let (configuration, duplicates) = self.receive(request).await?.configuration(is_strict)?;
-            decode::check_duplicates(&ctx, &self.target.row, None, &duplicates)?;
-            Ok(configuration)
+            let (body, ctx, row) = (self.receive(request).await?, &ctx, &self.target.row);
+            Ok(ReceivedBody::object(body.is_large(), move || {
+                let is_strict = ctx.field_validation == FieldValidation::Strict;
+                let (configuration, duplicates) = body.configuration(is_strict)?;
+                decode::check_duplicates(ctx, row, None, &duplicates)?;
+                Ok(configuration)
+            }))
         };
         let applied = self.server.apply_from(&ctx, &self.target, self.query.flag("force"), body).await?;
         Ok(self.send(if applied.is_created { StatusCode::CREATED } else { StatusCode::OK }, applied.object))
     }
 
-    /// Decodes the object in a body.
-    fn decode_object(&self, ctx: &RequestContext, body: &RawBody) -> Result<Object, ApiError> {
-        let (object, duplicates) = body.object(Some(&self.target.row))?;
-        decode::check_duplicates(ctx, &self.target.row, Some(&object), &duplicates)?;
-        Ok(object)
+    async fn receive_object<'a>(
+        &'a self,
+        ctx: &'a RequestContext,
+        request: Request,
+    ) -> Result<ReceivedBody<'a, Object>, ApiError> {
+        let (body, row) = (self.receive(request).await?, &*self.target.row);
+        Ok(ReceivedBody::object(body.is_large(), move || {
+            let (object, duplicates) = body.object(Some(row))?;
+            decode::check_duplicates(ctx, row, Some(&object), &duplicates)?;
+            Ok(object)
+        }))
     }
 
     async fn delete(self, request: Request) -> Result<Response, ApiError> {
@@ -217,12 +230,12 @@ impl ResourceRequest {
     }
 
     async fn receive(&self, request: Request) -> Result<RawBody, ApiError> {
-        body::receive(request, self.ctx.timeout).await
+        body::receive(request, max_body_bytes(&self.target.row), self.ctx.timeout).await
     }
 
     /// The options of a delete, and whether it is a dry run.
     async fn delete_options(&self, request: Request) -> Result<(DeleteOptions, bool), ApiError> {
-        let body = self.receive(request).await?;
+        let body = body::receive(request, MAX_SHORT_BODY_BYTES, self.ctx.timeout).await?;
         let sent = if body.is_empty() { None } else { Some(body.object(None)?.0) };
         options::delete(&self.query, sent.as_ref())
     }

@@ -8,6 +8,11 @@ use xebec_state::{ObjectEntry, json_scan};
 use crate::Target;
 use crate::store::codec;
 
+/// The maximum length of both selectors together. A URL has no room for more.
+const MAX_SELECTOR_BYTES: usize = 64 << 10;
+/// The maximum number of their requirements, which a watch evaluates for every change.
+const MAX_REQUIREMENTS: usize = 256;
+
 /// The objects that a list or watch asks for.
 pub(crate) struct ObjectFilter {
     pub(crate) target: Target,
@@ -19,9 +24,11 @@ pub(crate) struct ObjectFilter {
 
 impl ObjectFilter {
     pub(crate) fn parse(target: &Target, labels: &str, fields: &str) -> Result<Self, ApiError> {
+        check_limit("bytes", labels.len() + fields.len(), MAX_SELECTOR_BYTES)?;
         let labels = LabelSelector::parse(labels)
             .map_err(|error| ApiError::new(Reason::BadRequest, error.to_string()))?;
         let fields = FieldSelector::parse(fields)?;
+        check_limit("requirements", labels.len() + fields.len(), MAX_REQUIREMENTS)?;
         fields.check(&target.row)?;
         Ok(Self { target: target.clone(), resource: target.stored().row.storage_name(), labels, fields })
     }
@@ -74,6 +81,13 @@ impl ObjectFilter {
             stored.or_else(|| (self.resource == "pods" && field == "spec.nodeName").then_some(""))
         })
     }
+}
+
+fn check_limit(unit: &str, count: usize, limit: usize) -> Result<(), ApiError> {
+    if count <= limit {
+        return Ok(());
+    }
+    Err(ApiError::new(Reason::BadRequest, format!("the selectors have {count} {unit}; the limit is {limit}")))
 }
 
 fn non_empty(text: &str) -> Option<&str> {

@@ -8,6 +8,7 @@ mod bodies;
 mod custom_resources;
 mod discovery;
 mod large_lists;
+mod limits;
 mod login;
 mod matrix;
 mod metadata;

@@ -9,11 +9,11 @@ use xebec_api::object::Object;
 use xebec_apply::{MANAGED_FIELDS, WriteScope};
 
 use super::{create, method_not_allowed, read_converted, scale, stored_form, subresource, update};
-use crate::object_rules::depth;
 use crate::object_rules::managed_fields::{FieldOwners, WrittenKind};
 use crate::object_rules::metadata::NewIdentity;
+use crate::object_rules::{depth, size};
 use crate::pipeline::decode::{self, BodyKind};
-use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, WriteRequest};
+use crate::pipeline::{AdmissionContext, ReceivedBody, Selectors, WriteDecision, WriteRequest};
 use crate::request::option_parsing;
 use crate::{ApiServer, RequestContext, Target, Verb};
 
@@ -26,12 +26,12 @@ pub(crate) struct AppliedObject {
 impl ApiServer {
     /// Applies the configuration in `body` for the context's manager, which the client must have named.
     /// With `force`, the manager takes the fields that others own.
-    pub(crate) async fn apply_from(
+    pub(crate) async fn apply_from<'b>(
         &self,
         ctx: &RequestContext,
         target: &Target,
         force: bool,
-        body: impl Future<Output = Result<Object, ApiError>>,
+        body: impl Future<Output = Result<ReceivedBody<'b, Object>, ApiError>>,
     ) -> Result<AppliedObject, ApiError> {
         let body = async {
             target.check_scope(true)?;
@@ -139,10 +139,10 @@ impl ApplyRequest<'_> {
         admission: &AdmissionContext<'_>,
         old: Option<&Object>,
     ) -> Result<(Object, FieldOwners), ApiError> {
+        size::check_sent(admission, &self.configuration, old)?;
         let live = old.map(|old| stored_form::decode(self.target, old.clone()));
         let kind = WrittenKind::new(admission, &self.target.row, &self.scope);
         let mut new = kind.manager().apply(live, &self.configuration, self.force).await?;
-        // The entries count toward the size limit, which thus bounds the number of appliers.
         decode::run(admission.ctx, &mut new, self.target, BodyKind::Patch)?;
         let owners = FieldOwners::Applied(new.remove(MANAGED_FIELDS));
         Ok((stored_form::encode(self.target, new, old)?, owners))

@@ -12,7 +12,8 @@ use xebec_state::{Precondition, State};
 use super::{allocate, method_not_allowed, require_active_namespace, store_object, stored_form};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::object_rules::metadata::{self, NewIdentity};
-use crate::pipeline::{self, AdmissionContext, Selectors, WriteDecision, WriteRequest, decode};
+use crate::object_rules::size;
+use crate::pipeline::{self, AdmissionContext, ReceivedBody, Selectors, WriteDecision, WriteRequest, decode};
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
@@ -27,15 +28,15 @@ impl ApiServer {
         target: &Target,
         object: Object,
     ) -> Result<Object, ApiError> {
-        self.create_from(ctx, target, ready(Ok(object))).await
+        self.create_from(ctx, target, ready(Ok(ReceivedBody::object(false, || Ok(object))))).await
     }
 
     /// Like [`ApiServer::create`], with a body that is received and decoded after authorization.
-    pub(crate) async fn create_from(
+    pub(crate) async fn create_from<'b>(
         &self,
         ctx: &RequestContext,
         target: &Target,
-        body: impl Future<Output = Result<Object, ApiError>>,
+        body: impl Future<Output = Result<ReceivedBody<'b, Object>, ApiError>>,
     ) -> Result<Object, ApiError> {
         let body = async {
             target.check_scope(true)?;
@@ -92,7 +93,8 @@ fn check_subresource_body(ctx: &RequestContext, target: &Target, body: &mut Obje
     // which is ignored.
     body.remove(&["status"]);
     let own = Target { row: row.clone(), ..target.clone() }.subresource("");
-    decode::run(ctx, body, &own, decode::BodyKind::Whole)
+    decode::run(ctx, body, &own, decode::BodyKind::Whole)?;
+    size::check_unstored(body)
 }
 
 /// Decides the transaction that stores the new object.
@@ -102,6 +104,8 @@ pub(super) async fn decide(
     identity: &NewIdentity,
     owners: FieldOwners,
 ) -> Result<WriteDecision<Object>, ApiError> {
+    size::check_sent(admission, &object, None)?;
+    let is_apply = owners.is_applied();
     let namespace = require_active_namespace(admission.state, admission.target)?;
     metadata::on_create(admission, &mut object, identity)?;
     owners.record(admission, &mut object, None).await;
@@ -111,6 +115,7 @@ pub(super) async fn decide(
     check_name_is_free(admission.state, &target)?;
     let mut extra = allocate(admission, None, Some(&mut object))?;
     extra.preconditions.extend(namespace);
+    size::fit_stored(admission, &mut object, None, is_apply)?;
     store_object(admission, target.key(), object, Precondition::Absent(target.key()), extra).await
 }
 

@@ -17,7 +17,9 @@ use xebec_state::{Operation, Precondition, Transaction};
 use super::{allocate, method_not_allowed, read_converted, revision, store_object, stored_form};
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
-use crate::pipeline::{AdmissionContext, DynamicAdmission, Selectors, WriteDecision, WriteRequest};
+use crate::pipeline::{
+    AdmissionContext, DynamicAdmission, ReceivedBody, Selectors, WriteDecision, WriteRequest,
+};
 use crate::{ApiServer, DeleteOptions, Propagation, RequestContext, Target, Verb};
 
 const FOREGROUND: &str = "foregroundDeletion";
@@ -52,6 +54,7 @@ impl ApiServer {
             let ctx = RequestContext { dry_run, ..ctx.clone() };
             self.delete_object(&ctx, target, &options).await
         };
+        let requested = async { requested.await.map(ReceivedBody::small) };
         self.run_with_body(ctx, Verb::Delete, target, Selectors::default(), requested, handler).await
     }
 

@@ -5,8 +5,9 @@ use futures::future::try_join_all;
 use xebec_api::error::{ApiError, Reason};
 use xebec_state::ObjectEntry;
 
+use super::list::PageLimit;
 use super::method_not_allowed;
-use crate::pipeline::Selectors;
+use crate::pipeline::{ReceivedBody, Selectors};
 use crate::selection::object_filter::ObjectFilter;
 use crate::store::codec;
 use crate::{ApiServer, DeleteOptions, ListOptions, Page, RequestContext, Target, Verb};
@@ -35,12 +36,13 @@ impl ApiServer {
                 return Err(method_not_allowed(target, "deletecollection"));
             }
             let matcher = ObjectFilter::parse(target, &selection.label_selector, &selection.field_selector)?;
-            Ok((matcher, requested.await?))
+            Ok(ReceivedBody::small((matcher, requested.await?)))
         };
         let handler = move |(matcher, (options, dry_run)): (ObjectFilter, (DeleteOptions, bool))| async move {
             let ctx = &RequestContext { dry_run, ..ctx.clone() };
             self.barrier().await?;
-            let page = self.read_page(&self.state(), &matcher, None, selection.limit).await?;
+            let limit = PageLimit { bytes: usize::MAX, ..PageLimit::new(selection.limit) };
+            let page = self.read_page(&self.state(), &matcher, None, limit).await?;
             let mut items = Vec::with_capacity(page.items.len());
             for batch in page.items.chunks(MAX_CONCURRENT_DELETES) {
                 let deletes: Vec<_> =

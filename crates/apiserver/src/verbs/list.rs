@@ -18,6 +18,26 @@ use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb};
 /// How long a read waits for a revision that this master has not applied yet.
 const REVISION_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// The maximum size of the objects of a page. It fits into the 4 MiB that gRPC libraries accept by default.
+const MAX_PAGE_BYTES: usize = 3 << 20;
+
+/// Where a page ends. It always has room for one object.
+#[derive(Clone, Copy)]
+pub(super) struct PageLimit {
+    pub(super) items: usize,
+    pub(super) bytes: usize,
+}
+
+impl PageLimit {
+    /// The limit for a request's `limit`. A client that sets none does not look for further pages.
+    pub(super) fn new(items: usize) -> Self {
+        match items {
+            0 => Self { items: usize::MAX, bytes: usize::MAX },
+            items => Self { items, bytes: MAX_PAGE_BYTES },
+        }
+    }
+}
+
 impl ApiServer {
     /// Lists a collection in one namespace or in all.
     ///
@@ -47,7 +67,7 @@ impl ApiServer {
             }
             let filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
             let (state, after) = self.start_position(target, options).await?;
-            let page = self.read_page(&state, &filter, after.as_ref(), options.limit).await?;
+            let page = self.read_page(&state, &filter, after.as_ref(), PageLimit::new(options.limit)).await?;
             if !page.continue_token.is_empty() {
                 self.history().keep(self.settings().clock.now(), &state);
             }
@@ -56,13 +76,13 @@ impl ApiServer {
         self.run(ctx, Verb::List, target, selectors, handler).await
     }
 
-    /// Up to `limit` matching objects after a position, or all for 0.
+    /// The matching objects after a position, up to the limit.
     pub(super) async fn read_page(
         &self,
         state: &Arc<State>,
         filter: &ObjectFilter,
         after: Option<&ContinueToken>,
-        limit: usize,
+        limit: PageLimit,
     ) -> Result<Page<ObjectEntry>, ApiError> {
         let position = after.map(|token| (token.namespace.clone(), token.name.clone()));
         let mut scan = ObjectScan::new(state.clone(), position);
@@ -72,12 +92,13 @@ impl ApiServer {
             continue_token: String::new(),
             remaining: 0,
         };
-        let mut last = None;
+        let (mut bytes, mut last) = (0, (String::new(), String::new()));
         while let Some(batch) = scan.next_batch(self, filter).await? {
             for object in batch {
+                bytes += object.entry.value.len();
                 // Only a further match shows that there is a next page.
-                if let Some(last) = last {
-                    let token = self.next_token(state, filter, after, limit, last);
+                if page.items.len() == limit.items || (bytes > limit.bytes && !page.items.is_empty()) {
+                    let token = self.next_token(state, filter, after, page.items.len(), last);
                     return Ok(Page {
                         continue_token: token.encode(),
                         remaining: token.remaining.unwrap_or(0),
@@ -85,23 +106,23 @@ impl ApiServer {
                     });
                 }
                 page.items.push(object.entry);
-                last = (page.items.len() == limit)
-                    .then(|| (object.namespace.to_owned(), object.name.to_owned()));
+                object.namespace.clone_into(&mut last.0);
+                object.name.clone_into(&mut last.1);
             }
         }
         Ok(page)
     }
 
-    /// The token after a full page that ends with this namespace and name.
+    /// The token after a page of `items` objects that ends with this namespace and name.
     fn next_token(
         &self,
         state: &State,
         filter: &ObjectFilter,
         previous: Option<&ContinueToken>,
-        limit: usize,
+        items: usize,
         (namespace, name): (String, String),
     ) -> ContinueToken {
-        let counted = previous.and_then(|token| token.remaining?.checked_sub(limit as u64));
+        let counted = previous.and_then(|token| token.remaining?.checked_sub(items as u64));
         let count = || counted.unwrap_or_else(|| count_after(state, filter, (&namespace, &name)));
         let remaining = (!filter.has_selectors()).then(count);
         let now = self.settings().clock.now().as_second();

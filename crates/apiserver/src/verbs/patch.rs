@@ -17,7 +17,7 @@ use xebec_schema::{schema_table, strategic_merge};
 use super::{read_converted, scale, stored_form, update};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::pipeline::decode::BodyKind;
-use crate::pipeline::{Selectors, WriteRequest};
+use crate::pipeline::{ReceivedBody, Selectors, WriteRequest};
 use crate::{ApiServer, Patch, RequestContext, Target, Verb};
 
 const NO_STRATEGIC_MERGE: &str = "this kind supports only merge and JSON patches, and server-side apply";
@@ -33,15 +33,15 @@ impl ApiServer {
         target: &Target,
         patch: &Patch,
     ) -> Result<Object, ApiError> {
-        self.patch_from(ctx, target, ready(Ok(patch))).await
+        self.patch_from(ctx, target, ready(Ok(ReceivedBody::patch(false, || Ok(patch))))).await
     }
 
     /// Like [`ApiServer::patch`], with a body that is received and decoded after authorization.
-    pub(crate) async fn patch_from<P: Borrow<Patch> + Sync>(
+    pub(crate) async fn patch_from<'b, P: Borrow<Patch> + Sync>(
         &self,
         ctx: &RequestContext,
         target: &Target,
-        body: impl Future<Output = Result<P, ApiError>>,
+        body: impl Future<Output = Result<ReceivedBody<'b, P>, ApiError>>,
     ) -> Result<Object, ApiError> {
         let body = async {
             target.check_scope(true)?;

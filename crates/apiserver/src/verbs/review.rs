@@ -10,6 +10,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use super::method_not_allowed;
+use crate::object_rules::size;
 use crate::pipeline::decode;
 use crate::{ApiServer, RequestContext, Target};
 
@@ -22,6 +23,7 @@ impl ApiServer {
         mut review: Object,
     ) -> Result<Object, ApiError> {
         decode::run(ctx, &mut review, target, decode::BodyKind::Whole)?;
+        size::check_unstored(&review)?;
         self.barrier().await?;
         let state = self.state();
         let status = match target.row.kind() {

@@ -13,10 +13,10 @@ use super::{
 };
 use crate::object_rules::allocation::Allocation;
 use crate::object_rules::managed_fields::FieldOwners;
-use crate::object_rules::metadata;
+use crate::object_rules::{metadata, size};
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{
-    self, AdmissionContext, DynamicAdmission, Selectors, WriteDecision, WriteRequest, decode,
+    self, AdmissionContext, DynamicAdmission, ReceivedBody, Selectors, WriteDecision, WriteRequest, decode,
 };
 use crate::{ApiServer, RequestContext, Target, Verb};
 
@@ -32,15 +32,15 @@ impl ApiServer {
         target: &Target,
         object: Object,
     ) -> Result<Object, ApiError> {
-        self.update_from(ctx, target, ready(Ok(object))).await
+        self.update_from(ctx, target, ready(Ok(ReceivedBody::object(false, || Ok(object))))).await
     }
 
     /// Like [`ApiServer::update`], with a body that is received and decoded after authorization.
-    pub(crate) async fn update_from(
+    pub(crate) async fn update_from<'b>(
         &self,
         ctx: &RequestContext,
         target: &Target,
-        body: impl Future<Output = Result<Object, ApiError>>,
+        body: impl Future<Output = Result<ReceivedBody<'b, Object>, ApiError>>,
     ) -> Result<Object, ApiError> {
         let body = async {
             target.check_scope(true)?;
@@ -91,6 +91,8 @@ pub(super) async fn decide(
 ) -> Result<WriteDecision<Object>, ApiError> {
     let (row, part) = (&admission.target.row, written_part(admission.target)?);
     metadata::check_preconditions(admission, &request, old)?;
+    size::check_sent(admission, &request, Some(old))?;
+    let is_apply = owners.is_applied();
     let (mut new, dynamic) = if part == ObjectPart::Whole {
         metadata::on_update(admission, &mut request, old);
         (request, None)
@@ -107,6 +109,9 @@ pub(super) async fn decide(
         Allocation::default()
     };
     new.set(&["metadata", "resourceVersion"], old.resource_version());
+    if !metadata::is_ready_for_removal(&new) {
+        size::fit_stored(admission, &mut new, Some(old), is_apply)?;
+    }
     if let Some(mut dynamic) = dynamic {
         let (new, old) = (response(admission, new.clone()), response(admission, old.clone()));
         dynamic.validate(Some(new), Some(&old)).await?;

@@ -8,7 +8,7 @@ use crate::client::{Client, invalid_response, resources};
 use crate::failover::call::{self, RetryPolicy};
 use crate::resource_name::ResourceName;
 
-/// Objects per page, so that there are few pages and each fits into a message.
+/// The most objects of a page. The master ends a page of large objects earlier.
 const PAGE_SIZE: u32 = 500;
 /// How often to restart a list whose revision was compacted.
 const MAX_RESTARTS: usize = 3;

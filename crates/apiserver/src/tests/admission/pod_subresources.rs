@@ -8,6 +8,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use super::{MUTATING, TestWebhook, VALIDATING, configure, deny, patch};
+use crate::pipeline::ReceivedBody;
 use crate::tests::{TestServer, admin, api, object, target};
 use crate::{Patch, Target};
 
@@ -58,7 +59,11 @@ async fn apply(api: &TestServer, subresource: &str, spec: Value) -> Result<Objec
     let mut ctx = admin();
     ctx.field_manager = "applier".into();
     let body = object(json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}, "spec": spec}));
-    Ok(api.0.apply_from(&ctx, &web(subresource), true, ready(Ok(body))).await?.object)
+    Ok(api
+        .0
+        .apply_from(&ctx, &web(subresource), true, ready(Ok(ReceivedBody::object(false, || Ok(body)))))
+        .await?
+        .object)
 }
 
 #[tokio::test]

@@ -85,7 +85,7 @@ async fn decompression_bombs_are_rejected() {
     let output = rest.call(TestRequest::new("POST", MAPS).body("application/yaml", bomb())).await.failure();
     assert_eq!(
         output,
-        "413 RequestEntityTooLarge: Request entity too large: as JSON it has more than 3145728 bytes"
+        "413 RequestEntityTooLarge: Request entity too large: the YAML expands too far: use fewer aliases, or split the object"
     );
     let yaml = "metadata: {name: small}\nx: &x one\ndata: {a: one, b: one}\n".replace("b: one", "b: *x");
     let created = rest.call(TestRequest::new("POST", MAPS).body("application/yaml", yaml)).await;

@@ -4,8 +4,14 @@ use flate2::read::GzDecoder;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
 use tower::ServiceExt;
+use xebec_rpc::v1;
+use xebec_rpc::v1::resources_server::Resources;
+use xebec_schema::protobuf;
+use xebec_schema::text_format::yaml;
 
 use super::{METADATA, RestFixture, TABLE, TestRequest};
+use crate::grpc::ResourcesService;
+use crate::tests::grpc::admin_request;
 
 const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const COUNT: usize = 12;
@@ -73,4 +79,57 @@ async fn initial_events_show_one_revision_and_later_changes_follow() {
         let events: Result<Vec<Value>, _> = serde_json::Deserializer::from_slice(&body).into_iter().collect();
         assert!(events.expect("JSON") == expected);
     }
+}
+
+/// A server with ConfigMaps of a megabyte each.
+async fn with_megabytes(count: usize) -> RestFixture {
+    let rest = RestFixture::new().await;
+    for number in 0..count {
+        let data = json!({"a": "x".repeat(1_000_000), "b": "kept line ends\n\n"});
+        let map = json!({"metadata": {"name": format!("c{number:02}")}, "data": data});
+        assert_eq!(rest.send("POST", MAPS, &map).await.code, 201);
+    }
+    rest
+}
+
+#[tokio::test]
+async fn pages_end_at_a_size_and_a_list_without_a_limit_is_complete() {
+    let rest = with_megabytes(7).await;
+    let (mut pages, mut token) = (Vec::new(), Some(String::new()));
+    while let Some(position) = token {
+        let page = rest.get(&format!("{MAPS}?limit=500&continue={position}")).await.json();
+        pages.push((page["items"].as_array().map(Vec::len), page["metadata"]["remainingItemCount"].as_u64()));
+        token = page["metadata"]["continue"].as_str().map(str::to_owned);
+    }
+    assert_eq!(pages, [(Some(3), Some(4)), (Some(3), Some(1)), (Some(1), None)]);
+
+    let whole = rest.get(MAPS).await.json();
+    assert_eq!(whole["items"].as_array().map(Vec::len), Some(7));
+    assert!(rest.get(&format!("{MAPS}?pretty=true")).await.json() == whole);
+    let accepting =
+        async |media_type| rest.call(TestRequest::new("GET", MAPS).header("accept", media_type)).await;
+    let parsed = yaml::parse(&accepting("application/yaml").await.text(), None, usize::MAX).expect("YAML");
+    assert!(parsed.value == whole);
+    let encoded = protobuf::encode(whole.as_object().expect("a list")).expect("a protobuf form");
+    assert!(accepting(protobuf::MEDIA_TYPE).await.body == encoded);
+}
+
+#[tokio::test]
+async fn a_grpc_list_fits_into_a_message() {
+    let rest = with_megabytes(17).await;
+    let service = ResourcesService::new(rest.api.0.clone());
+    let (resource, namespace) = ("configmaps".into(), "default".into());
+    let target = Some(v1::Target { resource, namespace, ..v1::Target::default() });
+    let mut request = v1::ListRequest { target, encoding: v1::Encoding::Json.into(), ..Default::default() };
+    let refused = service.list(admin_request(request.clone())).await.map(drop).expect_err("too large");
+    assert!(refused.message().ends_with("set `limit` and follow `continue`"), "{refused}");
+
+    request.limit = 500;
+    let mut sizes = Vec::new();
+    while sizes.is_empty() || !request.r#continue.is_empty() {
+        let page = service.list(admin_request(request.clone())).await.expect("a page").into_inner();
+        sizes.push(page.items.len());
+        request.r#continue = page.r#continue;
+    }
+    assert_eq!(sizes, [3, 3, 3, 3, 3, 2]);
 }
