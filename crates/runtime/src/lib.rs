@@ -46,7 +46,7 @@ pub use shim::{check_overlay_support, shim_main};
 pub use signal::parse_signal;
 pub use spec::{
     AppArmorProfile, BlockDevice, ContainerHook, ContainerSecurity, ContainerSpec, HostAlias, HugePageLimit,
-    LogRotation, Mount, MountSource, Resources, SandboxSpec, SelinuxLabels,
+    LogRotation, MAX_ID, Mount, MountSource, Resources, SandboxSpec, SelinuxLabels,
 };
 pub use status::{ContainerPhase, ContainerState, ImageInfo, Sandbox};
 pub use tree_walk::walk_tree;

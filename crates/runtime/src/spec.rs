@@ -5,6 +5,9 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+/// The highest id of a user or a group, as in Kubernetes and containerd.
+pub const MAX_ID: u32 = i32::MAX as u32;
+
 /// A pod's sandbox: its namespaces, address and files in /etc.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

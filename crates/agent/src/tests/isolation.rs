@@ -222,6 +222,18 @@ async fn safe_sysctls_and_protected_mounts_reach_the_runtime() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn group_out_of_range_is_not_dropped_silently() {
+    let cluster = TestCluster::start().await;
+    cluster.runtime.add_image("nginx", Behavior::Run);
+    cluster.bind("a", spec_with(json!({"securityContext": {"supplementalGroups": [1, -1]}}), json!({})));
+    let message = "the id -1 in the securityContext must be between 0 and 2147483647";
+    cluster
+        .until("refused", |cluster| cluster.container("a")["state"]["waiting"]["message"] == message)
+        .await;
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn too_small_memory_limit_is_explained() {
     let cluster = TestCluster::start().await;
     cluster.runtime.add_image("nginx", Behavior::Run);

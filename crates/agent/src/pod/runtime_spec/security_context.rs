@@ -5,7 +5,7 @@ use std::path::{Component, Path};
 
 use k8s_openapi::api::core::v1::{Container, Pod, SeccompProfile};
 use serde_json::Value;
-use xebec_runtime::{ContainerSecurity, host_has_app_armor, read_seccomp_profile};
+use xebec_runtime::{ContainerSecurity, MAX_ID, host_has_app_armor, read_seccomp_profile};
 
 use crate::data_dir::DataDir;
 use crate::pod::admission::app_armor;
@@ -23,17 +23,20 @@ pub(super) fn resolve(
 ) -> Result<ContainerSecurity, String> {
     let pod_context = pod.spec.as_ref().and_then(|spec| spec.security_context.clone()).unwrap_or_default();
     let context = container.security_context.clone().unwrap_or_default();
-    let id = |id: Option<i64>| id.and_then(|id| u32::try_from(id).ok());
+    let to_id = |number: i64| {
+        let id = u32::try_from(number).ok().filter(|id| *id <= MAX_ID);
+        id.ok_or_else(|| format!("the id {number} in the securityContext must be between 0 and {MAX_ID}"))
+    };
     let capabilities = context.capabilities.unwrap_or_default();
     let groups = pod_context.supplemental_groups.into_iter().flatten().chain(pod_context.fs_group);
     let privileged = context.privileged.unwrap_or(false);
     let seccomp = seccomp_mode(node_name, data_dir, context.seccomp_profile.or(pod_context.seccomp_profile))?;
     Ok(ContainerSecurity {
         privileged,
-        run_as_user: id(context.run_as_user.or(pod_context.run_as_user)),
-        run_as_group: id(context.run_as_group.or(pod_context.run_as_group)),
+        run_as_user: context.run_as_user.or(pod_context.run_as_user).map(to_id).transpose()?,
+        run_as_group: context.run_as_group.or(pod_context.run_as_group).map(to_id).transpose()?,
         run_as_non_root: context.run_as_non_root.or(pod_context.run_as_non_root).unwrap_or(false),
-        supplemental_groups: groups.filter_map(|group| id(Some(group))).collect(),
+        supplemental_groups: groups.map(to_id).collect::<Result<_, _>>()?,
         only_given_groups: only_given_groups(pod_context.supplemental_groups_policy.as_deref())?,
         read_only_root: context.read_only_root_filesystem.unwrap_or(false),
         add_capabilities: capabilities.add.unwrap_or_default(),

@@ -61,8 +61,8 @@ fn validate_active_deadline(seconds: &FieldRef<'_>, errors: &mut Vec<FieldError>
 
 /// Validates the security context of a pod or a container.
 pub(super) fn validate_security_context(context: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for field in ["runAsUser", "runAsGroup", "fsGroup"] {
-        let id = context.key(field);
+    let ids = ["runAsUser", "runAsGroup", "fsGroup"].map(|field| context.key(field));
+    for id in ids.into_iter().chain(context.items("supplementalGroups")) {
         if id.int().is_some_and(|n| !(0..=i64::from(i32::MAX)).contains(&n)) {
             errors.push(id.invalid("must be between 0 and 2147483647, inclusive"));
         }

@@ -151,8 +151,19 @@ impl PreparedIdentity {
         unistd::setgroups(&groups).map_err(|errno| format!("groups: {errno}"))?;
         let changed = create_syscall().set_id(Uid::from_raw(*uid), Gid::from_raw(*gid));
         changed.map_err(|error| format!("user: {error}"))?;
+        if !self.has_ids(&groups).map_err(|errno| format!("checking the user: {errno}"))? {
+            return Err(format!("the kernel did not change to user {uid} and group {gid}"));
+        }
         // The shim reads the output, so the process ends with it. A change of user clears this setting.
         prctl::set_pdeathsig(Signal::SIGKILL).map_err(|errno| format!("parent death signal: {errno}"))
+    }
+
+    /// The kernel reports success for an id that means "unchanged". It keeps groups sorted, as ours are.
+    fn has_ids(&self, groups: &[Gid]) -> nix::Result<bool> {
+        let (user, group) = (unistd::getresuid()?, unistd::getresgid()?);
+        Ok([user.real, user.effective, user.saved] == [Uid::from_raw(self.identity.uid); 3]
+            && [group.real, group.effective, group.saved] == [Gid::from_raw(self.identity.gid); 3]
+            && unistd::getgroups()? == groups)
     }
 
     fn drop_capabilities(&self) -> Result<(), String> {

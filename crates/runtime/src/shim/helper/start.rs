@@ -144,7 +144,8 @@ fn configure(
     let (config, request, security) = (job.config, job.request, &job.request.spec.security);
     let hierarchies = CgroupHierarchies::detect();
     let root = RootedDir::open(merged).map_err(io_failure("opening the image"))?;
-    let user = user::resolve(&root, &request.process.user, security).map_err(ShimFailure::Invalid)?;
+    let user = user::resolve(&root, &request.process.user, security)
+        .map_err(|error| ShimFailure::Invalid(error.to_string()))?;
     volumes.mounts.iter().try_for_each(check_mount)?;
     let cgroup = create_cgroup(job, &hierarchies, warnings).map_err(io_failure("creating the cgroup"))?;
     let devices_restricted =

@@ -103,7 +103,7 @@ pub(super) async fn user_and_privileges() {
         text += &node.exec("u1", id, script).await.1;
     }
     expect![[r#"
-        uid=33(web) gid=34 groups=9
+        uid=33(web) gid=34 groups=9,34
         CapEff:	0000000000000000
         CapBnd:	00000000a80425fb
         NoNewPrivs:	0
@@ -112,13 +112,13 @@ pub(super) async fn user_and_privileges() {
         mount: permission denied (are you root?)
         /var/www
         -- exec
-        uid=33(web) gid=34 groups=9
+        uid=33(web) gid=34 groups=9,34
         CapEff:	0000000000000000
         CapBnd:	00000000a80425fb
         NoNewPrivs:	0
         Seccomp:	2
         umask 0022
-        uid=0(root) gid=0
+        uid=0(root) gid=0 groups=0
         CapEff:	0000000000000000
         CapBnd:	0000000000000000
         NoNewPrivs:	1
@@ -127,7 +127,7 @@ pub(super) async fn user_and_privileges() {
         mount: permission denied (are you root?)
         /root
         -- exec
-        uid=0(root) gid=0
+        uid=0(root) gid=0 groups=0
         CapEff:	0000000000000000
         CapBnd:	0000000000000000
         NoNewPrivs:	1

@@ -28,6 +28,17 @@ fn a_pod_without_containers() {
 }
 
 #[test]
+fn supplemental_groups_are_in_the_range_of_ids() {
+    let pod = pod(json!({"containers": [{"name": "a", "image": "b"}],
+        "securityContext": {"supplementalGroups": [0, 2_147_483_647, 4_294_967_295_u32, -1]}}));
+    expect![[r#"
+        spec.securityContext.supplementalGroups[2]: Invalid value: 4294967295: must be between 0 and 2147483647, inclusive
+        spec.securityContext.supplementalGroups[3]: Invalid value: -1: must be between 0 and 2147483647, inclusive
+    "#]]
+    .assert_eq(&create_errors(&pod));
+}
+
+#[test]
 fn containers_that_break_every_rule() {
     let pod = pod(
         json!({"restartPolicy": "Sometimes", "dnsPolicy": "x", "terminationGracePeriodSeconds": -1,
