@@ -90,8 +90,11 @@ impl UserProgram {
 /// Resets signals, umask and other inherited settings.
 fn reset_process() -> nix::Result<()> {
     nix::sys::signal::sigprocmask(SigmaskHow::SIG_SETMASK, Some(&SigSet::empty()), None)?;
-    // SAFETY: setting the default action runs no code of ours.
-    unsafe { nix::sys::signal::signal(Signal::SIGPIPE, nix::sys::signal::SigHandler::SigDfl)? };
+    // A signal that the agent was started to ignore, as by `nohup`, would stay ignored.
+    for signal in Signal::iterator().filter(|signal| !matches!(signal, Signal::SIGKILL | Signal::SIGSTOP)) {
+        // SAFETY: setting the default action runs no code of ours.
+        unsafe { nix::sys::signal::signal(signal, nix::sys::signal::SigHandler::SigDfl)? };
+    }
     nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
     // The shim disables huge pages, which would be inherited.
     nix::sys::prctl::set_thp_disable(false)
