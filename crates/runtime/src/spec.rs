@@ -1,7 +1,7 @@
 //! The specs of sandboxes and containers. They contain only values: the agent has resolved all
 //! references.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -93,7 +93,7 @@ pub struct ContainerSpec {
     pub working_dir: Option<String>,
     /// Environment variables in addition to the image's. Later ones override earlier ones.
     pub env: Vec<(String, String)>,
-    /// The mounts, in order.
+    /// The mounts, in any order. Of two with the same target, the later one counts.
     pub mounts: Vec<Mount>,
     /// The cgroup limits.
     pub resources: Resources,
@@ -206,6 +206,10 @@ pub struct Mount {
     /// Give the source's files the container's SELinux label, if it has one.
     #[serde(default, skip_serializing_if = "is_false")]
     pub relabel: bool,
+    /// Create the mount points of other mounts in the source, even if this one is read-only. Shims before
+    /// version 7 do not, and report that they cannot mount there.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub takes_mount_points: bool,
 }
 
 /// Omits an unused field, since earlier versions do not know it.
@@ -215,9 +219,9 @@ fn is_false(value: &bool) -> bool {
 }
 
 impl Mount {
-    /// Creates a mount without propagation and recursive read-only.
+    /// Creates a mount without propagation and recursive read-only. A relative target starts at the root.
     pub fn from_source(source: MountSource, target: impl Into<PathBuf>, read_only: bool) -> Mount {
-        let target = target.into();
+        let target = Path::new("/").join(target.into());
         Mount {
             source,
             target,
@@ -227,6 +231,7 @@ impl Mount {
             recursive_read_only: false,
             bind_options: Vec::new(),
             relabel: false,
+            takes_mount_points: false,
         }
     }
 

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use self::JsonShape::{Any, List, Object, StringMap, StringOrEmpty};
+use self::JsonShape::{Any, KeySet, List, Object, StringMap, StringOrEmpty};
 use super::Digest;
 
 /// The parts of a JSON value that are passed to `oci-spec`.
@@ -25,6 +25,8 @@ enum JsonShape {
     StringOrEmpty,
     /// An object with string values.
     StringMap,
+    /// The keys of an object. Any other value has none, since earlier releases stored it without a check.
+    KeySet,
     /// These fields of an object, or `null`. Other fields are not parsed.
     Object(&'static [(&'static str, JsonShape)]),
     /// A list with items of this shape.
@@ -58,6 +60,7 @@ const PROCESS: JsonShape = Object(&[
     ("Cmd", Any),
     ("WorkingDir", StringOrEmpty),
     ("StopSignal", StringOrEmpty),
+    ("Volumes", KeySet),
 ]);
 const CONFIG: JsonShape = Object(&[
     ("architecture", StringOrEmpty),
@@ -97,6 +100,10 @@ fn reduce(json: &str, shape: &JsonShape) -> serde_json::Result<Value> {
         Any => serde_json::from_str(json),
         StringOrEmpty => serde_json::from_str(json).map(Value::String),
         StringMap => serde_json::from_str(json).map(Value::Object),
+        KeySet => {
+            let object: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
+            Ok(object.into_keys().map(|key| (key, Map::new())).collect())
+        }
         Object(fields) => reduce_object(json, fields),
         List(item_shape) => {
             let items: Vec<&RawValue> = serde_json::from_str(json)?;

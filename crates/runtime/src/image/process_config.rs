@@ -1,6 +1,6 @@
 //! The part of an image's config that a container starts with.
 //!
-//! It is sent to shims of other versions, so its serialized form must not change.
+//! It is sent to shims of other versions, so its fields may be added, but never changed.
 
 use oci_spec::image::Config;
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,9 @@ pub struct ProcessConfig {
     /// The stop signal. Empty for `SIGTERM`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub stop_signal: String,
+    /// The paths of `VOLUME`. Shims before version 7 ignore them, so their pods restart as they first ran.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<String>,
 }
 
 impl From<&Config> for ProcessConfig {
@@ -38,6 +41,7 @@ impl From<&Config> for ProcessConfig {
             cmd: config.cmd().clone(),
             working_dir: config.working_dir().clone().unwrap_or_default(),
             stop_signal: config.stop_signal().clone().unwrap_or_default(),
+            volumes: config.volumes().clone().unwrap_or_default(),
         }
     }
 }
@@ -52,7 +56,8 @@ impl From<ProcessConfig> for Config {
             .set_entrypoint(process.entrypoint)
             .set_cmd(process.cmd)
             .set_working_dir(non_empty(process.working_dir))
-            .set_stop_signal(non_empty(process.stop_signal));
+            .set_stop_signal(non_empty(process.stop_signal))
+            .set_volumes(Some(process.volumes).filter(|paths| !paths.is_empty()));
         config
     }
 }

@@ -8,12 +8,17 @@
 mod capabilities;
 mod causes;
 mod cgroup_view;
+mod declared_volumes;
 mod device_filter;
 mod devices;
+mod environment;
 mod exec;
 mod identity;
+mod mount_plan;
+mod mount_tree;
 pub(super) mod oci;
 mod own_dev;
+mod plain_error;
 mod program;
 mod seccomp;
 mod start;

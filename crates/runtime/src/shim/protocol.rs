@@ -17,8 +17,8 @@ use crate::{ContainerSpec, ContainerState, MountSource, Resources, SandboxSpec, 
 /// The protocol version. Version 2 added [`Request::Attach`], 3 [`MountSource::Below`], 4
 /// seccomp profiles on the node, strict supplemental groups and recursive read-only mounts, and 5 stop
 /// signals, joined PID namespaces, devices, image volumes, mount options and AppArmor. Version 6
-/// added SELinux labels and hooks.
-pub(crate) const VERSION: u32 = 6;
+/// added SELinux labels and hooks. Version 7 orders mounts, creates the volumes of images, and checks ids.
+pub(crate) const VERSION: u32 = 7;
 /// The name of the socket in the sandbox's directory.
 pub(crate) const SOCKET: &str = "shim.sock";
 /// The [`ShimConfig`], written by the agent.
@@ -146,6 +146,7 @@ impl Request {
         let below = |mount: &crate::Mount| matches!(mount.source, MountSource::Below { .. });
         match self {
             Request::Attach { .. } => 2,
+            Request::Start(start) if needs_version_7(start) => 7,
             Request::Start(start) if needs_version_6(&start.spec) => 6,
             Request::Start(start) if needs_version_5(&start.spec) => 5,
             Request::Start(start) if needs_version_4(&start.spec) => 4,
@@ -180,8 +181,14 @@ fn needs_version_6(spec: &ContainerSpec) -> bool {
     spec.security.selinux.is_some() || !spec.hooks.is_empty()
 }
 
+/// Whether shims before version 7 would run the container with root's user or group instead of the image's.
+fn needs_version_7(start: &StartRequest) -> bool {
+    start.spec.security.run_as_user.is_none()
+        && start.process.user.split(':').any(|id| id.parse() == Ok(u32::MAX))
+}
+
 /// A container to start, with its resolved image.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StartRequest {
     /// The spec from the agent.
     pub(crate) spec: ContainerSpec,
@@ -261,8 +268,7 @@ mod tests {
     }
 
     fn start(spec: ContainerSpec) -> Request {
-        let (image_digest, layers, process, volume_layers) = Default::default();
-        Request::Start(Box::new(StartRequest { spec, image_digest, layers, process, volume_layers }))
+        Request::Start(Box::new(StartRequest { spec, ..StartRequest::default() }))
     }
 
     #[test]
@@ -299,6 +305,17 @@ mod tests {
         let hooks = vec![ContainerHook { stage, path, args, env, timeout_seconds }];
         let hooked = ContainerSpec { hooks, ..ContainerSpec::default() };
         assert_eq!([labeled, hooked].map(|spec| start(spec).min_version()), [6, 6]);
+    }
+
+    #[test]
+    fn only_a_user_that_version_6_would_misread_requires_version_7() {
+        let version = |user: &str| {
+            let mut request = StartRequest::default();
+            request.spec.mounts = vec![Mount { takes_mount_points: true, ..Mount::bind("/a", "/b", true) }];
+            (request.process.user, request.process.volumes) = (user.to_owned(), vec!["/data".to_owned()]);
+            Request::Start(Box::new(request)).min_version()
+        };
+        assert_eq!(["", "1000:1000", "4294967295", "1:04294967295"].map(version), [1, 1, 7, 7]);
     }
 
     #[test]

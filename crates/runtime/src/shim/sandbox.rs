@@ -128,14 +128,17 @@ fn mount_tmpfs(dir: &Path) -> io::Result<()> {
     with_context("mounting a tmpfs", mount("mode=755,noswap").or_else(|_| mount("mode=755")))
 }
 
+/// The pod's host name, or the node's with `hostNetwork`.
+pub(super) fn current_hostname() -> io::Result<String> {
+    Ok(nix::unistd::gethostname()?.to_string_lossy().into_owned())
+}
+
 fn write_files(config: &ShimConfig) -> io::Result<()> {
     let spec = &config.spec;
-    let host = |path: &str| fs::read_to_string(path).unwrap_or_default();
-    let hostname =
-        if spec.host_network { host("/etc/hostname") } else { format!("{}\n", spec.kernel_hostname()) };
+    let hosts = fs::read_to_string("/etc/hosts").unwrap_or_default();
     let files = [
-        ("hosts", hosts_file(spec, &config.ips, &host("/etc/hosts"))),
-        ("hostname", hostname),
+        ("hosts", hosts_file(spec, &config.ips, &hosts)),
+        ("hostname", format!("{}\n", current_hostname()?)),
         ("resolv.conf", spec.resolv_conf.clone().unwrap_or_else(crate::host_resolv_conf)),
     ];
     for (name, content) in files {
@@ -168,6 +171,9 @@ fn hosts_file(spec: &SandboxSpec, ips: &[IpAddr], host: &str) -> String {
             // Writing into a String cannot fail.
             let _ = writeln!(text, "{ip}\t{names}");
         }
+    }
+    if !spec.host_aliases.is_empty() {
+        text.push_str("\n# Entries added by HostAliases.\n");
     }
     for alias in &spec.host_aliases {
         // As above.
@@ -219,10 +225,14 @@ mod tests {
             fe00::1	ip6-allnodes
             fe00::2	ip6-allrouters
             10.42.0.7	web-0.web.default.svc.cluster.local	web-0
+
+            # Entries added by HostAliases.
             10.0.0.1	a	b
             ---
             # Kubernetes-managed hosts file (host network).
             127.0.0.1 localhost
+
+            # Entries added by HostAliases.
             10.0.0.1	a	b
         "#]]
         .assert_eq(&format!("{own}---\n{host}"));

@@ -5,11 +5,13 @@ mod containers;
 mod devices;
 mod exec;
 mod host_network;
+mod image_settings;
 mod images;
 mod isolation;
 mod late_start;
 mod limits;
 mod load;
+mod mount_points;
 mod nesting;
 mod network;
 mod processes;
@@ -89,6 +91,15 @@ pub(crate) fn all() -> Vec<Trial> {
         volumes::later_mounts_of_the_host_reach_new_containers,
         volumes::pod_keeps_a_mount_that_the_agent_has_lost,
         volumes::bidirectional_mounts_reach_the_host,
+        volumes::only_propagating_mounts_receive_those_of_the_host,
+        mount_points::parents_are_mounted_first,
+        mount_points::dangling_links_are_resolved_inside_the_root,
+        mount_points::mount_point_is_created_in_a_volume_that_takes_it,
+        mount_points::unusable_paths_are_explained,
+        image_settings::declared_volumes_are_writable_and_end_with_the_container,
+        image_settings::declared_volume_never_hides_a_volume_of_the_pod,
+        image_settings::user_out_of_range_never_runs_as_root,
+        image_settings::cleared_entrypoint_and_empty_home_are_replaced,
         containers::sub_path_mounts,
         containers::host_network_and_privileged,
         containers::host_processes,

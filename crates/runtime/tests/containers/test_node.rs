@@ -76,6 +76,16 @@ impl TestNode {
         node
     }
 
+    /// Imports the image `name`: busybox, after `change` has adjusted a copy of its files.
+    pub(crate) fn add_image(&self, name: &str, process: ProcessConfig, change: impl FnOnce(&Path)) {
+        let (dir, archive) = (self.dir.join(format!("image-{name}")), self.dir.join(format!("{name}.tar")));
+        let copied = std::process::Command::new("cp").arg("-a").arg(self.dir.join("root")).arg(&dir).status();
+        assert!(copied.expect("cp runs").success());
+        change(&dir);
+        pack(&PackOptions { dir, name: name.into(), process }, &archive).expect("packs");
+        self.runtime.images().import(&archive, None).expect("imports");
+    }
+
     /// The node in this folder, as a restarted agent finds it.
     pub(crate) async fn open(dir: &Path) -> TestNode {
         TestNode::open_with_limits(dir, NODE_LIMITS).await

@@ -1,7 +1,10 @@
 //! Computes the capabilities of a container: Docker's default set, plus and minus those that the
-//! pod adds and drops, limited to those of this host.
+//! pod adds and drops, limited to those of this host. Names and their precedence are those of containerd.
 
 use crate::ContainerSecurity;
+
+/// How much of an unknown name is reported.
+const MAX_NAME_CHARS: usize = 64;
 
 /// All capabilities, indexed by their number.
 const NAMES: [&str; 41] = [
@@ -72,6 +75,8 @@ pub(super) struct GrantedCapabilities {
     /// The granted ones with the prefix `CAP_`, sorted by number.
     pub(super) names: Vec<String>,
     pub(super) missing: Vec<&'static str>,
+    /// The first name that was ignored.
+    pub(super) unknown: Option<String>,
 }
 
 /// Computes the capabilities. `available` is the bounding set of this process. If access to host
@@ -81,27 +86,40 @@ pub(super) fn grant(
     security: &ContainerSecurity,
     mut available: u64,
     devices_restricted: bool,
-) -> Result<GrantedCapabilities, String> {
-    let mut wanted = if security.privileged { all() } else { mask(&DEFAULT) };
+) -> GrantedCapabilities {
+    let (added, dropped) = (&security.add_capabilities, &security.drop_capabilities);
+    let has_all = |names: &[String]| names.iter().any(|name| name.eq_ignore_ascii_case("ALL"));
+    let mut wanted = match (has_all(added), has_all(dropped)) {
+        (_, true) => 0,
+        (true, false) => all(),
+        (false, false) => mask(&DEFAULT),
+    };
     if !devices_restricted && !security.privileged {
         wanted &= !mask(&["MKNOD"]);
         available &= !mask(&["MKNOD"]);
     }
-    let mut added = 0;
-    for name in &security.add_capabilities {
-        added |= parse(name)?;
+    let mut unknown = None;
+    let mut parse = |name: &str| {
+        let bit = NAMES.iter().position(|known| known.eq_ignore_ascii_case(name));
+        if bit.is_none() && !name.eq_ignore_ascii_case("ALL") {
+            unknown.get_or_insert_with(|| name.chars().take(MAX_NAME_CHARS).collect::<String>());
+        }
+        bit.map_or(0, |bit| 1_u64 << bit)
+    };
+    added.iter().for_each(|name| wanted |= parse(name));
+    // containerd knows no name with `CAP_`, but to keep a capability would confine less than the pod asks for.
+    for name in dropped {
+        wanted &= !parse(name.to_ascii_uppercase().trim_start_matches("CAP_"));
     }
-    wanted |= added;
-    // Explicitly added capabilities are kept even if ALL is dropped.
-    for name in &security.drop_capabilities {
-        let dropped = parse(name)?;
-        wanted &= if dropped == all() { added } else { !dropped };
+    if security.privileged {
+        wanted = all();
     }
     let pick = |bits: u64| NAMES.iter().enumerate().filter(move |(bit, _)| bits & (1 << bit) != 0);
-    Ok(GrantedCapabilities {
+    GrantedCapabilities {
         names: pick(wanted & available).map(|(_, name)| format!("CAP_{name}")).collect(),
         missing: pick(wanted & !available).map(|(_, name)| *name).collect(),
-    })
+        unknown,
+    }
 }
 
 fn all() -> u64 {
@@ -110,18 +128,6 @@ fn all() -> u64 {
 
 fn mask(names: &[&str]) -> u64 {
     NAMES.iter().enumerate().filter(|(_, name)| names.contains(name)).map(|(bit, _)| 1 << bit).sum()
-}
-
-fn parse(name: &str) -> Result<u64, String> {
-    let upper = name.to_ascii_uppercase();
-    let bare = upper.strip_prefix("CAP_").unwrap_or(&upper);
-    if bare == "ALL" {
-        return Ok(all());
-    }
-    match mask(&[bare]) {
-        0 => Err(format!("unknown capability {name:?}")),
-        bit => Ok(bit),
-    }
 }
 
 /// The bounding set of this process.
@@ -153,25 +159,33 @@ mod tests {
         let no_resource = all() & !mask(&["SYS_RESOURCE"]);
         let cases = [
             with(&[], &[], false),
-            with(&["NET_ADMIN", "cap_sys_resource"], &["CHOWN"], false),
+            with(&["NET_ADMIN", "sys_resource"], &["CHOWN"], false),
             with(&["NET_BIND_SERVICE"], &["ALL"], false),
-            with(&["NOPE"], &[], false),
+            with(&["NOPE", "chown"], &["all", "NEITHER"], false),
+            with(&["CAP_SYS_ADMIN", "KILL", "CHOWN"], &["ALL", "cap_kill"], false),
+            with(&["ALL", "KILL"], &["ALL"], false),
         ];
-        let show = |security: &ContainerSecurity| match grant(security, no_resource, true) {
-            Ok(granted) => format!("{} missing {:?}\n", granted.names.join(" "), granted.missing),
-            Err(message) => format!("{message}\n"),
+        let show = |security: &ContainerSecurity| {
+            let GrantedCapabilities { names, missing, unknown } = grant(security, no_resource, true);
+            format!(
+                "{} missing {missing:?}{}\n",
+                names.join(" "),
+                unknown.map_or_else(String::new, |name| format!(" unknown {name}"))
+            )
         };
         expect![[r#"
             CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID CAP_SETPCAP CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SYS_CHROOT CAP_MKNOD CAP_AUDIT_WRITE CAP_SETFCAP missing []
             CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID CAP_SETPCAP CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW CAP_SYS_CHROOT CAP_MKNOD CAP_AUDIT_WRITE CAP_SETFCAP missing ["SYS_RESOURCE"]
             CAP_NET_BIND_SERVICE missing []
-            unknown capability "NOPE"
+            CAP_CHOWN missing [] unknown NOPE
+            CAP_CHOWN missing [] unknown CAP_SYS_ADMIN
+            CAP_KILL missing []
         "#]]
         .assert_eq(&cases.iter().map(show).collect::<String>());
-        let privileged = grant(&with(&[], &[], true), no_resource, false).expect("valid");
-        let open = grant(&with(&[], &[], false), all(), false).expect("valid");
+        let privileged = grant(&with(&[], &["ALL"], true), no_resource, false);
+        let open = grant(&with(&[], &[], false), all(), false);
         assert!(!open.has("MKNOD") && open.has("CHOWN") && open.missing.is_empty());
-        let open = grant(&with(&["MKNOD"], &[], false), all(), false).expect("valid");
+        let open = grant(&with(&["MKNOD"], &[], false), all(), false);
         assert!(!open.has("MKNOD") && open.missing == ["MKNOD"]);
         assert_eq!((privileged.names.len(), privileged.missing), (40, vec!["SYS_RESOURCE"]));
     }

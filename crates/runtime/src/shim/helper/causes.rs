@@ -16,6 +16,8 @@ use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
+use super::plain_error;
+
 /// The logged errors.
 pub(super) struct LoggedErrors {
     file: Arc<File>,
@@ -31,18 +33,18 @@ impl LoggedErrors {
         Ok(LoggedErrors { file })
     }
 
-    /// The first error, which is the cause. Later ones only add context.
-    pub(super) fn text(&self) -> String {
+    /// Explains an error of libcontainer by what it has logged.
+    pub(super) fn explain(&self, error: &str) -> String {
         let mut text = String::new();
         let mut file = self.file.as_ref();
         // If this fails, the cause is missing from the message.
         let _ = file.rewind().and_then(|()| file.read_to_string(&mut text));
-        text.lines().next().unwrap_or_default().to_owned()
+        plain_error::describe(&(text + error))
     }
 }
 
-/// Writes each error event as a line. All processes share the file offset, so that lines are
-/// appended.
+/// Writes each error event as a line: its message, a tab and its error. All processes share the file
+/// offset, so that lines are appended.
 struct ErrorCollector {
     file: Arc<File>,
 }
@@ -67,7 +69,7 @@ impl Subscriber for ErrorCollector {
     fn event(&self, event: &Event<'_>) {
         let mut line = ErrorLine::default();
         event.record(&mut line);
-        let text = format!("{}{}\n", line.message, line.fields);
+        let text = format!("{}\t{}\n", line.message, line.error);
         // If this fails, the cause is missing from the message.
         let _ = self.file.as_ref().write_all(text.as_bytes());
     }
@@ -80,7 +82,7 @@ impl Subscriber for ErrorCollector {
 #[derive(Default)]
 struct ErrorLine {
     message: String,
-    fields: String,
+    error: String,
 }
 
 impl Visit for ErrorLine {
@@ -88,7 +90,9 @@ impl Visit for ErrorLine {
         // Writing into a String cannot fail.
         let _ = match field.name() {
             "message" => write!(self.message, "{value:?}"),
-            name => write!(self.fields, " {name}={value:?}"),
+            "e" | "err" | "errno" | "error" => write!(self.error, "{value:?}"),
+            "path" => write!(self.message, " {value:?}"),
+            _ => Ok(()),
         };
     }
 }

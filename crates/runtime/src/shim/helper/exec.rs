@@ -13,7 +13,7 @@ use super::causes::LoggedErrors;
 use super::identity::{PreparedIdentity, ProcessIdentity};
 use super::oci;
 use super::program::{ProgramRole, UserProgram};
-use super::start::{OOM_SCORE, with_logged_cause};
+use super::start::OOM_SCORE;
 use super::{ConsoleSocket, ContainerStdio, StartedProcess, io_failure, status_pipe, wait_for_program};
 use crate::TerminalSize;
 use crate::shim::paths::ContainerPaths;
@@ -57,7 +57,7 @@ pub(in crate::shim) fn exec(
     let _ = fs::remove_file(&process);
     sockets.clear_if_unused();
     ran.map_err(|failure| match failure {
-        ShimFailure::Other(message) => ShimFailure::Other(with_logged_cause(message, &causes)),
+        ShimFailure::Other(message) => ShimFailure::Other(causes.explain(&message)),
         failure => failure,
     })
 }

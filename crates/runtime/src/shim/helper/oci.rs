@@ -18,8 +18,6 @@ const CPU_PERIOD_US: u64 = 100_000;
 /// The maximum quota that the kernel accepts.
 const MAX_QUOTA_US: u64 = (1 << 44) - 1;
 
-const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-
 /// The group of terminals in all common distributions.
 const TTY_GROUP: u32 = 5;
 
@@ -46,8 +44,7 @@ pub(super) struct ConfigurationInputs<'a> {
     pub(super) request: &'a StartRequest,
     pub(super) volumes: &'a StagedVolumes,
     pub(super) root: &'a Path,
-    /// The user's home directory.
-    pub(super) home: &'a str,
+    pub(super) environment: &'a [String],
     /// The PID namespace to join.
     pub(super) pid_namespace: Option<RawFd>,
     /// The cgroup mounts, if libcontainer does not create them.
@@ -59,10 +56,10 @@ pub(super) struct ConfigurationInputs<'a> {
 }
 
 /// The command of the pod, or else that of the image. A pod's command also replaces the image's
-/// arguments.
+/// arguments. The entrypoint `[""]` is how an image removes that of its base.
 pub(super) fn command(request: &StartRequest) -> Vec<String> {
     let (spec, image) = (&request.spec, &request.process);
-    let image_entrypoint = image.entrypoint.clone().unwrap_or_default();
+    let image_entrypoint = image.entrypoint.clone().filter(|words| *words != [""]).unwrap_or_default();
     let image_cmd = image.cmd.clone().unwrap_or_default();
     let (head, tail) = match (spec.command.is_empty(), spec.args.is_empty()) {
         (true, true) => (image_entrypoint, image_cmd),
@@ -73,9 +70,9 @@ pub(super) fn command(request: &StartRequest) -> Vec<String> {
 }
 
 /// The working directory of the pod, of the image, or `/`.
-pub(super) fn working_dir(request: &StartRequest) -> String {
-    let image = Some(request.process.working_dir.clone()).filter(|dir| !dir.is_empty());
-    request.spec.working_dir.clone().or(image).unwrap_or_else(|| "/".into())
+pub(super) fn working_dir(request: &StartRequest) -> PathBuf {
+    let own = request.spec.working_dir.as_ref().filter(|dir| !dir.is_empty());
+    Path::new("/").join(own.unwrap_or(&request.process.working_dir))
 }
 
 /// Builds the complete configuration.
@@ -130,35 +127,10 @@ fn process(inputs: &ConfigurationInputs<'_>) -> Value {
         "terminal": inputs.request.spec.tty,
         "user": { "uid": 0, "gid": 0 },
         "args": command(inputs.request),
-        "env": environment(inputs),
+        "env": inputs.environment,
         "cwd": working_dir(inputs.request),
         "apparmorProfile": app_armor::profile_name(&inputs.request.spec.security),
     })
-}
-
-/// The environment of the image, overridden by that of the pod. PATH, HOME and HOSTNAME are always
-/// set.
-fn environment(inputs: &ConfigurationInputs<'_>) -> Vec<String> {
-    let mut variables: Vec<(String, String)> = vec![("PATH".into(), DEFAULT_PATH.into())];
-    let mut set = |name: &str, value: &str| match variables.iter_mut().find(|(known, _)| known == name) {
-        Some((_, old)) => *old = value.to_owned(),
-        None => variables.push((name.to_owned(), value.to_owned())),
-    };
-    set("HOME", inputs.home);
-    if !inputs.config.spec.host_network {
-        set("HOSTNAME", inputs.config.spec.kernel_hostname());
-    }
-    if inputs.request.spec.tty {
-        set("TERM", "xterm");
-    }
-    for variable in inputs.request.process.env.iter().flatten() {
-        let (name, value) = variable.split_once('=').unwrap_or((variable, ""));
-        set(name, value);
-    }
-    for (name, value) in &inputs.request.spec.env {
-        set(name, value);
-    }
-    variables.into_iter().map(|(name, value)| format!("{name}={value}")).collect()
 }
 
 /// The network, IPC and UTS namespaces are inherited from the shim, which is in those of the
@@ -212,10 +184,8 @@ fn resources(resources: &Resources, devices: &[DeviceRule]) -> Value {
 fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
     let privileged = inputs.request.spec.security.privileged;
     let sys = if privileged { "rw" } else { "ro" };
-    let run = &inputs.config.run_dir;
     let terminal_group = format!("gid={}", TTY_GROUP + inputs.config.id_range.map_or(0, |ids| ids.first));
     let mount = |to: &str, kind: &str, options: &[&str]| json!({ "destination": to, "type": kind, "source": kind, "options": options });
-    let bind = |from: PathBuf, to: &str| json!({ "destination": to, "type": "bind", "source": from, "options": ["rbind", "rprivate", "rw"] });
     let mut all = vec![
         mount("/proc", "proc", &["nosuid", "noexec", "nodev"]),
         mount("/dev", "tmpfs", &["nosuid", "strictatime", "mode=755", "size=65536k"]),
@@ -226,19 +196,11 @@ fn mounts(inputs: &ConfigurationInputs<'_>) -> Vec<Value> {
         ),
         mount("/dev/mqueue", "mqueue", &["nosuid", "noexec", "nodev"]),
         mount("/sys", "sysfs", &["nosuid", "noexec", "nodev", sys]),
-        bind(if inputs.config.spec.host_ipc { "/dev/shm".into() } else { run.join("shm") }, "/dev/shm"),
     ];
     if inputs.cgroups.is_empty() {
         all.push(mount("/sys/fs/cgroup", "cgroup", &["nosuid", "noexec", "nodev", "relatime", sys]));
     }
     all.extend(inputs.cgroups.iter().map(user_mount));
-    let targets: Vec<&PathBuf> = inputs.volumes.mounts.iter().map(|mount| &mount.target).collect();
-    for name in ["hosts", "hostname", "resolv.conf"] {
-        let target = format!("/etc/{name}");
-        if !targets.iter().any(|path| path.as_os_str() == target.as_str()) {
-            all.push(bind(run.join(name), &target));
-        }
-    }
     all.extend(inputs.volumes.mounts.iter().map(user_mount));
     if let Some(label) = inputs.request.spec.security.file_label() {
         all.iter_mut().for_each(|mount| add_label(mount, label));
@@ -330,17 +292,10 @@ mod tests {
         let process = ProcessConfig {
             entrypoint: Some(vec!["/entry".into()]),
             cmd: Some(vec!["image".into(), "args".into()]),
-            env: Some(vec!["A=image".into(), "B=image".into(), "PATH=/image".into()]),
             working_dir: "/image".into(),
             ..ProcessConfig::default()
         };
-        StartRequest {
-            spec,
-            image_digest: String::new(),
-            layers: Vec::new(),
-            process,
-            volume_layers: Default::default(),
-        }
+        StartRequest { spec, process, ..StartRequest::default() }
     }
 
     #[test]
@@ -362,6 +317,9 @@ mod tests {
         };
         let commands = [resolve("", ""), resolve("", "own"), resolve("/own", ""), resolve("/own", "args")];
         assert_eq!(commands, ["/entry image args", "/entry own", "/own", "/own args"]);
+        let mut cleared = request(ContainerSpec::default());
+        cleared.process.entrypoint = Some(vec![String::new()]);
+        assert_eq!(command(&cleared), ["image", "args"]);
     }
 
     #[test]
@@ -382,7 +340,6 @@ mod tests {
         };
         let request = request(ContainerSpec {
             id: "a-0".into(),
-            env: vec![("B".into(), "pod".into())],
             mounts: vec![Mount::bind("/from", "/etc/hosts", true)],
             security: ContainerSecurity {
                 app_armor: Some(AppArmorProfile::RuntimeDefault),
@@ -397,7 +354,7 @@ mod tests {
             request: &request,
             volumes: &volumes,
             root: Path::new("/root"),
-            home: "/home",
+            environment: &["A=1".to_owned()],
             pid_namespace: None,
             cgroups: &[],
             unified: true,
@@ -411,11 +368,11 @@ mod tests {
             .filter_map(|it| it["destination"].as_str())
             .collect();
         expect![[r#"
-            {"apparmorProfile":"xebec-default","args":["/entry","image","args"],"cwd":"/image","env":["PATH=/image","HOME=/home","HOSTNAME=web","A=image","B=pod"],"terminal":false,"user":{"gid":0,"uid":0}}
+            {"apparmorProfile":"xebec-default","args":["/entry","image","args"],"cwd":"/image","env":["A=1"],"terminal":false,"user":{"gid":0,"uid":0}}
             {"cpu":{"period":100000,"quota":150000,"shares":512},"devices":[{"access":"rwm","allow":false,"type":"a"},{"access":"m","allow":true,"type":"c"},{"access":"m","allow":true,"type":"b"},{"access":"rwm","allow":true,"major":1,"minor":3,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":5,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":7,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":8,"type":"c"},{"access":"rwm","allow":true,"major":1,"minor":9,"type":"c"},{"access":"rwm","allow":true,"major":5,"minor":0,"type":"c"},{"access":"rwm","allow":true,"major":5,"minor":1,"type":"c"},{"access":"rwm","allow":true,"major":5,"minor":2,"type":"c"},{"access":"rwm","allow":true,"major":136,"type":"c"},{"access":"rwm","allow":true,"major":10,"minor":200,"type":"c"}],"memory":{"limit":67108864}}
             [{"type":"mount"},{"type":"pid"},{"type":"cgroup"}]
             "/xebec/n1/podu1/a-0"
-            ["/proc", "/dev", "/dev/pts", "/dev/mqueue", "/sys", "/dev/shm", "/sys/fs/cgroup", "/etc/hostname", "/etc/resolv.conf", "/etc/hosts"]
+            ["/proc", "/dev", "/dev/pts", "/dev/mqueue", "/sys", "/sys/fs/cgroup", "/etc/hosts"]
         "#]].assert_eq(&format!(
             "{}\n{}\n{}\n{}\n{mounts:?}\n",
             built["process"],

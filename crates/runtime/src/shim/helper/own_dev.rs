@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use crate::Mount;
 use crate::mount_api::{attach, clone_tree, open_path};
 
-const DEV: &str = "/dev";
+pub(super) const DEV: &str = "/dev";
 const WAITING_PLACE: &str = "/dev/.volume";
 
 /// The last step of mounting a volume at /dev.

@@ -13,25 +13,26 @@ use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
 use super::causes::LoggedErrors;
 use super::devices::DeviceRule;
 use super::identity::{PreparedIdentity, ProcessIdentity};
+use super::mount_plan::MountPlanner;
 use super::oci::{self, ConfigurationInputs};
 use super::own_dev::DevVolume;
 use super::program::{ProgramRole, UserProgram};
-use super::volumes::{StagedVolumes, VolumeStager};
+use super::volumes::{StagedVolumes, VolumeStager, mount_failure};
 use super::{
-    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, device_filter, io_failure,
-    status_pipe, user, wait_for_program,
+    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, device_filter, environment,
+    io_failure, status_pipe, user, wait_for_program,
 };
 use crate::cgroup::CgroupHierarchies;
-use crate::id_range::IdRange;
 use crate::image::RootedDir;
 use crate::shim::agent_mounts::AgentMounts;
 use crate::shim::overlay::OverlayRoot;
 use crate::shim::paths::ContainerPaths;
 use crate::shim::protocol::{ShimConfig, ShimFailure, StartRequest};
+use crate::shim::sandbox::current_hostname;
 use crate::shim::staging::VolumeStaging;
 use crate::shim::user_namespace::UserNamespace;
 use crate::shim::write_private;
-use crate::{Mount, MountSource, Resources, app_armor, selinux};
+use crate::{Mount, Resources, app_armor, selinux};
 
 /// The file in a bundle with the container's OOM score adjustment.
 pub(super) const OOM_SCORE: &str = "oom_score_adj";
@@ -70,6 +71,7 @@ pub(in crate::shim) fn start(
     if let Some(labels) = &request.spec.security.selinux {
         selinux::check_labels(labels).map_err(ShimFailure::Invalid)?;
     }
+    request.spec.mounts.iter().try_for_each(check_options)?;
     let causes = LoggedErrors::collect().map_err(io_failure("capturing libcontainer's log"))?;
     let root = OverlayRoot::new(&paths.work).with_label(request.spec.security.file_label());
     let staging = VolumeStaging::new(&paths.staging);
@@ -77,44 +79,51 @@ pub(in crate::shim) fn start(
     let mounted = stager.mount_image(&root, &request.layers, request.spec.security.privileged);
     mounted.map_err(io_failure("mounting the image"))?;
     let mut volumes = stager.stage()?;
+    let planner = MountPlanner { config: job.config, request, root: &root.merged, work: &paths.work };
+    volumes.mounts = as_pod_root(job, || planner.prepare(volumes.mounts))?;
     let role = ProgramRole::Main { dev_volume: DevVolume::postpone(&mut volumes.mounts) };
     let mut warnings = Vec::new();
     let identity = configure(job, &volumes, &paths, &root.merged, &mut warnings)?;
-    create_folders(job, &paths, &root.merged)?;
-    let built = run(request, &paths, stdio, identity, role);
+    fs::create_dir_all(&paths.libcontainer).map_err(io_failure("creating libcontainer's folder"))?;
+    let built = as_pod_root(job, || run(request, &paths, stdio, identity, role));
     // The container has its own copies of these mounts.
     staging.clear();
     match built {
         Ok((pid, terminal)) => Ok(StartedProcess { pid, terminal, warnings }),
-        Err(ShimFailure::Other(message)) => {
-            Err(diagnose_failure(request, &command, with_logged_cause(message, &causes)))
-        }
+        Err(ShimFailure::Other(message)) => Err(diagnose_failure(request, &command, &message, &causes)),
         Err(failure) => Err(failure),
     }
 }
 
-/// Creates libcontainer's folder and the working directory.
-fn create_folders(job: &StartJob<'_>, paths: &ContainerPaths, root: &Path) -> Result<(), ShimFailure> {
-    fs::create_dir_all(&paths.libcontainer).map_err(io_failure("creating libcontainer's folder"))?;
-    if let Some(namespace) = job.user_namespace {
-        create_files_as(namespace.ids).map_err(io_failure("acting for the pod's root"))?;
-    }
-    let created = RootedDir::open(root).and_then(|root| root.dir(Path::new(&oci::working_dir(job.request))));
-    created.map(drop).map_err(io_failure("creating the working directory"))
+/// Makes the pod's root the owner of what `work` creates, such as /dev and mount points. It must create no
+/// cgroup, or the pod would own its limits.
+fn as_pod_root<T>(
+    job: &StartJob<'_>,
+    work: impl FnOnce() -> Result<T, ShimFailure>,
+) -> Result<T, ShimFailure> {
+    let Some(namespace) = job.user_namespace else { return work() };
+    create_files_as(namespace.ids.first).map_err(io_failure("acting for the pod's root"))?;
+    let result = work();
+    create_files_as(0).map_err(io_failure("acting for the host's root"))?;
+    result
 }
 
-/// Makes the pod's root the owner of what this process and libcontainer create from now on, such as /dev
-/// and mount points. The container's cgroups must exist, or it would own them too.
-fn create_files_as(ids: IdRange) -> io::Result<()> {
-    setfsgid(Gid::from_raw(ids.first));
-    setfsuid(Uid::from_raw(ids.first));
+fn create_files_as(id: u32) -> io::Result<()> {
+    setfsgid(Gid::from_raw(id));
+    setfsuid(Uid::from_raw(id));
     // The change has turned off the capabilities that concern files.
     libcontainer::capabilities::reset_effective(create_syscall().as_ref()).map_err(io::Error::other)
 }
 
 /// Finds a specific cause for a failed start in the request.
-fn diagnose_failure(request: &StartRequest, command: &[String], message: String) -> ShimFailure {
-    let is_killed = OUT_OF_MEMORY_ERRORS.iter().any(|text| message.contains(text));
+fn diagnose_failure(
+    request: &StartRequest,
+    command: &[String],
+    error: &str,
+    causes: &LoggedErrors,
+) -> ShimFailure {
+    let message = causes.explain(error);
+    let is_killed = OUT_OF_MEMORY_ERRORS.iter().any(|text| error.contains(text) || message.contains(text));
     match request.spec.resources.memory_limit_bytes {
         Some(bytes) if is_killed && bytes < LOW_MEMORY_LIMIT_BYTES => ShimFailure::Start {
             command: command.first().cloned().unwrap_or_default(),
@@ -122,14 +131,6 @@ fn diagnose_failure(request: &StartRequest, command: &[String], message: String)
             exit_code: 128,
         },
         _ => ShimFailure::Other(message),
-    }
-}
-
-/// Adds the logged cause to an error of libcontainer.
-pub(super) fn with_logged_cause(message: String, causes: &LoggedErrors) -> String {
-    match causes.text() {
-        text if text.is_empty() => message,
-        text => format!("{text} ({message})"),
     }
 }
 
@@ -146,12 +147,14 @@ fn configure(
     let root = RootedDir::open(merged).map_err(io_failure("opening the image"))?;
     let user = user::resolve(&root, &request.process.user, security)
         .map_err(|error| ShimFailure::Invalid(error.to_string()))?;
-    volumes.mounts.iter().try_for_each(check_mount)?;
+    let hostname = current_hostname().map_err(io_failure("reading the host name"))?;
+    let environment = environment::build(request, &hostname, &user.home)?;
     let cgroup = create_cgroup(job, &hierarchies, warnings).map_err(io_failure("creating the cgroup"))?;
     let devices_restricted =
         security.privileged || restrict_devices(&hierarchies, &cgroup, &volumes.device_rules, warnings);
-    let granted = capabilities::grant(security, capabilities::available(), devices_restricted)
-        .map_err(ShimFailure::Invalid)?;
+    let granted = capabilities::grant(security, capabilities::available(), devices_restricted);
+    warnings
+        .extend(granted.unknown.iter().map(|name| format!("{name:?} is not a capability, and is ignored")));
     if !granted.missing.is_empty() && !security.privileged {
         warnings.push(format!("this host does not have the capabilities {}", granted.missing.join(", ")));
     }
@@ -168,7 +171,7 @@ fn configure(
         request,
         volumes,
         root: merged,
-        home: &user.home,
+        environment: &environment,
         pid_namespace: job.pid_namespace.as_ref().map(AsRawFd::as_raw_fd),
         cgroups: &cgroups,
         unified: hierarchies.unified(),
@@ -267,23 +270,12 @@ fn supported_limits(
     settable
 }
 
-fn check_mount(mount: &Mount) -> Result<(), ShimFailure> {
-    let target = mount.target.display();
-    if !mount.target.is_absolute() {
-        return Err(ShimFailure::Invalid(format!("the mount's target {target} is not an absolute path")));
-    }
-    if let Some(option) =
-        mount.bind_options.iter().find(|it| !matches!(it.as_str(), "noexec" | "nodev" | "nosuid"))
-    {
-        return Err(ShimFailure::Invalid(format!(
-            "the mount at {target}: the option {option:?} must be noexec, nodev or nosuid"
-        )));
-    }
-    match &mount.source {
-        MountSource::Bind(source) if !source.exists() => {
-            Err(ShimFailure::Invalid(format!("the mount at {target}: {} does not exist", source.display())))
+fn check_options(mount: &Mount) -> Result<(), ShimFailure> {
+    match mount.bind_options.iter().find(|it| !matches!(it.as_str(), "noexec" | "nodev" | "nosuid")) {
+        Some(option) => {
+            Err(mount_failure(mount, &format!("the option {option:?} must be noexec, nodev or nosuid")))
         }
-        _ => Ok(()),
+        None => Ok(()),
     }
 }
 

@@ -13,7 +13,7 @@ use super::devices::{self, DeviceRule};
 use super::start::StartJob;
 use super::{io_failure, sub_path};
 use crate::image::RootedDir;
-use crate::mount_api::{FilesystemContext, clone_tree, make_slave, map_ids, open_path};
+use crate::mount_api::{FilesystemContext, clone_tree, make_private, make_slave, map_ids, open_path};
 use crate::selinux::relabel::relabel_tree;
 use crate::shim::overlay::OverlayRoot;
 use crate::shim::paths::ContainerPaths;
@@ -89,14 +89,25 @@ impl VolumeStager<'_> {
             MountSource::Tmpfs { .. } => return Ok(mount.clone()),
             MountSource::Bind(source) => {
                 let is_agents = self.is_taken_from_agent(mount, source);
-                if !is_agents && self.job.user_namespace.is_none() {
+                let must_be_private = !mount.propagate && !self.is_private(source) && source.is_dir();
+                if !is_agents && !must_be_private && self.job.user_namespace.is_none() && source.exists() {
                     return Ok(mount.clone());
                 }
-                let open = || open_path(source).map_err(|error| format!("{}: {error}", source.display()));
+                let open = || {
+                    open_path(source).map_err(|error| match error.kind() {
+                        io::ErrorKind::NotFound => {
+                            mount_failure(mount, &format!("{} does not exist", source.display()))
+                        }
+                        _ => mount_failure(mount, &format!("{}: {error}", source.display())),
+                    })
+                };
                 self.stage_host_path(mount, is_agents, open)
             }
             MountSource::Below { volume, path, written } => {
-                let open = || sub_path::open(volume, path).map_err(|error| error.to_message(written));
+                let open = || {
+                    sub_path::open(volume, path)
+                        .map_err(|error| ShimFailure::Invalid(error.to_message(written)))
+                };
                 self.stage_host_path(mount, self.is_taken_from_agent(mount, volume), open)
             }
             MountSource::Image { image, sub_path } => {
@@ -110,25 +121,31 @@ impl VolumeStager<'_> {
 
     /// Whether the shim's own copy of the host's mounts will not do.
     fn is_taken_from_agent(&self, mount: &Mount, source: &Path) -> bool {
-        let is_private = self.job.config.spec.memory_dirs.iter().any(|dir| source.starts_with(dir));
-        !is_private && (mount.bidirectional || self.job.agent_mounts.is_newer_at(source))
+        !self.is_private(source) && (mount.bidirectional || self.job.agent_mounts.is_newer_at(source))
+    }
+
+    /// Whether a path is in memory that only the pod has mounted.
+    fn is_private(&self, source: &Path) -> bool {
+        self.job.config.spec.memory_dirs.iter().any(|dir| source.starts_with(dir))
     }
 
     fn stage_host_path(
         &self,
         mount: &Mount,
         is_agents: bool,
-        open: impl FnOnce() -> Result<OwnedFd, String>,
+        open: impl FnOnce() -> Result<OwnedFd, ShimFailure>,
     ) -> Result<PathBuf, ShimFailure> {
         let fail = |error: io::Error| mount_failure(mount, &error.to_string());
-        let clone = || clone_tree(&open().map_err(ShimFailure::Invalid)?).map_err(fail);
+        let clone = || clone_tree(&open()?).map_err(fail);
         let tree = match is_agents {
             true => self.job.agent_mounts.visit(clone).map_err(io_failure("visiting the agent's mounts"))?,
             false => clone(),
         }?;
         let staged = self.attach_for_pod(&tree).map_err(fail)?;
         if !mount.bidirectional {
-            make_slave(&staged).map_err(|errno| fail(errno.into()))?;
+            // libcontainer ignores the propagation in a mount's options, and keeps that of the source.
+            let changed = if mount.propagate { make_slave(&staged) } else { make_private(&staged) };
+            changed.map_err(|errno| fail(errno.into()))?;
         } else if self.job.user_namespace.is_some() {
             return Err(mount_failure(mount, "Bidirectional propagation needs hostUsers: true"));
         } else if !is_shared(&tree).map_err(fail)? {
@@ -183,7 +200,7 @@ impl VolumeStager<'_> {
     }
 }
 
-fn mount_failure(mount: &Mount, cause: &str) -> ShimFailure {
+pub(super) fn mount_failure(mount: &Mount, cause: &str) -> ShimFailure {
     ShimFailure::Invalid(format!("the mount at {}: {cause}", mount.target.display()))
 }
 

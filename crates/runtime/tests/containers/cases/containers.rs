@@ -54,8 +54,6 @@ pub(super) async fn failed_start_reports_its_cause() {
     start(xebec_runtime::ContainerSpec { id: "../a".into(), ..base.clone() }).await;
     let security = ContainerSecurity { run_as_non_root: true, ..ContainerSecurity::default() };
     start(xebec_runtime::ContainerSpec { security, ..base.clone() }).await;
-    let security = ContainerSecurity { add_capabilities: vec!["FLY".into()], ..ContainerSecurity::default() };
-    start(xebec_runtime::ContainerSpec { security, ..base.clone() }).await;
     let mounts = vec![Mount::bind("/nothere/at/all", "/x", false)];
     start(xebec_runtime::ContainerSpec { mounts, ..base.clone() }).await;
     expect![[r#"
@@ -64,7 +62,6 @@ pub(super) async fn failed_start_reports_its_cause() {
         StartError: cannot start "/etc/passwd": permission denied
         CreateContainerConfigError: container id "../a" must be letters, digits, '-', '_' and '.' (at most 128)
         CreateContainerConfigError: container has runAsNonRoot and image will run as root: set runAsUser
-        CreateContainerConfigError: unknown capability "FLY"
         CreateContainerConfigError: the mount at /x: /nothere/at/all does not exist
     "#]]
     .assert_eq(&errors.concat());
@@ -93,7 +90,7 @@ pub(super) async fn user_and_privileges() {
     let mut spec = node.container("b-0", &probe);
     spec.security =
         ContainerSecurity { no_new_privileges: true, read_only_root: true, ..ContainerSecurity::default() };
-    spec.security.drop_capabilities = vec!["ALL".into()];
+    spec.security.drop_capabilities = vec!["ALL".into(), "FLY".into()];
     node.runtime.start_container("u1", spec).await.expect("starts");
     let mut text = String::new();
     for id in ["a-0", "b-0"] {
@@ -137,6 +134,9 @@ pub(super) async fn user_and_privileges() {
     .assert_eq(&text);
     let (code, _) = node.exec("u1", "b-0", "echo x > /file").await;
     assert_ne!(code, 0, "the root is read-only");
+    let script =
+        "cd /etc; for file in hosts hostname resolv.conf; do (echo >> $file) 2>&- && echo $file; done";
+    assert_eq!(node.exec("u1", "b-0", script).await.1, "hosts\n");
     node.runtime.remove_sandbox("u1").await.expect("removes");
     assert_eq!(node.leaked_resources(), Vec::<String>::new());
 }
@@ -247,6 +247,9 @@ pub(super) async fn host_network_and_privileged() {
     let mut spec = node.container("a-0", "exec sleep 1000");
     spec.security.privileged = true;
     node.runtime.start_container("u1", spec).await.expect("starts");
+    let name = fs::read_to_string("/proc/sys/kernel/hostname").expect("reads");
+    let script = "cat /etc/hostname; echo $HOSTNAME";
+    assert_eq!(node.exec("u1", "a-0", script).await.1, name.repeat(2));
     let script =
         "echo 0 > /proc/sys/net/ipv4/ip_forward && echo wrote; mount -t tmpfs x /bin && echo mounted";
     assert_eq!(node.exec("u1", "a-0", script).await, (0, "wrote\nmounted\n".into()));

@@ -92,6 +92,9 @@ pub(super) async fn hooks_prepare_the_root_or_prevent_the_start() {
     let failing = vec![hook("createContainer", "exit 3")];
     let error =
         node.start_sleeper("u1", "b-0", |spec| spec.hooks = failing).await.expect_err("the hook fails");
-    assert!(error.to_string().contains("hook"), "{error}");
+    assert_eq!(
+        error.to_string(),
+        "shim of pod u1: failed to run create container hooks: non zero exit code 3"
+    );
     node.remove_pods().await;
 }

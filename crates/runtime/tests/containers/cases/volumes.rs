@@ -118,6 +118,19 @@ pub(super) async fn bidirectional_mounts_reach_the_host() {
     node.remove_pods().await;
 }
 
+pub(super) async fn only_propagating_mounts_receive_those_of_the_host() {
+    let node = TestNode::new().await;
+    let shared = HostTmpfs::mount(&node.dir.join("shared"), MsFlags::MS_SHARED);
+    node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
+    let follows = Mount { propagate: true, ..Mount::bind(&shared.0, "/follows", false) };
+    let mounts = vec![follows, Mount::bind(&shared.0, "/fixed", true)];
+    node.start_sleeper("u1", "a-0", |spec| spec.mounts = mounts).await.expect("starts");
+    let later = HostTmpfs::mount(&shared.0.join("later"), MsFlags::MS_SHARED);
+    assert_eq!(node.exec("u1", "a-0", "echo /f*/later/*").await.1, "/follows/later/file\n");
+    drop((later, shared));
+    node.remove_pods().await;
+}
+
 pub(super) async fn bind_options_restrict_a_mount() {
     let node = TestNode::new().await;
     node.runtime.run_sandbox(node.sandbox("u1")).await.expect("runs");
