@@ -11,7 +11,7 @@ const POD: &str = r#"
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: paint}
-data: {color: red}
+data: {color: red, shade: dark}
 ---
 apiVersion: v1
 kind: Secret
@@ -35,6 +35,8 @@ spec:
       envFrom: [{prefix: PAINT_, configMapRef: {name: paint}}, {secretRef: {name: none, optional: true}}]
       securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
       volumeMounts:
+        - {name: cache, mountPath: /paint/cache}
+        - {name: keys, mountPath: /paint/shade, subPath: key}
         - {name: paint, mountPath: /paint}
         - {name: keys, mountPath: /keys}
         - {name: cache, mountPath: /cache}
@@ -60,6 +62,10 @@ pub(crate) fn volumes_belong_to_the_fs_group_and_follow_the_api(demo: &Demo) {
         ensure!(color == "blue", "{color}");
         Ok(())
     });
+    assert_eq!(
+        shell("cat /paint/shade; ls /paint/cache").expect("mounts in a volume outlast its update"),
+        "openmine\n"
+    );
     assert_eq!(
         shell("echo $PAINT_color").expect("the command succeeds"),
         "red\n",

@@ -23,6 +23,7 @@ mod service_account;
 mod token;
 mod trust_bundles;
 mod unsupported;
+mod visible_files;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -37,6 +38,7 @@ use self::api_contents::ApiContents;
 pub(crate) use self::csi::drivers::CsiDrivers;
 pub(crate) use self::external::ExternalVolumes;
 use self::mounts::ContainerVolumes;
+pub(crate) use self::mounts::is_recursively_read_only;
 use self::sandbox_writer::SandboxWriter;
 pub(crate) use self::secret_memory::memory_dirs;
 use self::service_account::ServiceAccountVolume;
@@ -173,7 +175,7 @@ impl VolumeStore {
         let mut mounts = self.container_volumes(bound, container).mounts(env)?;
         if self.service_account.is_mounted(bound, container) {
             let source = self.data_dir.volume(bound.object.uid(), service_account::VOLUME_NAME);
-            mounts.push(Mount::bind(source, TOKEN_MOUNT_PATH, true));
+            mounts.push(Mount { takes_mount_points: true, ..Mount::bind(source, TOKEN_MOUNT_PATH, true) });
         }
         Ok(mounts)
     }

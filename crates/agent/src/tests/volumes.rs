@@ -85,6 +85,40 @@ async fn changed_config_map_reaches_the_file_within_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn mount_points_in_a_config_map_outlast_its_changes() {
+    let cluster = TestCluster::start().await;
+    cluster.put(config_map(json!({"color": "red", "size": "7"})));
+    let items = json!([{"key": "color", "path": "color"}, {"key": "size", "path": "conf.d/size"}]);
+    let mut spec =
+        spec_with_volume(json!({"configMap": {"name": "paint", "items": items, "optional": true}}));
+    let nested = ["v/color", "/v/conf.d/extra", "/v/new"].map(|path| json!({"name": "w", "mountPath": path}));
+    spec["containers"][0]["volumeMounts"].as_array_mut().expect("mounts").extend(nested);
+    spec["volumes"].as_array_mut().expect("volumes").push(json!({"name": "w", "emptyDir": {}}));
+    let uid = run_pod(&cluster, spec).await;
+    let [outer, relative, ..] = &mounts(&cluster, &uid)[..] else { panic!("it has four mounts") };
+    assert!(outer.takes_mount_points && !relative.takes_mount_points);
+    assert_eq!(relative.target, Path::new("/v/color"));
+
+    let folder = source(&cluster, &uid, "/v");
+    // As the runtime does.
+    fs::create_dir(folder.join("conf.d/extra"))
+        .and_then(|()| fs::write(folder.join("new"), ""))
+        .expect("created");
+    let inodes =
+        || ["color", "conf.d/extra", "new"].map(|path| fs::metadata(folder.join(path)).expect("kept").ino());
+    let texts = || ["color", "conf.d/size"].map(|path| fs::read_to_string(folder.join(path)).ok());
+    let before = inodes();
+    assert_eq!(texts(), [Some("red".to_owned()), Some("7".to_owned())]);
+    cluster.put(config_map(json!({"color": "blue", "size": "8"})));
+    cluster.advance_seconds(10).await;
+    assert_eq!((inodes(), texts()), (before, [Some("blue".to_owned()), Some("8".to_owned())]));
+    cluster.put(config_map(json!({})));
+    cluster.advance_seconds(10).await;
+    assert_eq!((inodes(), texts()), (before, [Some(String::new()), None]));
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn volumes_are_refreshed_until_the_pod_is_removed() {
     let cluster = TestCluster::start().await;
     cluster.put(config_map(json!({"color": "red"})));

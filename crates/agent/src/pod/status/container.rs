@@ -18,6 +18,7 @@ use crate::pod::machine::restart_all::RESTARTING_REASON;
 use crate::pod::machine::restart_policy::{self, effective_restart_policy};
 use crate::pod::machine::{self, is_init_done};
 use crate::pod::model::{is_sidecar, pod_restart_policy};
+use crate::pod::volumes::is_recursively_read_only;
 
 /// The exit code of a run whose exit was not observed.
 const UNKNOWN_EXIT_CODE: i32 = 137;
@@ -143,13 +144,12 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
     status
 }
 
-/// `IfPossible` is always possible: a container does not start without it.
 fn mount_status(mount: &VolumeMount) -> Value {
     let mut status = json!({"name": mount.name, "mountPath": mount.mount_path});
     if mount.read_only == Some(true) {
-        let is_recursive = matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"));
         status["readOnly"] = true.into();
-        status["recursiveReadOnly"] = if is_recursive { "Enabled" } else { "Disabled" }.into();
+        status["recursiveReadOnly"] =
+            if is_recursively_read_only(mount) { "Enabled" } else { "Disabled" }.into();
     }
     status
 }

@@ -7,14 +7,16 @@
 //!   VOLUME/color   -> ..data/color
 //! ```
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use nix::unistd::geteuid;
+
+use super::visible_files;
 
 /// A file in a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -28,7 +30,7 @@ pub(crate) struct VolumeFile {
 /// The files of a volume by relative path.
 pub(crate) type VolumeFiles = BTreeMap<PathBuf, VolumeFile>;
 
-const DATA_LINK: &str = "..data";
+pub(super) const DATA_LINK: &str = "..data";
 
 /// Makes the folder hold exactly these files, owned by `group`. Returns whether anything changed.
 pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Timestamp) -> io::Result<bool> {
@@ -36,8 +38,12 @@ pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Ti
     fs::set_permissions(dir, fs::Permissions::from_mode(0o755))?;
     let data = dir.join(DATA_LINK);
     if data.is_dir() && read_files(&data, Path::new(""))? == *files {
-        update_links(dir, files)?;
+        visible_files::update(dir)?;
         return Ok(false);
+    }
+    if !data.is_dir() {
+        // Nothing here is a mount point yet.
+        fs::read_dir(dir)?.try_for_each(|entry| remove(&entry?.path()))?;
     }
     let name = unused_version_name(dir, now);
     for (path, file) in files {
@@ -48,7 +54,7 @@ pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Ti
     remove(&new_link)?;
     symlink(&name, &new_link)?;
     fs::rename(&new_link, &data)?;
-    update_links(dir, files)?;
+    visible_files::update(dir)?;
     remove_old_versions(dir, &name)?;
     Ok(true)
 }
@@ -88,29 +94,6 @@ fn read_files(dir: &Path, below: &Path) -> io::Result<VolumeFiles> {
         }
     }
     Ok(files)
-}
-
-/// Updates the links that users see, one for the first component of each path.
-fn update_links(dir: &Path, files: &VolumeFiles) -> io::Result<()> {
-    let first = |path: &PathBuf| match path.components().next() {
-        Some(Component::Normal(name)) => Some(PathBuf::from(name)),
-        _ => None,
-    };
-    let names: BTreeSet<PathBuf> = files.keys().filter_map(first).collect();
-    for name in &names {
-        let (link, target) = (dir.join(name), Path::new(DATA_LINK).join(name));
-        if fs::read_link(&link).ok().as_ref() != Some(&target) {
-            remove(&link)?;
-            symlink(target, link)?;
-        }
-    }
-    for entry in fs::read_dir(dir)? {
-        let name = PathBuf::from(entry?.file_name());
-        if !names.contains(&name) && !name.to_string_lossy().starts_with("..") {
-            remove(&dir.join(name))?;
-        }
-    }
-    Ok(())
 }
 
 /// Removes the folders of earlier versions.

@@ -1,5 +1,6 @@
 //! Builds the mounts and block devices of a container for the runtime. The volumes must exist.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use k8s_openapi::api::core::v1::{Container, Volume, VolumeDevice, VolumeMount};
@@ -8,7 +9,7 @@ use xebec_runtime::{BlockDevice, Mount, MountSource};
 use super::external;
 use super::external::records::{VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
-use crate::pod::model::BoundPod;
+use crate::pod::model::{BoundPod, regular_containers};
 use crate::pod::references::environment::expand;
 
 /// The volumes of one container.
@@ -49,8 +50,8 @@ impl ContainerVolumes<'_> {
         Ok(Mount {
             propagate: matches!(propagation, Some("HostToContainer" | "Bidirectional")),
             bidirectional: propagation == Some("Bidirectional"),
-            recursive_read_only: read_only
-                && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible")),
+            recursive_read_only: is_recursively_read_only(mount),
+            takes_mount_points: has_api_contents(volume),
             bind_options: mount.bind_mount_options.clone().unwrap_or_default(),
             ..Mount::from_source(source, &mount.mount_path, read_only)
         })
@@ -107,6 +108,31 @@ impl ContainerVolumes<'_> {
 pub(super) fn find_volume<'a>(bound: &'a BoundPod, name: &str) -> Result<&'a Volume, String> {
     let volume = bound.volumes().find(|volume| volume.name == name);
     volume.ok_or_else(|| format!("volume {name:?} is not in the pod's volumes"))
+}
+
+/// Whether the mounts below a mount are read-only too. `IfPossible` is always possible: a container does not
+/// start without it.
+pub(crate) fn is_recursively_read_only(mount: &VolumeMount) -> bool {
+    mount.read_only == Some(true)
+        && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"))
+}
+
+/// The paths in a volume at which the pod's containers mount something else.
+pub(super) fn nested_mount_points(bound: &BoundPod, volume: &str) -> BTreeSet<PathBuf> {
+    let target = |mount: &VolumeMount| Path::new("/").join(&mount.mount_path);
+    let is_whole = |mount: &&VolumeMount| {
+        mount.name == volume && mount.sub_path.is_none() && mount.sub_path_expr.is_none()
+    };
+    let mut points = BTreeSet::new();
+    for mounts in regular_containers(&bound.pod).filter_map(|container| container.volume_mounts.as_ref()) {
+        let targets: BTreeSet<PathBuf> = mounts.iter().map(target).collect();
+        for parent in mounts.iter().filter(is_whole).map(target) {
+            let below =
+                targets.range(parent.clone()..).skip(1).map_while(|path| path.strip_prefix(&parent).ok());
+            points.extend(below.map(Path::to_owned));
+        }
+    }
+    points
 }
 
 /// Whether the contents come from the API: such volumes are read-only.

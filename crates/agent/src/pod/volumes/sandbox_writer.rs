@@ -1,13 +1,14 @@
 //! Writes volume contents through the root of a pod's sandbox, where secret volumes are mounted in memory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf, absolute};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use xebec_runtime::Runtime;
 
-use super::{atomic_writer, fs_group};
+use super::mounts::nested_mount_points;
+use super::{atomic_writer, fs_group, visible_files};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
@@ -42,7 +43,10 @@ impl SandboxWriter {
         let hashes = written.entry(bound.object.uid().to_owned()).or_default();
         hashes.remove(name);
         let group = fs_group::fs_group(&bound.pod);
+        let is_new = !atomic_writer::is_written(&path);
+        let points = if is_new { nested_mount_points(bound, name) } else { BTreeSet::new() };
         atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now())
+            .and_then(|_| points.iter().try_for_each(|point| visible_files::pin(&path, point)))
             .map_err(|error| format!("{}: {error}", path.display()))?;
         hashes.insert(name.to_owned(), self.hasher.hash_one(files));
         Ok(())
