@@ -35,8 +35,10 @@ pub struct ContainerState {
     pub id: String,
     /// The image name as requested.
     pub image: String,
-    /// The digest of the image's manifest, `sha256:…`.
-    pub image_digest: String,
+    /// `REGISTRY/REPOSITORY@sha256:…` with the digest that the registry has. For an imported image, and in a
+    /// container that an earlier version started, the digest of the manifest alone.
+    #[serde(rename = "image_digest")]
+    pub image_id: String,
     /// The id of its main process in the host's PID namespace. 0 after the exit.
     pub pid: u32,
     /// When its command started.

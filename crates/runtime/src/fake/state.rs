@@ -110,7 +110,7 @@ impl FakeState {
         let state = ContainerState {
             id: spec.id.clone(),
             image: spec.image.clone(),
-            image_digest: DIGEST.into(),
+            image_id: DIGEST.into(),
             pid,
             started_at: now,
             phase: ContainerPhase::Running,

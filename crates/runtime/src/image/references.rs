@@ -37,6 +37,20 @@ impl ImageStore {
         Ok(Some(ImageInfo { names: vec![name.to_owned()], ..self.describe(&image, &references) }))
     }
 
+    /// The `imageID` of a container whose image was found under `name`: a name by which it can be pulled again.
+    /// An imported image has none, and gets the digest of its manifest.
+    pub(crate) fn image_id(&self, name: &str, image: &Image) -> Result<String, RuntimeError> {
+        let Ok(mut name) = name.parse::<ImageName>() else { return Ok(image.digest.to_string()) };
+        if name.digest.is_none() {
+            let reference = self.reference(&name.to_string())?.filter(|it| it.manifest == image.digest);
+            name.digest = reference.and_then(|it| it.registry_digest);
+        }
+        Ok(match name.digest {
+            Some(_) => ImageName { tag: None, ..name }.to_string(),
+            None => image.digest.to_string(),
+        })
+    }
+
     /// All images with their names, sorted by the first name.
     pub fn ls(&self) -> Result<Vec<ImageInfo>, RuntimeError> {
         Ok(self.named_images()?.into_iter().map(|(_, info)| info).collect())

@@ -24,8 +24,8 @@ pub(super) fn lease_images(
     for (number, name) in spec.volume_images().enumerate() {
         volume_layers.insert(name.to_owned(), lease(store, &format!("{owner}+{number}"), name)?.layers);
     }
-    let image_digest = image.digest.to_string();
-    Ok(StartRequest { spec, image_digest, layers: image.layers, process: image.process, volume_layers })
+    let image_id = store.image_id(&spec.image, &image)?;
+    Ok(StartRequest { spec, image_id, layers: image.layers, process: image.process, volume_layers })
 }
 
 /// Releases the leases of a container.

@@ -127,7 +127,7 @@ impl ShimServer {
         let state = ContainerState {
             id: id.clone(),
             image: request.spec.image.clone(),
-            image_digest: request.image_digest.clone(),
+            image_id: request.image_id.clone(),
             pid: 0,
             started_at: Timestamp::now(),
             phase: ContainerPhase::Running,

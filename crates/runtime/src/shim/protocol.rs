@@ -192,8 +192,9 @@ fn needs_version_7(start: &StartRequest) -> bool {
 pub(crate) struct StartRequest {
     /// The spec from the agent.
     pub(crate) spec: ContainerSpec,
-    /// The manifest's digest.
-    pub(crate) image_digest: String,
+    /// See [`ContainerState::image_id`].
+    #[serde(rename = "image_digest")]
+    pub(crate) image_id: String,
     /// The unpacked layers, lowest first.
     pub(crate) layers: Vec<PathBuf>,
     /// The process settings of the image.

@@ -26,7 +26,7 @@ fn sandbox(runs: &[(u32, ContainerPhase)]) -> Sandbox {
     let containers = runs.iter().map(|(attempt, phase)| ContainerState {
         id: run_id("web", *attempt),
         image: "x".into(),
-        image_digest: String::new(),
+        image_id: String::new(),
         pid: 1,
         started_at: at(100),
         phase: phase.clone(),

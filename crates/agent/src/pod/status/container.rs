@@ -115,7 +115,7 @@ fn status_json(input: &StatusInput<'_>, container: &Container, init: bool) -> Va
     let mut status = json!({
         "name": container.name,
         "image": image,
-        "imageID": run.map(|(_, state)| state.image_digest.clone()).unwrap_or_default(),
+        "imageID": run.map(|(_, state)| state.image_id.clone()).unwrap_or_default(),
         "restartCount": restarts,
         "started": run.is_some_and(|(_, state)| is_started(state)) && failed.is_none(),
         "ready": is_ready(input, run, init),
