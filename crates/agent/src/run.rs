@@ -44,7 +44,7 @@ use crate::pod::cpu_pinning::CpuPinning;
 use crate::pod::images::garbage_collection;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::references::environment::EnvResolver;
-use crate::pod::resize::allocator::ResizeAllocator;
+use crate::pod::resize::allocator::RequestAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::node_policy::NodePolicy;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
@@ -219,7 +219,7 @@ pub(crate) fn spawn_pod_tasks(
         volumes: container_specs.volumes.clone(),
         sandbox_specs: Arc::new(sandbox_specs),
         container_specs: Arc::new(container_specs),
-        allocator: Arc::new(ResizeAllocator::new(pods.clone(), CapacityReader::new(config, host))),
+        allocator: Arc::new(RequestAllocator::new(pods.clone(), CapacityReader::new(config, host))),
     };
     let static_pods = StaticPodRunner::new(config, factory.clone(), stop.clone());
     let supervisor = PodSupervisor::new(factory, runtime.clone(), stop.clone());

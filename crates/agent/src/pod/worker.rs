@@ -31,7 +31,7 @@ use super::machine::plan::PodStep;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
 use super::references::config_sources::SourceCache;
 use super::resize::PodSizing;
-use super::resize::allocator::ResizeAllocator;
+use super::resize::allocator::RequestAllocator;
 use super::resize::totals::PodTotals;
 use super::runtime_spec::container::ContainerSpecBuilder;
 use super::runtime_spec::sandbox::SandboxSpecBuilder;
@@ -71,7 +71,7 @@ pub(crate) struct PodWorker {
     volumes: Arc<VolumeStore>,
     sandbox_specs: Arc<SandboxSpecBuilder>,
     container_specs: Arc<ContainerSpecBuilder>,
-    allocator: Arc<ResizeAllocator>,
+    allocator: Arc<RequestAllocator>,
 
     uid: String,
     desired: watch::Receiver<DesiredPod>,

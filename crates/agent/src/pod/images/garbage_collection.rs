@@ -31,7 +31,7 @@ async fn collect(runtime: &dyn Runtime, pods: &Cache) {
 
 fn image_names(pod: &Object) -> impl Iterator<Item = String> {
     let lists = ["initContainers", "containers", "ephemeralContainers"].into_iter();
-    let containers = lists.filter_map(|field| pod.get(&["spec", field])?.as_array()).flatten();
+    let containers = lists.flat_map(|field| list(pod, &["spec", field]));
     let volumes = list(pod, &["spec", "volumes"]).map(|volume| &volume["image"]["reference"]);
     containers
         .map(|container| &container["image"])

@@ -1,5 +1,5 @@
-//! Grants new sizes to the pods of this node, one at a time, so that their requests never exceed what the node
-//! can allocate. The scheduler does the same for new pods, except for those that name their node themselves.
+//! Grants CPU and memory to the pods of this node, one at a time, so that their requests never exceed what the
+//! node can allocate. It decides on resizes, and on new pods that no scheduler has placed.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,14 +36,14 @@ impl ResizeRefusal {
 }
 
 /// Shared by all workers.
-pub(crate) struct ResizeAllocator {
+pub(crate) struct RequestAllocator {
     pods: Arc<Cache>,
     capacity: CapacityReader,
     /// The requests of resized and admitted pods by UID. Their status shows a grant only later.
     grants: Mutex<BTreeMap<String, SizeAmounts>>,
 }
 
-impl ResizeAllocator {
+impl RequestAllocator {
     pub(crate) fn new(pods: Arc<Cache>, capacity: CapacityReader) -> Self {
         Self { pods, capacity, grants: Mutex::default() }
     }
@@ -64,20 +64,11 @@ impl ResizeAllocator {
     pub(crate) fn admit(&self, pod: &Object) -> Option<PodRejection> {
         let mut grants = self.grants.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted: SizeAmounts = requests(pod).into();
-        let all = [wanted, self.used_by_others(&mut grants, pod.uid()), self.allocatable()];
-        let resources = [
-            ("OutOfcpu", "cpu", all.map(|it| it.cpu_millis)),
-            ("OutOfmemory", "memory", all.map(|it| it.memory_bytes)),
-        ];
-        for (reason, name, [wanted, used, node]) in resources {
-            if wanted > 0 && wanted > node - used {
-                // It holds nothing while it waits for its rejection.
-                grants.insert(pod.uid().to_owned(), SizeAmounts::default());
-                return Some(PodRejection { reason, message: shortage_message(name, wanted, used, node) });
-            }
-        }
-        grants.insert(pod.uid().to_owned(), wanted);
-        None
+        let used = self.used_by_others(&mut grants, pod.uid());
+        let shortage = find_shortage(SizeAmounts::default(), wanted, used, self.allocatable());
+        // A pod holds nothing while it waits for its rejection.
+        grants.insert(pod.uid().to_owned(), if shortage.is_none() { wanted } else { SizeAmounts::default() });
+        shortage.map(|shortage| PodRejection { reason: shortage.reason, message: shortage.message() })
     }
 
     fn allocatable(&self) -> SizeAmounts {
@@ -116,23 +107,52 @@ fn check_room(
     used: SizeAmounts,
     node: SizeAmounts,
 ) -> Result<(), ResizeRefusal> {
-    let all = [held, wanted, used, node];
-    let mut growing = vec![("cpu", all.map(|it| it.cpu_millis)), ("memory", all.map(|it| it.memory_bytes))];
-    growing.retain(|(_, [held, wanted, ..])| wanted > held);
-    if let Some((name, [_, wanted, _, node])) = growing.iter().find(|(_, [_, wanted, _, node])| wanted > node)
+    if let Some(ResourceShortage { name, wanted, node, .. }) =
+        find_shortage(held, wanted, SizeAmounts::default(), node)
     {
         let message =
             format!("Node didn't have enough capacity: {name}, requested: {wanted}, capacity: {node}");
         return Err(ResizeRefusal::Infeasible(message));
     }
-    match growing.iter().find(|(_, [_, wanted, used, node])| *wanted > node - used) {
-        Some((name, [_, wanted, used, node])) => {
-            Err(ResizeRefusal::Deferred(shortage_message(name, *wanted, *used, *node)))
-        }
+    match find_shortage(held, wanted, used, node) {
+        Some(shortage) => Err(ResizeRefusal::Deferred(shortage.message())),
         None => Ok(()),
     }
 }
 
-fn shortage_message(name: &str, wanted: i128, used: i128, node: i128) -> String {
-    format!("Node didn't have enough resource: {name}, requested: {wanted}, used: {used}, capacity: {node}")
+/// A resource of which a pod wants more than the other pods leave.
+struct ResourceShortage {
+    name: &'static str,
+    /// The reason in the status of a pod that is rejected for it.
+    reason: &'static str,
+    wanted: i128,
+    used: i128,
+    node: i128,
+}
+
+impl ResourceShortage {
+    fn message(&self) -> String {
+        let Self { name, wanted, used, node, .. } = self;
+        format!(
+            "Node didn't have enough resource: {name}, requested: {wanted}, used: {used}, capacity: {node}"
+        )
+    }
+}
+
+/// Finds the first request that grows beyond `held` and does not fit beside `used`.
+fn find_shortage(
+    held: SizeAmounts,
+    wanted: SizeAmounts,
+    used: SizeAmounts,
+    node: SizeAmounts,
+) -> Option<ResourceShortage> {
+    let all = [held, wanted, used, node];
+    let resources = [
+        ("cpu", "OutOfcpu", all.map(|it| it.cpu_millis)),
+        ("memory", "OutOfmemory", all.map(|it| it.memory_bytes)),
+    ];
+    resources.into_iter().find_map(|(name, reason, [held, wanted, used, node])| {
+        let is_short = wanted > held && wanted > node - used;
+        is_short.then_some(ResourceShortage { name, reason, wanted, used, node })
+    })
 }

@@ -22,7 +22,7 @@ use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::probe::ProbeTasks;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::resize::PodSizing;
-use crate::pod::resize::allocator::ResizeAllocator;
+use crate::pod::resize::allocator::RequestAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
 use crate::pod::status::input::ReadinessByRun;
@@ -48,7 +48,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,
     pub(crate) container_specs: Arc<ContainerSpecBuilder>,
-    pub(crate) allocator: Arc<ResizeAllocator>,
+    pub(crate) allocator: Arc<RequestAllocator>,
 }
 
 impl WorkerFactory {
