@@ -11,7 +11,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 
 use crate::RuntimeError;
-use crate::shim::frame::{Frame, FrameDecoder, FrameKind, encode};
+use crate::shim::frame::{Frame, FrameDecoder, FrameKind, MAX_FRAME_BYTES, encode};
 use crate::shim::protocol::{Request, RequestEnvelope, Response, SOCKET};
 
 /// The timeout for responses. Starting a container takes longest. On a slow disk, it can succeed
@@ -112,6 +112,12 @@ impl ShimSender {
     }
 
     pub(super) async fn send_frame(&mut self, kind: FrameKind, payload: &[u8]) -> Result<(), RuntimeError> {
+        if payload.len() > MAX_FRAME_BYTES {
+            return Err(RuntimeError::Invalid(format!(
+                "the container's settings take more than {} MiB: shorten its variables, command and mounts",
+                MAX_FRAME_BYTES >> 20
+            )));
+        }
         let mut bytes = Vec::new();
         encode(kind, payload, &mut bytes);
         let written = self.stream.write_all(&bytes).await;
@@ -152,4 +158,21 @@ impl ShimReceiver {
 
 fn shim_error(pod_uid: &str, message: &str) -> RuntimeError {
     RuntimeError::Shim { pod_uid: pod_uid.to_owned(), message: message.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn request_beyond_the_frame_limit_is_an_error() {
+        let (near, _far) = UnixStream::pair().expect("a socket pair");
+        let mut sender = ShimSender { pod_uid: "u1".into(), stream: near.into_split().1 };
+        // JSON takes six bytes for this character.
+        let command = vec!["\u{1}".repeat(MAX_FRAME_BYTES / 5)];
+        let request = Request::Exec { id: "web.0".into(), command, stdin: false, tty: false, size: None };
+        let refused = sender.send(&request).await;
+        assert!(matches!(refused, Err(RuntimeError::Invalid(_))), "{refused:?}");
+        sender.send(&Request::CloseStdin).await.expect("the connection stays usable");
+    }
 }

@@ -4,7 +4,7 @@ use std::io::{self, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use super::frame::{Frame, FrameDecoder, FrameKind, encode};
+use super::frame::{Frame, FrameDecoder, FrameKind, MAX_FRAME_BYTES, encode};
 use super::protocol::{Response, ShimFailure};
 
 /// If more output is pending, nothing more is read for this connection.
@@ -78,6 +78,9 @@ impl Connection {
 
     pub(super) fn respond(&mut self, response: &Response) {
         let bytes = serde_json::to_vec(response).expect("a response has only string keys");
+        if bytes.len() > MAX_FRAME_BYTES {
+            return self.fail(ShimFailure::Other("the response is too large".into()));
+        }
         self.send(FrameKind::Json, &bytes);
     }
 
