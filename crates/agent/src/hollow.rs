@@ -35,11 +35,9 @@ pub async fn run_hollow(
     let (clock, pki) = (Clock::wall(), NodePki::open(&config.data_dir)?);
     Box::pin(join::join(&config, &pki, clock.now())).await?;
     let (client, host) = (connect(&config, &pki)?, HostMonitor::new(HostResources::new));
-    let PodTasks { mut tasks, pressure, drain_orders, .. } =
+    let PodTasks { mut tasks, health, .. } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
-    tasks.spawn(
-        node_reporter(&config, &client, &clock, &host, pressure, drain_orders, None).run(stop.clone()),
-    );
+    tasks.spawn(node_reporter(&config, &client, &clock, &host, health, None).run(stop.clone()));
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let node = node_service(&config, &runtime, &clock, &stop);
     let tunnels =

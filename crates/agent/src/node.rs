@@ -13,6 +13,7 @@ pub(crate) mod network;
 pub(crate) mod network_config;
 pub(crate) mod pressure;
 pub(crate) mod reporter;
+pub(crate) mod required_lists;
 pub(crate) mod start_permit;
 pub(crate) mod system_pods;
 pub(crate) mod system_reserved;

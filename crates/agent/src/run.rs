@@ -33,11 +33,10 @@ use crate::join::renewal::keep_renewed;
 use crate::kubelet_port::{self, KubeletServer};
 use crate::metrics::NodeMetrics;
 use crate::node::capacity::CapacityReader;
-use crate::node::drain_order::DrainOrder;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
-use crate::node::pressure::NodePressure;
-use crate::node::reporter::NodeReporter;
+use crate::node::reporter::{NodeHealth, NodeReporter};
+use crate::node::required_lists::RequiredLists;
 use crate::node::system_pods;
 use crate::plugins::PluginWatcher;
 use crate::pod::cpu_pinning::CpuPinning;
@@ -87,7 +86,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
-    let PodTasks { mut tasks, pressure, drains, drain_orders, volumes, devices, fencing } =
+    let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &stop);
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
@@ -110,19 +109,18 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         cluster_cidr: watch::Sender::default(),
         stop: stop.clone(),
     };
+    let (nodes, _) = Cache::start(client.clone(), CacheSelection::all(("", "nodes")));
+    health.lists.0.push(("Nodes", nodes.clone()));
     let network = NetworkSync {
         node_name: config.name.clone(),
-        client: client.clone(),
+        nodes,
         runtime,
         cluster_cidr: session.cluster_cidr.subscribe(),
         manage_firewall: config.network.manage_firewall,
         metrics_ports: kubelet_port.into_iter().chain([xebec_metrics::PROXY_PORT]).collect(),
     };
     tasks.spawn(session.run());
-    tasks.spawn(
-        node_reporter(&config, &client, &clock, &host, pressure, drain_orders, kubelet_port)
-            .run(stop.clone()),
-    );
+    tasks.spawn(node_reporter(&config, &client, &clock, &host, health, kubelet_port).run(stop.clone()));
     tasks.spawn(network.run(stop.clone()));
     tasks.spawn(drain::socket::serve(config.data_dir.clone(), drains.clone(), stop.clone()));
     match zbus::Address::system() {
@@ -143,10 +141,8 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
 /// The tasks that run the pods, evict or drain them, and send their events.
 pub(crate) struct PodTasks {
     pub(crate) tasks: JoinSet<()>,
-    /// The node pressure that the eviction task measures.
-    pub(crate) pressure: watch::Receiver<NodePressure>,
+    pub(crate) health: NodeHealth,
     pub(crate) drains: DrainRequests,
-    pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) volumes: Arc<ExternalVolumes>,
     pub(crate) devices: Arc<DeviceClaims>,
     pub(crate) fencing: SelfFencing,
@@ -226,6 +222,7 @@ pub(crate) fn spawn_pod_tasks(
 
     // A pod needs the Services for its variables and its DNS server.
     let caches = [pods.clone(), services.clone()];
+    let lists = RequiredLists(vec![("Pods", pods.clone()), ("Services", services.clone())]);
     let (victims, evictions) = mpsc::channel(1);
     let image_collection = garbage_collection::run(runtime.clone(), pods.clone(), stop.clone());
     let volume_upkeep = volumes.clone().maintain(pods.clone(), runtime.clone(), stop.clone());
@@ -242,7 +239,14 @@ pub(crate) fn spawn_pod_tasks(
     }
     tasks.spawn(event_sender.run(queued_events, stop.clone()));
     tasks.spawn(drain_loop.run(stop.clone()));
-    PodTasks { tasks, pressure, drains, drain_orders, volumes, devices, fencing }
+    PodTasks {
+        tasks,
+        health: NodeHealth { pressure, drain_orders, lists },
+        drains,
+        volumes,
+        devices,
+        fencing,
+    }
 }
 
 /// Starts the tasks that register plugins, report the CSI drivers and delete released local-path volumes.
@@ -322,8 +326,7 @@ pub(crate) fn node_reporter(
     client: &Client,
     clock: &Clock,
     host: &HostMonitor,
-    pressure: watch::Receiver<NodePressure>,
-    drain_orders: watch::Receiver<Option<DrainOrder>>,
+    health: NodeHealth,
     kubelet_port: Option<u16>,
 ) -> NodeReporter {
     NodeReporter {
@@ -336,8 +339,7 @@ pub(crate) fn node_reporter(
         client: client.clone(),
         clock: clock.clone(),
         resources: CapacityReader::new(config, host),
-        pressure,
-        drain_orders,
+        health,
     }
 }
 
@@ -358,8 +360,21 @@ pub(crate) fn node_service(
 /// Starts a cache of all Services of the cluster.
 pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
     let services = resource_table::find("", "services").expect("a built-in kind");
-    let (cache, _) = Cache::start(client.clone(), CacheSelection::all(services));
+    let (cache, _) = Cache::start_with(client.clone(), CacheSelection::all(services), service_summary);
     cache
+}
+
+/// What pods need of a Service. Every node holds every Service, and annotations alone may take 256 KiB of each.
+fn service_summary(mut service: Object) -> Object {
+    let mut summary = Object::default();
+    let metadata = ["namespace", "name"].map(|field| ["metadata", field]);
+    let spec = ["clusterIP", "ports", "selector"].map(|field| ["spec", field]);
+    for path in metadata.iter().chain(&spec) {
+        if let Some(value) = service.remove(path) {
+            summary.set(path, value);
+        }
+    }
+    summary
 }
 
 fn pods_on_node(node_name: &str) -> CacheSelection {

@@ -70,11 +70,23 @@ impl<T> Clone for Change<T> {
     }
 }
 
+/// The outcome of a cache's latest list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ListState {
+    /// The first list has not ended.
+    Pending,
+    /// The list is complete, and the watch continues from it.
+    Listed,
+    /// The cache is empty or out of date, and lists again.
+    Failed(ApiError),
+}
+
 /// The cached collection: whole objects, or an extract of each. Dropping it stops its task;
 /// [`Cache::stop`] also waits for that.
 pub struct Cache<T = Object> {
     objects: Arc<RwLock<CachedObjects<T>>>,
     changes: broadcast::Sender<Change<T>>,
+    list_state: watch::Receiver<ListState>,
     task: Arc<CacheTask>,
 }
 
@@ -106,6 +118,7 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
     ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
         let (changes, receiver) = broadcast::channel(CHANGE_CAPACITY);
         let (synced_sender, synced) = watch::channel(false);
+        let (list_state_sender, list_state) = watch::channel(ListState::Pending);
         let objects = Arc::new(RwLock::new(CachedObjects::new()));
         let cancel = CancellationToken::new();
         let driver = CacheDriver {
@@ -115,6 +128,7 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
             objects: Arc::clone(&objects),
             changes: changes.clone(),
             synced: synced_sender,
+            list_state: list_state_sender,
             group_signal,
             stream: None,
         };
@@ -123,7 +137,7 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
             let _ = token.run_until_cancelled(driver.run()).await;
         });
         let task = Arc::new(CacheTask { synced, cancel, handle: Some(handle).into() });
-        (Arc::new(Self { objects, changes, task }), receiver)
+        (Arc::new(Self { objects, changes, list_state, task }), receiver)
     }
 
     /// Finds an object by namespace (`""` for cluster scope) and name.
@@ -157,6 +171,12 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
     /// Waits for the first list. Returns `false` if the cache is stopped first.
     pub async fn synced(&self) -> bool {
         self.task.synced().await
+    }
+
+    /// Follows the outcome of the lists, so that the owner can tell why the cache is not current.
+    #[must_use]
+    pub fn list_state(&self) -> watch::Receiver<ListState> {
+        self.list_state.clone()
     }
 
     /// Stops the task and waits for it. The content stays readable.
@@ -200,6 +220,7 @@ struct CacheDriver<T> {
     objects: Arc<RwLock<CachedObjects<T>>>,
     changes: broadcast::Sender<Change<T>>,
     synced: watch::Sender<bool>,
+    list_state: watch::Sender<ListState>,
     /// Notifies the [`CacheGroup`] of each change, if the cache is in one.
     group_signal: Option<watch::Sender<()>>,
     stream: Option<WatchStream>,
@@ -215,6 +236,9 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
             }
             let input = self.execute(action).await;
             self.log(&input);
+            if let WatchResult::Listed(Err(error)) = &input {
+                self.list_state.send_replace(ListState::Failed(error.clone()));
+            }
             let listed = matches!(input, WatchResult::Listed(Ok(_)));
             {
                 let mut objects = self.objects.write().unwrap_or_else(PoisonError::into_inner);
@@ -228,6 +252,7 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
             }
             if listed {
                 self.synced.send_replace(true);
+                self.list_state.send_replace(ListState::Listed);
             }
         }
     }

@@ -24,7 +24,7 @@ mod verbs;
 mod tests;
 
 pub use backoff::Backoff;
-pub use cache::{Cache, CacheGroup, CacheSelection, Change};
+pub use cache::{Cache, CacheGroup, CacheSelection, Change, ListState};
 pub use client::{Client, ClientSettings};
 pub use credentials::bearer::BearerInterceptor;
 pub use credentials::in_cluster::{InClusterConfig, InClusterError};

@@ -70,7 +70,7 @@ impl DrainOrder {
     }
 
     /// The node's `Ready` condition, which keeps new pods away.
-    pub(crate) fn ready_condition(self) -> NodeCondition {
+    pub(crate) fn ready_condition(self) -> NodeCondition<'static> {
         ("Ready", "False", SHUTDOWN_REASON, self.message())
     }
 }

@@ -11,8 +11,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheSelection, Client};
-use xebec_kinds::resource_table;
+use xebec_client::Cache;
 use xebec_netlink::NetworkWatch;
 use xebec_runtime::{NodeNetwork, Runtime};
 
@@ -25,7 +24,8 @@ const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// Keeps the runtime's pod network up to date.
 pub(crate) struct NetworkSync {
     pub(crate) node_name: String,
-    pub(crate) client: Client,
+    /// All Nodes of the cluster.
+    pub(crate) nodes: Arc<Cache>,
     pub(crate) runtime: Arc<dyn Runtime>,
     /// The range of all pod addresses; empty until a master sends it.
     pub(crate) cluster_cidr: watch::Receiver<String>,
@@ -36,8 +36,7 @@ pub(crate) struct NetworkSync {
 impl NetworkSync {
     /// Watches the Nodes until the agent stops.
     pub(crate) async fn run(mut self, stop: CancellationToken) {
-        let nodes = resource_table::find("", "nodes").expect("a built-in kind");
-        let (cache, mut changes) = Cache::start(self.client.clone(), CacheSelection::all(nodes));
+        let (cache, mut changes) = (self.nodes.clone(), self.nodes.changes());
         if stop.run_until_cancelled(cache.synced()).await != Some(true) {
             return;
         }
@@ -106,6 +105,7 @@ fn internal_ip(node: &Object) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use xebec_client::CacheSelection;
     use xebec_client::fake::{FakeMaster, client_for};
     use xebec_runtime::fake::FakeRuntime;
 
@@ -118,7 +118,7 @@ mod tests {
         let (_sender, cluster_cidr) = watch::channel("10.42.0.0/16".to_owned());
         let sync = NetworkSync {
             node_name: "n1".to_owned(),
-            client: client_for(&[&api]),
+            nodes: Cache::start(client_for(&[&api]), CacheSelection::all(("", "nodes"))).0,
             runtime: runtime.clone(),
             cluster_cidr,
             manage_firewall: true,

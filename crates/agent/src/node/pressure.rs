@@ -32,7 +32,7 @@ impl FromIterator<PressureKind> for NodePressure {
 }
 
 /// A condition: its type, status, reason and message.
-pub(crate) type NodeCondition = (&'static str, &'static str, &'static str, &'static str);
+pub(crate) type NodeCondition<'a> = (&'static str, &'static str, &'static str, &'a str);
 
 impl NodePressure {
     /// The types of the conditions that are true.
@@ -46,8 +46,8 @@ impl NodePressure {
     }
 
     /// All conditions for the node's status.
-    pub(crate) fn conditions(self) -> [NodeCondition; 4] {
-        let pick = |under_pressure: bool, yes: NodeCondition, no: NodeCondition| {
+    pub(crate) fn conditions(self) -> [NodeCondition<'static>; 4] {
+        let pick = |under_pressure: bool, yes: NodeCondition<'static>, no: NodeCondition<'static>| {
             if under_pressure { yes } else { no }
         };
         [

@@ -19,7 +19,8 @@ use xebec_kinds::resource_table;
 use super::capacity::CapacityReader;
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
-use super::pressure::NodePressure;
+use super::pressure::{NodeCondition, NodePressure};
+use super::required_lists::RequiredLists;
 use super::{RUNTIME_HANDLER, boot_id};
 use crate::clock::Clock;
 
@@ -40,8 +41,16 @@ pub(crate) struct NodeReporter {
     pub(crate) client: Client,
     pub(crate) clock: Clock,
     pub(crate) resources: CapacityReader,
+    pub(crate) health: NodeHealth,
+}
+
+/// What the node's conditions follow.
+#[derive(Clone)]
+pub(crate) struct NodeHealth {
+    /// The node pressure that the eviction task measures.
     pub(crate) pressure: watch::Receiver<NodePressure>,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
+    pub(crate) lists: RequiredLists,
 }
 
 impl NodeReporter {
@@ -56,9 +65,10 @@ impl NodeReporter {
             );
         }
         loop {
-            self.pressure.mark_unchanged();
-            self.drain_orders.mark_unchanged();
-            let wait = match self.report().await {
+            self.health.pressure.mark_unchanged();
+            self.health.drain_orders.mark_unchanged();
+            let Some(outcome) = stop.run_until_cancelled(self.report()).await else { return };
+            let wait = match outcome {
                 Ok(()) => CHECK_INTERVAL,
                 Err(error) => {
                     tracing::warn!(%error, "failed to update node status");
@@ -68,8 +78,8 @@ impl NodeReporter {
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 // Pressure is reported at once: the scheduler may be about to send more pods.
-                Ok(()) = self.pressure.changed() => {}
-                Ok(()) = self.drain_orders.changed() => {}
+                Ok(()) = self.health.pressure.changed() => {}
+                Ok(()) = self.health.drain_orders.changed() => {}
                 () = stop.cancelled() => return,
             }
         }
@@ -79,13 +89,18 @@ impl NodeReporter {
     async fn report(&self) -> Result<(), xebec_client::ApiError> {
         let resource = resource_table::find("", "nodes").expect("a built-in kind");
         let name = &self.name;
-        let stored = match self.client.get(resource, "", name).await {
+        let mut stored = match self.client.get(resource, "", name).await {
             Ok(node) => node,
             Err(error) if error.reason == Reason::NotFound => {
                 self.client.create(resource, &self.new_node()).await?
             }
             Err(error) => return Err(error),
         };
+        // During a drain the node is unready anyway, and must say so at once.
+        if self.health.lists.describe_missing().is_some() && self.health.drain_orders.borrow().is_none() {
+            self.health.lists.wait().await;
+            stored = self.client.get(resource, "", name).await?;
+        }
         let outdated_labels = outdated_labels(&stored, self.labels());
         if !outdated_labels.is_empty() {
             let patch = Patch::Merge(json!({"metadata": {"labels": outdated_labels}}));
@@ -148,6 +163,10 @@ impl NodeReporter {
 
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
         let [capacity, allocatable] = self.resources.status_lists();
+        let missing_list = self.health.lists.describe_missing();
+        let drain = self.health.drain_orders.borrow().map(DrainOrder::ready_condition);
+        let unready =
+            drain.or(missing_list.as_deref().map(|cause| ("Ready", "False", "KubeletNotReady", cause)));
         json!({
             "capacity": capacity,
             "allocatable": with_extended_resources(allocatable, stored),
@@ -159,7 +178,7 @@ impl NodeReporter {
             "nodeInfo": self.node_info(),
             "features": {"supplementalGroupsPolicy": true},
             "runtimeHandlers": runtime_handlers(),
-            "conditions": conditions(stored, *self.pressure.borrow(), *self.drain_orders.borrow(), &rfc3339(now)),
+            "conditions": conditions(stored, *self.health.pressure.borrow(), unready, &rfc3339(now)),
         })
     }
 
@@ -200,11 +219,15 @@ fn runtime_handlers() -> Value {
 }
 
 /// The agent's conditions merged with those of others. A transition time changes only with its status.
-fn conditions(stored: &Object, pressure: NodePressure, drain: Option<DrainOrder>, now: &str) -> Vec<Value> {
-    let agent_owned = pressure.conditions().map(|condition| match drain {
-        Some(order) if condition.0 == "Ready" => order.ready_condition(),
-        _ => condition,
-    });
+fn conditions(
+    stored: &Object,
+    pressure: NodePressure,
+    unready: Option<NodeCondition<'_>>,
+    now: &str,
+) -> Vec<Value> {
+    let agent_owned = pressure
+        .conditions()
+        .map(|condition| unready.filter(|_| condition.0 == "Ready").unwrap_or(condition));
     let old = stored.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
     let mut all: Vec<Value> = old
         .iter()

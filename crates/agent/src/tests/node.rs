@@ -2,7 +2,9 @@
 
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
-use xebec_client::fake::Fault;
+use xebec_api::object::list;
+use xebec_client::fake::{FakeMaster, Fault, client_for};
+use xebec_client::{Cache, CacheSelection};
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
@@ -110,4 +112,50 @@ async fn extended_resources_of_the_capacity_are_allocatable() {
     assert!(!calls.iter().any(|call| call.starts_with("patch nodes")), "{calls:?}");
     cluster.stop().await;
     reporter.await.expect("it ends with the agent");
+}
+
+/// Every state of the condition `Ready` that the node has from now until it is true.
+async fn ready_states(cluster: &TestCluster) -> Vec<String> {
+    let states = std::cell::RefCell::new(Vec::new());
+    let is_ready = |cluster: &TestCluster| {
+        let node = cluster.api.store.get("nodes", "", "n1").unwrap_or_default();
+        let ready = list(&node, &["status", "conditions"]).find(|condition| condition["type"] == "Ready");
+        states.borrow_mut().extend(ready.map(|ready| format!("{} {}", ready["status"], ready["message"])));
+        ready.is_some_and(|ready| ready["status"] == "True")
+    };
+    cluster.until("ready", is_ready).await;
+    let mut states = states.into_inner();
+    states.dedup();
+    states
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_is_unready_only_while_a_list_keeps_failing() {
+    let ready = r#""True" "kubelet is posting ready status""#;
+    let unready = r#""False" "the agent cannot list Services, so no new pod starts: the page is too large""#;
+    for (failures, expected) in [(3, &[ready][..]), (60, &[unready, ready])] {
+        let (mut cluster, master) = (TestCluster::start().await, FakeMaster::start().await);
+        for _ in 0..failures {
+            master.fail_next(Fault::Refuse(ApiError::new(Reason::InternalError, "the page is too large")));
+        }
+        let (services, _) = Cache::start(client_for(&[&master]), CacheSelection::all(("", "services")));
+        cluster.require_list("Services", services);
+        let reporter = cluster.spawn_node_reporter();
+        assert_eq!(ready_states(&cluster).await, expected);
+        cluster.stop().await;
+        reporter.await.expect("it ends with the agent");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn agent_keeps_no_annotations_of_services() {
+    let cluster = TestCluster::start().await;
+    let metadata = json!({"name": "big", "namespace": "shop", "annotations": {"a": "x".repeat(260_000)}});
+    cluster.put(
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"clusterIP": "None"}}),
+    );
+    cluster.until("the Service", |cluster| !cluster.services.list().is_empty()).await;
+    let kept = json!({"metadata": {"name": "big", "namespace": "shop"}, "spec": {"clusterIP": "None"}});
+    assert_eq!(json!(cluster.services.list()[0].as_map()), kept);
+    cluster.stop().await;
 }

@@ -129,11 +129,14 @@ impl TestCluster {
 
     /// Starts the task that writes the Node object. It ends with the agent.
     pub(super) fn spawn_node_reporter(&self) -> JoinHandle<()> {
-        let pressure = self.pod_tasks.pressure.clone();
-        let orders = self.pod_tasks.drain_orders.clone();
-        let reporter =
-            run::node_reporter(&self.config, &self.client, &self.clock, &self.host, pressure, orders, None);
+        let health = self.pod_tasks.health.clone();
+        let reporter = run::node_reporter(&self.config, &self.client, &self.clock, &self.host, health, None);
         tokio::spawn(reporter.run(self.stop.clone()))
+    }
+
+    /// Makes the next node reporter depend on one more list.
+    pub(super) fn require_list(&mut self, plural: &'static str, cache: Arc<Cache>) {
+        self.pod_tasks.health.lists.0.push((plural, cache));
     }
 
     /// Starts the task that fences the node. It ends with the agent.
