@@ -1,12 +1,12 @@
 //! Cluster DNS on the demo: every record type over UDP and TCP, from nodes and from a pod, and while a
-//! DNS server or all masters are down.
+//! DNS server or all masters are down. Containers restart during that outage too.
 
 use std::fs;
 use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
@@ -14,7 +14,7 @@ use xebec_tests::demo::Demo;
 use xebec_tests::objects::items;
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
-use xebec_tests::{suite, test_cases};
+use xebec_tests::{folder_content, suite, test_cases};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 const CLUSTER_DNS: &str = "10.43.0.10";
@@ -53,6 +53,34 @@ spec:
       command: [/bin/busybox, httpd, -f, -p, "8080", -h, /www]
 "#;
 
+const KEEPER: &str = r#"
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: paint}
+data: {color: red}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: vault}
+stringData: {key: sesame}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: keeper}
+spec:
+  nodeName: n1
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: vault, secret: {secretName: vault}}]
+  containers:
+    - name: main
+      image: xebec.local/busybox:1
+      command: [/bin/busybox, sleep, "4321"]
+      envFrom: [{configMapRef: {name: paint}}]
+      env: [{name: KEY, valueFrom: {secretKeyRef: {name: vault, key: key}}}]
+      volumeMounts: [{name: vault, mountPath: /vault}]
+"#;
+const KEEPER_COMMAND: &[u8] = b"/bin/busybox\0sleep\x004321\0";
+
 fn main() -> ExitCode {
     suite::run(
         boot,
@@ -62,7 +90,8 @@ fn main() -> ExitCode {
             external_names_are_forwarded_upstream,
             short_names_work_in_a_pod,
             names_resolve_while_a_dns_server_is_killed,
-            names_resolve_while_all_masters_are_down
+            names_resolve_while_all_masters_are_down,
+            containers_restart_while_all_masters_are_down
         ],
     )
 }
@@ -252,6 +281,53 @@ fn names_resolve_while_all_masters_are_down(demo: &Demo) {
     eventually("the deleted Service to stop resolving", TIMEOUT, || {
         let answer = dig("n1", &["A", "shop.default.svc.cluster.local"])?;
         ensure!(answer.is_empty(), "{answer}");
+        Ok(())
+    });
+}
+
+/// Kills the proxy of `n1` and a pod with a ConfigMap and a Secret, once under the agent that started them and
+/// once under one that has never reached a master.
+fn containers_restart_while_all_masters_are_down(demo: &Demo) {
+    demo.apply(KEEPER);
+    demo.wait_for_all_pods();
+    for host in ["m1", "m2", "m3"] {
+        demo.kill_component(host);
+    }
+    crash_and_wait_for_restarts(demo);
+    demo.kill_component("n1");
+    let config = demo.dir().join("n1.toml");
+    fs::write(&config, include_str!("../../cluster-configs/three-masters/n1.toml"))
+        .expect("the file is written");
+    demo.start_node("n1", &config);
+    crash_and_wait_for_restarts(demo);
+    assert!(
+        !folder_content::contains(&demo.dir().join("n1/data/volumes"), "sesame"),
+        "a Secret is on the disk"
+    );
+    demo.run_up_script();
+    eventually("the restarts to be reported", TIMEOUT, || {
+        let status = &demo.xctl_json(&["get", "pod", "keeper"])?["status"]["containerStatuses"][0];
+        ensure!(status["restartCount"] == 2 && status["ready"] == true, "{status:#}");
+        Ok(())
+    });
+}
+
+fn crash_and_wait_for_restarts(demo: &Demo) {
+    let network = |pid: i32| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
+    let of_node = network(demo.pid("n1").expect("the agent has run"));
+    let proxies =
+        || pids_with_command_line(b"/xebec\0proxy\0").into_iter().filter(|pid| network(*pid) == of_node);
+    let find = || (proxies().next(), pids_with_command_line(KEEPER_COMMAND).first().copied());
+    let (Some(proxy), Some(keeper)) = find() else { panic!("the proxy and the pod run") };
+    for pid in [proxy, keeper] {
+        kill(Pid::from_raw(pid), Signal::SIGKILL).expect("the process is killed");
+    }
+    eventually("both containers to restart", 2 * TIMEOUT, || {
+        let (Some(new_proxy), Some(new_keeper)) = find() else { bail!("one does not run") };
+        ensure!(new_proxy != proxy && new_keeper != keeper, "one has not ended");
+        let variables = fs::read_to_string(format!("/proc/{new_keeper}/environ"))?;
+        ensure!(variables.contains("color=red\0") && variables.contains("KEY=sesame\0"), "{variables:?}");
+        ensure!(fs::read_to_string(format!("/proc/{new_keeper}/root/vault/key"))? == "sesame");
         Ok(())
     });
 }

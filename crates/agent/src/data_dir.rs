@@ -5,6 +5,7 @@
 //!   logs/POD_UID/CONTAINER/ATTEMPT.log           the log of a run
 //!   logs/POD_UID/CONTAINER/ATTEMPT.termination   its termination message
 //!   volumes/POD_UID/VOLUME                       the contents of a volume
+//!   volumes/POD_UID/.restart-record              in memory: what a restart needs while no master answers
 //!   volume-records/POD_UID/                      the claims and CSI volumes that are set up for a pod
 //!   kubelet/                                     the sockets and mounts of plugins, and mounted shares
 //!   local-path/VOLUME                            the data of a claim; only its reclaim policy removes it

@@ -95,7 +95,7 @@ impl DrainLoop {
     async fn stop_stage(&self, order: DrainOrder) -> Result<(), RuntimeError> {
         self.orders.send_replace(Some(order));
         let running = self.running_pods(order.stage).await?;
-        // An agent that has not reached a master since its start has no workers.
+        // Until the agent has its lists, no worker stops a pod.
         if !(self.pods.is_synced() && self.services.is_synced()) {
             self.signal(&running, libc::SIGTERM).await;
         }

@@ -211,7 +211,7 @@ pub(crate) fn spawn_pod_tasks(
         pressure: pressure.clone(),
         drain_orders: drain_orders.clone(),
         permits: fencing.permits(),
-        sources: container_specs.environment.sources.clone(),
+        sources: container_specs.sources.clone(),
         volumes: container_specs.volumes.clone(),
         sandbox_specs: Arc::new(sandbox_specs),
         container_specs: Arc::new(container_specs),
@@ -220,7 +220,6 @@ pub(crate) fn spawn_pod_tasks(
     let static_pods = StaticPodRunner::new(config, factory.clone(), stop.clone());
     let supervisor = PodSupervisor::new(factory, runtime.clone(), stop.clone());
 
-    // A pod needs the Services for its variables and its DNS server.
     let caches = [pods.clone(), services.clone()];
     let lists = RequiredLists(vec![("Pods", pods.clone()), ("Services", services.clone())]);
     let (victims, evictions) = mpsc::channel(1);
@@ -231,7 +230,7 @@ pub(crate) fn spawn_pod_tasks(
     let device_upkeep = devices.clone().maintain(stop.clone());
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), Box::pin(device_upkeep)));
     tasks.spawn(run_when_synced(caches.clone(), stop.clone(), image_collection));
-    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), supervisor.run(pods, pod_changes, evictions)));
+    tasks.spawn(supervisor.run(pods, pod_changes, evictions));
     tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
     tasks.spawn(static_pods.run());
     if let Some(pinning) = cpu_pinning {
@@ -292,28 +291,29 @@ fn container_spec_builder(
         cpu_pinning: CpuPinning::open(config, host, runtime, pods),
         log_rotation: config.container_logs.rotation(),
     };
-    let environment = EnvResolver {
-        node_name: config.name.clone(),
-        node_address: config.address,
-        data_dir: data_dir.clone(),
-        services: services.clone(),
-        sources: sources.clone(),
-        resources: resources.clone(),
-    };
     let volumes = VolumeStore::new(
         config,
         data_dir.clone(),
         client.clone(),
         runtime.clone(),
         clock.clone(),
-        sources,
-        resources,
+        sources.clone(),
+        resources.clone(),
     );
+    let environment = EnvResolver {
+        node_name: config.name.clone(),
+        node_address: config.address,
+        data_dir: data_dir.clone(),
+        services: services.clone(),
+        resources,
+        records: volumes.restart_records.clone(),
+    };
     let devices = Arc::new(DeviceClaims::new(&data_dir, client.clone(), runtime.clone(), pods.clone()));
     ContainerSpecBuilder {
         node_name: config.name.clone(),
         data_dir,
         devices,
+        sources,
         environment,
         volumes: Arc::new(volumes),
         labels_pods: config.labels_pods(),

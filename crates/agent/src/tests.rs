@@ -1,6 +1,7 @@
 //! Tests of whole pods, from the object to the status, with a runtime and an API in memory. Time is paused,
 //! and advances when every task waits.
 
+pub(crate) mod allocations;
 mod certificate_volumes;
 mod claims;
 mod container_options;
@@ -16,6 +17,7 @@ mod hooks;
 mod images;
 mod isolation;
 mod kubelet_port;
+mod master_outage;
 mod node;
 mod probes;
 mod resizes;

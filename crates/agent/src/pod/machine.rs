@@ -145,7 +145,7 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
             None => PodPlan::default(),
         };
     }
-    if history.awaits_lease {
+    if history.is_on_hold {
         return PodPlan::default();
     }
     let Some(sandbox) = sandbox.filter(|sandbox| sandbox.alive) else {

@@ -70,6 +70,8 @@ pub(crate) enum WorkerMessage {
     ProbeFailed { run: String, message: String },
     /// The run failed a liveness probe, a startup probe or a hook, and must stop. `check` names which.
     RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },
+    /// The pod's volumes no longer follow the API.
+    VolumesNotUpdated { message: String },
     /// The pod must be evicted. `is_disruption` is true when the node is under pressure, false when the pod
     /// exceeds its own limit.
     Evict { message: String, is_disruption: bool },

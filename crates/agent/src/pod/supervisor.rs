@@ -1,16 +1,20 @@
 //! Watches the pods that the API binds to this node, with one worker for each. Sandboxes whose pods no longer
 //! exist are removed with their files, but only after a complete list from the API. Evictions go to the pod's
 //! worker. [Static pods](super::static_pods) and their mirrors are left to their own runner.
+//!
+//! If the first list fails, the pods that still run get their workers from their restart records. These workers
+//! restart containers and create no sandbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change};
+use xebec_client::{Cache, Change, ListState};
 use xebec_runtime::Runtime;
 
 use super::model::{DesiredPod, EvictionCause, EvictionVictim, WorkerMessage};
@@ -21,6 +25,8 @@ use crate::data_dir::DataDir;
 
 /// The length of a worker's message queue.
 pub(super) const MESSAGE_QUEUE_LEN: usize = 64;
+/// How long the workers wait for the Services, which a new pod needs for its variables and its DNS server.
+const SERVICES_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Owns the workers of this node's pods.
 pub(crate) struct PodSupervisor {
@@ -44,16 +50,19 @@ impl PodSupervisor {
         Self { factory, runtime, stop, workers: BTreeMap::new(), tasks: JoinSet::new() }
     }
 
-    /// Forwards pod changes and evictions to the workers until the agent stops. `pods` must be synced:
-    /// sandboxes that it does not list are removed.
+    /// Forwards pod changes and evictions to the workers until the agent stops.
     pub(crate) async fn run(
         mut self,
         pods: Arc<Cache>,
         mut changes: broadcast::Receiver<Change>,
         mut evictions: mpsc::Receiver<EvictionVictim>,
     ) {
-        self.resync(&pods).await;
-        loop {
+        let stop = self.stop.clone();
+        let is_listed = stop.run_until_cancelled(self.wait_for_lists(&pods)).await == Some(true);
+        if is_listed {
+            self.resync(&pods).await;
+        }
+        while is_listed && !stop.is_cancelled() {
             tokio::select! {
                 change = changes.recv() => match change {
                     Ok(Change::Applied(pod)) => self.run_pod(&pod),
@@ -72,6 +81,38 @@ impl PodSupervisor {
         }
         // The pods keep running; only their workers end.
         while self.tasks.join_next().await.is_some() {}
+    }
+
+    /// Returns whether the pods are listed.
+    async fn wait_for_lists(&mut self, pods: &Cache) -> bool {
+        let has_failed = pods.list_state().wait_for(|state| *state != ListState::Pending).await.is_ok()
+            && !pods.is_synced();
+        if has_failed {
+            self.run_recorded_pods().await;
+        }
+        let is_listed = pods.synced().await;
+        // Without the Services, pods still stop and restart.
+        let _ = tokio::time::timeout(SERVICES_TIMEOUT, self.factory.services.synced()).await;
+        is_listed
+    }
+
+    async fn run_recorded_pods(&mut self) {
+        let sandboxes = match self.runtime.list().await {
+            Ok(sandboxes) => sandboxes,
+            Err(error) => return tracing::error!(%error, "failed to list sandboxes"),
+        };
+        let address = self.factory.node_address.to_string();
+        for sandbox in sandboxes.iter().filter(|sandbox| sandbox.alive) {
+            let pod = self.factory.volumes.restart_records.read_pod(&sandbox.pod_uid);
+            // Recorded variables may hold an earlier address of the node.
+            if let Some(pod) = pod.filter(|pod| pod.text(&["status", "hostIP"]) == address) {
+                tracing::info!(
+                    pod = pod.name(),
+                    "no master lists the pods: continuing from the pod's record"
+                );
+                self.run_pod(&Arc::new(pod));
+            }
+        }
     }
 
     fn run_pod(&mut self, pod: &Arc<Object>) {

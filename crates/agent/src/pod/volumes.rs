@@ -4,6 +4,7 @@
 
 mod api_contents;
 mod atomic_writer;
+mod bounded_files;
 mod certificate_request;
 mod csi;
 mod empty_dir;
@@ -16,6 +17,7 @@ mod mounts;
 mod ownership;
 mod pod_certificates;
 mod refresh;
+mod restart_records;
 mod sandbox_writer;
 mod secret_memory;
 mod selinux_label;
@@ -25,38 +27,50 @@ mod trust_bundles;
 mod unsupported;
 mod visible_files;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use k8s_openapi::api::core::v1::{Container, Volume};
+use tokio::time::{Instant, timeout_at};
 use xebec_api::object::list;
 use xebec_api::well_known::TOKEN_MOUNT_PATH;
 use xebec_client::Client;
 use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
+use self::bounded_files::ContentsError;
 pub(crate) use self::csi::drivers::CsiDrivers;
 pub(crate) use self::external::ExternalVolumes;
 use self::mounts::ContainerVolumes;
 pub(crate) use self::mounts::is_recursively_read_only;
+pub(crate) use self::restart_records::RestartRecords;
 use self::sandbox_writer::SandboxWriter;
 pub(crate) use self::secret_memory::memory_dirs;
 use self::service_account::ServiceAccountVolume;
 use super::model::BoundPod;
-use super::references::config_sources::{SourceCache, SourceFreshness};
+use super::references::config_sources::{SourceCache, SourceError};
+use super::references::expansion::ContainerEnvironment;
+use super::references::source_reader::SourceReader;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::node::capacity::CapacityReader;
 
+/// How long a start waits for new contents of volumes that have files already.
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// Creates, updates and removes the volumes of this node's pods.
 pub(crate) struct VolumeStore {
     data_dir: DataDir,
+    sources: Arc<SourceCache>,
     contents: ApiContents,
     service_account: ServiceAccountVolume,
     writer: Arc<SandboxWriter>,
     pub(crate) external: Arc<ExternalVolumes>,
+    pub(crate) restart_records: RestartRecords,
 }
 
 impl VolumeStore {
@@ -69,13 +83,14 @@ impl VolumeStore {
         sources: Arc<SourceCache>,
         resources: CapacityReader,
     ) -> Self {
-        let contents = ApiContents::new(&client, &clock, sources, resources, data_dir.ca_certificate());
+        let contents = ApiContents::new(&client, &clock, resources, data_dir.ca_certificate());
         let tokens = contents.tokens.clone();
+        let restart_records = RestartRecords { data_dir: data_dir.clone(), runtime: runtime.clone() };
         let writer = Arc::new(SandboxWriter::new(data_dir.clone(), runtime, clock));
         let external = Arc::new(ExternalVolumes::new(config, &data_dir, client.clone(), tokens.clone()));
         let service_account =
             ServiceAccountVolume::new(client, data_dir.ca_certificate(), tokens, writer.clone());
-        Self { data_dir, contents, service_account, writer, external }
+        Self { data_dir, sources, contents, service_account, writer, external, restart_records }
     }
 
     /// Creates what must exist before the sandbox.
@@ -98,7 +113,7 @@ impl VolumeStore {
         Ok(())
     }
 
-    /// Creates the volumes that a container mounts.
+    /// Creates the volumes that a container mounts. One that has files already keeps them if no master answers.
     ///
     /// # Errors
     /// Which volume is not available, and why.
@@ -106,25 +121,39 @@ impl VolumeStore {
         &self,
         bound: &BoundPod,
         container: &Container,
+        sources: &mut SourceReader<'_>,
     ) -> Result<(), String> {
         let mounted = container.volume_mounts.iter().flatten().map(|mount| &mount.name);
         let devices = container.volume_devices.iter().flatten().map(|device| &device.name);
-        let names: Vec<&String> = mounted.chain(devices).collect();
+        let (mut names, mut seen): (Vec<&String>, _) = (mounted.chain(devices).collect(), BTreeSet::new());
+        names.retain(|name| seen.insert(*name));
+        let deadline = Instant::now() + UPDATE_TIMEOUT;
         for name in names {
             let volume = mounts::find_volume(bound, name)?;
-            let outcome = self.set_up_volume(bound, volume).await;
+            let outcome = self.set_up_volume(bound, volume, sources, deadline).await;
             outcome.map_err(|cause| {
                 format!("MountVolume.SetUp failed for volume {:?} : {cause}", volume.name)
             })?;
         }
         self.container_volumes(bound, container).check_modes()?;
         if self.service_account.should_mount(bound, container).await? {
-            self.service_account.write(bound).await?;
+            let write = self.service_account.write(bound);
+            if self.writer.is_written(bound, service_account::VOLUME_NAME) {
+                timeout_at(deadline, write).await.unwrap_or(Ok(()))?;
+            } else {
+                write.await?;
+            }
         }
         Ok(())
     }
 
-    async fn set_up_volume(&self, bound: &BoundPod, volume: &Volume) -> Result<(), String> {
+    async fn set_up_volume(
+        &self,
+        bound: &BoundPod,
+        volume: &Volume,
+        sources: &mut SourceReader<'_>,
+        deadline: Instant,
+    ) -> Result<(), String> {
         if let Some(source) = &volume.empty_dir {
             // Volumes in memory are mounted before the sandbox is created.
             let created = if empty_dir::is_memory(source) {
@@ -147,7 +176,20 @@ impl VolumeStore {
             // Boxed, so that the workers of pods without such volumes stay small.
             return Box::pin(self.external.set_up(bound, &volume.name)).await;
         }
-        match self.contents.volume_files(bound, volume, SourceFreshness::Fresh).await? {
+        let read = self.contents.volume_files(bound, volume, sources, self.writer.room_for(bound, volume));
+        let files = if self.writer.is_written(bound, &volume.name) {
+            match timeout_at(deadline, read).await {
+                // The refresh tries again, and reports contents that have outgrown a limit.
+                Err(_)
+                | Ok(Err(ContentsError::TooLarge(_) | ContentsError::Source(SourceError::NoMaster(_)))) => {
+                    return Ok(());
+                }
+                Ok(files) => files,
+            }
+        } else {
+            read.await
+        };
+        match files.map_err(|error| error.to_string())? {
             Some(files) => self.writer.write(bound, &volume.name, &files),
             None => Err(unsupported::explain(
                 list(&bound.object, &["spec", "volumes"]).find(|source| source["name"] == volume.name),
@@ -170,7 +212,7 @@ impl VolumeStore {
         &self,
         bound: &BoundPod,
         container: &Container,
-        env: &dyn Fn(&str) -> Option<String>,
+        env: &mut ContainerEnvironment,
     ) -> Result<Vec<Mount>, String> {
         let mut mounts = self.container_volumes(bound, container).mounts(env)?;
         if self.service_account.is_mounted(bound, container) {
@@ -221,6 +263,7 @@ impl VolumeStore {
 
     /// Removes a pod's volumes. No container of the pod may start again.
     pub(crate) fn remove_volumes(&self, uid: &str) {
+        self.sources.forget(uid);
         self.contents.forget(uid);
         self.service_account.forget(uid);
         self.writer.forget(uid);

@@ -9,6 +9,7 @@ mod hooks;
 mod image_pulls;
 mod observe;
 mod resizing;
+mod without_master;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -25,6 +26,7 @@ use xebec_runtime::{Runtime, Sandbox};
 
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
+use self::without_master::RecordedPod;
 use super::api_status::has_final_phase;
 use super::machine::history::PodHistory;
 use super::machine::plan::PodStep;
@@ -77,6 +79,7 @@ pub(crate) struct PodWorker {
     desired: watch::Receiver<DesiredPod>,
     /// The pod as the API has it. A [`BoundPod`] has the allocated size instead of the desired one.
     stored: Option<Arc<Object>>,
+    recorded: Option<RecordedPod>,
     history: PodHistory,
     sizing: PodSizing,
     readiness: ReadinessByRun,
@@ -152,7 +155,7 @@ impl PodWorker {
                 () = wait_for_runtime_event(&mut runtime_events, &self.uid) => {}
                 Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
                 Ok(()) = self.drain_orders.changed() => {}
-                Ok(()) = self.permits.changed(), if self.history.awaits_lease => {}
+                Ok(()) = self.permits.changed(), if self.history.is_on_hold => {}
                 () = tokio::time::sleep(wait) => {}
                 Some(_) = self.hooks.join_next() => {}
                 Some((container, outcome)) = self.pulls.next_outcome() => {

@@ -52,6 +52,8 @@ async fn agent_that_never_reached_a_master_still_gives_grace() {
     let uid = run_pod(&cluster, "a", Behavior::IgnoreSignals, json!({})).await;
     cluster.api.stop().await;
     cluster.restart().await;
+    // By now the pod has a worker from its record, which must neither signal nor restart it.
+    cluster.advance_seconds(15).await;
     let start = Instant::now();
     assert_eq!(cluster.drains().drain().await, Ok(()));
     assert!(start.elapsed() >= Duration::from_secs(30));

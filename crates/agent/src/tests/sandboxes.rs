@@ -25,7 +25,7 @@ async fn sandbox_has_the_names_dns_servers_and_limits_of_its_pod() {
     );
     cluster.until_running("a").await;
     let spec = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec");
-    let spec = SandboxSpec { log_dir: Default::default(), ..spec };
+    let spec = SandboxSpec { log_dir: Default::default(), memory_dirs: Vec::new(), ..spec };
     expect![[r#"
         SandboxSpec {
             pod_uid: "uid-2",

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use jiff::Timestamp;
+use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -199,6 +200,16 @@ impl TestCluster {
     pub(super) fn put(&self, object: Value) -> String {
         let object = Object::from_json(object.to_string().as_bytes()).expect("an object");
         self.api.store.put(object).uid().to_owned()
+    }
+
+    /// Stores a ConfigMap or a Secret in the namespace of the pods.
+    pub(super) fn put_source(&self, kind: &str, name: &str, entries: &[(&str, &str)]) {
+        let encode = |text: &str| match kind {
+            "Secret" => json!(ByteString(text.into())),
+            _ => json!(text),
+        };
+        let data: Value = entries.iter().map(|(key, text)| (*key, encode(text))).collect();
+        self.put(json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "default"}, "data": data}));
     }
 
     pub(super) fn pod(&self, name: &str) -> Option<Object> {

@@ -307,7 +307,7 @@ async fn secret_volumes_are_kept_in_memory() {
     let uid = run_pod(&cluster, spec).await;
     let folder = cluster.config.data_dir.join("volumes").join(&uid);
     let memory = cluster.runtime.sandbox_spec(&uid).expect("the runtime has the spec").memory_dirs;
-    assert_eq!(memory, ["v", "all", ".kube-api-access"].map(|name| folder.join(name)));
+    assert_eq!(memory, ["v", "all", ".kube-api-access", ".restart-record"].map(|name| folder.join(name)));
     assert_eq!(listing(&folder.join("v")), ["k 644 v"]);
 
     // Secret files that an older agent left on the disk are removed before memory is mounted over them.

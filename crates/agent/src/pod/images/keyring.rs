@@ -10,6 +10,9 @@ use xebec_runtime::image::{Credentials, ImageName};
 
 use crate::pod::references::config_sources::SourceEntries;
 
+/// How many credentials a pull tries. Each costs requests to the registry.
+const MAX_CREDENTIALS: usize = 32;
+
 /// The credentials of a pod's image pull Secrets.
 #[derive(Default)]
 pub(super) struct Keyring {
@@ -39,7 +42,7 @@ impl Keyring {
         let mut matching: Vec<_> =
             self.entries.iter().filter(|(pattern, _)| pattern.matches(image)).collect();
         matching.sort_by_key(|&(pattern, _)| Reverse(pattern));
-        matching.into_iter().map(|(_, credentials)| credentials.clone()).collect()
+        matching.into_iter().take(MAX_CREDENTIALS).map(|(_, credentials)| credentials.clone()).collect()
     }
 }
 
@@ -130,7 +133,7 @@ mod tests {
     use super::*;
 
     fn secret(key: &str, content: &Value) -> SourceEntries {
-        [(key.to_owned(), content.to_string().into_bytes())].into()
+        [(key.to_owned(), content.to_string().into())].into()
     }
 
     #[test]

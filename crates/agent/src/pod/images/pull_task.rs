@@ -1,5 +1,6 @@
 //! One pull for one container, with the kubelet's events. It runs beside the pod's worker.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,11 @@ use super::keyring::Keyring;
 use crate::events::EventRecorder;
 use crate::pod::machine::backoff::MISSING_INPUT_DELAY;
 use crate::pod::model::BoundPod;
-use crate::pod::references::config_sources::{SourceCache, SourceFreshness, SourceRef};
+use crate::pod::references::config_sources::{SourceCache, SourceFreshness};
+use crate::pod::references::source_reader::{SourceReader, SourceRef};
+
+/// The limit for a pod's pull secrets, which each of its pulls parses.
+const MAX_PULL_SECRET_BYTES: usize = 2 << 20;
 
 /// The inputs of a pull.
 pub(crate) struct PullTask {
@@ -66,15 +71,16 @@ impl PullTask {
 
     /// Reads the pod's `imagePullSecrets`. An unusable one is only a warning: the image may not need it.
     async fn read_keyring(&self) -> Keyring {
-        let BoundPod { object, pod } = &self.bound;
+        let object = &self.bound.object;
         let warn = |message| self.events.warning(object, "", "FailedToRetrieveImagePullSecret", message);
         let (mut keyring, mut missing) = (Keyring::default(), Vec::new());
-        let secrets = pod.spec.iter().flat_map(|spec| spec.image_pull_secrets.iter().flatten());
-        let names: Vec<&str> = secrets.map(|secret| &*secret.name).filter(|name| !name.is_empty()).collect();
-        for name in names {
-            let reference =
-                SourceRef { plural: "secrets", namespace: object.namespace(), name, optional: false };
-            let Ok(data) = self.sources.entries(reference, SourceFreshness::Fresh).await else {
+        let mut sources = SourceReader::new(&self.sources, object, SourceFreshness::Fresh)
+            .with_max_bytes(MAX_PULL_SECRET_BYTES);
+        let (mut secrets, mut seen) = (SourceRef::pull_secrets(&self.bound), BTreeSet::new());
+        secrets.retain(|secret| seen.insert(secret.name));
+        for reference in secrets {
+            let name = reference.name;
+            let Ok(data) = sources.entries(reference).await else {
                 missing.push(name);
                 continue;
             };

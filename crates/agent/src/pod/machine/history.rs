@@ -13,8 +13,8 @@ use crate::pod::container_run::{newest_run, parse_run_id};
 /// What the worker remembers about its pod. Runs are keyed by their ID.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PodHistory {
-    /// The pod must not start before the node has [a lease](crate::fencing) for it.
-    pub(crate) awaits_lease: bool,
+    /// Nothing may start: the node lacks [a lease](crate::fencing) for the pod, or is drained without a master.
+    pub(crate) is_on_hold: bool,
     /// When the pod's containers were first told to stop.
     pub(crate) terminating_since: Option<Timestamp>,
     /// Runs that were told to stop with their pod. A run that was already stopping got its SIGTERM earlier.

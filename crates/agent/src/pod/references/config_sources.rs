@@ -1,19 +1,58 @@
 //! Reads ConfigMaps and Secrets for pods. A node may only get them one at a time, not watch them. Refreshes
-//! of running pods share a short-lived cache.
+//! of running pods share a short-lived cache, and each read is kept as a [last value](super::last_values).
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use xebec_api::object::Object;
-use xebec_client::Client;
+use xebec_client::{ApiError, Client, Reason};
 use xebec_kinds::resource_table;
 
-/// The entries of a ConfigMap or a Secret.
-pub(crate) type SourceEntries = BTreeMap<String, Vec<u8>>;
+use super::last_values::LastValues;
+
+/// The entries of a ConfigMap or a Secret. Files and pods that use an entry share its bytes.
+pub(crate) type SourceEntries = BTreeMap<String, Bytes>;
+/// The entries, or `None` if the object does not exist.
+pub(super) type SourceValue = Option<Arc<SourceEntries>>;
+/// The plural, the namespace and the name.
+pub(super) type SourceKey = (&'static str, String, String);
+
+/// The memory that an object, and each of its entries, takes beside its text.
+const SOURCE_OVERHEAD_BYTES: usize = 1024;
+const ENTRY_OVERHEAD_BYTES: usize = 96;
+
+/// Why a ConfigMap or a Secret is not available.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum SourceError {
+    #[error("{} {name:?} not found", .plural.trim_end_matches('s'))]
+    NotFound { plural: &'static str, name: String },
+    /// No master has answered.
+    #[error("{0}")]
+    NoMaster(String),
+    #[error("{0}")]
+    Unreadable(String),
+    #[error(
+        "the pod refers to more than {max_count} ConfigMaps and Secrets, or to more than {} MiB in them: use fewer",
+        .max_bytes >> 20
+    )]
+    TooMuchData { max_count: usize, max_bytes: usize },
+}
+
+impl From<ApiError> for SourceError {
+    fn from(error: ApiError) -> Self {
+        match error.reason {
+            Reason::ServiceUnavailable | Reason::Timeout | Reason::TooManyRequests => {
+                Self::NoMaster(error.message)
+            }
+            _ => Self::Unreadable(error.message),
+        }
+    }
+}
 
 /// How recent the data must be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,57 +66,60 @@ pub(crate) enum SourceFreshness {
 /// How long an entry is cached.
 const MAX_CACHE_AGE: Duration = Duration::from_secs(4);
 
-/// A reference to a ConfigMap or a Secret.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct SourceRef<'a> {
-    pub(crate) plural: &'static str,
-    pub(crate) namespace: &'a str,
-    pub(crate) name: &'a str,
-    pub(crate) optional: bool,
-}
-
-type SourceKey = (&'static str, String, String);
-
 /// The outcome of a read. Refreshes also share one that is under way or has failed, or a slow master would get
 /// a request from every pod.
 struct SourceRead {
     ended_at: Instant,
-    outcome: Result<Option<SourceEntries>, String>,
+    outcome: Result<SourceValue, SourceError>,
 }
 
 /// Reads ConfigMaps and Secrets, and caches them briefly.
 pub(crate) struct SourceCache {
     client: Client,
     cached: Mutex<BTreeMap<SourceKey, Arc<OnceCell<SourceRead>>>>,
+    last_values: Mutex<LastValues>,
 }
 
 impl SourceCache {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, cached: Mutex::default() }
+        Self { client, cached: Mutex::default(), last_values: Mutex::default() }
     }
 
-    /// Returns the entries; none for an optional object that does not exist.
-    ///
-    /// # Errors
-    /// The object does not exist, or cannot be read.
-    pub(crate) async fn entries(
+    /// Reads an object for the pod with this UID.
+    pub(super) async fn read(
         &self,
-        reference: SourceRef<'_>,
+        uid: &str,
+        key: &SourceKey,
         freshness: SourceFreshness,
-    ) -> Result<SourceEntries, String> {
-        let SourceRef { plural, namespace, name, optional } = reference;
-        let shared = self.shared_read((plural, namespace.to_owned(), name.to_owned()), freshness);
+    ) -> Result<SourceValue, SourceError> {
+        let shared = self.shared_read(key.clone(), freshness);
         let read = || async {
-            let resource = resource_table::find("", plural).expect("a built-in kind");
-            let found = self.client.find(resource, namespace, name).await.map_err(|error| error.message);
-            let outcome = found.and_then(|found| found.as_ref().map(parse_entries).transpose());
+            let outcome = self.fetch(key).await.map(|value| self.last_values().update(key, value));
             SourceRead { ended_at: Instant::now(), outcome }
         };
-        match shared.get_or_init(read).await.outcome.clone()? {
-            Some(found) => Ok(found),
-            None if optional => Ok(SourceEntries::new()),
-            None => Err(format!("{} {name:?} not found", plural.trim_end_matches('s'))),
-        }
+        let value = shared.get_or_init(read).await.outcome.clone()?;
+        self.last_values().keep_for_pod(uid, key, &value);
+        Ok(value)
+    }
+
+    /// The latest value of an object that this pod has read before.
+    pub(super) fn last_value(&self, uid: &str, key: &SourceKey) -> Option<SourceValue> {
+        self.last_values().get(uid, key)
+    }
+
+    /// Drops the values that only this pod has used.
+    pub(crate) fn forget(&self, uid: &str) {
+        self.last_values().forget(uid);
+    }
+
+    fn last_values(&self) -> MutexGuard<'_, LastValues> {
+        self.last_values.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn fetch(&self, (plural, namespace, name): &SourceKey) -> Result<SourceValue, SourceError> {
+        let resource = resource_table::find("", plural).expect("a built-in kind");
+        let found = self.client.find(resource, namespace, name).await?;
+        found.map(|object| parse_entries(&object).map(Arc::new)).transpose()
     }
 
     fn shared_read(&self, key: SourceKey, freshness: SourceFreshness) -> Arc<OnceCell<SourceRead>> {
@@ -99,15 +141,23 @@ impl SourceCache {
     }
 }
 
-fn parse_entries(object: &Object) -> Result<SourceEntries, String> {
-    let unreadable = |error| format!("{} {:?}: {error}", object.kind(), object.name());
+/// The memory that a value takes.
+pub(super) fn size_bytes(value: &SourceValue) -> usize {
+    let entries = value.iter().flat_map(|entries| entries.iter());
+    let entry_bytes: usize = entries.map(|(key, bytes)| key.len() + bytes.len() + ENTRY_OVERHEAD_BYTES).sum();
+    SOURCE_OVERHEAD_BYTES + entry_bytes
+}
+
+fn parse_entries(object: &Object) -> Result<SourceEntries, SourceError> {
+    let unreadable =
+        |error| SourceError::Unreadable(format!("{} {:?}: {error}", object.kind(), object.name()));
     if object.kind() == "Secret" {
         let secret: Secret = object.typed().map_err(unreadable)?;
-        return Ok(secret.data.into_iter().flatten().map(|(key, value)| (key, value.0)).collect());
+        return Ok(secret.data.into_iter().flatten().map(|(key, value)| (key, value.0.into())).collect());
     }
     let map: ConfigMap = object.typed().map_err(unreadable)?;
-    let text = map.data.into_iter().flatten().map(|(key, value)| (key, value.into_bytes()));
-    Ok(text.chain(map.binary_data.into_iter().flatten().map(|(key, value)| (key, value.0))).collect())
+    let text = map.data.into_iter().flatten().map(|(key, value)| (key, value.into()));
+    Ok(text.chain(map.binary_data.into_iter().flatten().map(|(key, value)| (key, value.0.into()))).collect())
 }
 
 #[cfg(test)]
@@ -121,11 +171,11 @@ mod tests {
     async fn refreshes_share_a_read_and_a_start_has_its_own() {
         let master = FakeMaster::start().await;
         let cache = SourceCache::new(client_for(&[&master]));
-        let source = SourceRef { plural: "configmaps", namespace: "default", name: "app", optional: true };
-        let refreshes = join_all((0..20).map(|_| cache.entries(source, SourceFreshness::Recent))).await;
+        let key = ("configmaps", "default".to_owned(), "app".to_owned());
+        let refreshes = join_all((0..20).map(|_| cache.read("u1", &key, SourceFreshness::Recent))).await;
         assert!(refreshes.iter().all(Result::is_ok));
         assert_eq!(master.take_calls().len(), 1);
-        cache.entries(source, SourceFreshness::Fresh).await.expect("the source is optional");
+        assert_eq!(cache.read("u1", &key, SourceFreshness::Fresh).await, Ok(None));
         assert_eq!(master.take_calls().len(), 1);
     }
 }

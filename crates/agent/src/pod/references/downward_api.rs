@@ -1,7 +1,5 @@
 //! The downward API: fields of a pod and resources of its containers, as values for variables and files.
 
-use std::collections::BTreeMap;
-
 use k8s_openapi::api::core::v1::{Pod, ResourceFieldSelector};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
@@ -49,17 +47,20 @@ pub(crate) fn resource_field(
     let name = field.container_name.as_deref().filter(|name| !name.is_empty()).unwrap_or(container);
     let found = find_container(pod, name)
         .ok_or_else(|| format!("resourceFieldRef: the pod has no container {name:?}"))?;
-    let resources = found.resources.clone().unwrap_or_default();
+    let own = found.resources.as_ref();
     let unsupported = || format!("resourceFieldRef: {:?} is not supported for containers", field.resource);
     let (kind, resource) = field.resource.split_once('.').ok_or_else(unsupported)?;
     let amount = match kind {
-        "limits" => Some(pod_limits(pod).into_iter().chain(resources.limits.unwrap_or_default()).collect()),
-        "requests" => resources.requests,
+        "limits" => {
+            // The limits in `spec.resources` apply to containers without their own.
+            let of_pod = pod.spec.as_ref().and_then(|spec| spec.resources.as_ref());
+            own.into_iter().chain(of_pod).find_map(|resources| resources.limits.as_ref()?.get(resource))
+        }
+        "requests" => own.and_then(|resources| resources.requests.as_ref()?.get(resource)),
         _ => return Err(unsupported()),
     };
-    let amount = amount.and_then(|amount| amount.get(resource).cloned());
     let amount = amount
-        .map(|QuantityText(text)| Quantity::parse(&text).map_err(|error| error.to_string()))
+        .map(|QuantityText(text)| Quantity::parse(text).map_err(|error| error.to_string()))
         .transpose()?;
     let fallback = |node_limit| if kind == "limits" { node_limit } else { Quantity::from_value(0) };
     let amount = amount.unwrap_or_else(|| match resource {
@@ -82,11 +83,6 @@ pub(crate) fn resource_field(
         return Err(format!("resourceFieldRef: the divisor of {:?} must be positive", field.resource));
     }
     Ok((amount.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
-}
-
-/// The limits in `spec.resources`, which apply to containers without their own.
-fn pod_limits(pod: &Pod) -> BTreeMap<String, QuantityText> {
-    pod.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.limits.clone()).unwrap_or_default()
 }
 
 #[cfg(test)]

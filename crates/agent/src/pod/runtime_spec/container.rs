@@ -13,7 +13,9 @@ use crate::data_dir::DataDir;
 use crate::devices::DeviceClaims;
 use crate::pod::container_run::run_id;
 use crate::pod::model::BoundPod;
-use crate::pod::references::environment::{EnvResolver, expand, find_variable};
+use crate::pod::references::config_sources::{SourceCache, SourceFreshness};
+use crate::pod::references::environment::EnvResolver;
+use crate::pod::references::source_reader::SourceReader;
 use crate::pod::volumes::VolumeStore;
 use crate::pod::{ephemeral, termination_message};
 
@@ -21,6 +23,7 @@ use crate::pod::{ephemeral, termination_message};
 pub(crate) struct ContainerSpecBuilder {
     pub(crate) node_name: String,
     pub(crate) data_dir: DataDir,
+    pub(crate) sources: Arc<SourceCache>,
     pub(crate) environment: EnvResolver,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) devices: Arc<DeviceClaims>,
@@ -50,14 +53,17 @@ impl ContainerSpecBuilder {
         let mut security = security_context::resolve(&self.node_name, &self.data_dir, pod, container)
             .map_err(StartError::cannot_create)?;
         security.selinux = self.selinux_labels(pod, container, sandbox).map_err(StartError::cannot_create)?;
-        self.volumes.set_up_container(bound, container).await.map_err(StartError::volume_not_ready)?;
+        let sources = &mut SourceReader::new(&self.sources, object, SourceFreshness::Fresh);
+        self.volumes
+            .set_up_container(bound, container, sources)
+            .await
+            .map_err(StartError::volume_not_ready)?;
         let pod_ip =
             sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
-        let env = self.environment.resolve(bound, container, &pod_ip).await;
-        let env = env.map_err(StartError::invalid_config)?;
-        let lookup = |name: &str| find_variable(&env, name);
+        let env = self.environment.resolve(bound, container, &pod_ip, sources).await;
+        let mut env = env.map_err(|error| StartError::invalid_config(error.to_string()))?;
         let mut mounts =
-            self.volumes.mounts(bound, container, &lookup).map_err(StartError::invalid_config)?;
+            self.volumes.mounts(bound, container, &mut env).map_err(StartError::invalid_config)?;
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
@@ -67,13 +73,15 @@ impl ContainerSpecBuilder {
                 .map_err(StartError::invalid_config)?;
         }
         let resources = self.node_policy.resources(bound, container).await?;
-        let expand_all =
-            |list: &Option<Vec<String>>| list.iter().flatten().map(|word| expand(word, &lookup)).collect();
+        let mut expand_all = |field, words: &Option<Vec<String>>| {
+            env.expand_words(field, words.as_deref())
+                .map_err(|error| StartError::invalid_config(error.to_string()))
+        };
         let mut spec = ContainerSpec {
             id: run_id(name, attempt),
             image: container.image.clone().unwrap_or_default(),
-            command: expand_all(&container.command),
-            args: expand_all(&container.args),
+            command: expand_all("command", &container.command)?,
+            args: expand_all("args", &container.args)?,
             working_dir: container.working_dir.clone(),
             mounts,
             devices: self.volumes.devices(bound, container).map_err(StartError::invalid_config)?,
@@ -87,8 +95,9 @@ impl ContainerSpecBuilder {
             tty: container.tty.unwrap_or(false),
             stdin: container.stdin.unwrap_or(false),
             stdin_once: container.stdin_once.unwrap_or(false),
-            env,
+            env: env.into_variables(),
         };
+        self.volumes.restart_records.write_variables(bound, name, &spec.env);
         self.devices.attach(object, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         Ok(spec)
     }

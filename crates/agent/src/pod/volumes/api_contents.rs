@@ -1,9 +1,11 @@
 //! Reads the files of volumes whose contents come from the API: ConfigMaps, Secrets, the downward API,
 //! tokens, certificates, and projections of these.
 
-use std::path::{Component, Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use k8s_openapi::api::core::v1::{
     DownwardAPIVolumeFile, KeyToPath, PodCertificateProjection, ServiceAccountTokenProjection, Volume,
     VolumeProjection,
@@ -12,20 +14,21 @@ use xebec_api::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
 use xebec_client::Client;
 
 use super::atomic_writer::VolumeFiles;
+use super::bounded_files::{BoundedFiles, ContentsError};
 use super::file_access::FileAccess;
 use super::pod_certificates::PodCertificates;
 use super::token::{self, TokenCache};
 use super::trust_bundles::TrustBundles;
 use crate::clock::Clock;
-use crate::node::capacity::CapacityReader;
+use crate::node::capacity::{CapacityReader, DefaultLimits};
 use crate::pod::model::BoundPod;
-use crate::pod::references::config_sources::{SourceCache, SourceEntries, SourceFreshness, SourceRef};
+use crate::pod::references::config_sources::SourceEntries;
 use crate::pod::references::downward_api;
+use crate::pod::references::source_reader::{SourceReader, SourceRef};
 
 /// The sources of volume contents.
 pub(super) struct ApiContents {
     pub(super) tokens: Arc<TokenCache>,
-    sources: Arc<SourceCache>,
     trust_bundles: TrustBundles,
     certificates: PodCertificates,
     resources: CapacityReader,
@@ -36,48 +39,57 @@ impl ApiContents {
     pub(super) fn new(
         client: &Client,
         clock: &Clock,
-        sources: Arc<SourceCache>,
         resources: CapacityReader,
         ca_certificate: PathBuf,
     ) -> Self {
         let tokens = Arc::new(TokenCache::new(client.clone(), clock.clone()));
         let trust_bundles = TrustBundles::new(client.clone());
         let certificates = PodCertificates::new(client.clone(), clock.clone());
-        Self { tokens, sources, trust_bundles, certificates, resources, ca_certificate }
+        Self { tokens, trust_bundles, certificates, resources, ca_certificate }
     }
 
-    /// Returns the current files of a volume; `None` for other kinds of volumes.
+    /// Collects the current files of a volume in `files`; `None` for other kinds of volumes.
     ///
     /// # Errors
-    /// What is missing or invalid.
+    /// What is missing, invalid or too large.
     pub(super) async fn volume_files(
         &self,
         bound: &BoundPod,
         volume: &Volume,
-        freshness: SourceFreshness,
-    ) -> Result<Option<VolumeFiles>, String> {
-        let reader = ContentsReader { api: self, bound, freshness, volume: &volume.name };
+        sources: &mut SourceReader<'_>,
+        files: BoundedFiles,
+    ) -> Result<Option<VolumeFiles>, ContentsError> {
+        let mut reader = ContentsReader {
+            api: self,
+            bound,
+            volume: &volume.name,
+            sources,
+            files,
+            fields: BTreeMap::new(),
+            default_limits: None,
+        };
         if let Some(map) = &volume.config_map {
             let access = FileAccess::DEFAULT.with(map.default_mode, map.default_user);
-            let items = map.items.as_deref();
-            return reader.source_files("configmaps", &map.name, map.optional, items, access).await.map(Some);
-        }
-        if let Some(secret) = &volume.secret {
+            reader
+                .add_source(SourceRef::config_map(&map.name, map.optional), map.items.as_deref(), access)
+                .await?;
+        } else if let Some(secret) = &volume.secret {
             let access = FileAccess::DEFAULT.with(secret.default_mode, secret.default_user);
-            let (name, items) = (secret.secret_name.as_deref().unwrap_or_default(), secret.items.as_deref());
-            return reader.source_files("secrets", name, secret.optional, items, access).await.map(Some);
-        }
-        if let Some(fields) = &volume.downward_api {
+            let reference =
+                SourceRef::secret(secret.secret_name.as_deref().unwrap_or_default(), secret.optional);
+            reader.add_source(reference, secret.items.as_deref(), access).await?;
+        } else if let Some(fields) = &volume.downward_api {
             let access = FileAccess::DEFAULT.with(fields.default_mode, fields.default_user);
-            return reader.fields(fields.items.as_deref().unwrap_or_default(), access).map(Some);
+            reader.add_fields(fields.items.as_deref().unwrap_or_default(), access)?;
+        } else if let Some(projected) = &volume.projected {
+            let access = FileAccess::DEFAULT.with(projected.default_mode, projected.default_user);
+            for (index, source) in projected.sources.iter().flatten().enumerate() {
+                reader.add_projection(source, index, access).await?;
+            }
+        } else {
+            return Ok(None);
         }
-        let Some(projected) = &volume.projected else { return Ok(None) };
-        let access = FileAccess::DEFAULT.with(projected.default_mode, projected.default_user);
-        let mut files = VolumeFiles::new();
-        for (index, source) in projected.sources.iter().flatten().enumerate() {
-            files.extend(reader.projection(source, index, access).await?);
-        }
-        Ok(Some(files))
+        Ok(Some(reader.files.into_files()))
     }
 
     /// Removes the credentials of a pod that is gone.
@@ -88,151 +100,161 @@ impl ApiContents {
 }
 
 /// Reads the contents of one volume.
-struct ContentsReader<'a> {
+struct ContentsReader<'a, 'sources> {
     api: &'a ApiContents,
     bound: &'a BoundPod,
-    freshness: SourceFreshness,
     volume: &'a str,
+    sources: &'a mut SourceReader<'sources>,
+    files: BoundedFiles,
+    /// The pod's fields by their path, so that files of the same field share its bytes.
+    fields: BTreeMap<String, Bytes>,
+    /// Measured on first use.
+    default_limits: Option<DefaultLimits>,
 }
 
-impl ContentsReader<'_> {
-    async fn source_files(
-        &self,
-        plural: &'static str,
-        name: &str,
-        optional: Option<bool>,
+impl ContentsReader<'_, '_> {
+    async fn add_source(
+        &mut self,
+        reference: SourceRef<'_>,
         items: Option<&[KeyToPath]>,
         access: FileAccess,
-    ) -> Result<VolumeFiles, String> {
-        let optional = optional.unwrap_or(false);
-        let reference = SourceRef { plural, namespace: self.bound.object.namespace(), name, optional };
+    ) -> Result<(), ContentsError> {
+        let SourceRef { plural, name, optional } = reference;
         let entries = self.entries(reference).await?;
-        let files = select_items(entries, items, access, optional);
-        files.map_err(|cause| format!("volume {:?}: {plural} {name:?}: {cause}", self.volume))
+        add_items(&mut self.files, &entries, items, access, optional).map_err(|error| match error {
+            ContentsError::Other(cause) => {
+                ContentsError::Other(format!("volume {:?}: {plural} {name:?}: {cause}", self.volume))
+            }
+            error => error,
+        })
     }
 
     /// The token volume takes the CA from this node's disk, so that containers restart without a master.
-    async fn entries(&self, reference: SourceRef<'_>) -> Result<SourceEntries, String> {
+    async fn entries(&mut self, reference: SourceRef<'_>) -> Result<Arc<SourceEntries>, ContentsError> {
         let is_root_ca = (reference.plural, reference.name) == ("configmaps", ROOT_CA_CONFIG_MAP);
         if !is_root_ca || !self.volume.starts_with(TOKEN_VOLUME_PREFIX) {
-            return self.api.sources.entries(reference, self.freshness).await;
+            return Ok(self.sources.entries(reference).await?);
         }
         let path = &self.api.ca_certificate;
-        let ca = std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
-        Ok(SourceEntries::from([("ca.crt".to_owned(), ca)]))
+        let ca = std::fs::read(path)
+            .map_err(|error| ContentsError::Other(format!("{}: {error}", path.display())))?;
+        Ok(Arc::new([("ca.crt".to_owned(), ca.into())].into()))
     }
 
-    fn fields(&self, items: &[DownwardAPIVolumeFile], access: FileAccess) -> Result<VolumeFiles, String> {
-        let mut files = VolumeFiles::new();
+    fn add_fields(
+        &mut self,
+        items: &[DownwardAPIVolumeFile],
+        access: FileAccess,
+    ) -> Result<(), ContentsError> {
         for item in items {
             let value = if let Some(field) = &item.field_ref {
-                let value = downward_api::metadata_field(&self.bound.object, &field.field_path);
-                value.ok_or_else(|| format!("fieldRef {:?} is not supported in volumes", field.field_path))?
+                self.metadata_field(&field.field_path)?
             } else if let Some(field) = &item.resource_field_ref {
-                downward_api::resource_field(&self.bound.pod, "", field, self.api.resources.default_limits())?
+                let limits = *self.default_limits.get_or_insert_with(|| self.api.resources.default_limits());
+                downward_api::resource_field(&self.bound.pod, "", field, limits)
+                    .map_err(ContentsError::Other)?
+                    .into()
             } else {
-                return Err(format!("volume {:?}: {:?} has no field reference", self.volume, item.path));
+                let message = format!("volume {:?}: {:?} has no field reference", self.volume, item.path);
+                return Err(ContentsError::Other(message));
             };
-            files.insert(path_in_volume(&item.path)?, access.with(item.mode, item.user).file(value));
+            self.files.insert(&item.path, access.with(item.mode, item.user).file(value))?;
         }
-        Ok(files)
+        Ok(())
     }
 
-    async fn projection(
-        &self,
+    fn metadata_field(&mut self, path: &str) -> Result<Bytes, ContentsError> {
+        if let Some(value) = self.fields.get(path) {
+            return Ok(value.clone());
+        }
+        let value = downward_api::metadata_field(&self.bound.object, path)
+            .ok_or_else(|| ContentsError::Other(format!("fieldRef {path:?} is not supported in volumes")))?;
+        Ok(self.fields.entry(path.to_owned()).or_insert(value.into()).clone())
+    }
+
+    async fn add_projection(
+        &mut self,
         source: &VolumeProjection,
         index: usize,
         access: FileAccess,
-    ) -> Result<VolumeFiles, String> {
+    ) -> Result<(), ContentsError> {
         if let Some(map) = &source.config_map {
-            let items = map.items.as_deref();
-            return self.source_files("configmaps", &map.name, map.optional, items, access).await;
+            let reference = SourceRef::config_map(&map.name, map.optional);
+            return self.add_source(reference, map.items.as_deref(), access).await;
         }
         if let Some(secret) = &source.secret {
-            let items = secret.items.as_deref();
-            return self.source_files("secrets", &secret.name, secret.optional, items, access).await;
+            let reference = SourceRef::secret(&secret.name, secret.optional);
+            return self.add_source(reference, secret.items.as_deref(), access).await;
         }
         if let Some(fields) = &source.downward_api {
-            return self.fields(fields.items.as_deref().unwrap_or_default(), access);
+            return self.add_fields(fields.items.as_deref().unwrap_or_default(), access);
         }
         if let Some(token) = &source.service_account_token {
-            return self.token(token, access.for_credential(token.user)).await;
+            return self.add_token(token, access.for_credential(token.user)).await;
         }
         if let Some(bundle) = &source.cluster_trust_bundle {
-            let file = access.for_credential(bundle.user).file(self.api.trust_bundles.anchors(bundle).await?);
-            return Ok(VolumeFiles::from([(path_in_volume(&bundle.path)?, file)]));
+            let anchors = self.api.trust_bundles.anchors(bundle).await.map_err(ContentsError::Other)?;
+            return self.files.insert(&bundle.path, access.for_credential(bundle.user).file(anchors));
         }
-        let Some(certificate) = &source.pod_certificate else { return Ok(VolumeFiles::new()) };
+        let Some(certificate) = &source.pod_certificate else { return Ok(()) };
         // Few pods need this large future.
-        Box::pin(self.certificate(certificate, index, access.for_credential(certificate.user))).await
+        Box::pin(self.add_certificate(certificate, index, access.for_credential(certificate.user))).await
     }
 
-    async fn token(
-        &self,
+    async fn add_token(
+        &mut self,
         projection: &ServiceAccountTokenProjection,
         access: FileAccess,
-    ) -> Result<VolumeFiles, String> {
+    ) -> Result<(), ContentsError> {
         let audience = projection.audience.as_deref().unwrap_or_default();
         let seconds = projection.expiration_seconds.unwrap_or(token::DEFAULT_SECONDS);
-        let token = self.api.tokens.current(&self.bound.object, audience, seconds).await?;
-        Ok(VolumeFiles::from([(path_in_volume(&projection.path)?, access.file(token))]))
+        let token = self.api.tokens.current(&self.bound.object, audience, seconds).await;
+        self.files.insert(&projection.path, access.file(token.map_err(ContentsError::Other)?))
     }
 
-    async fn certificate(
-        &self,
+    async fn add_certificate(
+        &mut self,
         projection: &PodCertificateProjection,
         index: usize,
         access: FileAccess,
-    ) -> Result<VolumeFiles, String> {
+    ) -> Result<(), ContentsError> {
         let issued =
-            self.api.certificates.current(&self.bound.object, (self.volume, index), projection).await?;
+            self.api.certificates.current(&self.bound.object, (self.volume, index), projection).await;
+        let issued = issued.map_err(ContentsError::Other)?;
         let contents = [
             (&projection.credential_bundle_path, format!("{}{}", issued.key, issued.chain)),
             (&projection.key_path, issued.key),
             (&projection.certificate_chain_path, issued.chain),
         ];
-        let wanted = contents.into_iter().filter_map(|(path, text)| Some((path.as_deref()?, text)));
-        wanted.map(|(path, text)| Ok((path_in_volume(path)?, access.file(text)))).collect()
+        let mut wanted = contents.into_iter().filter_map(|(path, text)| Some((path.as_deref()?, text)));
+        wanted.try_for_each(|(path, text)| self.files.insert(path, access.file(text)))
     }
 }
 
-/// Returns every entry under its key, or the selected items under their paths.
-fn select_items(
-    entries: SourceEntries,
+/// Adds every entry under its key, or the selected items under their paths.
+fn add_items(
+    files: &mut BoundedFiles,
+    entries: &SourceEntries,
     items: Option<&[KeyToPath]>,
     access: FileAccess,
     optional: bool,
-) -> Result<VolumeFiles, String> {
+) -> Result<(), ContentsError> {
     let Some(items) = items.filter(|items| !items.is_empty()) else {
-        return entries
-            .into_iter()
-            .map(|(key, bytes)| Ok((path_in_volume(&key)?, access.file(bytes))))
-            .collect();
+        return entries.iter().try_for_each(|(key, bytes)| files.insert(key, access.file(bytes.clone())));
     };
-    let mut files = VolumeFiles::new();
     for item in items {
         match entries.get(&item.key) {
-            Some(bytes) => {
-                files.insert(
-                    path_in_volume(&item.path)?,
-                    access.with(item.mode, item.user).file(bytes.clone()),
-                );
-            }
+            Some(bytes) => files.insert(&item.path, access.with(item.mode, item.user).file(bytes.clone()))?,
             None if optional => {}
-            None => return Err(format!("references non-existent config key: {}", item.key)),
+            None => {
+                return Err(ContentsError::Other(format!(
+                    "references non-existent config key: {}",
+                    item.key
+                )));
+            }
         }
     }
-    Ok(files)
-}
-
-/// Checks that a path stays inside its volume and does not start with `..`, which the agent reserves.
-fn path_in_volume(path: &str) -> Result<PathBuf, String> {
-    let parsed = Path::new(path);
-    let stays_inside = parsed.components().all(|part| matches!(part, Component::Normal(_)));
-    if path.is_empty() || !stays_inside || path.starts_with("..") {
-        return Err(format!("path {path:?} must stay inside its volume"));
-    }
-    Ok(parsed.to_owned())
+    Ok(())
 }
 
 #[cfg(test)]
@@ -246,35 +268,33 @@ mod tests {
     }
 
     fn entries() -> SourceEntries {
-        [("a", "1"), ("b", "2")].map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec())).into()
+        [("a", "1"), ("b", "2")].map(|(key, value)| (key.to_owned(), Bytes::from(value))).into()
     }
 
-    fn choose(items: serde_json::Value, optional: bool) -> Result<VolumeFiles, String> {
+    fn choose(items: serde_json::Value, optional: bool) -> Result<VolumeFiles, ContentsError> {
         let items: Vec<KeyToPath> = serde_json::from_value(items).expect("items");
-        select_items(entries(), Some(&items), access(), optional)
+        let mut files = BoundedFiles::new(0, None);
+        add_items(&mut files, &entries(), Some(&items), access(), optional).map(|()| files.into_files())
     }
 
     fn file(path: &str, text: &str, mode: u32) -> (PathBuf, VolumeFile) {
-        (path.into(), VolumeFile { bytes: text.into(), mode, owner: None })
+        (path.into(), VolumeFile { bytes: text.to_owned().into(), mode, owner: None })
     }
 
     #[test]
     fn items_select_names_and_modes() {
         let both = VolumeFiles::from([file("a", "1", 0o640), file("b", "2", 0o640)]);
-        assert_eq!(select_items(entries(), None, access(), false), Ok(both));
+        assert_eq!(choose(json!([]), false), Ok(both));
         let selected =
             choose(json!([{"key": "a", "path": "x/y"}, {"key": "b", "path": "b", "mode": 256}]), false);
         assert_eq!(selected, Ok(VolumeFiles::from([file("x/y", "1", 0o640), file("b", "2", 0o400)])));
     }
 
     #[test]
-    fn invalid_values_are_named_in_errors() {
+    fn missing_key_is_named_in_the_error() {
         let missing = json!([{"key": "c", "path": "c"}]);
         assert_eq!(choose(missing.clone(), true), Ok(VolumeFiles::new()));
-        assert_eq!(choose(missing, false), Err("references non-existent config key: c".into()));
-        for path in ["/etc", "../up", "a/../..", "..data", ""] {
-            let outcome = choose(json!([{"key": "a", "path": path}]), false);
-            assert_eq!(outcome, Err(format!("path {path:?} must stay inside its volume")));
-        }
+        let expected = ContentsError::Other("references non-existent config key: c".into());
+        assert_eq!(choose(missing, false), Err(expected));
     }
 }

@@ -13,6 +13,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use jiff::Timestamp;
 use nix::unistd::geteuid;
 
@@ -21,7 +22,7 @@ use super::visible_files;
 /// A file in a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct VolumeFile {
-    pub(crate) bytes: Vec<u8>,
+    pub(crate) bytes: Bytes,
     pub(crate) mode: u32,
     /// `None` for the agent's own user.
     pub(crate) owner: Option<u32>,
@@ -37,7 +38,7 @@ pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Ti
     fs::create_dir_all(dir)?;
     fs::set_permissions(dir, fs::Permissions::from_mode(0o755))?;
     let data = dir.join(DATA_LINK);
-    if data.is_dir() && read_files(&data, Path::new(""))? == *files {
+    if data.is_dir() && holds_exactly(&data, files)? {
         visible_files::update(dir)?;
         return Ok(false);
     }
@@ -46,8 +47,12 @@ pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Ti
         fs::read_dir(dir)?.try_for_each(|entry| remove(&entry?.path()))?;
     }
     let name = unused_version_name(dir, now);
-    for (path, file) in files {
-        write_file(&dir.join(&name).join(path), file, group)?;
+    let written =
+        files.iter().try_for_each(|(path, file)| write_file(&dir.join(&name).join(path), file, group));
+    if let Err(error) = written {
+        // Otherwise each retry would leave another copy.
+        remove(&dir.join(&name))?;
+        return Err(error);
     }
     fs::create_dir_all(dir.join(&name))?;
     let new_link = dir.join("..data_tmp");
@@ -79,21 +84,29 @@ fn write_file(path: &Path, file: &VolumeFile, group: Option<u32>) -> io::Result<
     fs::set_permissions(path, fs::Permissions::from_mode(file.mode))
 }
 
-/// Reads every file below a folder.
-fn read_files(dir: &Path, below: &Path) -> io::Result<VolumeFiles> {
-    let mut files = VolumeFiles::new();
-    for entry in fs::read_dir(dir.join(below))? {
-        let path = below.join(entry?.file_name());
-        let metadata = fs::metadata(dir.join(&path))?;
-        if metadata.is_dir() {
-            files.extend(read_files(dir, &path)?);
-        } else {
-            let bytes = fs::read(dir.join(&path))?;
+/// Whether a folder has these files and no others. Reads one file at a time.
+fn holds_exactly(dir: &Path, files: &VolumeFiles) -> io::Result<bool> {
+    let (mut folders, mut found) = (vec![PathBuf::new()], 0);
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(dir.join(&folder))? {
+            let path = folder.join(entry?.file_name());
+            let metadata = fs::metadata(dir.join(&path))?;
+            if metadata.is_dir() {
+                folders.push(path);
+                continue;
+            }
+            let Some(file) = files.get(&path) else { return Ok(false) };
             let owner = Some(metadata.uid()).filter(|uid| *uid != geteuid().as_raw());
-            files.insert(path, VolumeFile { bytes, mode: metadata.mode() & 0o7777, owner });
+            let stored = (metadata.mode() & 0o7777, owner, metadata.len());
+            if stored != (file.mode, file.owner, file.bytes.len() as u64)
+                || fs::read(dir.join(&path))? != file.bytes
+            {
+                return Ok(false);
+            }
+            found += 1;
         }
     }
-    Ok(files)
+    Ok(found == files.len())
 }
 
 /// Removes the folders of earlier versions.
@@ -124,7 +137,10 @@ mod tests {
     fn files(all: &[(&str, &str, u32)]) -> VolumeFiles {
         all.iter()
             .map(|(path, text, mode)| {
-                (PathBuf::from(path), VolumeFile { bytes: text.as_bytes().into(), mode: *mode, owner: None })
+                (
+                    PathBuf::from(path),
+                    VolumeFile { bytes: (*text).to_owned().into(), mode: *mode, owner: None },
+                )
             })
             .collect()
     }
@@ -191,6 +207,14 @@ mod tests {
         );
         assert!(write(&dir, &VolumeFiles::new(), None, at(5)).expect("written"));
         assert_eq!(tree(&dir, ""), ["..data -> ..1970_01_01_00_00_05.1"]);
+    }
+
+    #[test]
+    fn failed_write_leaves_nothing() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let conflicting = files(&[("a", "a file", 0o644), ("a/b", "below a file", 0o644)]);
+        write(dir.path(), &conflicting, None, at(0)).expect_err("a is no folder");
+        assert_eq!(fs::read_dir(dir.path()).expect("a folder").count(), 0);
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! The mode and the owner of a file from the API. An item's own settings override those of its volume.
 
+use bytes::Bytes;
+
 use super::atomic_writer::VolumeFile;
 
 #[derive(Clone, Copy)]
@@ -25,7 +27,7 @@ impl FileAccess {
         if access.owner.is_some() { Self { mode: 0o600, ..access } } else { access }
     }
 
-    pub(super) fn file(self, content: impl Into<Vec<u8>>) -> VolumeFile {
+    pub(super) fn file(self, content: impl Into<Bytes>) -> VolumeFile {
         // The agent is root.
         VolumeFile { bytes: content.into(), mode: self.mode, owner: self.owner.filter(|uid| *uid != 0) }
     }

@@ -10,7 +10,7 @@ use super::external;
 use super::external::records::{VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
 use crate::pod::model::{BoundPod, regular_containers};
-use crate::pod::references::environment::expand;
+use crate::pod::references::expansion::{ContainerEnvironment, ExpansionTooLarge};
 
 /// The volumes of one container.
 pub(super) struct ContainerVolumes<'a> {
@@ -34,7 +34,7 @@ impl ContainerVolumes<'_> {
     }
 
     /// The mounts, in their order.
-    pub(super) fn mounts(&self, env: &dyn Fn(&str) -> Option<String>) -> Result<Vec<Mount>, String> {
+    pub(super) fn mounts(&self, env: &mut ContainerEnvironment) -> Result<Vec<Mount>, String> {
         self.container.volume_mounts.iter().flatten().map(|mount| self.mount(mount, env)).collect()
     }
 
@@ -42,9 +42,10 @@ impl ContainerVolumes<'_> {
         self.container.volume_devices.iter().flatten().map(|device| self.device(device)).collect()
     }
 
-    fn mount(&self, mount: &VolumeMount, env: &dyn Fn(&str) -> Option<String>) -> Result<Mount, String> {
+    fn mount(&self, mount: &VolumeMount, env: &mut ContainerEnvironment) -> Result<Mount, String> {
         let volume = find_volume(self.bound, &mount.name)?;
-        let (source, is_always_read_only) = self.source(volume, sub_path(mount, env))?;
+        let part = sub_path(mount, env).map_err(|error| error.to_string())?;
+        let (source, is_always_read_only) = self.source(volume, part)?;
         let read_only = mount.read_only.unwrap_or(false) || is_always_read_only;
         let propagation = mount.mount_propagation.as_deref();
         Ok(Mount {
@@ -145,11 +146,14 @@ fn has_api_contents(volume: &Volume) -> bool {
 
 /// The mounted part of the volume, and its path for messages. That path is not expanded, because variables
 /// may be secret.
-fn sub_path(mount: &VolumeMount, env: &dyn Fn(&str) -> Option<String>) -> Option<(PathBuf, String)> {
+fn sub_path(
+    mount: &VolumeMount,
+    env: &mut ContainerEnvironment,
+) -> Result<Option<(PathBuf, String)>, ExpansionTooLarge> {
     let (path, written) = match (&mount.sub_path_expr, &mount.sub_path) {
-        (Some(text), _) => (expand(text, env), text),
+        (Some(text), _) => (env.expand("subPathExpr", text)?, text),
         (None, Some(path)) => (path.clone(), path),
-        (None, None) => return None,
+        (None, None) => return Ok(None),
     };
-    (!path.is_empty()).then(|| (path.into(), written.clone()))
+    Ok((!path.is_empty()).then(|| (path.into(), written.clone())))
 }

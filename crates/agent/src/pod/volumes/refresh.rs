@@ -2,16 +2,20 @@
 //! tokens are renewed before they expire. If a source is missing, the files stay as they are. Also reports a
 //! pod whose `emptyDir` exceeds its limit.
 
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use tokio::sync::{mpsc, watch};
 
+use super::bounded_files::ContentsError;
 use super::{VolumeStore, empty_dir_usage, service_account};
 use crate::pod::api_status::has_final_phase;
 use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
 use crate::pod::priority::is_critical;
-use crate::pod::references::config_sources::SourceFreshness;
+use crate::pod::references::config_sources::{SourceError, SourceFreshness};
+use crate::pod::references::source_reader::{SourceReader, SourceRef};
 
 /// How often the volumes are refreshed.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
@@ -24,6 +28,9 @@ impl VolumeStore {
         messages: mpsc::Sender<WorkerMessage>,
     ) {
         let mut parsed: Option<BoundPod> = None;
+        let mut last_warning = None;
+        // The containers of a pod that an earlier agent has started may have to restart without a master too.
+        let mut lacks_start_inputs = matches!(&*desired.borrow(), DesiredPod::Bound(pod) if pod.get(&["status", "startTime"]).is_some());
         loop {
             let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
             let unchanged = parsed.take().filter(|bound| Arc::ptr_eq(&bound.object, &object));
@@ -32,7 +39,18 @@ impl VolumeStore {
             if has_final_phase(&bound.pod) {
                 return;
             }
-            self.refresh(bound).await;
+            let warning = AssertUnwindSafe(self.refresh(bound)).catch_unwind().await.unwrap_or_else(|_| {
+                Some(
+                    "The agent failed to update the pod's volumes: report the panic in its log as a bug"
+                        .to_owned(),
+                )
+            });
+            if let Some(message) = warning.clone().filter(|_| warning != last_warning) {
+                // The worker may have ended.
+                let _ = messages.send(WorkerMessage::VolumesNotUpdated { message }).await;
+            }
+            last_warning = warning;
+            lacks_start_inputs = lacks_start_inputs && !self.read_start_inputs(bound).await;
             // Critical pods are never evicted.
             if !is_critical(&bound.object)
                 && let Some(message) = empty_dir_usage::exceeded_limit(&self.data_dir, bound).await
@@ -49,14 +67,41 @@ impl VolumeStore {
         }
     }
 
+    /// Reads what the pod's containers need for a start, so that it is among the last values. Returns whether a
+    /// master has answered.
+    async fn read_start_inputs(&self, bound: &BoundPod) -> bool {
+        let mut sources = SourceReader::new(&self.sources, &bound.object, SourceFreshness::Recent);
+        for reference in SourceRef::start_inputs(bound) {
+            if matches!(sources.entries(reference).await, Err(SourceError::NoMaster(_))) {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Refreshes only volumes that a container has mounted. The others are written when a container starts.
-    async fn refresh(&self, bound: &BoundPod) {
+    /// Returns a warning if a volume has outgrown a limit.
+    async fn refresh(&self, bound: &BoundPod) -> Option<String> {
         let is_written = |name: &str| self.writer.is_written(bound, name);
+        let mut sources = SourceReader::new(&self.sources, &bound.object, SourceFreshness::Recent);
+        let mut warning = None;
         for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
-            let outcome = match self.contents.volume_files(bound, volume, SourceFreshness::Recent).await {
+            // Other pods get their turn between two volumes.
+            tokio::task::yield_now().await;
+            let room = self.writer.room_for(bound, volume);
+            let outcome = match self.contents.volume_files(bound, volume, &mut sources, room).await {
                 Ok(Some(files)) => self.writer.update(bound, &volume.name, &files),
                 Ok(None) => Ok(()),
-                Err(error) => Err(error),
+                Err(
+                    error @ (ContentsError::TooLarge(_)
+                    | ContentsError::Source(SourceError::TooMuchData { .. })),
+                ) => {
+                    warning.get_or_insert_with(|| {
+                        format!("Volume {:?} keeps its old files: {error}", volume.name)
+                    });
+                    Ok(())
+                }
+                Err(error) => Err(error.to_string()),
             };
             if let Err(error) = outcome {
                 tracing::debug!(
@@ -72,5 +117,6 @@ impl VolumeStore {
         {
             tracing::debug!(pod = bound.object.name(), error, "failed to refresh the token volume");
         }
+        warning
     }
 }

@@ -2,19 +2,28 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
-use std::path::{Path, PathBuf, absolute};
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use k8s_openapi::api::core::v1::Volume;
 use xebec_runtime::Runtime;
 
+use super::bounded_files::{BoundedFiles, stored_bytes};
 use super::mounts::nested_mount_points;
-use super::{atomic_writer, fs_group, visible_files};
+use super::{atomic_writer, fs_group, secret_memory, visible_files};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
+use crate::pod::resize::totals::PodTotals;
 
-/// The hash of the files that each volume got last, by the pod's UID and the volume's name.
-type WrittenHashes = BTreeMap<String, BTreeMap<String, u64>>;
+/// The files that a volume got last.
+struct WrittenVolume {
+    hash: Option<u64>,
+    stored_bytes: usize,
+}
+
+/// By the pod's UID and the volume's name.
+type WrittenVolumes = BTreeMap<String, BTreeMap<String, WrittenVolume>>;
 
 /// Writes the volumes whose contents come from the API.
 pub(super) struct SandboxWriter {
@@ -23,12 +32,27 @@ pub(super) struct SandboxWriter {
     clock: Clock,
     hasher: RandomState,
     /// Its lock also prevents a start and a refresh from writing the same volume at once.
-    written: Mutex<WrittenHashes>,
+    written: Mutex<WrittenVolumes>,
 }
 
 impl SandboxWriter {
     pub(super) fn new(data_dir: DataDir, runtime: Arc<dyn Runtime>, clock: Clock) -> Self {
         Self { data_dir, runtime, clock, hasher: RandomState::new(), written: Mutex::default() }
+    }
+
+    /// An empty set of files for a volume, with the room that the pod's other volumes leave.
+    pub(super) fn room_for(&self, bound: &BoundPod, volume: &Volume) -> BoundedFiles {
+        let (mut used_bytes, mut memory_bytes) = (0, 0);
+        if let Some(written) = self.written().get(bound.object.uid()) {
+            for other in bound.volumes().filter(|other| other.name != volume.name) {
+                let bytes = written.get(&other.name).map_or(0, |other| other.stored_bytes);
+                used_bytes += bytes;
+                memory_bytes += if secret_memory::is_secret(other) { bytes } else { 0 };
+            }
+        }
+        let memory_limit = usize::try_from(PodTotals::from_spec(&bound.object).limits.memory_bytes).ok();
+        let memory_limit = memory_limit.filter(|limit| *limit > 0 && secret_memory::is_secret(volume));
+        BoundedFiles::new(used_bytes, memory_limit.map(|limit| limit.saturating_sub(memory_bytes)))
     }
 
     /// Replaces the files of a volume.
@@ -40,15 +64,20 @@ impl SandboxWriter {
     ) -> Result<(), String> {
         let path = self.path_in_sandbox(bound, name)?;
         let mut written = self.written();
-        let hashes = written.entry(bound.object.uid().to_owned()).or_default();
-        hashes.remove(name);
+        let volumes = written.entry(bound.object.uid().to_owned()).or_default();
+        if let Some(volume) = volumes.get_mut(name) {
+            // After a failure the files are unknown, but they still take room.
+            volume.hash = None;
+        }
         let group = fs_group::fs_group(&bound.pod);
         let is_new = !atomic_writer::is_written(&path);
         let points = if is_new { nested_mount_points(bound, name) } else { BTreeSet::new() };
         atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now())
             .and_then(|_| points.iter().try_for_each(|point| visible_files::pin(&path, point)))
             .map_err(|error| format!("{}: {error}", path.display()))?;
-        hashes.insert(name.to_owned(), self.hasher.hash_one(files));
+        let stored_bytes = files.iter().map(|(path, file)| stored_bytes(path, file)).sum();
+        volumes
+            .insert(name.to_owned(), WrittenVolume { hash: Some(self.hasher.hash_one(files)), stored_bytes });
         Ok(())
     }
 
@@ -59,7 +88,7 @@ impl SandboxWriter {
         name: &str,
         files: &atomic_writer::VolumeFiles,
     ) -> Result<(), String> {
-        let last = self.written().get(bound.object.uid()).and_then(|hashes| hashes.get(name).copied());
+        let last = self.written().get(bound.object.uid()).and_then(|volumes| volumes.get(name)?.hash);
         if last == Some(self.hasher.hash_one(files)) { Ok(()) } else { self.write(bound, name, files) }
     }
 
@@ -68,7 +97,7 @@ impl SandboxWriter {
         self.written().remove(uid);
     }
 
-    fn written(&self) -> MutexGuard<'_, WrittenHashes> {
+    fn written(&self) -> MutexGuard<'_, WrittenVolumes> {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -82,9 +111,7 @@ impl SandboxWriter {
     /// # Errors
     /// The pod has no sandbox.
     fn path_in_sandbox(&self, bound: &BoundPod, name: &str) -> Result<PathBuf, String> {
-        let root = self.runtime.pod_root(bound.object.uid()).ok_or("the pod has no sandbox")?;
-        let path =
-            absolute(self.data_dir.volume(bound.object.uid(), name)).map_err(|error| error.to_string())?;
-        Ok(root.join(path.strip_prefix(Path::new("/")).unwrap_or(&path)))
+        secret_memory::path_in_sandbox(&*self.runtime, &self.data_dir, bound.object.uid(), name)
+            .ok_or_else(|| "the pod has no sandbox".to_owned())
     }
 }

@@ -1,15 +1,16 @@
-//! Keeps secret volumes in memory: Secrets, projections and tokens.
+//! Keeps secret volumes in memory: Secrets, projections, tokens and the restart record.
 //!
 //! The memory is mounted only inside the pod's sandbox and ends with it. It survives a restart of the agent,
 //! and leaves nothing on the host. The agent writes the files through the root of the sandbox. In a sandbox
 //! that an older agent created, this path leads to the folder on the disk that the pod has mounted.
 
-use std::path::PathBuf;
+use std::path::{PathBuf, absolute};
 use std::{fs, io};
 
 use k8s_openapi::api::core::v1::Volume;
+use xebec_runtime::Runtime;
 
-use super::service_account;
+use super::{restart_records, service_account};
 use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::pod::model::BoundPod;
@@ -24,7 +25,8 @@ pub(crate) fn memory_dirs(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> 
         bound.pod.spec.as_ref().is_none_or(|spec| spec.automount_service_account_token != Some(false));
     let token = wants_token.then_some(service_account::VOLUME_NAME);
     let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume.name.as_str());
-    names.chain(token).map(|name| data_dir.volume(bound.object.uid(), name)).collect()
+    let names = names.chain(token).chain([restart_records::VOLUME_NAME]);
+    names.map(|name| data_dir.volume(bound.object.uid(), name)).collect()
 }
 
 /// Creates the folders, and removes files that an older agent left on the disk.
@@ -34,4 +36,15 @@ pub(super) fn create_dirs(data_dir: &DataDir, bound: &BoundPod) -> io::Result<()
         fs::create_dir_all(&dir)?;
     }
     Ok(())
+}
+
+/// The path by which the agent reaches a volume as the pod's sandbox sees it. `None` without a sandbox.
+pub(super) fn path_in_sandbox(
+    runtime: &dyn Runtime,
+    data_dir: &DataDir,
+    uid: &str,
+    name: &str,
+) -> Option<PathBuf> {
+    let path = absolute(data_dir.volume(uid, name)).ok()?;
+    Some(runtime.pod_root(uid)?.join(path.strip_prefix("/").unwrap_or(&path)))
 }

@@ -10,7 +10,8 @@ use xebec_api::well_known::{TOKEN_MOUNT_PATH, TOKEN_SECONDS};
 use xebec_client::Client;
 use xebec_kinds::resource_table;
 
-use super::atomic_writer::{VolumeFile, VolumeFiles};
+use super::atomic_writer::VolumeFiles;
+use super::file_access::FileAccess;
 use super::sandbox_writer::SandboxWriter;
 use super::token::{self, TokenCache};
 use crate::pod::ephemeral::is_ephemeral;
@@ -96,7 +97,7 @@ impl ServiceAccountVolume {
         let ca = &self.ca_certificate;
         let ca = std::fs::read(ca).map_err(|error| format!("{}: {error}", ca.display()))?;
         let namespace = bound.object.namespace().as_bytes().to_vec();
-        let file = |name: &str, bytes| (PathBuf::from(name), VolumeFile { bytes, mode: 0o644, owner: None });
+        let file = |name: &str, bytes: Vec<u8>| (PathBuf::from(name), FileAccess::DEFAULT.file(bytes));
         Ok(VolumeFiles::from([
             file("token", token.into_bytes()),
             file("ca.crt", ca),

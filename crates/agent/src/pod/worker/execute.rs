@@ -19,6 +19,7 @@ use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
 use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage, find_container};
+use crate::pod::references::environment::EnvError;
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::static_pods::is_static_uid;
@@ -105,6 +106,9 @@ impl PodWorker {
 
     /// Creates the sandbox, unless this node cannot give the pod the isolation, the ports or the room that it requests.
     async fn run_sandbox(&mut self, bound: &BoundPod) -> Result<(), RuntimeError> {
+        if self.lacks_lists() {
+            return Err(RuntimeError::Invalid(EnvError::ServicesNotListed.to_string()));
+        }
         let rejection = self
             .sandbox_specs
             .find_rejection(&bound.pod)

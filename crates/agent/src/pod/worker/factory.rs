@@ -81,6 +81,7 @@ impl WorkerFactory {
             uid,
             desired: desired.clone(),
             stored: None,
+            recorded: None,
             history: PodHistory::default(),
             sizing: PodSizing::default(),
             readiness: ReadinessByRun::new(),

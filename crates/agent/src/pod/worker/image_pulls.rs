@@ -85,7 +85,8 @@ impl PodWorker {
         let present = present.map_err(|error| StartError::from_runtime_error(&error, bound, container))?;
         let last_pull = self.history.last_pull(container, image).map(|pull| &pull.state);
         let now = self.clock.now();
-        match pull_policy::decide(policy, present.as_ref(), last_pull, now) {
+        match pull_policy::decide(self.effective_pull_policy(image, policy), present.as_ref(), last_pull, now)
+        {
             ImageDecision::UsePresent => {
                 let message = format!("Container image {image:?} already present on machine");
                 self.events.normal(&bound.object, container, "Pulled", message);

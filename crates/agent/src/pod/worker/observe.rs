@@ -114,14 +114,17 @@ impl PodWorker {
         // The last exit of a canceled drain ends the pod's stop, so it is judged first.
         self.history.fail_if_interrupted(&bound.pod, sandbox);
         let order = *self.drain_orders.borrow_and_update();
+        // Without the lists, the drain signals the pod itself.
+        let order = order.filter(|_| !self.lacks_lists());
         self.history.record_drain(order, drain_stage(&bound.object), sandbox);
     }
 
-    /// Holds back a pod that needs the node's lease and has no permit.
+    /// Holds back a pod that needs the node's lease and has no permit, or that a drain stops without its worker.
     pub(super) fn follow_permit(&mut self, bound: Option<&BoundPod>) {
+        let is_drained = self.lacks_lists() && self.drain_orders.borrow().is_some();
         let permit = self.permits.borrow_and_update();
-        self.history.awaits_lease =
-            bound.is_some_and(|bound| !permit.allows(&bound.object) && !is_static_uid(&self.uid));
+        self.history.is_on_hold = is_drained
+            || bound.is_some_and(|bound| !permit.allows(&bound.object) && !is_static_uid(&self.uid));
     }
 
     /// Begins a restart of all containers if an exit has matched such a rule.
@@ -267,6 +270,11 @@ impl PodWorker {
             WorkerMessage::ProbeFailed { run, message } => {
                 if let Some(bound) = bound {
                     self.events.warning(&bound.object, &container(&run), "Unhealthy", message);
+                }
+            }
+            WorkerMessage::VolumesNotUpdated { message } => {
+                if let Some(bound) = bound {
+                    self.events.warning(&bound.object, "", "FailedMount", message);
                 }
             }
             WorkerMessage::RunFailed { run, check, grace_seconds } => {

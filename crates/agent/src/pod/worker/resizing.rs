@@ -47,6 +47,9 @@ impl PodWorker {
             let message = "The number of a container's exclusive CPUs cannot change: replace the pod";
             return Err(ResizeRefusal::Infeasible(message.to_owned()));
         }
+        if self.lacks_lists() {
+            return Err(ResizeRefusal::Deferred("The node does not know its other pods yet".to_owned()));
+        }
         self.allocator.allocate(allocated, desired)
     }
 

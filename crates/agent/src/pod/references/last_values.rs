@@ -1,0 +1,106 @@
+//! The latest value of each ConfigMap and Secret that a pod of this node has read, for restarts while no master
+//! answers. There is one copy of each, in memory only, and a pod gets only what it has read itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::config_sources::{SourceKey, SourceValue, size_bytes};
+
+/// The limit for all values. Beyond it the largest go first, so that they cannot displace the small ones that
+/// system pods need.
+const MAX_BYTES: usize = 64 << 20;
+
+struct KeptValue {
+    value: SourceValue,
+    size_bytes: usize,
+    /// The UIDs of the pods that have read it.
+    readers: BTreeSet<String>,
+}
+
+#[derive(Default)]
+pub(super) struct LastValues {
+    values: BTreeMap<SourceKey, KeptValue>,
+    size_bytes: usize,
+}
+
+impl LastValues {
+    /// Replaces a kept value by one that was just read. Returns the copy to use, which is the kept one if
+    /// they are equal.
+    pub(super) fn update(&mut self, key: &SourceKey, value: SourceValue) -> SourceValue {
+        if let Some(kept) = self.values.get(key).filter(|kept| kept.value == value) {
+            return kept.value.clone();
+        }
+        if let Some(kept) = self.values.remove(key) {
+            self.size_bytes -= kept.size_bytes;
+            self.insert(key, &value, kept.readers);
+        }
+        value
+    }
+
+    /// Keeps the value of an object as long as this pod exists.
+    pub(super) fn keep_for_pod(&mut self, uid: &str, key: &SourceKey, value: &SourceValue) {
+        match self.values.get_mut(key) {
+            Some(kept) => kept.readers.extend([uid.to_owned()]),
+            None => self.insert(key, value, [uid.to_owned()].into()),
+        }
+    }
+
+    pub(super) fn get(&self, uid: &str, key: &SourceKey) -> Option<SourceValue> {
+        self.values.get(key).filter(|kept| kept.readers.contains(uid)).map(|kept| kept.value.clone())
+    }
+
+    pub(super) fn forget(&mut self, uid: &str) {
+        self.values.retain(|_, kept| {
+            kept.readers.remove(uid);
+            !kept.readers.is_empty()
+        });
+        self.size_bytes = self.values.values().map(|kept| kept.size_bytes).sum();
+    }
+
+    fn insert(&mut self, key: &SourceKey, value: &SourceValue, readers: BTreeSet<String>) {
+        let kept = KeptValue { value: value.clone(), size_bytes: size_bytes(value), readers };
+        self.size_bytes += kept.size_bytes;
+        self.values.insert(key.clone(), kept);
+        while self.size_bytes > MAX_BYTES
+            && let Some((largest, kept)) = self.values.iter().max_by_key(|(_, kept)| kept.size_bytes)
+        {
+            self.size_bytes -= kept.size_bytes;
+            let largest = largest.clone();
+            self.values.remove(&largest);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    fn key(name: &str) -> SourceKey {
+        ("secrets", "default".to_owned(), name.to_owned())
+    }
+
+    fn value(length: usize) -> SourceValue {
+        Some(Arc::new([("k".to_owned(), vec![0; length].into())].into()))
+    }
+
+    #[test]
+    fn readers_get_the_latest_value_until_they_are_gone() {
+        let (mut values, key) = (LastValues::default(), key("a"));
+        values.keep_for_pod("u1", &key, &value(1));
+        values.keep_for_pod("u2", &key, &value(1));
+        values.update(&key, value(2));
+        values.forget("u1");
+        assert_eq!(["u1", "u2", "u3"].map(|uid| values.get(uid, &key)), [None, Some(value(2)), None]);
+        values.forget("u2");
+        assert_eq!((values.values.len(), values.size_bytes), (0, 0));
+    }
+
+    #[test]
+    fn large_values_do_not_displace_a_small_one() {
+        let (mut values, large) = (LastValues::default(), value(1 << 20));
+        values.keep_for_pod("proxy", &key("masters"), &value(50));
+        (0..100).for_each(|number| values.keep_for_pod("tenant", &key(&number.to_string()), &large));
+        assert_eq!((values.get("proxy", &key("masters")), values.values.len()), (Some(value(50)), 64));
+    }
+}
