@@ -32,3 +32,4 @@ mod streams;
 mod termination;
 mod test_cluster;
 mod volumes;
+mod worker_faults;

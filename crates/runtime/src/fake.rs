@@ -50,6 +50,8 @@ pub enum Behavior {
         /// The error message.
         message: String,
     },
+    /// The start panics, as after a bug.
+    Panic,
 }
 
 /// An in-memory [`Runtime`].
@@ -223,8 +225,10 @@ impl Runtime for FakeRuntime {
 
     async fn start_container(&self, pod_uid: &str, spec: ContainerSpec) -> Result<(), RuntimeError> {
         let now = self.now();
-        let late = match self.lock().images.get(&spec.image) {
-            Some(Behavior::StartLate { after }) => Some(*after),
+        let behavior = self.lock().images.get(&spec.image).cloned();
+        let late = match behavior {
+            Some(Behavior::StartLate { after }) => Some(after),
+            Some(Behavior::Panic) => panic!("the start of {:?} panics", spec.id),
             _ => None,
         };
         let started = self.current_state().start_container(pod_uid, spec, now);

@@ -82,7 +82,7 @@ use super::ephemeral::{earlier_run, ephemeral_containers};
 use super::model::{is_sidecar, pod_restart_policy, regular_containers};
 
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
-const DEFAULT_GRACE_SECONDS: i64 = 30;
+pub(crate) const DEFAULT_GRACE_SECONDS: i64 = 30;
 
 /// Plans the next steps for a pod. `pod` is `None` when the API no longer has it.
 pub(crate) fn plan_pod(

@@ -18,6 +18,14 @@ pub(crate) enum DesiredPod {
 }
 
 impl DesiredPod {
+    /// The pod, while the API has it.
+    pub(crate) fn object(&self) -> Option<&Arc<Object>> {
+        match self {
+            Self::Bound(object) => Some(object),
+            Self::Deleted => None,
+        }
+    }
+
     /// Whether nobody has asked to delete the pod.
     pub(crate) fn is_wanted(&self) -> bool {
         matches!(self, Self::Bound(object) if !object.is_terminating())

@@ -1,10 +1,12 @@
 //! One pod's worker. In each round it observes the pod, asks the state machine for steps, executes them and
 //! reports the status. Then it waits for a change of the pod, an event of the runtime, a message or a timer.
-//! It makes no decisions itself, and does not wait for a master while there are steps to execute.
+//! It makes no decisions itself, and does not wait for a master while there are steps to execute. A panic
+//! ends only its round: see [`faults`].
 
 mod endpoint_drain;
 mod execute;
 pub(crate) mod factory;
+mod faults;
 mod hooks;
 mod image_pulls;
 mod observe;
@@ -13,9 +15,12 @@ mod without_master;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::ControlFlow;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use serde_json::Value;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
@@ -24,6 +29,7 @@ use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
 use xebec_runtime::{Runtime, Sandbox};
 
+use self::faults::{FaultCause, WorkerFault};
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::without_master::RecordedPod;
@@ -80,6 +86,7 @@ pub(crate) struct PodWorker {
     /// The pod as the API has it. A [`BoundPod`] has the allocated size instead of the desired one.
     stored: Option<Arc<Object>>,
     recorded: Option<RecordedPod>,
+    fault: Option<WorkerFault>,
     history: PodHistory,
     sizing: PodSizing,
     readiness: ReadinessByRun,
@@ -135,33 +142,18 @@ impl PodWorker {
     ) -> String {
         let mut runtime_events = self.runtime.events();
         loop {
-            let desired_pod = self.desired.borrow_and_update().clone();
-            let bound = match desired_pod {
-                DesiredPod::Bound(object) => {
-                    let Some(mut bound) = BoundPod::parse(&self.allocate(&object)) else { break };
-                    self.stored = Some(object);
-                    self.last_reported.overlay(&mut bound.pod);
-                    Some(bound)
+            let round =
+                AssertUnwindSafe(self.run_round(&mut inbox, &mut runtime_events, &stop)).catch_unwind();
+            match round.await.unwrap_or(Err(FaultCause::Panic)) {
+                Ok(ControlFlow::Continue(())) => {}
+                Ok(ControlFlow::Break(())) => break,
+                Err(cause) => {
+                    self.record_fault(cause);
+                    // The next round may fail at once too.
+                    if stop.run_until_cancelled(tokio::time::sleep(RETRY_INTERVAL)).await.is_none() {
+                        break;
+                    }
                 }
-                DesiredPod::Deleted => None,
-            };
-            let wait = match self.sync(bound.as_ref()).await {
-                SyncOutcome::Finished => break,
-                SyncOutcome::Wait(wait) if self.sizing.must_retry() => wait.min(RESIZE_RETRY_INTERVAL),
-                SyncOutcome::Wait(wait) => wait,
-            };
-            tokio::select! {
-                changed = self.desired.changed() => if changed.is_err() { break },
-                () = wait_for_runtime_event(&mut runtime_events, &self.uid) => {}
-                Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
-                Ok(()) = self.drain_orders.changed() => {}
-                Ok(()) = self.permits.changed(), if self.history.is_on_hold => {}
-                () = tokio::time::sleep(wait) => {}
-                Some(_) = self.hooks.join_next() => {}
-                Some((container, outcome)) = self.pulls.next_outcome() => {
-                    self.history.record_pull_outcome(&container, outcome, self.clock.now());
-                }
-                () = stop.cancelled() => break,
             }
         }
         self.stop_refresher().await;
@@ -170,6 +162,56 @@ impl PodWorker {
         self.probes.stop().await;
         self.reporter.finish().await;
         self.uid
+    }
+
+    /// Syncs the pod, and waits for a reason to do so again.
+    async fn run_round(
+        &mut self,
+        inbox: &mut mpsc::Receiver<WorkerMessage>,
+        runtime_events: &mut broadcast::Receiver<xebec_runtime::RuntimeEvent>,
+        stop: &CancellationToken,
+    ) -> Result<ControlFlow<()>, FaultCause> {
+        let object = self.desired.borrow_and_update().object().cloned();
+        let (bound, outcome) = match self.pause_after_fault() {
+            Some(pause) => (
+                object.as_ref().and_then(BoundPod::parse),
+                self.sync_without_spec(object.as_ref(), pause).await,
+            ),
+            None => {
+                let bound = object.map(|object| self.bind(object)).transpose()?;
+                let outcome = self.sync(bound.as_ref()).await;
+                self.fault = None;
+                (bound, outcome)
+            }
+        };
+        let wait = match outcome {
+            SyncOutcome::Finished => return Ok(ControlFlow::Break(())),
+            SyncOutcome::Wait(wait) if self.sizing.must_retry() => wait.min(RESIZE_RETRY_INTERVAL),
+            SyncOutcome::Wait(wait) => wait,
+        };
+        self.update_restart_record();
+        tokio::select! {
+            changed = self.desired.changed() => if changed.is_err() { return Ok(ControlFlow::Break(())) },
+            () = wait_for_runtime_event(runtime_events, &self.uid) => {}
+            Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
+            Ok(()) = self.drain_orders.changed() => {}
+            Ok(()) = self.permits.changed(), if self.history.is_on_hold => {}
+            () = tokio::time::sleep(wait) => {}
+            Some(_) = self.hooks.join_next() => {}
+            Some((container, outcome)) = self.pulls.next_outcome() => {
+                self.history.record_pull_outcome(&container, outcome, self.clock.now());
+            }
+            () = stop.cancelled() => return Ok(ControlFlow::Break(())),
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// The pod with its allocated size and the container statuses that were reported last.
+    fn bind(&mut self, object: Arc<Object>) -> Result<BoundPod, FaultCause> {
+        let mut bound = BoundPod::parse(&self.allocate(&object)).ok_or(FaultCause::UnreadablePod)?;
+        self.stored = Some(object);
+        self.last_reported.overlay(&mut bound.pod);
+        Ok(bound)
     }
 
     /// Executes steps until none are left, then reports the status.

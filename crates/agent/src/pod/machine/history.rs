@@ -153,7 +153,7 @@ impl PodHistory {
     }
 
     /// The grace period that the node sets when it ends the pod; `None` for the pod's own.
-    pub(super) fn forced_grace_seconds(&self) -> Option<i64> {
+    pub(crate) fn forced_grace_seconds(&self) -> Option<i64> {
         self.failure.as_ref()?.grace_seconds
     }
 

@@ -134,10 +134,7 @@ impl StaticPodRunner {
     }
 
     fn objects(&self) -> impl Iterator<Item = Arc<Object>> {
-        self.pods.values().filter_map(|pod| match &*pod.borrow() {
-            DesiredPod::Bound(object) => Some(object.clone()),
-            DesiredPod::Deleted => None,
-        })
+        self.pods.values().filter_map(|pod| pod.borrow().object().cloned())
     }
 
     fn terminating(&self, pod: &Object) -> Arc<Object> {

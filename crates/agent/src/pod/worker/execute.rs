@@ -91,13 +91,8 @@ impl PodWorker {
             }
             (PodStep::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
             (PodStep::Forget, _) => {
-                self.stop_refresher().await;
-                self.volumes.release(&self.uid).await.map_err(RuntimeError::Invalid)?;
-                self.volumes.remove_pod_files(&self.uid);
-                return match bound.filter(|_| !is_static_uid(&self.uid)) {
-                    Some(bound) => self.delete_from_api(bound).await,
-                    None => Ok(true),
-                };
+                self.forget(bound.map(|bound| &*bound.object)).await?;
+                return Ok(true);
             }
             (PodStep::RunSandbox | PodStep::Start { .. }, None) => {}
         }
@@ -151,7 +146,7 @@ impl PodWorker {
         !had_sigterm
     }
 
-    async fn signal(&self, id: &str, number: i32) -> Result<(), RuntimeError> {
+    pub(super) async fn signal(&self, id: &str, number: i32) -> Result<(), RuntimeError> {
         signal(&*self.runtime, &self.uid, id, number).await
     }
 
@@ -341,17 +336,27 @@ impl PodWorker {
         }
     }
 
+    /// Removes what is left of a pod without a sandbox: its files, and its object if the API still has one.
+    pub(super) async fn forget(&mut self, pod: Option<&Object>) -> Result<(), RuntimeError> {
+        self.stop_refresher().await;
+        self.volumes.release(&self.uid).await.map_err(RuntimeError::Invalid)?;
+        self.volumes.remove_pod_files(&self.uid);
+        match pod.filter(|_| !is_static_uid(&self.uid)) {
+            Some(pod) => self.delete_from_api(pod).await,
+            None => Ok(()),
+        }
+    }
+
     /// Deletes the pod from the API after its last status is written.
-    async fn delete_from_api(&mut self, bound: &BoundPod) -> Result<bool, RuntimeError> {
+    async fn delete_from_api(&mut self, pod: &Object) -> Result<(), RuntimeError> {
         let next = StatusReporter::start(self.client.clone(), self.clock.clone());
         std::mem::replace(&mut self.reporter, next).finish().await;
         let resource = resource_table::find("", "pods").expect("a built-in kind");
         let params =
             DeleteParams { grace_period_seconds: Some(0), uid: self.uid.clone(), ..DeleteParams::default() };
-        let (namespace, name) = (bound.object.namespace(), bound.object.name());
-        match self.client.delete(resource, namespace, name, &params).await {
-            Ok(_) => Ok(true),
-            Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(true),
+        match self.client.delete(resource, pod.namespace(), pod.name(), &params).await {
+            Ok(_) => Ok(()),
+            Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(()),
             Err(error) => {
                 Err(RuntimeError::io("deleting the pod from the API", std::io::Error::other(error)))
             }

@@ -82,6 +82,7 @@ impl WorkerFactory {
             desired: desired.clone(),
             stored: None,
             recorded: None,
+            fault: None,
             history: PodHistory::default(),
             sizing: PodSizing::default(),
             readiness: ReadinessByRun::new(),
