@@ -9,14 +9,13 @@ use tokio::sync::mpsc;
 use xebec_api::object::{Object, list};
 
 use crate::clock::Clock;
+use crate::message_text::shorten;
 
 /// The length of the queue. Further events are dropped.
 const QUEUE_LEN: usize = 256;
 
 /// The size limit of a message, as in Kubernetes.
 const MAX_MESSAGE_BYTES: usize = 1024;
-/// Marks a shortened message.
-const ELLIPSIS: &str = "...";
 
 /// An event about a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,21 +61,13 @@ impl EventRecorder {
             field_path: field_path(pod, container),
             warning,
             reason,
-            message: truncate_message(message),
+            message: shorten(message, MAX_MESSAGE_BYTES),
             at: self.clock.now(),
         };
         if self.queue.try_send(event).is_err() {
             tracing::debug!(pod = pod.name(), reason, "dropping event: the queue is full");
         }
     }
-}
-
-fn truncate_message(mut message: String) -> String {
-    if message.len() > MAX_MESSAGE_BYTES {
-        message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES - ELLIPSIS.len()));
-        message.push_str(ELLIPSIS);
-    }
-    message
 }
 
 fn field_path(pod: &Object, container: &str) -> String {
@@ -86,17 +77,4 @@ fn field_path(pod: &Object, container: &str) -> String {
     let has_container = |field: &&str| list(pod, &["spec", field]).any(|other| other["name"] == container);
     let field = ["initContainers", "ephemeralContainers"].into_iter().find(has_container);
     format!("spec.{}{{{container}}}", field.unwrap_or("containers"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_message_is_cut_at_a_character_boundary() {
-        let longest = "x".repeat(MAX_MESSAGE_BYTES);
-        assert_eq!(truncate_message(longest.clone()), longest);
-        let truncated = truncate_message("ä".repeat(40_000));
-        assert_eq!(truncated, format!("{}...", "ä".repeat(510)));
-    }
 }

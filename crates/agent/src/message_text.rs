@@ -1,5 +1,7 @@
 //! Bounds the messages that quote a user's input, before they reach an event, a status or the log.
 
+/// The limit for a message in a status, a queue or the log.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 2048;
 /// Stands for the part that is left out.
 const ELLIPSIS: &str = "...";
 
@@ -9,9 +11,9 @@ pub(crate) fn shorten(message: String, max_bytes: usize) -> String {
     if message.len() <= max_bytes {
         return message;
     }
-    let half = max_bytes.saturating_sub(ELLIPSIS.len()) / 2;
-    let start = &message[..message.floor_char_boundary(half)];
-    let end = &message[message.ceil_char_boundary(message.len() - half)..];
+    let room = max_bytes.saturating_sub(ELLIPSIS.len());
+    let start = &message[..message.floor_char_boundary(room.div_ceil(2))];
+    let end = &message[message.ceil_char_boundary(message.len() - room / 2)..];
     [start, ELLIPSIS, end].concat()
 }
 

@@ -11,12 +11,14 @@ use k8s_openapi::api::core::v1::Container;
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
 use super::container_run::parse_run_id;
-use super::model::BoundPod;
+use super::model::{BoundPod, regular_containers};
 use crate::data_dir::DataDir;
 use crate::logs;
 
 /// The size limit for the file.
-const MAX_FILE_BYTES: u64 = 4096;
+const MAX_FILE_BYTES: usize = 4096;
+/// The limit for the messages of a pod, so that its status fits into an object. Each container has an equal share.
+const MAX_POD_BYTES: usize = 64 << 10;
 /// The limits for the end of a log.
 const MAX_LOG_BYTES: usize = 2048;
 const MAX_LOG_LINES: usize = 80;
@@ -47,16 +49,17 @@ pub(super) fn prepare_message_file(
 pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &ContainerState) -> String {
     let Some((name, attempt)) = parse_run_id(&state.id) else { return String::new() };
     let Some(container) = bound.container(name) else { return String::new() };
+    let share_bytes = MAX_POD_BYTES / regular_containers(&bound.pod).count().max(1);
     let mut message = Vec::new();
     if let Ok(file) = fs::File::open(data_dir.termination_message(bound.object.uid(), name, attempt)) {
         // An unreadable file counts as empty.
-        let _ = file.take(MAX_FILE_BYTES).read_to_end(&mut message);
+        let _ = file.take(MAX_FILE_BYTES.min(share_bytes) as u64).read_to_end(&mut message);
     }
     let failed = matches!(state.phase, ContainerPhase::Exited { code, .. } if code != 0);
     let falls_back = container.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
     if message.is_empty() && failed && falls_back {
         let log = data_dir.run_log(bound.object.uid(), name, attempt);
-        return logs::read_tail(&log, LOG_WINDOW_BYTES, MAX_LOG_LINES, MAX_LOG_BYTES);
+        return logs::read_tail(&log, LOG_WINDOW_BYTES, MAX_LOG_LINES, MAX_LOG_BYTES.min(share_bytes));
     }
     String::from_utf8_lossy(&message).into_owned()
 }

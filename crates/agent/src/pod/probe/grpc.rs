@@ -9,6 +9,9 @@ use tonic_health::pb::health_client::HealthClient;
 
 use super::tls;
 
+/// The limit for the answer, which has one number.
+const MAX_RESPONSE_BYTES: usize = 16 << 10;
+
 pub(super) async fn probe_grpc(host: &str, port: u16, action: &GRPCAction) -> Result<(), String> {
     let server = host.to_owned();
     let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
@@ -25,7 +28,8 @@ pub(super) async fn probe_grpc(host: &str, port: u16, action: &GRPCAction) -> Re
     };
     let channel = channel.map_err(|error| format!("cannot connect to {host}:{port}: {error}"))?;
     let request = HealthCheckRequest { service: action.service.clone().unwrap_or_default() };
-    let response = HealthClient::new(channel).check(request).await;
+    let response =
+        HealthClient::new(channel).max_decoding_message_size(MAX_RESPONSE_BYTES).check(request).await;
     let response = response.map_err(|status| format!("health check: {}", status.message()))?.into_inner();
     match response.status() {
         ServingStatus::Serving => Ok(()),

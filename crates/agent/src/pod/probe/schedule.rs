@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
 use super::attempt::{ProbeTarget, seconds, try_once};
+use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::model::WorkerMessage;
 
 /// The first pause between attempts while a container starts. It is short, so that the container is ready
@@ -149,7 +150,7 @@ impl ContainerProber {
     }
 
     async fn report_probe_failure(&self, kind: &str, message: &str) {
-        let message = format!("{kind} probe failed: {message}");
+        let message = shorten(format!("{kind} probe failed: {message}"), MAX_MESSAGE_BYTES);
         self.send(WorkerMessage::ProbeFailed { run: self.target.run.clone(), message }).await;
     }
 

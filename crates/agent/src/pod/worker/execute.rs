@@ -13,6 +13,7 @@ use xebec_runtime::{Runtime, RuntimeError};
 use super::hooks::HookTarget;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
+use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
@@ -235,7 +236,14 @@ impl PodWorker {
         }
     }
 
-    fn record_failed_start(&mut self, bound: &BoundPod, container: &str, attempt: u32, error: StartError) {
+    fn record_failed_start(
+        &mut self,
+        bound: &BoundPod,
+        container: &str,
+        attempt: u32,
+        mut error: StartError,
+    ) {
+        error.message = shorten(error.message, MAX_MESSAGE_BYTES);
         let events = error.events();
         if !events.is_empty() {
             let pod = bound.object.name();
@@ -320,15 +328,14 @@ impl PodWorker {
     }
 
     pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &PodStep, error: &RuntimeError) {
-        tracing::warn!(uid = self.uid, ?step, %error, "pod step failed; retrying");
+        let cause = shorten(error.to_string(), MAX_MESSAGE_BYTES);
+        tracing::warn!(uid = self.uid, ?step, error = %cause, "pod step failed; retrying");
         let (reason, message) = match step {
             PodStep::RunSandbox => {
-                ("FailedCreatePodSandBox", format!("Failed to create pod sandbox: {error}"))
+                ("FailedCreatePodSandBox", format!("Failed to create pod sandbox: {cause}"))
             }
             // Its other error is a deletion that no master has accepted.
-            PodStep::Forget if matches!(error, RuntimeError::Invalid(_)) => {
-                ("FailedUnMount", error.to_string())
-            }
+            PodStep::Forget if matches!(error, RuntimeError::Invalid(_)) => ("FailedUnMount", cause),
             _ => return,
         };
         if let Some(bound) = bound {

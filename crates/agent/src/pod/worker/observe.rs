@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use xebec_runtime::{ContainerState, Sandbox};
 
 use super::PodWorker;
+use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{has_final_phase, is_final_status_stored, reported_running};
 use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_id};
@@ -214,7 +215,7 @@ impl PodWorker {
 
     /// Rejects the pod: it fails, and none of its containers run.
     pub(super) fn reject(&mut self, bound: &BoundPod, reason: &'static str, cause: String) {
-        let message = format!("Pod was rejected: {cause}");
+        let message = shorten(format!("Pod was rejected: {cause}"), MAX_MESSAGE_BYTES);
         self.events.warning(&bound.object, "", reason, cause);
         self.history.failure =
             Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
