@@ -353,6 +353,7 @@ pub(crate) fn node_service(
         runtime: runtime.clone(),
         data_dir: DataDir::new(&config.data_dir),
         clock: clock.clone(),
+        quota: Default::default(),
         stop: stop.clone(),
     }
 }

@@ -6,6 +6,7 @@
 mod exec_attach;
 mod log_stream;
 mod port_forward;
+pub(crate) mod stream_quota;
 
 use std::sync::Arc;
 
@@ -18,6 +19,7 @@ use xebec_rpc::node::v1::node_server::Node;
 use xebec_rpc::v1;
 use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
+use self::stream_quota::StreamQuota;
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::pod::container_run::{is_running, newest_run, parse_run_id};
@@ -32,6 +34,7 @@ pub(crate) struct NodeService {
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) data_dir: DataDir,
     pub(crate) clock: Clock,
+    pub(crate) quota: StreamQuota,
     pub(crate) stop: CancellationToken,
 }
 

@@ -19,10 +19,11 @@ impl NodeService {
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;
+        let permit = self.quota.acquire(pod.namespace)?;
         let options = ExecOptions { stdin: start.stdin, tty: start.tty, size: start.size.map(size) };
         let handle = self.runtime.exec(&pod_uid, &run, start.command, options).await;
         let inputs = requests.map(|request| request.map(|request| request.message.and_then(exec_input)));
-        Ok(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs))
+        Ok(permit.attach_to(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs)))
     }
 
     pub(super) async fn start_attach(
@@ -35,9 +36,10 @@ impl NodeService {
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;
+        let permit = self.quota.acquire(pod.namespace)?;
         let handle = self.runtime.attach(&pod_uid, &run, start.stdin).await;
         let inputs = requests.map(|request| request.map(|request| request.message.and_then(attach_input)));
-        Ok(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs))
+        Ok(permit.attach_to(pipe_streams(handle.map_err(|error| runtime_status(&error))?, inputs)))
     }
 }
 

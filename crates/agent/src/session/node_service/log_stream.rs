@@ -35,6 +35,7 @@ impl NodeService {
             timestamps: request.timestamps,
             limit_bytes: request.limit_bytes,
         };
+        let permit = self.quota.acquire(pod.namespace)?;
         let (sender, receiver) = mpsc::channel(STREAM_BUFFER);
         let stop = self.stop.clone();
         let has_ended = run_has_ended(self.runtime.clone(), sandbox.pod_uid, container, path.clone());
@@ -43,7 +44,7 @@ impl NodeService {
             stop.run_until_cancelled(logs::stream_log(path, options, sender, has_ended)).await
         });
         let parts = ReceiverStream::new(receiver).map(|data| Ok(v1::LogsResponse { data: data.into() }));
-        Ok(parts.boxed())
+        Ok(permit.attach_to(parts.boxed()))
     }
 
     fn since(&self, request: &v1::LogsRequest) -> Result<Option<Timestamp>, Status> {

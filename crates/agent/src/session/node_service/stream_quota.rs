@@ -1,0 +1,66 @@
+//! Bounds the open `logs`, `exec` and `attach` streams of each namespace on this node. A stream whose reader
+//! stalls holds its buffer and its files, so without a bound one user could take all of the agent's.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use futures::StreamExt;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tonic::Status;
+
+use super::{ResponseStream, bad_request};
+
+const MAX_STREAMS_PER_NAMESPACE: usize = 256;
+
+/// The free streams of each namespace that has any open. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct StreamQuota(Arc<Mutex<BTreeMap<String, Arc<Semaphore>>>>);
+
+/// The right to one stream.
+pub(super) struct StreamPermit(OwnedSemaphorePermit);
+
+impl StreamQuota {
+    /// The refusal is a bad request, which no master repeats.
+    pub(super) fn acquire(&self, namespace: &str) -> Result<StreamPermit, Status> {
+        let mut namespaces = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        namespaces.retain(|_, free| free.available_permits() < MAX_STREAMS_PER_NAMESPACE);
+        let free = namespaces
+            .entry(namespace.to_owned())
+            .or_insert_with(|| Semaphore::new(MAX_STREAMS_PER_NAMESPACE).into());
+        free.clone().try_acquire_owned().map(StreamPermit).map_err(|_| {
+            bad_request(format!(
+                "namespace {namespace:?} has {MAX_STREAMS_PER_NAMESPACE} open logs, exec and attach streams on this \
+                 node: close some"
+            ))
+        })
+    }
+}
+
+impl StreamPermit {
+    /// Holds the permit until the stream is dropped.
+    pub(super) fn attach_to<T: 'static>(self, stream: ResponseStream<T>) -> ResponseStream<T> {
+        let permit = self.0;
+        stream
+            .inspect(move |_| {
+                let _held = &permit;
+            })
+            .boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn open_streams_count_for_their_own_namespace() {
+        let quota = StreamQuota::default();
+        let open = |namespace| {
+            Some(quota.acquire(namespace).ok()?.attach_to::<()>(futures::stream::pending().boxed()))
+        };
+        let mut streams: Vec<_> = (0..1000).map_while(|_| open("shop")).collect();
+        assert_eq!((streams.len(), open("other").is_some()), (MAX_STREAMS_PER_NAMESPACE, true));
+        streams.pop();
+        assert!(open("shop").is_some());
+    }
+}
