@@ -17,6 +17,7 @@ mod hooks;
 mod images;
 mod isolation;
 mod kubelet_port;
+mod limits;
 mod master_outage;
 mod node;
 mod probes;

@@ -5,4 +5,5 @@ pub(crate) mod host_ports;
 pub(crate) mod isolation;
 pub(crate) mod node_pressure;
 pub(crate) mod runtime_class;
+pub(crate) mod spec_size;
 pub(crate) mod sysctls;

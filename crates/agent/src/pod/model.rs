@@ -4,8 +4,10 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
+use serde_json::json;
 use xebec_api::object::Object;
 
+use super::admission::spec_size;
 use super::ephemeral::find_ephemeral;
 
 /// The pod as the API wants it on this node.
@@ -40,9 +42,20 @@ pub(crate) struct BoundPod {
 }
 
 impl BoundPod {
-    /// Parses a pod from the API. Logs the error and returns `None` if the pod is malformed.
+    /// Parses a pod from the API. Logs the error and returns `None` if the pod is malformed. A pod that is
+    /// [too large](spec_size) gets an empty spec.
     pub(crate) fn parse(object: &Arc<Object>) -> Option<Self> {
-        match object.typed() {
+        let typed = match spec_size::find_rejection(object) {
+            None => object.typed(),
+            Some(_) => {
+                let (metadata, status) = (object.get(&["metadata"]), object.get(&["status"]));
+                Object::from_typed(
+                    &json!({"metadata": metadata, "spec": {"containers": []}, "status": status}),
+                )
+                .typed()
+            }
+        };
+        match typed {
             Ok(pod) => Some(Self { object: object.clone(), pod: Arc::new(pod) }),
             Err(error) => {
                 tracing::error!(%error, pod = object.name(), "failed to parse pod");

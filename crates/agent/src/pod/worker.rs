@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -33,8 +33,9 @@ use self::faults::{FaultCause, WorkerFault};
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::without_master::RecordedPod;
+use super::admission::spec_size;
 use super::api_status::has_final_phase;
-use super::machine::history::PodHistory;
+use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
 use super::references::config_sources::SourceCache;
@@ -289,6 +290,14 @@ impl PodWorker {
         let (Some(bound), Some(stored)) = (bound, self.stored.clone()) else { return };
         if sandbox.is_none_or(|sandbox| !sandbox.alive) && has_final_phase(&bound.pod) {
             // The final status is complete.
+            return;
+        }
+        if spec_size::find_rejection(&bound.object).is_some() {
+            // Its containers are not parsed, so it has no status but its rejection.
+            if let Some(PodFailure { reason, message, .. }) = &self.history.failure {
+                self.reporter
+                    .report(stored, json!({"phase": "Failed", "reason": reason, "message": message}));
+            }
             return;
         }
         let input = StatusInput {

@@ -15,7 +15,7 @@ use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
 use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::admission::isolation::{self, PodRejection};
-use crate::pod::admission::{host_ports, runtime_class};
+use crate::pod::admission::{host_ports, runtime_class, spec_size};
 use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
@@ -71,7 +71,10 @@ impl PodWorker {
         match (step, bound) {
             (PodStep::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
             (PodStep::Start { container, attempt }, Some(bound)) => {
-                self.start(bound, container, *attempt).await
+                // A deletion does not wait for the other starts of this plan.
+                if self.desired.borrow().is_wanted() {
+                    self.start(bound, container, *attempt).await;
+                }
             }
             (PodStep::Terminate { id }, _) => {
                 if self.record_stop_request(bound, id) {
@@ -105,9 +108,8 @@ impl PodWorker {
         if self.lacks_lists() {
             return Err(RuntimeError::Invalid(EnvError::ServicesNotListed.to_string()));
         }
-        let rejection = self
-            .sandbox_specs
-            .find_rejection(&bound.pod)
+        let rejection = spec_size::find_rejection(&bound.object)
+            .or_else(|| self.sandbox_specs.find_rejection(&bound.pod))
             .or_else(|| host_ports::find_conflict(&bound.object, &self.pods))
             .or_else(|| self.awaits_room.then(|| self.allocator.admit(&bound.object))?);
         if let Some(PodRejection { reason, message }) = rejection {

@@ -1,0 +1,92 @@
+//! Rejects a pod with so many parts that it would hurt the node. A part takes a few bytes in the spec, but costs
+//! kilobytes in a typed pod, a mount, requests to a master, or time that grows with the square of their number.
+//! So the check reads the object, before it is parsed. Pure.
+
+use serde_json::Value;
+use xebec_api::object::{Object, list};
+
+use super::isolation::PodRejection;
+
+const MAX_CONTAINERS: usize = 256;
+const MAX_VOLUMES: usize = 1024;
+/// All pods share the kernel's limit of 100,000 mounts on the host.
+const MAX_HOST_MOUNTS: usize = 256;
+/// Each of these is a request to a master, and each certificate a new key.
+const MAX_CREDENTIALS: usize = 256;
+const MAX_DNS_OPTIONS: usize = 256;
+/// The limit for all lists of the spec together.
+const MAX_LIST_ITEMS: usize = 32_768;
+
+/// Finds a list of the pod that is too long. A pod that an earlier agent has accepted stays.
+pub(crate) fn find_rejection(pod: &Object) -> Option<PodRejection> {
+    if list(pod, &["status", "containerStatuses"]).next().is_some() {
+        return None;
+    }
+    let items = |field: &str| list(pod, &["spec", field]);
+    let host_mounts = items("volumes").filter(|volume| is_mounted_on_host(volume)).count();
+    let projections =
+        items("volumes").filter_map(|volume| volume["projected"]["sources"].as_array()).flatten();
+    let credentials = projections.filter(|source| is_credential(source)).count();
+    let counts = [
+        ("containers", items("initContainers").chain(items("containers")).count(), MAX_CONTAINERS),
+        ("volumes", items("volumes").count(), MAX_VOLUMES),
+        ("claims, NFS and CSI volumes and emptyDirs in memory", host_mounts, MAX_HOST_MOUNTS),
+        ("projected tokens, certificates and trust bundles", credentials, MAX_CREDENTIALS),
+        ("dnsConfig.options", list(pod, &["spec", "dnsConfig", "options"]).count(), MAX_DNS_OPTIONS),
+        ("list items in its spec", pod.get(&["spec"]).map_or(0, count_list_items), MAX_LIST_ITEMS),
+    ];
+    let (parts, count, max) = counts.into_iter().find(|(_, count, max)| count > max)?;
+    let message = format!("the pod has {count} {parts}, and a node accepts {max}: use fewer");
+    Some(PodRejection { reason: "PodTooLarge", message })
+}
+
+fn is_mounted_on_host(volume: &Value) -> bool {
+    let has_medium = volume["emptyDir"]["medium"].as_str().is_some_and(|medium| !medium.is_empty());
+    has_medium
+        || ["persistentVolumeClaim", "ephemeral", "nfs", "csi"].iter().any(|kind| volume[kind].is_object())
+}
+
+fn is_credential(source: &Value) -> bool {
+    ["serviceAccountToken", "podCertificate", "clusterTrustBundle"]
+        .iter()
+        .any(|kind| source[kind].is_object())
+}
+
+fn count_list_items(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => items.len() + items.iter().map(count_list_items).sum::<usize>(),
+        Value::Object(fields) => fields.values().map(count_list_items).sum(),
+        _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::pod::model::BoundPod;
+    use crate::tests::allocations::AllocationMeter;
+
+    fn pod(variables: usize) -> Object {
+        let container = json!({"name": "web", "env": vec![json!({"name": "A"}); variables]});
+        Object::from_typed(&json!({"metadata": {"name": "a"}, "spec": {"containers": [container]}}))
+    }
+
+    #[test]
+    fn spec_beyond_the_limit_is_not_parsed() {
+        assert_eq!(find_rejection(&pod(MAX_LIST_ITEMS - 1)), None);
+        let (large, meter) = (Arc::new(pod(MAX_LIST_ITEMS)), AllocationMeter::start());
+        assert!(BoundPod::parse(&large).is_some() && find_rejection(&large).is_some());
+        assert!(meter.peak_bytes() < 64 << 10, "{}", meter.peak_bytes());
+    }
+
+    #[test]
+    fn pod_that_has_started_stays() {
+        let mut large = pod(MAX_LIST_ITEMS);
+        large.set(&["status", "containerStatuses"], json!([{"name": "web"}]));
+        assert_eq!(find_rejection(&large), None);
+    }
+}
