@@ -2,6 +2,7 @@
 
 pub(crate) mod data_dir_error;
 pub(crate) mod database;
+pub(crate) mod derived_files;
 pub(crate) mod fdatasync;
 pub(crate) mod generation;
 pub mod identity;

@@ -90,8 +90,12 @@ impl DataDirError {
 
     /// Checks whether the databases of a data folder can be read and written.
     pub(crate) fn find(folder: &Path) -> Option<Self> {
-        let databases = generation::DATABASES.map(|name| check_files_accessible(&folder.join(name)));
-        databases.into_iter().find_map(Result::err).or_else(|| full_disk_error(folder))
+        let databases = generation::DATABASES.map(|name| folder.join(name));
+        let inaccessible = databases.iter().find_map(|path| check_files_accessible(path).err());
+        // Each database may have a disk of its own.
+        let full =
+            || full_disk_error(folder).or_else(|| databases.iter().find_map(|path| full_disk_error(path)));
+        inaccessible.or_else(full)
     }
 }
 
@@ -166,8 +170,8 @@ fn mount_point(path: &Path) -> PathBuf {
 fn os_error_code(error: &io::Error) -> Option<i32> {
     let from_message = || {
         let text = error.to_string();
-        let (_, code) = text.split_once("Os { code: ")?;
-        code.split(',').next()?.parse().ok()
+        let (_, code) = text.split_once("Os { code: ").or_else(|| text.split_once("(os error "))?;
+        code.split([',', ')']).next()?.parse().ok()
     };
     error.raw_os_error().or_else(from_message)
 }

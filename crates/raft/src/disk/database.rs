@@ -6,12 +6,13 @@
 //! each chunk is encrypted and bound to its key.
 
 use std::borrow::Cow;
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use sled::IVec;
 
+use crate::disk::derived_files;
 use crate::disk::record_cipher::RecordCipher;
 
 /// The largest value, in bytes; encryption adds 40. 16 of them are smaller than a quarter of a segment.
@@ -26,6 +27,8 @@ const CACHE_BYTES: u64 = 8 << 20;
 /// How long to wait for a locked database, and the interval between two attempts.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
+/// sled reports a lock only in the message. The error's kind is `Other`.
+const LOCKED_MESSAGE: &str = "could not acquire lock";
 const MAGIC: u8 = b'X';
 const VERSION: u8 = 1;
 
@@ -102,14 +105,7 @@ pub(crate) fn catch_sled_panic<T>(
 pub(crate) fn open(path: &Path) -> Result<sled::Db, DatabaseError> {
     let deadline = Instant::now() + LOCK_TIMEOUT;
     loop {
-        let opened = sled::Config::default()
-            .path(path)
-            .segment_size(SEGMENT_BYTES)
-            .cache_capacity(CACHE_BYTES)
-            // This crate flushes explicitly before it acknowledges anything.
-            .flush_every_ms(None)
-            .open();
-        match opened {
+        match try_open(path) {
             Err(sled::Error::Io(error)) if is_locked(&error) && Instant::now() < deadline => {
                 std::thread::sleep(LOCK_RETRY_INTERVAL);
             }
@@ -121,9 +117,22 @@ pub(crate) fn open(path: &Path) -> Result<sled::Db, DatabaseError> {
     }
 }
 
-/// sled reports a lock only in the message. The error's kind is `Other`.
+fn try_open(path: &Path) -> sled::Result<sled::Db> {
+    derived_files::remove_broken(path).map_err(|error| match error {
+        TryLockError::WouldBlock => std::io::Error::other(LOCKED_MESSAGE),
+        TryLockError::Error(error) => error,
+    })?;
+    sled::Config::default()
+        .path(path)
+        .segment_size(SEGMENT_BYTES)
+        .cache_capacity(CACHE_BYTES)
+        // This crate flushes explicitly before it acknowledges anything.
+        .flush_every_ms(None)
+        .open()
+}
+
 pub(super) fn is_locked(error: &std::io::Error) -> bool {
-    error.to_string().starts_with("could not acquire lock")
+    error.to_string().starts_with(LOCKED_MESSAGE)
 }
 
 /// Syncs the database's files and folders. Data of an earlier process may exist only in the page

@@ -13,7 +13,8 @@ use serde_json::Value;
 use crate::disk::data_dir_error::describe_io_error;
 use crate::disk::private_file;
 
-const FILE: &str = "meta.json";
+/// The name of the file in the data folder.
+pub const FILE: &str = "meta.json";
 pub(crate) const PLAIN_FORMAT: u32 = 1;
 /// It adds no field to this file: release 0.1.0 would report that as damage.
 pub(crate) const ENCRYPTED_FORMAT: u32 = 2;
@@ -111,10 +112,14 @@ impl Identity {
         {
             return Err(IdentityError::Newer { path, found });
         }
-        if let Some(field) = fields.keys().find(|field| !FIELDS.contains(&field.as_str())) {
-            return Err(IdentityError::UnknownField { path, field: field.clone() });
+        let (known, unknown): (Vec<_>, Vec<_>) =
+            fields.into_iter().partition(|(field, _)| FIELDS.contains(&field.as_str()));
+        // A newer version adds fields. A damaged name also takes one away.
+        let identity = serde_json::from_value(Value::Object(known.into_iter().collect())).map_err(damaged)?;
+        match unknown.into_iter().next() {
+            Some((field, _)) => Err(IdentityError::UnknownField { path, field }),
+            None => Ok(Some(identity)),
         }
-        serde_json::from_value(Value::Object(fields)).map(Some).map_err(damaged)
     }
 
     /// Writes the identity atomically and durably.
@@ -187,9 +192,11 @@ mod tests {
     #[test]
     fn damaged_identity_error_says_how_to_rejoin() {
         let dir = tempfile::tempdir().expect("temporary folder");
-        fs::write(dir.path().join(FILE), "{").expect("written");
-        let error = Identity::load(dir.path(), "m1").expect_err("damaged").to_string();
-        let expected = "to rejoin: remove the old member (`xctl cluster remove-master m1`), move ";
-        assert!(error.contains(expected), "{error}");
+        for text in ["", "{", r#"{"raft_ie": 1, "cluster_id": "c", "format": 1}"#] {
+            fs::write(dir.path().join(FILE), text).expect("written");
+            let error = Identity::load(dir.path(), "m1").expect_err("damaged").to_string();
+            let expected = "to rejoin: remove the old member (`xctl cluster remove-master m1`), move ";
+            assert!(error.contains(expected), "{error}");
+        }
     }
 }

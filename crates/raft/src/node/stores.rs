@@ -6,8 +6,8 @@ use tokio::sync::oneshot;
 
 use crate::disk::data_dir_error::check_files_accessible;
 use crate::disk::database::catch_sled_panic;
-use crate::disk::generation;
 use crate::disk::record_cipher::RecordCipher;
+use crate::disk::{derived_files, generation};
 use crate::log::store::LogStore;
 use crate::node::start_error::StartError;
 use crate::state::store::{AppliedState, LoadedState, StateStore};
@@ -32,10 +32,15 @@ impl OpenStores {
         let [log_dir, state_dir] = generation::folders(dir, cipher);
         check_files_accessible(&log_dir)?;
         check_files_accessible(&state_dir)?;
+        let lost_log = || StartError::LostLog { dir: dir.to_owned(), name: name.to_owned() };
+        // Opening would create a database in the place of one that may come back.
+        if expect_log && !derived_files::has_records(&log_dir) {
+            return Err(lost_log());
+        }
         let (log, log_closed) =
             catch_sled_panic(&log_dir, || LogStore::open(&log_dir, cipher.clone())).map_err(damaged)?;
         if expect_log && log.is_empty() {
-            return Err(StartError::LostLog { dir: dir.to_owned(), name: name.to_owned() });
+            return Err(lost_log());
         }
         let state = catch_sled_panic(&state_dir, || {
             StateStore::open(&state_dir, cipher.clone(), log.durable_position())

@@ -100,6 +100,106 @@ async fn full_disk_is_reported_and_keeps_its_data() {
     assert!(full > 0, "at least one start fails for lack of space");
 }
 
+/// Restarts the master, and overwrites one object until sled has reused some of its segments.
+async fn run_again(dir: &Path, writes: usize) {
+    let member = TestMember::start(dir, 1, bind().await, true).await.expect("starts");
+    wait_for_leader(std::slice::from_ref(&member)).await;
+    for _ in 0..writes {
+        let overwrite = Transaction { preconditions: Vec::new(), ..create("busy", 100_000) };
+        member.node.propose(&overwrite).await.expect("accepted");
+    }
+    member.stop().await;
+}
+
+fn files_named(database: &Path, prefix: &str) -> Vec<PathBuf> {
+    let entries = fs::read_dir(database).expect("a database").map(|entry| entry.expect("readable"));
+    let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
+    named.map(|entry| entry.path()).collect()
+}
+
+/// After one restart, the first thing that needs room at the next is sled's snapshot.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn restarts_on_a_full_disk_leave_no_damage() {
+    if !root_or_skip("mounting a tmpfs") {
+        return;
+    }
+    let disk = SmallDisk::mount(48);
+    let dir = disk.0.path();
+    populate(dir).await;
+    run_again(dir, 1).await;
+    let ballast = disk.fill(0);
+    for _ in 0..3 {
+        let message = start_error(dir).await.expect("refused");
+        assert!(message.contains("the disk mounted at DIR is full: "), "{message}");
+    }
+    let snapshots = files_named(&dir.join("m1/log"), "snap.");
+    assert!(snapshots.iter().any(|path| path.extension() == Some("generating".as_ref())), "{snapshots:?}");
+    fs::remove_file(ballast).expect("exists");
+    assert_intact(dir).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn disk_that_fills_during_writes_keeps_those_that_were_acknowledged() {
+    if !root_or_skip("mounting a tmpfs") {
+        return;
+    }
+    let disk = SmallDisk::mount(48);
+    let dir = disk.0.path();
+    let member = start_single(dir, 1).await;
+    let ballast = disk.fill(3_000);
+    let mut written = 0;
+    while member.node.propose(&create(&written.to_string(), 100_000)).await.is_ok() {
+        written += 1;
+    }
+    let why = member.node.stopped().await;
+    assert!(written > 0 && why.ends_with("free up space and restart"), "{written}: {why}");
+    member.stop().await;
+    let message = start_error(dir).await.unwrap_or_default();
+    assert!(!message.contains("damaged"), "{message}");
+    fs::remove_file(ballast).expect("exists");
+    let again = TestMember::start(dir, 1, bind().await, true).await.expect("starts");
+    again.node.barrier().await.expect("a leader");
+    assert!((0..written).all(|number| again.node.state().get(&key(&number.to_string())).is_some()));
+    again.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn files_that_sled_derives_may_be_missing_or_broken() {
+    let root = tempfile::tempdir().expect("temporary folder");
+    let dir = root.path();
+    populate(dir).await;
+    run_again(dir, 60).await;
+    let damages: [fn(&Path) -> std::io::Result<()>; 4] = [
+        |path| fs::remove_file(path),
+        |path| fs::write(path, ""),
+        |path| fs::write(path, [0xff; 40]),
+        |path| fs::write(path.with_file_name("snap.7FFFFFFFFFFFFFFF.generating"), "begun"),
+    ];
+    for damage in damages {
+        run_again(dir, 10).await;
+        for (database, prefix) in ["log", "state"].into_iter().flat_map(|it| [(it, "conf"), (it, "snap.")]) {
+            damage(&files_named(&dir.join("m1").join(database), prefix)[0]).expect("damaged");
+        }
+        assert_intact(dir).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn missing_file_of_records_is_rebuilt_or_awaited() {
+    let root = tempfile::tempdir().expect("temporary folder");
+    let dir = root.path();
+    populate(dir).await;
+    run_again(dir, 1).await;
+    let (log, aside) = (dir.join("m1/log/db"), dir.join("aside"));
+    fs::rename(&log, &aside).expect("moved");
+    assert!(start_error(dir).await.expect("refused").contains("has an identity but no log"));
+    assert!(!log.exists());
+    fs::rename(&aside, &log).expect("moved back");
+    // The log has every entry.
+    fs::remove_file(dir.join("m1/state/db")).expect("exists");
+    assert_intact(dir).await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn inaccessible_folder_is_not_reported_as_damaged() {
     if !root_or_skip("mounting a tmpfs") {
