@@ -2,22 +2,25 @@
 //! continues with the identity in its data folder.
 
 mod existing_cluster;
+pub(crate) mod file_check;
+mod first_start;
 mod restore;
 
-use std::path::Path;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::text_file;
 use xebec_raft::identity::Identity;
 use xebec_raft::{
-    DATA_KEY_FILE, EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher,
+    EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher,
 };
 use xebec_rpc::pinned::OTHER_CLUSTER;
 use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
+use self::file_check::SharedFile;
+use self::first_start::FirstStart;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
@@ -71,12 +74,14 @@ pub(crate) async fn prepare_membership(
             return Err(removed_error(config));
         }
         let cipher = files.read("sealing.key").and_then(|key| SealingKey::new(&key));
-        let cipher = cipher.map_err(|error| damaged_file_error(config, "sealing.key", error))?;
+        let cipher = cipher.map_err(|error| SharedFile::SealingKey.damaged(config, error))?;
+        // The last start may have ended right after it had stored the identity.
+        FirstStart::finish(dir)?;
         return Ok(BootstrappedMaster { identity, cipher, files, origin: MembershipOrigin::Member });
     }
-    let was_interrupted = set_aside_leftovers(dir)?;
+    let was_founding = FirstStart::find_interrupted(config)? == Some(FirstStart::Founding);
     if config.bootstrap {
-        return match existing_cluster::find_existing_cluster(config, was_interrupted).await {
+        return match existing_cluster::find_existing_cluster(config, was_founding).await {
             None => create_cluster(config, files, now),
             Some(_) if existing_cluster::can_join_existing(config) => join_cluster(config, files).await,
             Some(evidence) => Err(existing_cluster::second_cluster_error(config, &evidence)),
@@ -115,40 +120,14 @@ pub(crate) fn record_removal(config: &MasterConfig) -> MasterError {
     removed_error(config)
 }
 
-/// The error for a damaged file of this master, with recovery instructions.
-pub(crate) fn damaged_file_error(config: &MasterConfig, file: &str, error: MasterError) -> MasterError {
-    let why = match error {
-        MasterError::Io { source, .. } if source.kind() == std::io::ErrorKind::NotFound => source.to_string(),
-        // The file may be intact, for example if this user may not read it.
-        MasterError::Io { .. } => return error,
-        other => other.to_string(),
-    };
-    let (name, data_dir) = (config.name.clone(), config.data_dir.clone());
-    MasterError::Damaged { path: data_dir.join("pki").join(file), why, name, data_dir }
+/// Ends a first start. From now on the data folder is that of a member.
+pub(crate) fn store_identity(config: &MasterConfig, identity: &Identity) -> Result<(), MasterError> {
+    identity.store(&config.data_dir)?;
+    FirstStart::finish(&config.data_dir)
 }
 
 pub(crate) fn removed_error(config: &MasterConfig) -> MasterError {
     MasterError::Removed { name: config.name.clone(), data_dir: config.data_dir.clone() }
-}
-
-/// Moves databases without an identity aside: they belong to an interrupted first start. Returns
-/// whether there were any.
-fn set_aside_leftovers(dir: &Path) -> Result<bool, MasterError> {
-    let mut found_any = false;
-    for name in ["log", "state", DATA_KEY_FILE] {
-        let path = dir.join(name);
-        if path.exists() {
-            let aside = dir.join(format!("{name}.aside-{}", std::process::id()));
-            tracing::warn!(
-                path = %path.display(),
-                aside = %aside.display(),
-                "moving aside a database without an identity"
-            );
-            std::fs::rename(&path, &aside).map_err(|source| MasterError::Io { path, source })?;
-            found_any = true;
-        }
-    }
-    Ok(found_any)
 }
 
 fn create_cluster(
@@ -160,6 +139,7 @@ fn create_cluster(
     let cluster_id = uuid::Uuid::new_v4().to_string();
     let authority = CertificateAuthority::create(&cluster_id, now)?;
     let sealing_key = SealingKey::generate()?;
+    FirstStart::Founding.begin(&config.data_dir)?;
     write_founder_files(config, &files, &authority, &sealing_key, now)?;
     let keys = Box::new(ClusterKeys::create(authority)?);
     let identity = Identity::new(random_id(), &cluster_id);
@@ -219,6 +199,7 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
     if xebec_rpc::pinned::hash(&crate::pki::certificate_der(&response.ca_certificate)?) != token.ca_hash {
         return Err(MasterError::Join("the CA in the response does not match the token".into()));
     }
+    FirstStart::Joining.begin(&config.data_dir)?;
     files.write("sealing.key", &response.sealing_key)?;
     files.write("ca.crt", &response.ca_certificate)?;
     files.write("serving.key", serving_key)?;

@@ -3,6 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
+use xebec_raft::identity;
+
 /// Why a master does not start, or stops. The message says what to do.
 #[derive(Debug, thiserror::Error)]
 pub enum MasterError {
@@ -28,7 +30,7 @@ pub enum MasterError {
     },
     /// The identity in the data folder cannot be used.
     #[error(transparent)]
-    Identity(#[from] xebec_raft::identity::IdentityError),
+    Identity(#[from] identity::IdentityError),
     /// The replicated store did not start.
     #[error(transparent)]
     Store(#[from] xebec_raft::StartError),
@@ -44,15 +46,34 @@ pub enum MasterError {
     /// A certificate or a key.
     #[error("certificates: {0}")]
     Certificate(String),
-    /// A key or certificate of this master is damaged.
+    /// The data folder has data, and lacks the identity that belongs to it.
     #[error(
-        "{path}: {why}: the data folder is damaged; {}", xebec_raft::identity::rejoin_instructions(&.data_dir.join("pki"), .name)
+        "{} is missing, but the folder has data of a cluster ({found}), so nothing was changed: put this \
+         master's file back and restart; if it is lost, {}",
+        .data_dir.join(identity::FILE).display(),
+        identity::rejoin_instructions(&.data_dir.join(identity::FILE), .name)
+    )]
+    LostIdentity {
+        /// The first of the files and folders that have data.
+        found: &'static str,
+        /// The master's name.
+        name: String,
+        /// Its data folder.
+        data_dir: PathBuf,
+    },
+    /// A small file of this master is missing or damaged. Its databases may be intact.
+    #[error(
+        "{}: {why}: the file is damaged: {cure}, and restart; if there is no copy, {}",
+        .data_dir.join(.file).display(),
+        identity::rejoin_instructions(&.data_dir.join("pki"), .name)
     )]
     Damaged {
-        /// The file.
-        path: PathBuf,
+        /// The file, relative to the data folder.
+        file: &'static str,
         /// What is wrong with it.
         why: String,
+        /// Where to get an intact one.
+        cure: &'static str,
         /// The master's name.
         name: String,
         /// Its data folder.
@@ -67,7 +88,7 @@ pub enum MasterError {
     /// This master was removed from the cluster.
     #[error(
         "master {name} was removed from the cluster; to join again: {}",
-        xebec_raft::identity::fresh_join_instructions(.data_dir)
+        identity::fresh_join_instructions(.data_dir)
     )]
     Removed {
         /// Its name.

@@ -32,6 +32,7 @@ use crate::agents::dialer::TunnelDialer;
 use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
+use crate::bootstrap::file_check::SharedFile;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
 use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
@@ -151,7 +152,7 @@ async fn start(
         encryption_setup::prepare_folder(&config, membership, &encryption, &peers, &stop).await?;
     let sealing_key = membership.files.read("sealing.key")?;
     let mut tasks = JoinSet::new();
-    let RunningReplica { node, keys, ca, ca_der, peer_port, context_sender } =
+    let RunningReplica { node, keys, ca_der, peer_port, context_sender } =
         start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks).await?;
     if encryption.is_encrypted() {
         // A new folder is encrypted from its first byte. It gets no vote and no clients without the level.
@@ -182,12 +183,12 @@ async fn start(
         create_default_objects(&shared).await?;
         // Store the identity before clients are served. Without an identity the next start creates
         // the cluster again, which would lose acknowledged writes.
-        membership.identity.store(&shared.config.data_dir)?;
+        bootstrap::store_identity(&shared.config, &membership.identity)?;
     } else {
         tasks.spawn(until_stopped(&stop, access_setup::reconcile_defaults(shared.api.clone())));
     }
     write_missing_kubeconfig(&shared);
-    let certificate = load_port_certificate(&shared.config, &membership, "serving", &ca)?;
+    let certificate = Arc::new(ServingCertificate::default());
     let client_port = ("serving", certificate.clone());
     renew_port_certificate(&shared.config, &shared.keys, &membership.files, &client_port)?;
     let ports = [client_port, peer_port];
@@ -229,7 +230,8 @@ async fn obtain_cluster_keys(
     let mut revisions = node.revisions();
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
     let keys = loop {
-        if let Some(keys) = ClusterKeys::load(&node.state(), &membership.cipher)? {
+        let stored = ClusterKeys::load(&node.state(), &membership.cipher);
+        if let Some(keys) = stored.map_err(|error| SharedFile::SealingKey.damaged(config, error))? {
             break keys;
         }
         let changed = tokio::time::timeout_at(deadline, revisions.changed()).await;
@@ -254,7 +256,7 @@ async fn complete_membership(
     let is_joiner = matches!(membership.origin, MembershipOrigin::Joiner);
     if is_joiner {
         // Store the identity before the vote: a master that may have voted must remember that.
-        membership.identity.store(&config.data_dir)?;
+        bootstrap::store_identity(config, &membership.identity)?;
     }
     // An earlier start may have ended between joining and the vote.
     if is_joiner || node.members().iter().any(|member| member.raft_id == id && !member.voter) {
@@ -306,23 +308,6 @@ fn create_api_server(
 
 fn parse_setting<T>(parsed: Result<T, impl std::fmt::Display>) -> Result<T, MasterError> {
     parsed.map_err(|error| MasterError::Refused(error.to_string()))
-}
-
-/// Loads the certificate and key of a port. An error cannot always tell which of the two files is
-/// damaged.
-fn load_port_certificate(
-    config: &MasterConfig,
-    membership: &BootstrappedMaster,
-    name: &str,
-    ca: &str,
-) -> Result<Arc<ServingCertificate>, MasterError> {
-    let (key, certificate) = (format!("{name}.key"), format!("{name}.crt"));
-    let pair = || {
-        let (key, certificate) =
-            (membership.files.read_text(&key)?, membership.files.read_text(&certificate)?);
-        ServingCertificate::new(&key, &certificate, ca)
-    };
-    pair().map_err(|error| bootstrap::damaged_file_error(config, &format!("{certificate} or {key}"), error))
 }
 
 /// Creates the objects that every cluster has, and the admin's kubeconfig.

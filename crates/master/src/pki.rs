@@ -11,7 +11,7 @@ mod serving;
 
 pub(crate) use authority::certificate_der;
 pub(crate) use authority::{CertificateAuthority, CertificatePurpose, generate_key_and_csr, requested_key};
-pub(crate) use cluster_keys::{ClusterKeys, set_cluster_id};
+pub(crate) use cluster_keys::{ClusterKeys, set_cluster_id, stored_cluster_id};
 pub(crate) use files::{PkiFiles, create_private_folder, write_private};
 pub(crate) use front_proxy::issue_front_proxy;
 pub(crate) use reserved_addresses::ReservedAddresses;

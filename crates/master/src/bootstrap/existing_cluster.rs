@@ -15,10 +15,10 @@ use crate::error::MasterError;
 /// the other hosts drop its packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Looks for traces of an existing cluster, and describes the first one. `was_interrupted` means that an
-/// earlier start was interrupted: it may have written the kubeconfig itself, so the kubeconfig is ignored.
-pub(crate) async fn find_existing_cluster(config: &MasterConfig, was_interrupted: bool) -> Option<String> {
-    let kubeconfig = config.admin_kubeconfig.as_ref().filter(|path| !was_interrupted && path.exists());
+/// Looks for traces of an existing cluster, and describes the first one. `was_founding` means that an
+/// earlier start began to found one: it may have written the kubeconfig itself, so the kubeconfig is ignored.
+pub(crate) async fn find_existing_cluster(config: &MasterConfig, was_founding: bool) -> Option<String> {
+    let kubeconfig = config.admin_kubeconfig.as_ref().filter(|path| !was_founding && path.exists());
     if let Some(path) = kubeconfig {
         return Some(format!("its admin_kubeconfig exists at {}", path.display()));
     }
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn kubeconfig_indicates_a_cluster_unless_its_creation_was_interrupted() {
+    async fn kubeconfig_indicates_a_cluster_unless_its_creation_was_founding() {
         let dir = tempfile::tempdir().expect("temporary folder");
         let path = dir.path().join("admin.kubeconfig");
         std::fs::write(&path, "{}").expect("written");

@@ -9,18 +9,18 @@ use tokio_util::sync::CancellationToken;
 use xebec_raft::{RaftNode, RecordCipher};
 
 use super::certificate_renewal::renew_port_certificate;
-use super::{MasterContext, load_port_certificate, obtain_cluster_keys, until_stopped};
+use super::{MasterContext, obtain_cluster_keys, until_stopped};
+use crate::bootstrap::file_check::{SharedFile, check_against_store};
 use crate::bootstrap::{self, BootstrappedMaster};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::pki::{ClusterKeys, ServingCertificate};
+use crate::pki::{ClusterKeys, PkiFiles, ServingCertificate};
 use crate::ports::{listen, serve};
 
 /// A master that replicates and has the cluster's keys, but serves no clients yet.
 pub(super) struct RunningReplica {
     pub(super) node: Arc<RaftNode>,
     pub(super) keys: ClusterKeys,
-    pub(super) ca: String,
     pub(super) ca_der: Vec<u8>,
     pub(super) peer_port: (&'static str, Arc<ServingCertificate>),
     /// Opens the peer services that need the API server.
@@ -35,11 +35,11 @@ pub(super) async fn start_replica(
     stop: &CancellationToken,
     tasks: &mut JoinSet<()>,
 ) -> Result<RunningReplica, MasterError> {
-    let damaged = |error| bootstrap::damaged_file_error(config, "ca.crt", error);
+    let damaged = |error| SharedFile::CaCertificate.damaged(config, error);
     let ca = membership.files.read_text("ca.crt").map_err(damaged)?;
     let ca_der = crate::pki::certificate_der(&ca).map_err(damaged)?;
-    let certificate = load_port_certificate(config, membership, "peer", &ca)?;
-    let peer_tls = listen::peer_connector(certificate.clone(), &ca_der)?;
+    let certificate = last_peer_certificate(&membership.files, &ca);
+    let peer_tls = listen::peer_connector(certificate.clone(), &ca_der).map_err(damaged)?;
     let node = Arc::new(bootstrap::start_node(config, membership, cipher, peer_tls).await?);
 
     // Serve Raft at once: a joining master receives the cluster's keys through it.
@@ -52,8 +52,18 @@ pub(super) async fn start_replica(
     tasks.spawn(serve::serve_peers(peer_incoming, raft, peer, context_receiver, stop.clone()));
 
     let keys = obtain_cluster_keys(config, membership, &node).await?;
+    check_against_store(config, membership, &ca_der, &node, &keys)?;
     // The other masters accept this one at a new address only with a certificate for that address.
     renew_port_certificate(config, &keys, &membership.files, &peer_port)?;
     tasks.spawn(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())));
-    Ok(RunningReplica { node, keys, ca, ca_der, peer_port, context_sender })
+    Ok(RunningReplica { node, keys, ca_der, peer_port, context_sender })
+}
+
+/// The certificate to use until the store has the CA's key. Only a joining master cannot do without it.
+fn last_peer_certificate(files: &PkiFiles, ca: &str) -> Arc<ServingCertificate> {
+    let load = || ServingCertificate::new(&files.read_text("peer.key")?, &files.read_text("peer.crt")?, ca);
+    load().unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot use peer.crt and peer.key; issuing new ones");
+        Arc::default()
+    })
 }

@@ -1,5 +1,6 @@
 //! The certificates that a running master issues: for a node, for its own ports, and for the admin.
 
+mod data_folder;
 mod encryption;
 mod node_joins;
 mod signed_requests;
@@ -192,25 +193,6 @@ async fn sole_master_updates_its_address() {
     assert!(members[0].voter);
     assert_eq!(shared.master_addresses(), ["127.0.0.2:0"]);
     TestMaster { shared, tasks, dir }.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn damaged_master_file_error_says_how_to_recover() {
-    let TestMaster { shared, tasks, dir } = TestMaster::start().await;
-    shared.stop.cancel();
-    stop_tasks(shared, tasks).await;
-    let pki = dir.path().join("data/pki");
-    for file in ["sealing.key", "ca.crt", "peer.key", "peer.crt"] {
-        let intact = std::fs::read(pki.join(file)).expect("exists");
-        std::fs::write(pki.join(file), "x").expect("written");
-        let started = Box::pin(start(config(&dir), CancellationToken::new())).await;
-        let refused = started.err().expect(file).to_string();
-        assert!(refused.starts_with(&format!("{}/", pki.display())) && refused.contains(file), "{refused}");
-        let advice =
-            "the data folder is damaged; to rejoin: remove the old member (`xctl cluster remove-master m1`)";
-        assert!(refused.contains(advice), "{refused}");
-        std::fs::write(pki.join(file), intact).expect("written");
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

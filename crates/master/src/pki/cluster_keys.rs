@@ -94,6 +94,12 @@ impl ClusterKeys {
     }
 }
 
+/// The cluster's id in a state.
+pub(crate) fn stored_cluster_id(state: &State) -> Option<String> {
+    let record: serde_json::Value = serde_json::from_slice(&state.get(&cluster_record_key())?.value).ok()?;
+    record["id"].as_str().map(str::to_owned)
+}
+
 /// Replaces the cluster's id in a state that is not replicated yet.
 pub(crate) fn set_cluster_id(state: &mut State, cluster_id: &str) {
     let stored = state.get(&cluster_record_key()).and_then(|entry| serde_json::from_slice(&entry.value).ok());

@@ -12,9 +12,9 @@ use rustls::sign::CertifiedKey;
 
 use crate::error::MasterError;
 
-/// A replaceable certificate with its key.
-#[derive(Debug)]
-pub(crate) struct ServingCertificate(std::sync::RwLock<Arc<CertifiedKey>>);
+/// A replaceable certificate with its key. The default has none yet, and fails every handshake.
+#[derive(Debug, Default)]
+pub(crate) struct ServingCertificate(std::sync::RwLock<Option<Arc<CertifiedKey>>>);
 
 impl ServingCertificate {
     /// Loads PEM texts. The CA is part of the chain, for clients that know only its hash.
@@ -22,7 +22,7 @@ impl ServingCertificate {
     /// # Errors
     /// [`MasterError::Certificate`].
     pub(crate) fn new(key: &str, certificate: &str, ca: &str) -> Result<Arc<Self>, MasterError> {
-        Ok(Arc::new(Self(std::sync::RwLock::new(load(key, certificate, ca)?))))
+        Ok(Arc::new(Self(std::sync::RwLock::new(Some(load(key, certificate, ca)?)))))
     }
 
     /// Replaces the certificate for new connections.
@@ -31,20 +31,20 @@ impl ServingCertificate {
     /// [`MasterError::Certificate`].
     pub(crate) fn replace(&self, key: &str, certificate: &str, ca: &str) -> Result<(), MasterError> {
         let fresh = load(key, certificate, ca)?;
-        *self.0.write().expect("lock is not poisoned") = fresh;
+        *self.0.write().expect("lock is not poisoned") = Some(fresh);
         Ok(())
     }
 }
 
 impl ResolvesServerCert for ServingCertificate {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.read().expect("lock is not poisoned").clone())
+        self.0.read().expect("lock is not poisoned").clone()
     }
 }
 
 impl ResolvesClientCert for ServingCertificate {
     fn resolve(&self, _issuers: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        Some(self.0.read().expect("lock is not poisoned").clone())
+        self.0.read().expect("lock is not poisoned").clone()
     }
 
     fn has_certs(&self) -> bool {

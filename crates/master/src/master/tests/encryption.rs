@@ -16,19 +16,23 @@ kind: EncryptionConfiguration
 resources: [{resources: [secrets], providers: [aesgcm: {keys: [{name: a, secret: AAAAAAAAAAAAAAAAAAAAAA==}]}]}]";
 
 /// A master with its own runtime. Dropping it ends all its tasks, as an exit does.
-struct IsolatedMaster {
-    shared: Arc<MasterContext>,
-    runtime: Runtime,
+pub(super) struct IsolatedMaster {
+    pub(super) shared: Arc<MasterContext>,
+    pub(super) runtime: Runtime,
 }
 
 impl IsolatedMaster {
-    fn start(config: &MasterConfig) -> Self {
+    pub(super) fn start(config: &MasterConfig) -> Self {
+        Self::try_start(config).expect("master starts")
+    }
+
+    pub(super) fn try_start(config: &MasterConfig) -> Result<Self, MasterError> {
         xebec_rpc::tls::install_provider();
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
         let started = runtime.block_on(Box::pin(start(config.clone(), CancellationToken::new())));
-        let (shared, mut tasks) = started.expect("master starts");
+        let (shared, mut tasks) = started?;
         tasks.detach_all();
-        Self { shared, runtime }
+        Ok(Self { shared, runtime })
     }
 
     /// The cluster's feature level, and whether this master has a plain log.
@@ -39,7 +43,7 @@ impl IsolatedMaster {
         )
     }
 
-    fn create_token(&self) -> String {
+    pub(super) fn create_token(&self) -> String {
         let purpose =
             CertificatePurpose::Client { name: "admin".into(), groups: vec!["system:masters".into()] };
         let (_, pem) = self.shared.keys.authority.issue(&purpose, self.shared.now()).expect("issued");
@@ -51,7 +55,7 @@ impl IsolatedMaster {
     }
 }
 
-fn numbered_config(dir: &TempDir, number: u8) -> MasterConfig {
+pub(super) fn numbered_config(dir: &TempDir, number: u8) -> MasterConfig {
     MasterConfig {
         name: format!("m{number}"),
         data_dir: dir.path().join(format!("m{number}")),
@@ -61,7 +65,7 @@ fn numbered_config(dir: &TempDir, number: u8) -> MasterConfig {
     }
 }
 
-fn with_keys(config: MasterConfig) -> MasterConfig {
+pub(super) fn with_keys(config: MasterConfig) -> MasterConfig {
     let path = config.data_dir.with_extension("yaml");
     fs::write(&path, KEYS).expect("written");
     MasterConfig { encryption_provider_config: Some(path), ..config }
