@@ -96,7 +96,7 @@ fn fill_in_token_data(view: &dyn ClusterView, secret: &Object, account: &Object,
     }
     if secret::DATA.get(secret, "token").is_empty() {
         // Written even without other changes: the API server adds the token on this write.
-        plan.actions.push(Action::Update(new));
+        plan.push(Action::Update(new));
     } else {
         plan.update(secret, new);
     }

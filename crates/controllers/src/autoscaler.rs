@@ -133,7 +133,7 @@ fn rescale(
     history.record_change(target.replicas(), *replicas, report.now);
     report.rescale_begins(*replicas);
     report.write(plan);
-    plan.actions.push(target.scale_to(*replicas));
+    plan.push(target.scale_to(*replicas));
     let message = format!("New size: {replicas}; reason: {reason}");
     plan.record(status_report::COMPONENT, autoscaler, "SuccessfulRescale", message);
     plan.requeue(CONFIRMATION_DELAY);

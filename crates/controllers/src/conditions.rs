@@ -5,6 +5,7 @@ use xebec_api::object::Object;
 pub(crate) use xebec_api::pod::condition as find;
 
 use crate::fields::condition;
+use crate::message::shorten;
 
 /// The status of a condition: `True`, `False` or `Unknown`.
 pub(crate) fn status<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
@@ -53,7 +54,7 @@ pub(crate) fn replace(object: &mut Object, condition: &Condition<'_>, now: Times
     condition::TYPE.set(&mut entry, condition.kind);
     condition::STATUS.set(&mut entry, condition.status);
     condition::REASON.set(&mut entry, condition.reason);
-    condition::MESSAGE.set(&mut entry, &condition.message);
+    condition::MESSAGE.set(&mut entry, shorten(&condition.message));
     if !unchanged || condition::LAST_TRANSITION_TIME.get(&entry).is_none() {
         condition::LAST_TRANSITION_TIME.set(&mut entry, now);
     }

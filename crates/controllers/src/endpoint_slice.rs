@@ -4,6 +4,7 @@
 
 mod endpoint;
 pub(crate) mod mirroring;
+mod port_groups;
 mod slices;
 
 use jiff::Timestamp;
@@ -11,7 +12,8 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_api::well_known::SERVICE_NAME;
 
-pub(crate) use endpoint::{copy_target, endpoint_for_pod, ports_for_pod};
+pub(crate) use endpoint::{copy_target, endpoint_for_pod};
+pub(crate) use port_groups::{PortGroup, PortGroups};
 use slices::{SliceContents, SliceSet};
 
 use crate::controller::{Controller, ObjectKey};
@@ -88,22 +90,25 @@ pub(crate) fn selector(service: &Object) -> Option<LabelSelector> {
 
 fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan: &mut Plan) {
     let pods = view.candidate_pods(service.namespace(), selector);
+    let headless = service::CLUSTER_IP.get(service) == "None";
+    let slices = SliceSet { manager: MANAGER, owner: service, service: service.name(), headless };
     let mut contents = SliceContents::new();
     for family in ip_families(service) {
-        for pod in pods.iter().filter(|pod| selector.matches(pod)) {
-            let Some(endpoint) = endpoint::endpoint_for_pod(service, pod, family) else { continue };
-            let ports = endpoint::ports_for_pod(service, pod);
-            let entry = contents.entry((family, ports.to_string()));
-            entry.or_insert_with(|| (ports, Vec::new())).1.push(endpoint);
+        let selected = pods.iter().filter(|pod| selector.matches(pod));
+        let members = selected.filter_map(|pod| Some((pod, endpoint_for_pod(service, pod, family)?)));
+        let PortGroups { by_ports, is_truncated } = PortGroups::new(service, members);
+        if is_truncated {
+            slices.warn_of_omissions(view, plan);
         }
-        if !contents.keys().any(|(slice_family, _)| *slice_family == family) {
-            let ports = endpoint::ports_for_pod(service, &Object::default());
+        if by_ports.is_empty() {
+            let ports = port_groups::numbered_ports(service);
             contents.insert((family, ports.to_string()), (ports, Vec::new()));
         }
+        for (text, PortGroup { ports, endpoints }) in by_ports {
+            contents.insert((family, text), (ports, endpoints));
+        }
     }
-    let headless = service::CLUSTER_IP.get(service) == "None";
-    SliceSet { manager: MANAGER, owner: service, service: service.name(), headless }
-        .write(view, contents, plan);
+    slices.write(view, contents, plan);
 }
 
 fn ip_families(service: &Object) -> Vec<&'static str> {

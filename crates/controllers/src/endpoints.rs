@@ -1,14 +1,12 @@
 //! Endpoints: the legacy form of EndpointSlices, with one object per Service. Nothing in the
 //! cluster reads them. They exist for users and older clients.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::endpoint_slice::{EndpointSlice, copy_target, endpoint_for_pod, ports_for_pod, selector};
+use crate::endpoint_slice::{EndpointSlice, PortGroup, PortGroups, copy_target, endpoint_for_pod, selector};
 use crate::fields::{endpoint, endpoints, object, port};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -83,19 +81,20 @@ fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<Value>, bool) {
     let Some(selector) = selector(service) else { return (Vec::new(), false) };
     let mut pods = view.candidate_pods(service.namespace(), &selector);
     pods.retain(|pod| selector.matches(pod));
-    let listed = pods
-        .iter()
-        .filter_map(|pod| Some((endpoint_for_pod(service, pod, "IPv4")?, ports_for_pod(service, pod))));
-    let listed: Vec<(Value, Value)> = listed.filter(|(endpoint, _)| is_listed(endpoint)).collect();
-    let mut subsets: BTreeMap<String, Value> = BTreeMap::new();
-    for (endpoint, ports) in listed.iter().take(MAX_ADDRESSES) {
-        let subset =
-            subsets.entry(ports.to_string()).or_insert_with(|| json!({"ports": without_empty_names(ports)}));
+    let members = pods.iter().filter_map(|pod| Some((pod, endpoint_for_pod(service, pod, "IPv4")?)));
+    let mut listed = members.filter(|(_, endpoint)| is_listed(endpoint));
+    let PortGroups { by_ports, is_truncated } = PortGroups::new(service, listed.by_ref().take(MAX_ADDRESSES));
+    (by_ports.values().map(to_subset).collect(), is_truncated || listed.next().is_some())
+}
+
+fn to_subset(group: &PortGroup) -> Value {
+    let mut subset = json!({"ports": without_empty_names(&group.ports)});
+    for endpoint in &group.endpoints {
         let ready = endpoint::READY.get(endpoint);
         let field = if ready { endpoints::SUBSET_ADDRESSES } else { endpoints::SUBSET_NOT_READY_ADDRESSES };
-        field.push(subset, to_address(endpoint));
+        field.push(&mut subset, to_address(endpoint));
     }
-    (subsets.into_values().collect(), listed.len() > MAX_ADDRESSES)
+    subset
 }
 
 /// Terminating pods are listed only if they count as ready.

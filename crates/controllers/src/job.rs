@@ -33,15 +33,13 @@ use crate::fields::job;
 use crate::namespace::is_namespace_terminating;
 use crate::owner::{candidates, claim, owner_selector};
 use crate::plan::Plan;
+use crate::pod_creation::{self, MAX_PODS_PER_PLAN};
 use crate::replica_set::owner_keys;
 use crate::resources::{JOBS, PODS};
 use crate::view::ClusterView;
 use crate::{conditions, pods};
 
 const COMPONENT: &str = "job-controller";
-
-/// The maximum number of pods to create, to delete or to record in one plan.
-const MAX_PODS_PER_PLAN: usize = 500;
 
 /// The Job controller.
 pub(crate) struct Job;
@@ -110,8 +108,9 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, job: &Object, now: Timestamp, p
         tracking::release(pod.object, plan);
         delete_pod(job, pod, plan);
     }
-    if surplus.is_empty() {
-        let missing = parallelism::missing_pods(&progress, now, plan);
+    if surplus.is_empty() && parallelism::count_missing(&progress) > 0 {
+        let allowed = pod_creation::allowed_count(view, key, COMPONENT, job, &owned, plan);
+        let missing = parallelism::missing_pods(&progress, allowed, now, plan);
         create_pods(job, &missing, view.last_rejection(key), plan);
     }
 }
@@ -131,8 +130,7 @@ fn create_pods(job: &Object, pods: &[Object], rejection: Option<String>, plan: &
     if let Some(error) = rejection.filter(|_| !pods.is_empty()) {
         plan.warn(COMPONENT, job, "FailedCreate", format!("Error creating: {error}"));
     }
-    pods.iter().for_each(|pod| plan.create(tracking::with_finalizer(pod)));
-    for pod in pods {
+    for pod in plan.create_while_room(pods.iter().map(tracking::with_finalizer)) {
         plan.record(COMPONENT, job, "SuccessfulCreate", format!("Created pod: {}", pod.name()));
     }
 }

@@ -67,7 +67,7 @@ fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut P
         let others = namespace::FINALIZERS.iter(namespace).filter(|other| *other != FINALIZER).collect();
         let mut finalized = namespace.clone();
         namespace::FINALIZERS.set(&mut finalized, others);
-        plan.actions.push(Action::UpdateSubresource("finalize", finalized));
+        plan.push(Action::UpdateSubresource("finalize", finalized));
     } else {
         let mut updated = namespace.clone();
         deletion_conditions::write(&mut updated, &remaining, now);

@@ -1,4 +1,6 @@
-//! The result of a reconcile: an ordered list of writes as data.
+//! The result of a reconcile: an ordered list of writes as data, of a bounded size.
+
+mod budget;
 
 use std::time::Duration;
 
@@ -6,8 +8,12 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
+pub use self::budget::MAX_PLAN_BYTES;
+use self::budget::PlanBudget;
+pub(crate) use self::budget::take_for_one_plan;
 use crate::autoscaler::AutoscalerTask;
 use crate::fields::{event, object};
+use crate::message::shorten;
 use crate::object_link::ObjectLink;
 use crate::view::ClusterView;
 
@@ -21,6 +27,7 @@ pub struct Plan {
     pub requeue_after: Option<Duration>,
     /// For an autoscaler: what the leader measures or remembers for it.
     pub autoscaler_task: Option<AutoscalerTask>,
+    budget: PlanBudget,
 }
 
 /// A write.
@@ -144,8 +151,45 @@ impl Plan {
         self.actions.is_empty() && self.requeue_after.is_none()
     }
 
+    /// About how much memory the objects of the plan take.
+    #[must_use]
+    pub fn size_bytes(&self) -> usize {
+        self.budget.used_bytes()
+    }
+
+    /// Whether the plan is too large for further actions. They are left to the next one.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.budget.is_cut_off()
+    }
+
+    pub(crate) fn push(&mut self, action: Action) {
+        if self.budget.admit(&action) {
+            self.actions.push(action);
+        } else if self.is_cut_off() {
+            self.requeue(Duration::ZERO);
+        }
+    }
+
     pub(crate) fn create(&mut self, object: Object) {
-        self.actions.push(Action::Create(object));
+        self.push(Action::Create(object));
+    }
+
+    /// Creates objects while they fit, and returns those. Builds no further one, and leaves the plan open for
+    /// events and updates.
+    pub(crate) fn create_while_room(&mut self, objects: impl IntoIterator<Item = Object>) -> Vec<Object> {
+        let (mut objects, mut created) = (objects.into_iter(), Vec::new());
+        while self.budget.admits_create() {
+            let Some(object) = objects.next() else { return created };
+            self.create(object.clone());
+            created.push(object);
+        }
+        self.requeue(Duration::ZERO);
+        created
+    }
+
+    /// Puts the events of another plan first, since the driver stops at the first write that fails.
+    pub(crate) fn prepend_events(&mut self, events: Self) {
+        self.actions.splice(..0, events.actions);
     }
 
     /// Updates an object, unless it is unchanged.
@@ -153,14 +197,14 @@ impl Plan {
         if new != *old
             && new.as_map().keys().chain(old.as_map().keys()).any(|name| !is_same_field(name, old, &new))
         {
-            self.actions.push(Action::Update(new));
+            self.push(Action::Update(new));
         }
     }
 
     /// Updates the status of an object, unless it is unchanged.
     pub(crate) fn update_status(&mut self, old: &Object, new: Object) {
         if object::STATUS.get(&new) != object::STATUS.get(old) && !is_same_field("status", old, &new) {
-            self.actions.push(Action::UpdateSubresource("status", new));
+            self.push(Action::UpdateSubresource("status", new));
         }
     }
 
@@ -184,7 +228,7 @@ impl Plan {
     }
 
     fn push_delete(&mut self, resource: &str, object: &Object, grace_seconds: Option<u32>, foreground: bool) {
-        self.actions.push(Action::Delete {
+        self.push(Action::Delete {
             resource: resource.to_owned(),
             namespace: object.namespace().to_owned(),
             name: object.name().to_owned(),
@@ -212,6 +256,7 @@ impl Plan {
         reason: &str,
         message: String,
     ) {
+        let message = shorten(&message);
         let is_same =
             |event: &Object| event::REASON.get(event) == reason && event::MESSAGE.get(event) == message;
         if !view.related(&ObjectLink::WarningsOfObject(object.uid().into())).iter().any(is_same) {
@@ -228,10 +273,10 @@ impl Plan {
         message: String,
     ) {
         let involved = InvolvedObject::from_object(object);
-        self.actions.push(Action::Record(EventRecord {
+        self.push(Action::Record(EventRecord {
             involved,
             reason: reason.to_owned(),
-            message,
+            message: shorten(&message),
             kind,
             component,
         }));

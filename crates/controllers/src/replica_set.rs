@@ -18,6 +18,7 @@ use crate::namespace::is_namespace_terminating;
 use crate::object_link::candidate_selectors;
 use crate::owner::{candidates, claim, controller_name, owner_selector};
 use crate::plan::Plan;
+use crate::pod_creation::{self, MAX_PODS_PER_PLAN};
 use crate::resources::{PODS, REPLICA_SETS};
 use crate::view::ClusterView;
 use crate::{pods, workloads};
@@ -26,9 +27,6 @@ const COMPONENT: &str = "replicaset-controller";
 
 /// The condition of a ReplicaSet whose pods are rejected.
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
-
-/// The maximum number of pods to create or delete in one plan.
-pub(crate) const MAX_PODS_PER_PLAN: usize = 500;
 
 /// The ReplicaSet controller.
 pub(crate) struct ReplicaSet;
@@ -86,17 +84,17 @@ pub(crate) fn sync(
     let mut active = claim(set, candidates, plan);
     let desired = usize::try_from(workloads::replicas(set)).unwrap_or_default();
     if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
-        let missing = (desired - active.len()).min(MAX_PODS_PER_PLAN);
+        let allowed = pod_creation::allowed_count(view, key, component, set, &active, plan);
+        let missing =
+            (0..allowed.min(desired - active.len())).map(|salt| pods::from_template(set, now, salt));
         if let Some(error) = view.last_rejection(key) {
             // The event comes first, since the driver stops at the first create that fails.
             plan.warn(component, set, "FailedCreate", format!("Error creating: {error}"));
             update_status(set, &active, Some(error), now, plan);
-            (0..missing).for_each(|salt| plan.create(pods::from_template(set, now, salt)));
+            plan.create_while_room(missing);
             return;
         }
-        let new: Vec<Object> = (0..missing).map(|salt| pods::from_template(set, now, salt)).collect();
-        // Consecutive creates are committed together.
-        new.iter().for_each(|pod| plan.create(pod.clone()));
+        let new = plan.create_while_room(missing);
         for pod in &new {
             plan.record(component, set, "SuccessfulCreate", format!("Created pod: {}", pod.name()));
         }

@@ -21,11 +21,11 @@ use self::revision_pair::RevisionPair;
 use crate::controller::{Controller, ObjectKey};
 use crate::namespace::is_namespace_terminating;
 use crate::owner::owner_selector;
-use crate::plan::{Action, Plan};
-use crate::pods;
+use crate::plan::{Action, Plan, take_for_one_plan};
 use crate::replica_set::owner_keys;
 use crate::resources::{CONTROLLER_REVISIONS, PODS, STATEFUL_SETS, VOLUME_CLAIMS};
 use crate::view::ClusterView;
+use crate::{pod_creation, pods};
 
 const COMPONENT: &str = "statefulset-controller";
 
@@ -57,12 +57,12 @@ impl Controller for StatefulSet {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(set) = view.get(STATEFUL_SETS, &key.namespace, &key.name) else { return plan };
-        sync(view, &set, now, &mut plan);
+        sync(view, key, &set, now, &mut plan);
         let creates = plan.actions.iter().any(|action| matches!(action, Action::Create(_)));
         if let Some(error) = view.last_rejection(key).filter(|_| creates) {
-            // The event comes first, since the driver stops at the first create that fails.
-            plan.warn(COMPONENT, &set, "FailedCreate", format!("Error creating: {error}"));
-            plan.actions.rotate_right(1);
+            let mut events = Plan::empty();
+            events.warn(COMPONENT, &set, "FailedCreate", format!("Error creating: {error}"));
+            plan.prepend_events(events);
         }
         plan
     }
@@ -72,7 +72,7 @@ impl Controller for StatefulSet {
     }
 }
 
-fn sync(view: &dyn ClusterView, set: &Object, now: Timestamp, plan: &mut Plan) {
+fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, plan: &mut Plan) {
     let members = SetMembers::claim(view, set, now, plan);
     if !plan.actions.is_empty() {
         // Further writes need the new versions of the adopted pods.
@@ -93,7 +93,7 @@ fn sync(view: &dyn ClusterView, set: &Object, now: Timestamp, plan: &mut Plan) {
     let changes = PodChanges::decide(&members, revisions.update_name());
     changes.delete.iter().for_each(|pod| delete_pod(set, pod, now, plan));
     let new_pod = |ordinal: &i64| identity::new_pod(set, revisions.for_ordinal(set, *ordinal), *ordinal);
-    create_pods(view, &members, changes.create.iter().map(new_pod).collect(), plan);
+    create_pods(view, key, &members, take_for_one_plan(changes.create.iter().map(new_pod)), plan);
 }
 
 fn delete_pod(set: &Object, pod: &Object, now: Timestamp, plan: &mut Plan) {
@@ -106,21 +106,39 @@ fn delete_pod(set: &Object, pod: &Object, now: Timestamp, plan: &mut Plan) {
 }
 
 /// Creates the pods after their claims, and the missing claims of pending pods.
-fn create_pods(view: &dyn ClusterView, members: &SetMembers<'_>, mut new_pods: Vec<Object>, plan: &mut Plan) {
+fn create_pods(
+    view: &dyn ClusterView,
+    key: &ObjectKey,
+    members: &SetMembers<'_>,
+    mut new_pods: Vec<Object>,
+    plan: &mut Plan,
+) {
     let set = members.set;
     new_pods.retain(|pod| {
         let Some(obstacle) = find_obstacle(view, set, pod) else { return true };
         plan.warn_once(view, COMPONENT, set, "FailedCreate", obstacle);
         false
     });
+    if !new_pods.is_empty() {
+        new_pods.truncate(pod_creation::allowed_count(
+            view,
+            key,
+            COMPONENT,
+            set,
+            members.pods.values(),
+            plan,
+        ));
+    }
     let users = members.pending().chain(&new_pods);
-    let claims: Vec<Object> = users.flat_map(|pod| volume_claims::missing(view, set, pod)).collect();
-    for (noun, objects) in [("Claim", claims), ("Pod", new_pods)] {
-        objects.iter().for_each(|object| plan.create(object.clone()));
-        for object in objects {
-            let message = format!("Create {noun} {} in StatefulSet {} successful", object.name(), set.name());
-            plan.record(COMPONENT, set, "SuccessfulCreate", message);
-        }
+    create_all(set, "Claim", users.flat_map(|pod| volume_claims::missing(view, set, pod)), plan);
+    // If the claims have filled the plan, no pod fits.
+    create_all(set, "Pod", new_pods, plan);
+}
+
+fn create_all(set: &Object, noun: &str, objects: impl IntoIterator<Item = Object>, plan: &mut Plan) {
+    for object in plan.create_while_room(objects) {
+        let message = format!("Create {noun} {} in StatefulSet {} successful", object.name(), set.name());
+        plan.record(COMPONENT, set, "SuccessfulCreate", message);
     }
 }
 

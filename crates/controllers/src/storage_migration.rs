@@ -90,7 +90,7 @@ fn migrate(view: &dyn ClusterView, row: &Resource, migration: &mut Object, now: 
         now,
     );
     // An update stores the object in the current version, even if it changes nothing else.
-    plan.actions.extend(outdated.into_iter().take(BATCH_OBJECTS).map(Action::Update));
+    outdated.into_iter().take(BATCH_OBJECTS).for_each(|object| plan.push(Action::Update(object)));
     plan.requeue(Duration::ZERO);
 }
 

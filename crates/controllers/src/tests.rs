@@ -4,6 +4,7 @@ mod all_controllers;
 mod cluster;
 mod custom_kinds;
 mod event_cost;
+mod plan_size;
 
 use serde_json::Value;
 use xebec_api::object::Object;

@@ -99,10 +99,7 @@ pub(super) fn create_pods(
         // The event comes first, since the driver stops at the first create that fails.
         plan.warn(COMPONENT, rollout.set, "FailedCreate", format!("Error creating: {error}"));
     }
-    let new_pods: Vec<Object> = nodes.iter().map(|node| placement::new_daemon_pod(rollout, node)).collect();
-    // Consecutive creates are committed together.
-    new_pods.iter().for_each(|pod| plan.create(pod.clone()));
-    for pod in &new_pods {
+    for pod in plan.create_while_room(nodes.iter().map(|node| placement::new_daemon_pod(rollout, node))) {
         plan.record(COMPONENT, rollout.set, "SuccessfulCreate", format!("Created pod: {}", pod.name()));
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use crate::fields::{IntOrString, container, endpoint, pod, port, service};
+use crate::fields::{endpoint, pod, service};
 use crate::pods;
 
 /// Returns the endpoint. `None` if the pod is terminated or has no address of the IP family.
@@ -46,29 +46,4 @@ fn pod_address(pod: &Object, family: &str) -> Option<String> {
     let has_family =
         |text: &&str| text.parse::<IpAddr>().is_ok_and(|address| address.is_ipv4() == (family == "IPv4"));
     addresses.find(has_family).map(str::to_owned)
-}
-
-/// The Service's ports with the target port numbers of this pod.
-pub(crate) fn ports_for_pod(service: &Object, pod: &Object) -> Value {
-    let resolved = service::PORTS.get(service).iter().filter_map(|port| {
-        let protocol = port::PROTOCOL.find(port).unwrap_or("TCP");
-        let number = match port::TARGET_PORT.get(port) {
-            Some(IntOrString::String(name)) => named_port(pod, name, protocol)?,
-            Some(IntOrString::Int(number)) if number > 0 => number,
-            _ => port::NUMBER.find(port)?,
-        };
-        let mut entry = json!({"name": port::NAME.get(port), "port": number, "protocol": protocol});
-        port::APP_PROTOCOL.copy(port, &mut entry);
-        Some(entry)
-    });
-    resolved.collect()
-}
-
-fn named_port(pod: &Object, name: &str, protocol: &str) -> Option<i64> {
-    let containers = pod::CONTAINERS.get(pod).iter().chain(pod::INIT_CONTAINERS.get(pod));
-    let port = containers.flat_map(|container| container::PORTS.get(container)).find(|port| {
-        container::PORT_NAME.find(port) == Some(name)
-            && container::PORT_PROTOCOL.find(port).unwrap_or("TCP") == protocol
-    })?;
-    container::PORT_NUMBER.find(port)
 }

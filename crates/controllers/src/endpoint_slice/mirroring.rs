@@ -1,6 +1,7 @@
 //! Mirrors user-defined Endpoints of Services without selector to EndpointSlices. The proxy, DNS
 //! and ingress read only EndpointSlices.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use jiff::Timestamp;
@@ -72,14 +73,18 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
     let mut contents = SliceContents::new();
     for subset in endpoints::SUBSETS.get(endpoints) {
         let ports: Value = endpoints::SUBSET_PORTS.get(subset).iter().map(to_slice_port).collect();
+        let mut by_family: BTreeMap<&'static str, Vec<Value>> = BTreeMap::new();
         for (field, ready) in
             [(endpoints::SUBSET_ADDRESSES, true), (endpoints::SUBSET_NOT_READY_ADDRESSES, false)]
         {
             for address in field.get(subset) {
                 let Some(family) = ip_family(address) else { continue };
-                let entry = contents.entry((family, ports.to_string()));
-                entry.or_insert_with(|| (ports.clone(), Vec::new())).1.push(to_endpoint(address, ready));
+                by_family.entry(family).or_default().push(to_endpoint(address, ready));
             }
+        }
+        for (family, members) in by_family {
+            let entry = contents.entry((family, ports.to_string()));
+            entry.or_insert_with(|| (ports.clone(), Vec::new())).1.extend(members);
         }
     }
     contents

@@ -12,6 +12,7 @@ use xebec_api::well_known::SERVICE_NAME;
 
 use super::MANAGED_BY;
 use crate::fields::{endpoint, endpoint_slice, object};
+use crate::footprint::{object_bytes, value_bytes};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -21,6 +22,9 @@ use crate::view::ClusterView;
 /// The maximum number of endpoints per slice, which is Kubernetes' default. A change of one
 /// endpoint sends the whole slice to every watcher.
 const MAX_ENDPOINTS: usize = 100;
+/// The slices of one owner, by number and by the memory of the labels and ports that each repeats.
+const MAX_SLICES: usize = 1000;
+const MAX_REPEATED_BYTES: usize = 64 << 20;
 
 /// Identifies an endpoint by its address and the uid of its pod.
 type EndpointIdentity = (String, String);
@@ -49,13 +53,23 @@ impl SliceSet<'_> {
         let managed = labeled.filter(|slice| object::LABELS.get(slice, MANAGED_BY) == self.manager);
         let mut stored: BTreeMap<String, Object> =
             managed.map(|slice| (slice.name().to_owned(), slice)).collect();
-        for ((family, ports_key), (ports, endpoints)) in contents {
+        let metadata_bytes = object_bytes(&self.slice_metadata(None, ""));
+        let (mut count, mut repeated_bytes) = (0, 0);
+        'groups: for ((family, ports_key), (ports, endpoints)) in contents {
             let name = |index: usize| self.name(family, &ports_key, index);
             let members = |index: usize| Some((index, identities(stored.get(&name(index))?)));
             let members = (0..=stored.len()).filter_map(members).collect();
             // In reverse order, so that an endpoint which moves to another slice is added there
             // before it is removed from the old one.
             for (index, endpoints) in assign_to_slices(endpoints, &members).into_iter().rev() {
+                if plan.is_cut_off() {
+                    return;
+                }
+                if count >= MAX_SLICES || repeated_bytes >= MAX_REPEATED_BYTES {
+                    self.warn_of_omissions(view, plan);
+                    break 'groups;
+                }
+                (count, repeated_bytes) = (count + 1, repeated_bytes + metadata_bytes + value_bytes(&ports));
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
@@ -70,6 +84,12 @@ impl SliceSet<'_> {
             }
         }
         stored.values().for_each(|stale| plan.delete(ENDPOINT_SLICES, stale));
+    }
+
+    pub(super) fn warn_of_omissions(&self, view: &dyn ClusterView, plan: &mut Plan) {
+        let message = "some endpoints are left out, because the EndpointSlices would be too many or too large: \
+                       use fewer ports and labels, and the same port numbers for all endpoints";
+        plan.warn_once(view, self.manager, self.owner, "TooManyEndpointSlices", message.to_owned());
     }
 
     fn name(&self, family: &str, ports: &str, index: usize) -> String {

@@ -11,7 +11,7 @@ use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
 use super::{MAX_PODS_PER_PLAN, backoff, count};
 use crate::fields::{job, object, pod};
-use crate::plan::Plan;
+use crate::plan::{Plan, take_for_one_plan};
 use crate::pods;
 
 fn desired_active(progress: &JobProgress<'_>) -> usize {
@@ -43,28 +43,41 @@ pub(super) fn split_active<'a>(progress: &JobProgress<'a>) -> (Vec<&'a JobPod<'a
     (kept, surplus)
 }
 
-/// The pods to create now. Requeues the Job for those that back off.
-pub(super) fn missing_pods(progress: &JobProgress<'_>, now: Timestamp, plan: &mut Plan) -> Vec<Object> {
+fn present<'a>(progress: &JobProgress<'a>) -> impl Iterator<Item = &'a JobPod<'a>> + use<'a> {
+    progress.pods.iter().filter(|pod| pod.outcome == PodOutcome::Open)
+}
+
+pub(super) fn count_missing(progress: &JobProgress<'_>) -> usize {
+    desired_active(progress).saturating_sub(present(progress).count())
+}
+
+/// The pods to create now, at most `allowed`. Requeues the Job for those that back off.
+pub(super) fn missing_pods(
+    progress: &JobProgress<'_>,
+    allowed: usize,
+    now: Timestamp,
+    plan: &mut Plan,
+) -> Vec<Object> {
     let job = progress.job;
-    let present = progress.pods.iter().filter(|pod| pod.outcome == PodOutcome::Open);
-    let missing = desired_active(progress).saturating_sub(present.clone().count()).min(MAX_PODS_PER_PLAN);
+    let missing = count_missing(progress).min(MAX_PODS_PER_PLAN);
     let mut must_wait = |retry_time: Option<Timestamp>| {
         retry_time.filter(|time| *time > now).inspect(|time| plan.requeue_at(*time, now)).is_some()
     };
     let backs_off_by_index = is_indexed(job) && job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some();
-    if missing == 0 || (!backs_off_by_index && must_wait(backoff::job_retry_time(progress.pods))) {
+    if !backs_off_by_index && must_wait(backoff::job_retry_time(progress.pods)) {
         return Vec::new();
     }
     if !is_indexed(job) {
-        return (0..missing).map(|salt| pods::from_template(job, now, salt)).collect();
+        return take_for_one_plan((0..missing.min(allowed)).map(|salt| pods::from_template(job, now, salt)));
     }
     let finished = progress.completed_indexes.union(&progress.failed_indexes);
-    let taken = finished.union(&present.filter_map(|pod| pod.index).collect());
+    let taken = finished.union(&present(progress).filter_map(|pod| pod.index).collect());
     let build_if_due = |index| {
         let latest = progress.latest_attempts.get(&index).copied();
         let failures = latest.map(IndexFailures::from_pod).unwrap_or_default();
         (!must_wait(latest.and_then(backoff::index_retry_time)))
             .then(|| indexed_pods::build(job, index, failures, now))
     };
-    taken.missing(job::COMPLETIONS.get(job)).take(missing).filter_map(build_if_due).collect()
+    let due = taken.missing(job::COMPLETIONS.get(job)).take(missing).filter_map(build_if_due);
+    take_for_one_plan(due.take(allowed))
 }

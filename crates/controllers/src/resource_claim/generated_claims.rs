@@ -28,6 +28,9 @@ pub(super) fn provide(view: &dyn ClusterView, key: &ObjectKey, pod: &Object, pla
     }
     let mut new = pod.clone();
     for entry in device_claims(pod) {
+        if plan.is_cut_off() {
+            return;
+        }
         let name = entry.claim.map_or_else(|| generated_name(pod, entry.name), str::to_owned);
         let exists = match view.get(RESOURCE_CLAIMS, pod.namespace(), &name) {
             Some(claim) => {

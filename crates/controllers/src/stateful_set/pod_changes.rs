@@ -7,7 +7,7 @@ use xebec_kinds::ordinals::updated_ordinals;
 use super::members::SetMembers;
 use crate::controller_revisions::hash_label;
 use crate::fields::stateful_set;
-use crate::replica_set::MAX_PODS_PER_PLAN;
+use crate::pod_creation::MAX_PODS_PER_PLAN;
 use crate::{pods, workloads};
 
 /// The next step of a set.

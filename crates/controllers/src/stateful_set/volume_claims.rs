@@ -57,9 +57,10 @@ fn stored(view: &dyn ClusterView, set: &Object, pod: &Object) -> impl Iterator<I
 }
 
 /// Builds the claims that the pod lacks.
-pub(super) fn missing(view: &dyn ClusterView, set: &Object, pod: &Object) -> Vec<Object> {
-    let templates = CLAIM_TEMPLATES.get(set).iter().filter(|template| find(view, template, pod).is_none());
-    templates.map(|template| new_claim(set, template, pod)).collect()
+pub(super) fn missing(view: &dyn ClusterView, set: &Object, pod: &Object) -> impl Iterator<Item = Object> {
+    let templates =
+        CLAIM_TEMPLATES.get(set).iter().filter(move |template| find(view, template, pod).is_none());
+    templates.map(move |template| new_claim(set, template, pod))
 }
 
 fn new_claim(set: &Object, template: &Value, pod: &Object) -> Object {

@@ -69,10 +69,9 @@ impl Controller for ClaimBinder {
             name => take_named_volume(view, &claim, name, &mut plan),
         }
         if let Some(refusal) = view.last_rejection(key).filter(|_| !plan.actions.is_empty()) {
-            // The plan stops at the refused write, so the event goes first.
-            let writes = std::mem::take(&mut plan.actions);
-            warn(view, &claim, "FailedBinding", refusal, &mut plan);
-            plan.actions.extend(writes);
+            let mut events = Plan::empty();
+            warn(view, &claim, "FailedBinding", refusal, &mut events);
+            plan.prepend_events(events);
         }
         plan
     }

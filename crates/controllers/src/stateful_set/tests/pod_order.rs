@@ -1,7 +1,7 @@
 //! The order and pace of scaling and updates.
 
 use super::*;
-use crate::replica_set::MAX_PODS_PER_PLAN;
+use crate::pod_creation::MAX_PODS_PER_PLAN;
 
 fn set_image(cluster: &mut TestCluster, image: &str) {
     set_spec(cluster, "template.spec.containers", json!([{"image": image}]));

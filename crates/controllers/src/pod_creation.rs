@@ -1,0 +1,41 @@
+//! How many pods a workload may create in one plan. Its spec can ask for billions.
+
+use xebec_api::object::Object;
+
+use crate::controller::ObjectKey;
+use crate::fields::pod;
+use crate::footprint::object_bytes;
+use crate::plan::Plan;
+use crate::pods;
+use crate::view::ClusterView;
+
+/// The maximum number of pods to create, to delete or to record in one plan.
+pub(crate) const MAX_PODS_PER_PLAN: usize = 500;
+/// The pods of one workload that wait for a node, by number and by memory. The nodes bound all its others.
+const MAX_WAITING_PODS: usize = 5000;
+const MAX_WAITING_BYTES: usize = 256 << 20;
+
+/// The number of pods that `owner`, which lacks some, may create beside those that it has. Warns if it is 0.
+pub(crate) fn allowed_count<'a>(
+    view: &dyn ClusterView,
+    key: &ObjectKey,
+    component: &'static str,
+    owner: &Object,
+    owned: impl IntoIterator<Item = &'a Object>,
+    plan: &mut Plan,
+) -> usize {
+    let waiting = owned.into_iter().filter(|pod| pods::is_active(pod) && pod::NODE_NAME.get(pod).is_empty());
+    let (count, bytes) = waiting.fold((0, 0), |(count, bytes), pod| (count + 1, bytes + object_bytes(pod)));
+    if count >= MAX_WAITING_PODS || bytes >= MAX_WAITING_BYTES {
+        let message = format!(
+            "Error creating: too many pods of this {} wait for a node (at most {MAX_WAITING_PODS}, or {} MiB): \
+             the others follow as these are scheduled",
+            owner.kind(),
+            MAX_WAITING_BYTES >> 20
+        );
+        plan.warn_once(view, component, owner, "FailedCreate", message);
+        return 0;
+    }
+    // After a refusal, one pod finds out whether the cause is gone.
+    if view.last_rejection(key).is_some() { 1 } else { MAX_PODS_PER_PLAN.min(MAX_WAITING_PODS - count) }
+}
