@@ -14,6 +14,7 @@ use super::status_report::{ABLE_TO_SCALE, SCALED_TO_ZERO, SCALING_ACTIVE, SCALIN
 use crate::conditions;
 use crate::controller::ObjectKey;
 use crate::fields::autoscaler;
+use crate::pods::is_terminal;
 use crate::view::ClusterView;
 
 /// A number of replicas, and the reason for the event.
@@ -140,7 +141,8 @@ impl ScalingRound<'_> {
     fn selected_pods(&self) -> Result<Vec<Object>, InactiveReason> {
         let selector = self.target.selector().map_err(|error| ("InvalidSelector".to_owned(), error))?;
         let mut pods = self.view.candidate_pods(&self.key.namespace, &selector);
-        pods.retain(|pod| selector.matches(pod));
+        // A pod that has ended, such as that of a Job with the same labels, takes no load.
+        pods.retain(|pod| selector.matches(pod) && !is_terminal(pod));
         let first = ObjectKey { name: String::new(), ..self.key.clone() };
         let neighbors =
             self.view.autoscalers().range(first..).take_while(|(key, _)| key.namespace == self.key.namespace);

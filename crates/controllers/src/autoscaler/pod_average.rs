@@ -128,7 +128,7 @@ fn group_pods(
     };
     let samples: BTreeMap<&str, &MetricSample> = samples.iter().map(|it| (it.name.as_str(), it)).collect();
     let mut groups = PodGroups::default();
-    for pod in input.pods.iter().filter(|pod| !pod.is_terminating() && phase(pod) != "Failed") {
+    for pod in input.pods.iter().filter(|pod| !pod.is_terminating()) {
         let (group, usage) = match samples.get(pod.name()) {
             _ if phase(pod) == "Pending" => (&mut groups.unready, 0),
             None => (&mut groups.missing, 0),

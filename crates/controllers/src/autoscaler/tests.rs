@@ -287,3 +287,20 @@ fn a_custom_kind_is_scaled_by_the_paths_of_its_definition() {
     let boat = web.cluster.get("a.io/boats", "default", "ferry").expect("the target exists");
     assert_eq!(boat.get(&["spec", "crew"]), Some(&json!(4)));
 }
+
+#[test]
+fn finished_pods_with_the_labels_of_the_target_do_not_count() {
+    // Without a request such a pod would stop the autoscaler. With one it would count as busy.
+    for resources in [json!({}), json!({"requests": {"cpu": "4"}})] {
+        let mut web = ScaledWorkload::new(4, json!({"behavior": at_once()}));
+        web.cluster.put(json!({"apiVersion": "v1", "kind": "Pod",
+            "metadata": {"namespace": "default", "name": "migrate", "labels": {"app": "web"}},
+            "spec": {"nodeName": "n1", "containers": [{"name": "main", "resources": resources}]}}));
+        web.cluster
+            .edit_unchecked(PODS, "default", "migrate", |pod| pod.set(&["status", "phase"], "Succeeded"));
+        let replicas = web.round_with(|_, pods| {
+            Ok(pods.iter().filter(|pod| pod.name() != "migrate").map(|pod| sample(pod.name(), 25)).collect())
+        });
+        assert_eq!(replicas, 2, "{}", web.reasons());
+    }
+}
