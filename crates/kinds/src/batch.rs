@@ -12,18 +12,32 @@ pub use index_set::IndexSet;
 pub use schedule::CronSchedule;
 pub(crate) use schedule::find_time_zone;
 
-/// An annotation of CronJobs that a release without their controller stored: when the schedule took effect.
+/// An annotation of CronJobs: when the schedule took effect, if that was after their creation. They get it when
+/// their schedule changes, or if a release without their controller stored them.
 pub const SCHEDULED_SINCE: &str = "xebec.io/scheduled-since";
 
 /// The time up to which a CronJob owes no run. `None` if it needs [`SCHEDULED_SINCE`] first: only the
-/// CronJobs of such a release have no status.
+/// CronJobs of a release without their controller have no status.
 #[must_use]
 pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
-    time::parse(cron_job.text(&["status", "lastScheduleTime"])).or_else(|| {
-        let created =
-            cron_job.get(&["status"]).and(time::parse(cron_job.text(&["metadata", "creationTimestamp"])));
-        created.max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
-    })
+    let created =
+        cron_job.get(&["status"]).and(time::parse(cron_job.text(&["metadata", "creationTimestamp"])));
+    let last_run = time::parse(cron_job.text(&["status", "lastScheduleTime"]));
+    last_run.or(created).max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
+}
+
+/// Sets [`SCHEDULED_SINCE`] if an update changes the schedule or its time zone, so that the earlier times of
+/// the new schedule are no missed runs. Keeps it through an update that omits it.
+pub fn record_schedule_change(new: &mut Object, old: &Object, now: Timestamp) {
+    let is_changed = |field: &str| new.text(&["spec", field]) != old.text(&["spec", field]);
+    let since = if is_changed("schedule") || is_changed("timeZone") {
+        Some(time::rfc3339(now))
+    } else {
+        old.annotation(SCHEDULED_SINCE).map(str::to_owned)
+    };
+    if let Some(since) = since {
+        new.set(&["metadata", "annotations", SCHEDULED_SINCE], since);
+    }
 }
 
 /// Whether a condition of a Job is true.

@@ -20,6 +20,9 @@ pub(crate) fn run(
     if row.storage_name() == "secrets" {
         account_token::add(admission, new)?;
     }
+    if let Some(old) = old.filter(|_| row.storage_name() == "batch/cronjobs") {
+        xebec_kinds::batch::record_schedule_change(new, old, admission.now);
+    }
     if row.storage_name() == "pods" {
         memory_toleration::add(new, old);
         node_tolerations::add(new, old);

@@ -114,3 +114,24 @@ fn invalid_stored_schedule_is_reported() {
         assert!(cluster.take_log().contains("UnparseableSchedule"));
     }
 }
+
+#[test]
+fn changed_schedule_begins_with_its_next_time() {
+    // At 10:30 UTC, it is 16:00 in Kolkata.
+    for (field, value) in [("schedule", "29 * * * *"), ("timeZone", "Asia/Kolkata")] {
+        let mut cluster = cluster(json!({}));
+        let set = |cluster: &mut TestCluster, field: &str, value: &str| {
+            cluster.edit(CRON_JOBS, "default", "tick", |cron_job| cron_job.set(&["spec", field], value));
+        };
+        jobs_after(&mut cluster, 60);
+        set(&mut cluster, "schedule", "59 * * * *");
+        assert_eq!(jobs_after(&mut cluster, 29 * 60), "10:01");
+        set(&mut cluster, field, value);
+        assert_eq!(jobs_after(&mut cluster, 1), "10:01", "{field}");
+        // As `replace` does with the original manifest.
+        cluster.edit(CRON_JOBS, "default", "tick", |cron_job| {
+            drop(cron_job.remove(&["metadata", "annotations"]))
+        });
+        assert_eq!([1, 59 * 60].map(|seconds| jobs_after(&mut cluster, seconds)), ["10:01", "10:01 11:29"]);
+    }
+}

@@ -96,3 +96,21 @@ async fn a_migration_rewrites_the_objects_of_an_earlier_version() {
     );
     cluster.shutdown().await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_cron_job_records_when_its_schedule_changes() {
+    let cluster = TestCluster::start().await;
+    let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]});
+    let mut cron_job = Object::from_typed(&json!({"apiVersion": "batch/v1", "kind": "CronJob",
+        "metadata": {"namespace": "default", "name": "tick"},
+        "spec": {"schedule": "0 * * * *", "jobTemplate": {"spec": {"template": {"spec": pod}}}}}));
+    cluster.create(cron_job.clone()).await;
+    let (context, target) =
+        (RequestContext::system("test", 1), Target::from_object(&cron_job).expect("a known kind"));
+    for (schedule, is_recorded) in [("0 * * * *", false), ("1 * * * *", true), ("1 * * * *", true)] {
+        cron_job.set(&["spec", "schedule"], schedule);
+        let stored = cluster.api.update(&context, &target, cron_job.clone()).await.expect("updated");
+        assert_eq!(stored.annotation(xebec_kinds::batch::SCHEDULED_SINCE).is_some(), is_recorded);
+    }
+    cluster.shutdown().await;
+}
