@@ -76,6 +76,7 @@ pub use autoscaler::{
     AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ScalingHistory,
 };
 pub use controller::{Controller, ObjectKey};
+pub use node_health::is_ready as is_node_ready;
 pub use object_link::ObjectLink;
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, MAX_PLAN_BYTES, Plan};
 pub use storage::csi;

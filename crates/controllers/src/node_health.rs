@@ -79,7 +79,8 @@ pub(crate) fn is_fenced(node: &Object) -> bool {
 }
 
 /// Whether the node's `Ready` condition is true.
-pub(crate) fn is_ready(node: &Object) -> bool {
+#[must_use]
+pub fn is_ready(node: &Object) -> bool {
     conditions::status(node, "Ready") == Some("True")
 }
 

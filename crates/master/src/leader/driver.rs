@@ -1,35 +1,34 @@
 //! Runs the controllers: changes become keys, keys become plans, plans become writes. One task
 //! reconciles, on a view that contains every earlier write. Plans for different keys execute
-//! concurrently.
+//! concurrently. Namespaces share the time and the slots, and a panic costs only its key.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use tokio::task::JoinSet;
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::fencing::renews_lease;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
-use xebec_controllers::{ClusterView as _, Controller, MetricMeasurement, ObjectKey, Plan};
+use xebec_controllers::message::shorten;
+use xebec_controllers::{
+    Action, ClusterView as _, Controller, EventRecord, EventType, InvolvedObject, MetricMeasurement,
+    ObjectKey, Plan, is_node_ready,
+};
 
-use crate::leader::LeaderTerm;
 use crate::leader::execute::execute;
 use crate::leader::metric_fetches::MetricFetches;
 use crate::leader::object_index::ObjectIndex;
 use crate::leader::queue_metrics::QueueRecorder;
+use crate::leader::running_plans::{PlanOutcome, RunningPlans};
 use crate::leader::state_changes::{self, StateChanges};
 use crate::leader::view::StateView;
-use crate::leader::work_queue::{WorkOutcome, WorkQueue};
+use crate::leader::work_queue::{Namespaced, WorkOutcome, WorkQueue};
+use crate::leader::{LeaderTerm, panics};
 
-/// The number of plans that execute concurrently.
-const MAX_CONCURRENT_PLANS: usize = 32;
-/// The number of further plans that execute in place of those that wait for a slow webhook.
-const MAX_STALLED_PLANS: usize = 1024;
-/// The number of keys to reconcile before yielding the thread.
+/// The number of keys to reconcile before yielding the thread, and the time.
 const MAX_ITEMS_PER_TURN: usize = 64;
+const MAX_TIME_PER_TURN: Duration = Duration::from_millis(10);
 /// The number of objects that a reconcile may read without a rest, and again for each of its writes.
 const FREE_READS: usize = 200;
 /// The rest for each further object: about ten times as long as decoding it takes.
@@ -39,14 +38,17 @@ const MAX_REST: Duration = Duration::from_secs(10);
 /// A controller's index, and one of its keys.
 pub(super) type WorkItem = (usize, ObjectKey);
 
-/// The result of a plan: when to reconcile its key again, or why it failed.
-type PlanOutcome = Result<Option<Duration>, ApiError>;
+impl Namespaced for WorkItem {
+    fn namespace(&self) -> &str {
+        &self.1.namespace
+    }
+}
 
 struct ControllerDriver {
     controllers: Vec<Box<dyn Controller>>,
     view: StateView,
     queue: WorkQueue<WorkItem, QueueRecorder>,
-    plans: JoinSet<(WorkItem, PlanOutcome)>,
+    plans: RunningPlans,
     fetches: MetricFetches,
 }
 
@@ -71,26 +73,34 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
         reads: Cell::default(),
         term,
     };
-    let mut driver =
-        ControllerDriver { controllers, view, queue, plans: JoinSet::new(), fetches: MetricFetches::new() };
+    let mut driver = ControllerDriver {
+        controllers,
+        view,
+        queue,
+        plans: RunningPlans::default(),
+        fetches: MetricFetches::new(),
+    };
     driver.add_all();
     loop {
         revisions.borrow_and_update();
         driver.refresh();
-        let max_plans = MAX_CONCURRENT_PLANS + MAX_STALLED_PLANS.min(*stalled_calls.borrow_and_update());
-        let has_more = driver.reconcile_ready(Instant::now(), max_plans);
+        driver.plans.set_stalled_calls(*stalled_calls.borrow_and_update());
+        let has_more = driver.reconcile_ready(Instant::now());
         // While all slots are taken, a key that is due has to wait for one.
-        let due = driver.queue.next_due().filter(|_| driver.plans.len() < max_plans);
+        let due = driver.queue.next_due().filter(|_| driver.plans.has_room());
         let due = due.unwrap_or_else(|| Instant::now() + Duration::from_secs(60));
+        if has_more {
+            tokio::task::yield_now().await;
+        }
         tokio::select! {
             biased;
             () = cancellation.cancelled() => break,
-            () = tokio::task::yield_now(), if has_more => {}
-            Some(joined) = driver.plans.join_next(), if !driver.plans.is_empty() => driver.finish(joined),
+            Some((work, outcome)) = driver.plans.next() => driver.finish(work, outcome),
             Some((work, measurement)) = driver.fetches.next() => driver.keep_measurement(work, measurement),
             changed = revisions.changed() => if changed.is_err() { break },
             Ok(()) = stalled_calls.changed() => {}
             names = returned_nodes.take() => names.iter().for_each(|name| driver.add_returned_node(name)),
+            () = std::future::ready(()), if has_more => {}
             () = tokio::time::sleep_until(due) => {}
         }
     }
@@ -100,19 +110,35 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
 impl ControllerDriver {
     fn add_all(&mut self) {
         for (index, controller) in self.controllers.iter().enumerate() {
-            for key in controller.initial_keys(&self.view) {
+            let keys = panics::catch(|| controller.initial_keys(&self.view));
+            for key in keys.unwrap_or_else(|| self.keys_of_each_object(controller.as_ref())) {
                 self.queue.add((index, key));
             }
         }
     }
 
+    /// The initial keys of a controller that panics on some object.
+    fn keys_of_each_object(&self, controller: &dyn Controller) -> Vec<ObjectKey> {
+        let mut keys = Vec::new();
+        for resource in state_changes::resources(&self.view.state) {
+            let entries = self.view.state.list(resource, None);
+            for object in entries.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)) {
+                keys.extend(self.keys(controller, resource, &object));
+            }
+        }
+        keys
+    }
+
+    fn keys(&self, controller: &dyn Controller, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        panics::contain(controller.name(), object, || controller.keys(&self.view, resource, object))
+            .unwrap_or_default()
+    }
+
     /// Queues the keys of a node whose heartbeats have resumed. For a node that is not marked as lost nothing has
     /// changed, and after a stall of this master that is every node.
     fn add_returned_node(&mut self, name: &str) {
-        let is_ready =
-            |node: &Object| condition(node, "Ready").is_some_and(|ready| ready["status"] == "True");
         if let Some(node) =
-            self.view.get("nodes", "", name).filter(|node| !is_ready(node) || !renews_lease(node))
+            self.view.get("nodes", "", name).filter(|node| !is_node_ready(node) || !renews_lease(node))
         {
             self.add("nodes", &node);
         }
@@ -120,7 +146,7 @@ impl ControllerDriver {
 
     fn add(&mut self, resource: &str, object: &Object) {
         for (index, controller) in self.controllers.iter().enumerate() {
-            for key in controller.keys(&self.view, resource, object) {
+            for key in self.keys(controller.as_ref(), resource, object) {
                 self.queue.add((index, key));
             }
         }
@@ -153,59 +179,56 @@ impl ControllerDriver {
         }
     }
 
-    /// Reconciles ready keys, up to the limit per turn. Returns true if there may be more.
-    fn reconcile_ready(&mut self, now: Instant, max_plans: usize) -> bool {
+    /// Reconciles ready keys, up to the limits per turn. Returns true if there may be more.
+    fn reconcile_ready(&mut self, now: Instant) -> bool {
+        let mut used = Duration::ZERO;
         for _ in 0..MAX_ITEMS_PER_TURN {
-            if self.plans.len() >= max_plans {
+            if !self.plans.has_room() {
                 return false;
             }
-            let Some(work) = self.queue.pop(now) else { return false };
-            self.view.controller_index = work.0;
-            self.view.reads.set(0);
-            let controller = &self.controllers[work.0];
-            let Some(mut plan) = self.reconcile(controller.as_ref(), &work.1) else {
-                self.queue.finish(work, WorkOutcome::Failed, now);
-                continue;
+            let Some(work) = self.queue.pop_where(now, |namespace| self.plans.has_room_for(namespace)) else {
+                return false;
             };
-            if let Some(rest) = rest_after(self.view.reads.get(), plan.actions.len()) {
-                self.queue.rest(work.clone(), now + rest);
-            }
-            if let Some(task) = plan.autoscaler_task.take() {
-                self.fetches.perform(&self.view.term, &work, task, &mut self.view.autoscalers);
-            }
-            if plan.actions.is_empty() {
-                self.view.refusals.remove(&work);
-                self.queue.finish(work, WorkOutcome::Done(plan.requeue_after), now);
-            } else {
-                self.spawn_plan(work, controller.name(), plan);
+            used += self.reconcile(work, now);
+            if used >= MAX_TIME_PER_TURN {
+                break;
             }
         }
         true
     }
 
-    /// Runs a controller on a key. Returns `None` if it panicked: a defect in one controller must
-    /// not stop the others.
-    fn reconcile(&self, controller: &dyn Controller, key: &ObjectKey) -> Option<Plan> {
-        let now = self.view.term.context.clock.now();
-        let plan = catch_unwind(AssertUnwindSafe(|| controller.reconcile(&self.view, key, now)));
-        if plan.is_err() {
-            let (resource, namespace, name) = (&key.resource, &key.namespace, &key.name);
-            let controller = controller.name();
-            tracing::error!(controller, resource, namespace, name, "controller panicked; will retry");
+    /// Runs a controller on a key, and starts its plan. Returns the time that this took.
+    fn reconcile(&mut self, work: WorkItem, now: Instant) -> Duration {
+        self.view.controller_index = work.0;
+        self.view.reads.set(0);
+        let (controller, started_at) = (&self.controllers[work.0], Instant::now());
+        let (name, time_of_day) = (controller.name(), self.view.term.context.clock.now());
+        let plan = panics::catch(|| controller.reconcile(&self.view, &work.1, time_of_day));
+        let used = started_at.elapsed();
+        self.queue.charge(&work, used);
+        match plan {
+            Some(plan) => self.follow_plan(work, name, plan, now),
+            None => {
+                let (term, key) = (self.view.term.clone(), work.1.clone());
+                self.plans.start(work, 0, async move { Err(report_panic(&term, name, &key).await) });
+            }
         }
-        plan.ok()
+        used
     }
 
-    fn spawn_plan(&mut self, work: WorkItem, controller: &'static str, plan: Plan) {
-        let term = self.view.term.clone();
-        self.plans.spawn(async move {
-            let requeue_after = plan.requeue_after;
-            let outcome = execute(&term, controller, plan.actions).await.map(|()| requeue_after);
-            if let Err(error) = &outcome {
-                log_plan_error(controller, &work.1, error);
-            }
-            (work, outcome)
-        });
+    fn follow_plan(&mut self, work: WorkItem, controller: &'static str, mut plan: Plan, now: Instant) {
+        if let Some(rest) = rest_after(self.view.reads.get(), plan.actions.len()) {
+            self.queue.rest(work.clone(), now + rest);
+        }
+        if let Some(task) = plan.autoscaler_task.take() {
+            self.fetches.perform(&self.view.term, &work, task, &mut self.view.autoscalers);
+        }
+        if plan.actions.is_empty() {
+            self.view.refusals.remove(&work);
+            return self.queue.finish(work, WorkOutcome::Done(plan.requeue_after), now);
+        }
+        let (term, key) = (self.view.term.clone(), work.1.clone());
+        self.plans.start(work, plan.size_bytes(), execute_plan(term, controller, key, plan));
     }
 
     fn keep_measurement(&mut self, work: WorkItem, measurement: MetricMeasurement) {
@@ -213,23 +236,55 @@ impl ControllerDriver {
         self.queue.add(work);
     }
 
-    fn finish(&mut self, joined: Result<(WorkItem, PlanOutcome), tokio::task::JoinError>) {
-        match joined {
-            Ok((work, Ok(requeue_after))) => {
+    fn finish(&mut self, work: WorkItem, outcome: PlanOutcome) {
+        match outcome {
+            Ok(requeue_after) => {
                 self.view.refusals.remove(&work);
                 self.queue.finish(work, WorkOutcome::Done(requeue_after), Instant::now());
             }
-            Ok((work, Err(error))) => {
+            Err(error) => {
                 if is_refusal(&error) {
                     self.view.refusals.insert(work.clone(), error.message);
                 }
                 self.queue.finish(work, WorkOutcome::Failed, Instant::now());
             }
-            // The key would stay marked as running forever. End this term's loops instead, so
-            // that they restart.
-            Err(error) => std::panic::resume_unwind(error.into_panic()),
         }
     }
+}
+
+async fn execute_plan(term: LeaderTerm, controller: &'static str, key: ObjectKey, plan: Plan) -> PlanOutcome {
+    match panics::catch_async(Box::pin(execute(&term, controller, plan.actions))).await {
+        Some(Ok(())) => Ok(plan.requeue_after),
+        Some(Err(mut error)) => {
+            error.message = shorten(&error.message);
+            log_plan_error(controller, &key, &error);
+            Err(error)
+        }
+        None => Err(report_panic(&term, controller, &key).await),
+    }
+}
+
+/// Tells the log and the users of the key's object.
+async fn report_panic(term: &LeaderTerm, controller: &'static str, key: &ObjectKey) -> ApiError {
+    let ObjectKey { resource, namespace, name } = key;
+    tracing::error!(controller, resource, namespace, name, "controller panicked; will retry");
+    let message = format!(
+        "the {controller} controller panicked on this object: report this defect with the log of the leading master"
+    );
+    // The key of a DaemonSet on one node is `SET/NODE`.
+    let object_key = xebec_state::Key::new(resource, namespace, name.split('/').next().unwrap_or_default());
+    if let Some(object) = term.context.api.state().get(&object_key).and_then(state_changes::object_from_entry)
+    {
+        let event = EventRecord {
+            involved: InvolvedObject::from_object(&object),
+            reason: "ControllerPanicked".to_owned(),
+            message: message.clone(),
+            kind: EventType::Warning,
+            component: controller,
+        };
+        panics::catch_async(Box::pin(execute(term, controller, vec![Action::Record(event)]))).await;
+    }
+    ApiError::new(Reason::ServiceUnavailable, message)
 }
 
 /// How long a key rests after a reconcile that read much and wrote little. All changes in that time cost one

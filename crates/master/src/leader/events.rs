@@ -11,6 +11,7 @@ use xebec_api::object::Object;
 use xebec_api::time::{parse, rfc3339};
 use xebec_apiserver::{RequestContext, Target};
 use xebec_controllers::EventRecord;
+use xebec_controllers::message::shorten;
 use xebec_kinds::resource_table;
 use xebec_state::Key;
 
@@ -54,7 +55,7 @@ async fn write(term: &LeaderTerm, context: &RequestContext, event: &EventRecord)
     }
     let count = stored.get(&["count"]).and_then(Value::as_i64).unwrap_or(1);
     stored.set(&["count"], count + 1);
-    stored.set(&["message"], event.message.as_str());
+    stored.set(&["message"], shorten(&event.message));
     stored.set(&["lastTimestamp"], rfc3339(now));
     api.update(context, &target, stored).await.map(drop)
 }
@@ -92,7 +93,7 @@ fn object(event: &EventRecord, namespace: &str, name: &str, now: &str) -> Object
             "apiVersion": involved.api_version, "kind": involved.kind,
             "namespace": involved.namespace, "name": involved.name, "uid": involved.uid,
         },
-        "type": event.kind.as_str(), "reason": event.reason, "message": event.message,
+        "type": event.kind.as_str(), "reason": event.reason, "message": shorten(&event.message),
         "source": {"component": event.component},
         "reportingComponent": event.component, "reportingInstance": "",
         "firstTimestamp": now, "lastTimestamp": now, "count": 1,

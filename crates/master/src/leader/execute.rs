@@ -12,6 +12,9 @@ use crate::leader::{LeaderTerm, events};
 const MAX_CONCURRENT_CREATES: usize = 32;
 
 /// Executes the actions in order, consecutive creates concurrently. Stops at the first error.
+///
+/// Pods start slowly as in Kubernetes: one, then two, then four. The pods of a plan are alike, so a quota or a
+/// policy that refuses them all sees only the first.
 pub(crate) async fn execute(
     term: &LeaderTerm,
     component: &str,
@@ -19,12 +22,17 @@ pub(crate) async fn execute(
 ) -> Result<(), ApiError> {
     let api = &term.context.api;
     let context = RequestContext::system(component, term.number);
-    let mut creates = Vec::new();
+    let (mut creates, mut pod_batch) = (Vec::new(), 1);
     for action in actions {
         if let Action::Create(object) = action {
+            let is_pod = object.kind() == "Pod";
             creates.push(object);
-            if creates.len() < MAX_CONCURRENT_CREATES {
+            let batch = if is_pod { pod_batch } else { MAX_CONCURRENT_CREATES };
+            if creates.len() < batch {
                 continue;
+            }
+            if is_pod {
+                pod_batch = (2 * pod_batch).min(MAX_CONCURRENT_CREATES);
             }
             create_all(api, &context, &mut creates).await?;
         } else {
@@ -35,7 +43,7 @@ pub(crate) async fn execute(
     create_all(api, &context, &mut creates).await
 }
 
-/// Waits forevery create, even if one fails. An abandoned create could still succeed after its key
+/// Waits for every create, even if one fails. An abandoned create could still succeed after its key
 /// was reconciled again.
 async fn create_all(
     api: &ApiServer,

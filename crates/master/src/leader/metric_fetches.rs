@@ -9,8 +9,8 @@ use tokio::task::JoinSet;
 use xebec_apiserver::RequestContext;
 use xebec_controllers::{AutoscalerMemory, AutoscalerTask, MeasurementRequest, MetricMeasurement, ObjectKey};
 
-use crate::leader::LeaderTerm;
 use crate::leader::driver::WorkItem;
+use crate::leader::{LeaderTerm, panics};
 
 /// The number of autoscalers that are measured at a time. A measurement by the agents takes a second.
 const MAX_CONCURRENT_MEASUREMENTS: usize = 128;
@@ -57,10 +57,8 @@ impl MetricFetches {
 
     /// Waits for the next measurement. `None` if there is none in progress.
     pub(super) async fn next(&mut self) -> Option<(WorkItem, MetricMeasurement)> {
-        let joined = self.tasks.join_next().await?;
-        // The autoscaler would wait forever. End this term's loops instead, so that they restart.
-        let (work, measurement) =
-            joined.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+        // A task is cancelled only when the runtime shuts down.
+        let (work, measurement) = self.tasks.join_next().await?.ok()?;
         self.running.remove(&work.1);
         Some((work, measurement))
     }
@@ -69,6 +67,9 @@ impl MetricFetches {
 async fn measure(term: &LeaderTerm, request: MeasurementRequest) -> MetricMeasurement {
     let context = RequestContext::system("horizontal-pod-autoscaler", term.number);
     let api = &term.context.api;
-    let answers = join_all(request.queries.iter().map(|query| api.query_metric(&context, query))).await;
+    let answers = request.queries.iter().map(|query| panics::catch_async(api.query_metric(&context, query)));
+    let panicked =
+        || Err("the query panicked: report this defect with the log of the leading master".to_owned());
+    let answers = join_all(answers).await.into_iter().map(|answer| answer.unwrap_or_else(panicked)).collect();
     MetricMeasurement { request, answers, taken_at: term.context.clock.now() }
 }

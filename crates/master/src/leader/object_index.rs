@@ -13,6 +13,7 @@ use xebec_api::well_known::SERVICE_NAME;
 use xebec_controllers::{ObjectLink, StorageLink};
 use xebec_state::{Key, State};
 
+use crate::leader::panics;
 use crate::leader::state_changes::{self, ObjectChange};
 
 /// A property by which objects are found.
@@ -138,7 +139,9 @@ impl ObjectIndex {
     }
 
     fn insert(&mut self, resource: &Arc<str>, object: &Object) {
-        let (key, index_keys) = (key(resource, object), index_keys(resource, object));
+        let key = key(resource, object);
+        let index_keys =
+            panics::contain("index", object, || index_keys(resource, object)).unwrap_or_default();
         if self.index_keys_by_object.get(&key).map_or(&[][..], Vec::as_slice) == index_keys {
             return;
         }

@@ -1,6 +1,6 @@
 //! The `workqueue_*` metrics of Kubernetes' controller manager, with one `name` for each controller.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -52,7 +52,7 @@ impl QueueMetrics {
         QueueRecorder {
             metrics: self.clone(),
             labels,
-            queued_at: VecDeque::new(),
+            queued_at: BTreeMap::new(),
             started_at: BTreeMap::new(),
         }
     }
@@ -61,7 +61,7 @@ impl QueueMetrics {
 pub(super) struct QueueRecorder {
     metrics: QueueMetrics,
     labels: Vec<NameLabel>,
-    queued_at: VecDeque<Instant>,
+    queued_at: BTreeMap<WorkItem, Instant>,
     started_at: BTreeMap<WorkItem, Instant>,
 }
 
@@ -69,12 +69,12 @@ impl QueueObserver<WorkItem> for QueueRecorder {
     fn queued(&mut self, work: &WorkItem) {
         self.metrics.adds.get_or_create(&self.labels[work.0]).inc();
         self.metrics.depth.get_or_create(&self.labels[work.0]).inc();
-        self.queued_at.push_back(Instant::now());
+        self.queued_at.insert(work.clone(), Instant::now());
     }
 
     fn started(&mut self, work: &WorkItem) {
         self.metrics.depth.get_or_create(&self.labels[work.0]).dec();
-        if let Some(at) = self.queued_at.pop_front() {
+        if let Some(at) = self.queued_at.remove(work) {
             self.metrics.waiting.get_or_create(&self.labels[work.0]).observe(at.elapsed().as_secs_f64());
         }
         self.started_at.insert(work.clone(), Instant::now());

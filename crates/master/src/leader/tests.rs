@@ -2,6 +2,7 @@
 //! nothing.
 
 mod device_scheduling;
+mod isolation;
 mod lost_events;
 mod preemption;
 mod reconciled_kinds;
@@ -23,12 +24,12 @@ use xebec_api::object::Object;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::fake::{MemoryStore, ProposalFault};
 use xebec_apiserver::{ApiServer, ApiServerSettings, DeleteOptions, RequestContext, Target, system_objects};
-use xebec_controllers::{Action, ClusterSettings, ClusterView, Controller, ObjectKey, Plan};
+use xebec_controllers::{Action, ClusterSettings};
 use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
 
 use super::execute::execute;
-use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, driver, lead, state_changes};
+use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead, state_changes};
 
 struct TestCluster {
     store: Arc<MemoryStore>,
@@ -335,52 +336,6 @@ async fn concurrent_creates_complete_despite_a_refusal() {
     assert_eq!(refused.expect_err("there is no such namespace").reason, Reason::NotFound);
     let maps = cluster.list("configmaps", "default");
     assert_eq!(maps.iter().map(Object::name).collect::<Vec<_>>(), ["b", "c"]);
-    cluster.shutdown().await;
-}
-
-/// Marks every ConfigMap as seen, but panics on the one named `bad`.
-struct PanickingController;
-
-impl Controller for PanickingController {
-    fn name(&self) -> &'static str {
-        "panicking"
-    }
-
-    fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let is_watched = resource == "configmaps";
-        is_watched.then(|| ObjectKey::from_object(resource, object)).into_iter().collect()
-    }
-
-    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: jiff::Timestamp) -> Plan {
-        assert_ne!(key.name, "bad", "intentional panic");
-        let mut plan = Plan::empty();
-        let seen = view.get(&key.resource, &key.namespace, &key.name);
-        if let Some(mut map) = seen.filter(|map| map.get(&["data"]).is_none()) {
-            map.set(&["data", "seen"], "yes");
-            plan.actions.push(Action::Update(map));
-        }
-        plan
-    }
-
-    fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
-        Vec::new()
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn controller_panic_affects_only_its_key() {
-    let cluster = TestCluster::start().await;
-    let term = term(&cluster.api);
-    let driver = tokio::spawn(driver::run(term.clone(), vec![Box::new(PanickingController)]));
-    cluster.settle().await;
-    cluster.create_json(config_map("default", "bad")).await;
-    cluster.create_json(config_map("default", "good")).await;
-    cluster.settle().await;
-    let maps = cluster.list("configmaps", "default");
-    let seen: Vec<(&str, &str)> = maps.iter().map(|map| (map.name(), map.text(&["data", "seen"]))).collect();
-    assert_eq!(seen, [("bad", ""), ("good", "yes")]);
-    term.cancellation.cancel();
-    driver.await.expect("task does not panic");
     cluster.shutdown().await;
 }
 

@@ -1,10 +1,15 @@
 //! A work queue of keys. A key is queued at most once and never processed twice at a time. Failures are
-//! retried with exponential back-off. Pure: the time is an argument.
+//! retried with exponential back-off. Namespaces take turns. Pure: the time is an argument.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+mod ready_keys;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+pub(crate) use self::ready_keys::Namespaced;
+use self::ready_keys::ReadyKeys;
 
 /// The delay after the first failure. It doubles with every further one.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
@@ -20,7 +25,7 @@ pub(crate) enum WorkOutcome {
     Failed,
 }
 
-/// Hears what happens to the keys of a queue. Keys start in the order in which they were queued.
+/// Hears what happens to the keys of a queue.
 pub(crate) trait QueueObserver<K> {
     fn queued(&mut self, _key: &K) {}
     fn started(&mut self, _key: &K) {}
@@ -32,7 +37,7 @@ impl<K> QueueObserver<K> for () {}
 /// A queue of keys.
 pub(crate) struct WorkQueue<K, O = ()> {
     observer: O,
-    ready: VecDeque<K>,
+    ready: ReadyKeys<K>,
     queued: BTreeSet<K>,
     running: BTreeSet<K>,
     /// Keys that may not start yet, and until when.
@@ -45,11 +50,11 @@ pub(crate) struct WorkQueue<K, O = ()> {
     failures: BTreeMap<K, u32>,
 }
 
-impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
+impl<K: Clone + Ord + Namespaced, O: QueueObserver<K>> WorkQueue<K, O> {
     pub(crate) fn new(observer: O) -> Self {
         Self {
             observer,
-            ready: VecDeque::new(),
+            ready: ReadyKeys::new(),
             queued: BTreeSet::new(),
             running: BTreeSet::new(),
             resting: BTreeSet::new(),
@@ -67,7 +72,7 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
             self.dirty.insert(key);
         } else if self.queued.insert(key.clone()) {
             self.observer.queued(&key);
-            self.ready.push_back(key);
+            self.ready.push(key);
         }
     }
 
@@ -79,6 +84,11 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
 
     /// Takes the next key. It counts as running until [`WorkQueue::finish`].
     pub(crate) fn pop(&mut self, now: Instant) -> Option<K> {
+        self.pop_where(now, |_| true)
+    }
+
+    /// Like [`WorkQueue::pop`], and passes over the namespaces that may not start a key.
+    pub(crate) fn pop_where(&mut self, now: Instant, may_start: impl Fn(&str) -> bool) -> Option<K> {
         while let Some((at, key)) = self.rest_ends.first().filter(|(at, _)| *at <= now).cloned() {
             self.rest_ends.remove(&(at, key.clone()));
             self.resting.remove(&key);
@@ -91,7 +101,7 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
             self.due.remove(&key);
             self.add(key);
         }
-        let key = self.ready.pop_front()?;
+        let key = self.ready.pop(may_start)?;
         self.queued.remove(&key);
         // The result of this run determines the next delay.
         self.cancel_delay(&key);
@@ -100,10 +110,15 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
         Some(key)
     }
 
+    /// Counts the time that a running key has taken against its namespace.
+    pub(crate) fn charge(&mut self, key: &K, time: Duration) {
+        self.ready.charge(key.namespace(), time);
+    }
+
     /// Records the result of processing a key.
     pub(crate) fn finish(&mut self, key: K, outcome: WorkOutcome, now: Instant) {
         self.observer.finished(&key, outcome);
-        self.running.remove(&key);
+        let running = self.running.take(&key);
         let dirty = self.dirty.remove(&key);
         match outcome {
             WorkOutcome::Failed => {
@@ -120,6 +135,10 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
                     self.add_at(key, now + delay);
                 }
             }
+        }
+        // Last, so that a namespace whose key runs again keeps its used time.
+        if let Some(key) = running {
+            self.ready.finish(key.namespace());
         }
     }
 
@@ -144,6 +163,27 @@ impl<K: Clone + Ord, O: QueueObserver<K>> WorkQueue<K, O> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The first letter.
+    impl Namespaced for &str {
+        fn namespace(&self) -> &str {
+            &self[..1]
+        }
+    }
+
+    #[test]
+    fn namespaces_share_the_time() {
+        let (mut queue, now) = (WorkQueue::new(()), Instant::now());
+        ["a1", "a2", "a3", "b1", "b2", "b3", "b4", "c1"].into_iter().for_each(|key| queue.add(key));
+        let mut order = Vec::new();
+        while let Some(key) = queue.pop_where(now, |namespace| namespace != "c") {
+            queue.charge(&key, Duration::from_millis(if key.starts_with('a') { 25 } else { 10 }));
+            queue.finish(key, WorkOutcome::Done(None), now);
+            order.push(key);
+        }
+        assert_eq!(order, ["a1", "b1", "b2", "b3", "a2", "b4", "a3"]);
+        assert_eq!((queue.pop(now), queue.pop(now)), (Some("c1"), None));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn key_is_queued_once_and_never_runs_concurrently() {

@@ -10,6 +10,7 @@ use xebec_scheduler::{SchedulingDecision, SchedulingOutcome};
 use xebec_state::Key;
 
 use super::decision_writer::{DecisionWriter, WriteReport};
+use crate::leader::panics;
 
 /// The number of pods whose decisions are written concurrently. Further pods stay in the queue.
 const MAX_PODS_IN_FLIGHT: usize = 1024;
@@ -50,13 +51,29 @@ impl BackgroundWrites {
                 batch.push(decision);
             } else {
                 let writer = writer.clone();
-                self.tasks.spawn(async move { Box::pin(writer.write(decision)).await });
+                self.spawn(vec![decision.clone()], async move { Box::pin(writer.write(decision)).await });
             }
         }
         if !batch.is_empty() {
             let writer = writer.clone();
-            self.tasks.spawn(async move { Box::pin(writer.bind(batch)).await });
+            self.spawn(batch.clone(), async move { Box::pin(writer.bind(batch)).await });
         }
+    }
+
+    /// If the writes panic, their pods are tried again.
+    fn spawn(
+        &mut self,
+        decisions: Vec<SchedulingDecision>,
+        writes: impl Future<Output = Vec<WriteReport>> + Send + 'static,
+    ) {
+        let failed = |decision: SchedulingDecision| {
+            let (namespace, name) = (&decision.pod.namespace, &decision.pod.name);
+            tracing::error!(namespace, name, "the writes for a pod panicked; will retry");
+            WriteReport { decision, is_written: false }
+        };
+        self.tasks.spawn(async move {
+            panics::catch_async(writes).await.unwrap_or_else(|| decisions.into_iter().map(failed).collect())
+        });
     }
 
     /// Waits until a task has ended. Returns `None` if there is none.
@@ -81,8 +98,8 @@ impl BackgroundWrites {
     }
 
     fn collect(&mut self, joined: Result<Vec<WriteReport>, JoinError>) {
-        // After a panic the pods would never be scheduled again. Restart the leader's loops instead.
-        let reports = joined.expect("the writes of a pod do not panic");
+        // A task is cancelled only when the runtime shuts down.
+        let reports = joined.unwrap_or_default();
         for key in reports.iter().flat_map(|report| changed_objects(&report.decision)) {
             if let Some(tasks @ 2..) = self.changing.remove(&key) {
                 self.changing.insert(key, tasks - 1);

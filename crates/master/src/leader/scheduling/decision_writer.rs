@@ -8,6 +8,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{Binding, RequestContext, Target};
+use xebec_controllers::message::shorten;
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 use xebec_kinds::resource_table;
 use xebec_scheduler::{Nomination, ObjectUpdate, PodReference, SchedulingDecision, SchedulingOutcome};
@@ -131,10 +132,11 @@ impl DecisionWriter {
         nomination: Option<&Nomination>,
     ) -> bool {
         let nominated_node = nomination.map_or("", |nomination| &nomination.node);
-        let status = PendingStatus { message: Some(message), nominated_node };
+        let message = shorten(message);
+        let status = PendingStatus { message: Some(&message), nominated_node };
         let is_shown = status.is_shown_by(pod);
         if !is_shown || self.repeats_events {
-            self.record_failure(pod, message.to_owned()).await;
+            self.record_failure(pod, message.clone()).await;
         }
         if !is_shown && let Err(error) = self.write_status(pod, status).await {
             return is_final(error);
