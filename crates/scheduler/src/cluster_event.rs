@@ -3,8 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::selector::LabelSelector;
-
+use crate::pod_selector::PodSelector;
 use crate::{FilterFailure, NamespacedName, PodInfo, SchedulingOutcome};
 
 /// A change that may let a pod be scheduled.
@@ -81,7 +80,7 @@ fn remedies(pod: &PodInfo, failure: &FilterFailure) -> Vec<ClusterEvent> {
     }
 }
 
-fn pod_placed(selector: Option<&LabelSelector>) -> ClusterEvent {
-    let label = selector.and_then(|selector| selector.exact().next());
+fn pod_placed(selector: Option<&PodSelector>) -> ClusterEvent {
+    let label = selector.and_then(PodSelector::required_label);
     ClusterEvent::PodPlaced(label.map(|(key, value)| (key.to_owned(), value.to_owned())))
 }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 
 use crate::PodInfo;
+use crate::pod_selector::PodSelector;
 
 /// The budgets of each namespace, read when a pod of it first may become a victim.
 pub(crate) struct DisruptionBudgets<'a> {
@@ -15,7 +15,7 @@ pub(crate) struct DisruptionBudgets<'a> {
 }
 
 struct DisruptionBudget {
-    selector: Option<LabelSelector>,
+    selector: Option<PodSelector>,
     allowed: i128,
 }
 
@@ -54,7 +54,7 @@ impl DisruptionBudget {
     fn from_object(budget: &Object) -> Self {
         let allowed = budget.get(&["status", "disruptionsAllowed"]).and_then(Value::as_i64);
         Self {
-            selector: budget.get(&["spec", "selector"]).map(LabelSelector::from_object),
+            selector: budget.get(&["spec", "selector"]).map(PodSelector::from_object),
             allowed: allowed.unwrap_or_default().into(),
         }
     }

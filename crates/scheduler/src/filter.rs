@@ -59,6 +59,9 @@ pub(crate) struct PodFilters<'a> {
 impl<'a> PodFilters<'a> {
     /// Fails if something keeps the pod from every node.
     pub(crate) fn new(pod: &'a PodInfo, cache: &'a SchedulingCache) -> Result<Self, FilterFailure> {
+        if let Some(limit) = pod.oversized {
+            return Err(FilterFailure::Oversized(limit));
+        }
         cache.devices.check(&pod.device_claims).map_err(FilterFailure::DeviceClaim)?;
         Ok(Self {
             pod,

@@ -6,7 +6,7 @@ use std::fmt;
 
 use xebec_api::taint::Taint;
 
-use crate::VolumeConflict;
+use crate::{OversizedPod, VolumeConflict};
 
 /// Why a filter rejects a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,12 +61,14 @@ pub enum FilterFailure {
     DeviceClaim(String),
     /// Why the node cannot give the pod its devices.
     Devices(String),
+    /// The pod asks more of the scheduler than its limits allow.
+    Oversized(OversizedPod),
 }
 
 impl FilterFailure {
     /// Whether the failure is the pod's own, whatever the node.
     pub(crate) fn rejects_every_node(&self) -> bool {
-        matches!(self, Self::Volume(VolumeConflict::Unusable(..)) | Self::DeviceClaim(_))
+        matches!(self, Self::Volume(VolumeConflict::Unusable(..)) | Self::DeviceClaim(_) | Self::Oversized(_))
     }
 
     /// Whether the failure could end if pods left the node.
@@ -89,6 +91,7 @@ impl FilterFailure {
             | Self::PodAffinity
             | Self::TopologyLabel
             | Self::DeviceClaim(_)
+            | Self::Oversized(_)
             | Self::Devices(_) => false,
         }
     }
@@ -128,6 +131,7 @@ impl fmt::Display for FilterFailure {
             }
             Self::TooManyPods { .. } => f.write_str("Too many pods"),
             Self::Insufficient { resource, .. } => write!(f, "Insufficient {resource}"),
+            Self::Oversized(limit) => fmt::Display::fmt(limit, f),
             Self::Volume(conflict) => fmt::Display::fmt(conflict, f),
             Self::DeviceClaim(reason) | Self::Devices(reason) => f.write_str(reason),
         }

@@ -18,8 +18,10 @@ mod namespace_labels;
 mod namespaced_name;
 mod node_info;
 mod node_sample;
+mod placement_limits;
 mod pod_affinity_term;
 mod pod_info;
+mod pod_selector;
 mod preemption;
 mod queue;
 mod schedule;
@@ -35,9 +37,10 @@ pub use filter_failure::FilterFailure;
 use namespace_labels::NamespaceLabels;
 pub use namespaced_name::NamespacedName;
 use node_info::NodeInfo;
+pub use placement_limits::OversizedPod;
 pub use pod_info::{PodInfo, is_pending};
 pub use queue::SchedulingQueue;
-pub use schedule::schedule;
+pub use schedule::{schedule, schedule_in_order};
 pub use volumes::{ClaimProblem, VolumeConflict};
 
 #[cfg(test)]

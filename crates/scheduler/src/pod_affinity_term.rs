@@ -6,6 +6,7 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 
 use crate::cache::PodLookup;
+use crate::pod_selector::PodSelector;
 use crate::{NamespaceLabels, PodInfo};
 
 /// A parsed term, which is matched against many pods.
@@ -14,7 +15,7 @@ pub(crate) struct PodAffinityTerm {
     /// The node label whose values define the domains.
     pub(crate) topology_key: String,
     /// `None` matches no pod.
-    pub(crate) selector: Option<LabelSelector>,
+    pub(crate) selector: Option<PodSelector>,
     namespaces: Vec<String>,
     namespace_selector: Option<LabelSelector>,
 }
@@ -69,19 +70,19 @@ impl PodAffinityTerm {
 
 /// The `labelSelector` of a term or constraint, extended by `matchLabelKeys` (pods with the same
 /// value as this pod) and `mismatchLabelKeys` (pods with another value).
-pub(crate) fn narrowed_selector(pod: &Object, term: &Value) -> Option<LabelSelector> {
+pub(crate) fn narrowed_selector(pod: &Object, term: &Value) -> Option<PodSelector> {
     let mut selector = term.get("labelSelector").filter(|selector| selector.is_object())?.clone();
     let list = selector.get("matchExpressions").and_then(Value::as_array).cloned();
     let mut expressions = list.unwrap_or_default();
     for (field, operator) in [("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")] {
         for key in string_list_field(term, field) {
-            if let Some((_, value)) = pod.labels().find(|(label, _)| *label == key) {
+            if let Some(value) = pod.get(&["metadata", "labels", &key]) {
                 expressions.push(json!({"key": key, "operator": operator, "values": [value]}));
             }
         }
     }
     selector["matchExpressions"] = expressions.into();
-    Some(LabelSelector::from_object(&selector))
+    Some(PodSelector::from_object(&selector))
 }
 
 pub(crate) fn string_field(value: &Value, field: &str) -> String {

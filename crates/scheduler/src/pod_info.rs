@@ -7,15 +7,15 @@ use xebec_api::host_port::{HostPort, host_ports};
 use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
 use xebec_api::pod::{Resources, is_terminal, node_name};
-use xebec_api::selector::LabelSelector;
 use xebec_api::taint::{Toleration, tolerations};
 
-use crate::NamespacedName;
 use crate::devices::PodDeviceClaims;
 use crate::held_requests::held_requests;
 use crate::pod_affinity_term::PodAffinityTerm;
+use crate::pod_selector::PodSelector;
 use crate::spread_constraint::SpreadConstraint;
 use crate::volumes::ClaimUse;
+use crate::{NamespacedName, OversizedPod};
 
 /// A pod that is pending or bound to a node.
 #[derive(Clone, Debug, PartialEq)]
@@ -61,13 +61,19 @@ pub struct PodInfo {
     pub(crate) nominated_node: String,
     /// Whether the pod only holds room on a node, and is not bound to it.
     pub(crate) is_placeholder: bool,
+    /// The limit that keeps the pod from being scheduled.
+    pub(crate) oversized: Option<OversizedPod>,
 }
 
 impl PodInfo {
     /// Reads a pod from its API object.
     #[must_use]
     pub fn from_object(pod: &Object) -> Self {
+        let (excess_rules, no_rules) = (OversizedPod::from_rules(pod), Object::default());
+        let rules = if excess_rules.is_some() { &no_rules } else { pod };
+        let (requests, ports) = (held_requests(pod), host_ports(pod));
         Self {
+            oversized: excess_rules.or(OversizedPod::from_needs(requests.other.len(), ports.len())),
             namespace: pod.namespace().into(),
             name: pod.name().into(),
             uid: pod.uid().into(),
@@ -75,18 +81,18 @@ impl PodInfo {
             created: pod.text(&["metadata", "creationTimestamp"]).to_owned(),
             node_name: node_name(pod).unwrap_or_default().to_owned(),
             labels: pod.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
-            affinity: NodeAffinity::from_pod(pod),
-            required_affinity: PodAffinityTerm::required_terms(pod, "podAffinity"),
-            required_anti_affinity: PodAffinityTerm::required_terms(pod, "podAntiAffinity"),
-            preferred_affinity: preferred_affinity(pod),
-            required_spread: SpreadConstraint::from_pod(pod, "DoNotSchedule"),
-            preferred_spread: SpreadConstraint::from_pod(pod, "ScheduleAnyway"),
-            has_preferences: has_preferences(pod),
+            affinity: NodeAffinity::from_pod(rules),
+            required_affinity: PodAffinityTerm::required_terms(rules, "podAffinity"),
+            required_anti_affinity: PodAffinityTerm::required_terms(rules, "podAntiAffinity"),
+            preferred_affinity: preferred_affinity(rules),
+            required_spread: SpreadConstraint::from_pod(rules, "DoNotSchedule"),
+            preferred_spread: SpreadConstraint::from_pod(rules, "ScheduleAnyway"),
+            has_preferences: has_preferences(rules),
             volume_claims: ClaimUse::from_pod(pod),
             device_claims: PodDeviceClaims::from_pod(pod),
-            tolerations: tolerations(pod),
-            requests: held_requests(pod),
-            ports: host_ports(pod),
+            tolerations: tolerations(rules),
+            requests,
+            ports,
             owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),
             is_terminating: pod.is_terminating(),
             may_preempt: pod.text(&["spec", "preemptionPolicy"]) != "Never",
@@ -107,9 +113,8 @@ impl PodInfo {
     }
 
     /// Whether a selector matches the pod's labels. `None` matches nothing.
-    pub(crate) fn is_selected(&self, selector: Option<&LabelSelector>) -> bool {
-        let labels = self.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        selector.is_some_and(|selector| selector.matches_labels(labels))
+    pub(crate) fn is_selected(&self, selector: Option<&PodSelector>) -> bool {
+        selector.is_some_and(|selector| selector.matches(self))
     }
 }
 

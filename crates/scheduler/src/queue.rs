@@ -7,6 +7,8 @@
 //!
 //! An event costs time only for the pods that wait for it.
 
+mod ready_pods;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +16,7 @@ use std::time::Duration;
 
 use xebec_api::object::Object;
 
+use self::ready_pods::ReadyPods;
 use crate::{ClusterEvent, NamespacedName, PodInfo, PodReference, SchedulingDecision, is_pending};
 
 /// The least time between a pod's first two attempts. It doubles with each further one.
@@ -24,7 +27,7 @@ const MAX_BACKOFF: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct SchedulingQueue {
     pods: BTreeMap<NamespacedName, QueuedPod>,
-    ready: BTreeSet<QueuePosition>,
+    ready: ReadyPods,
     backing_off: BTreeSet<(Duration, NamespacedName)>,
     subscribers: BTreeMap<ClusterEvent, BTreeSet<NamespacedName>>,
 }
@@ -109,20 +112,18 @@ impl SchedulingQueue {
         keys.iter().for_each(|key| self.wake_pod(key));
     }
 
-    /// Takes the next pods to try. Call [`Self::record`] and later [`Self::finish`] for each.
-    pub fn pop(&mut self, now: Duration, limit: usize) -> Vec<Arc<PodInfo>> {
+    /// Makes the pods ready whose back-off is over.
+    pub fn end_backoffs(&mut self, now: Duration) {
         while let Some((_, key)) = self.backing_off.first().filter(|(due, _)| *due <= now).cloned() {
             self.change(&key, |pod| pod.stage = QueueStage::Ready);
         }
-        let keys: Vec<NamespacedName> = self.ready.iter().take(limit).map(|(.., key)| key.clone()).collect();
-        let mut popped = Vec::new();
-        for key in keys {
-            self.change(&key, |pod| {
-                pod.stage = QueueStage::InFlight { is_woken: false };
-                popped.push(pod.info.clone());
-            });
-        }
-        popped
+    }
+
+    /// Takes the next pod to try. Call [`Self::record`] and later [`Self::finish`] for it.
+    pub fn pop(&mut self) -> Option<Arc<PodInfo>> {
+        let key = self.ready.take_turn()?;
+        self.change(&key, |pod| pod.stage = QueueStage::InFlight { is_woken: false });
+        self.pods.get(&key).map(|pod| pod.info.clone())
     }
 
     /// Notes an attempt, and the events for which the pod waits from now on.
@@ -164,7 +165,7 @@ impl SchedulingQueue {
     fn insert(&mut self, pod: QueuedPod) {
         let key = pod.info.key();
         match pod.stage {
-            QueueStage::Ready => self.ready.insert(queue_position(&pod.info)),
+            QueueStage::Ready => self.ready.insert(&pod.info),
             QueueStage::BackingOff => self.backing_off.insert((pod.not_before, key.clone())),
             QueueStage::InFlight { .. } | QueueStage::Waiting => false,
         };
@@ -177,7 +178,7 @@ impl SchedulingQueue {
     fn remove(&mut self, key: &NamespacedName) -> Option<QueuedPod> {
         let pod = self.pods.remove(key)?;
         match pod.stage {
-            QueueStage::Ready => self.ready.remove(&queue_position(&pod.info)),
+            QueueStage::Ready => self.ready.remove(&pod.info),
             QueueStage::BackingOff => self.backing_off.remove(&(pod.not_before, key.clone())),
             QueueStage::InFlight { .. } | QueueStage::Waiting => false,
         };

@@ -1,6 +1,7 @@
 //! One scheduling pass over some pending pods.
 
 use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use xebec_api::object::Object;
@@ -31,10 +32,20 @@ pub fn schedule(
     pods: &[Arc<PodInfo>],
     list_budgets: &dyn Fn(&str) -> Vec<Object>,
 ) -> Vec<SchedulingDecision> {
+    let mut sorted = pods.to_vec();
+    sorted.sort_by_cached_key(|pod| queue_position(pod));
+    schedule_in_order(cache, sorted.into_iter(), list_budgets)
+}
+
+/// Like [`schedule`], in the order of `pods`. Takes each pod only after the one before it has its decision.
+#[must_use]
+pub fn schedule_in_order(
+    cache: &mut SchedulingCache,
+    pods: impl Iterator<Item = Arc<PodInfo>>,
+    list_budgets: &dyn Fn(&str) -> Vec<Object>,
+) -> Vec<SchedulingDecision> {
     let mut budgets = DisruptionBudgets::new(list_budgets);
-    let mut queue: Vec<&Arc<PodInfo>> = pods.iter().collect();
-    queue.sort_by_cached_key(|pod| queue_position(pod));
-    let mut decisions: Vec<_> = queue.into_iter().map(|pod| schedule_pod(pod, cache, &mut budgets)).collect();
+    let mut decisions: Vec<_> = pods.map(|pod| schedule_pod(&pod, cache, &mut budgets)).collect();
     merge_updates(&mut decisions);
     decisions
 }
@@ -58,11 +69,19 @@ fn schedule_pod(
     budgets: &mut DisruptionBudgets<'_>,
 ) -> SchedulingDecision {
     let earlier_node = cache.unplace(&pod.key());
-    cache.track_spread(pod);
-    let (outcome, helpful) = match find_node(pod, cache) {
-        Ok(outcome) => (outcome, Vec::new()),
-        Err(failures) => make_room(pod, cache, &failures, budgets),
-    };
+    // The search changes the cache only by whole steps, so the other pods can go on after a panic.
+    let decided = catch_unwind(AssertUnwindSafe(|| {
+        cache.track_spread(pod);
+        match find_node(pod, cache) {
+            Ok(outcome) => (outcome, Vec::new()),
+            Err(failures) => make_room(pod, cache, &failures, budgets),
+        }
+    }));
+    let (outcome, helpful) = decided.unwrap_or_else(|_| {
+        let message =
+            "the scheduler panicked on this pod: report this defect with the log of the leading master";
+        (SchedulingOutcome::Unschedulable { message: message.to_owned(), nomination: None }, Vec::new())
+    });
     if earlier_node.is_some_and(|earlier| outcome.node() != Some(&earlier)) {
         cache.report(ClusterEvent::PodLeft);
     }

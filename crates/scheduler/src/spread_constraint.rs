@@ -1,14 +1,16 @@
 //! One topology spread constraint of a pod. The rules are those of
 //! <https://kubernetes.io/docs/concepts/scheduling-eviction/topology-spread-constraints/>.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
-use xebec_api::selector::LabelSelector;
 use xebec_api::taint::{Toleration, tolerations};
 
 use crate::filter::is_tolerated;
 use crate::pod_affinity_term::{narrowed_selector, string_field};
+use crate::pod_selector::PodSelector;
 use crate::{NodeInfo, PodInfo};
 
 /// A parsed constraint, with all that it needs from its pod. So equal constraints count the same pods.
@@ -21,14 +23,21 @@ pub(crate) struct SpreadConstraint {
     /// If there are fewer domains than this, the minimum counts as zero.
     pub(crate) min_domains: usize,
     /// The pods to count. `None` matches no pod.
-    pub(crate) selector: Option<LabelSelector>,
+    pub(crate) selector: Option<PodSelector>,
     namespace: String,
     /// Count only nodes with these labels: the keys of all constraints of the same kind.
-    required_keys: Vec<String>,
+    required_keys: Arc<[String]>,
     /// Count only nodes that match this node affinity.
-    affinity: Option<NodeAffinity>,
+    affinity: Option<Arc<NodeAffinity>>,
     /// Count only nodes whose taints these tolerate.
-    tolerations: Option<Vec<Toleration>>,
+    tolerations: Option<Arc<[Toleration]>>,
+}
+
+/// What the constraints of a pod share.
+struct SharedRules {
+    keys: Arc<[String]>,
+    affinity: Arc<NodeAffinity>,
+    tolerations: Arc<[Toleration]>,
 }
 
 impl SpreadConstraint {
@@ -37,12 +46,18 @@ impl SpreadConstraint {
         let all = list(pod, &["spec", "topologySpreadConstraints"]);
         let matching: Vec<&Value> =
             all.filter(|constraint| constraint["whenUnsatisfiable"] == when_unsatisfiable).collect();
-        let keys: Vec<String> =
-            matching.iter().map(|constraint| string_field(constraint, "topologyKey")).collect();
-        matching.iter().map(|constraint| Self::from_object(pod, constraint, &keys)).collect()
+        if matching.is_empty() {
+            return Vec::new();
+        }
+        let shared = SharedRules {
+            keys: matching.iter().map(|constraint| string_field(constraint, "topologyKey")).collect(),
+            affinity: Arc::new(NodeAffinity::from_pod(pod)),
+            tolerations: tolerations(pod).into(),
+        };
+        matching.iter().map(|constraint| Self::from_object(pod, constraint, &shared)).collect()
     }
 
-    fn from_object(pod: &Object, constraint: &Value, keys: &[String]) -> Self {
+    fn from_object(pod: &Object, constraint: &Value, shared: &SharedRules) -> Self {
         let number = |field: &str| constraint.get(field).and_then(Value::as_u64).unwrap_or(1);
         Self {
             topology_key: string_field(constraint, "topologyKey"),
@@ -50,9 +65,9 @@ impl SpreadConstraint {
             min_domains: usize::try_from(number("minDomains")).unwrap_or(usize::MAX),
             selector: narrowed_selector(pod, constraint),
             namespace: pod.namespace().to_owned(),
-            required_keys: keys.to_vec(),
-            affinity: (constraint["nodeAffinityPolicy"] != "Ignore").then(|| NodeAffinity::from_pod(pod)),
-            tolerations: (constraint["nodeTaintsPolicy"] == "Honor").then(|| tolerations(pod)),
+            required_keys: shared.keys.clone(),
+            affinity: (constraint["nodeAffinityPolicy"] != "Ignore").then(|| shared.affinity.clone()),
+            tolerations: (constraint["nodeTaintsPolicy"] == "Honor").then(|| shared.tolerations.clone()),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Fixtures for the tests of this crate.
 
+mod isolation;
 mod placement_cost;
 
 use std::cell::Cell;
@@ -8,7 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use crate::{SchedulingCache, SchedulingDecision, SchedulingOutcome, SchedulingQueue, schedule};
+use crate::{SchedulingCache, SchedulingDecision, SchedulingOutcome, SchedulingQueue, schedule_in_order};
 
 thread_local! {
     /// The number of nodes and pods that the scheduler has looked at.
@@ -112,7 +113,9 @@ impl TestScheduler {
     pub(crate) fn pass_after(&mut self, delay: Duration) -> String {
         self.now += delay;
         self.cache.take_events().iter().for_each(|event| self.queue.wake(event));
-        self.decisions = schedule(&mut self.cache, &self.queue.pop(self.now, usize::MAX), &|_| Vec::new());
+        self.queue.end_backoffs(self.now);
+        let pods = std::iter::from_fn(|| self.queue.pop());
+        self.decisions = schedule_in_order(&mut self.cache, pods, &|_| Vec::new());
         for decision in &self.decisions {
             self.queue.record(decision, self.now);
             self.queue.finish(&decision.pod, true);

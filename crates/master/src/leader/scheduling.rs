@@ -19,19 +19,20 @@ use std::time::Duration;
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_apiserver::RequestContext;
-use xebec_scheduler::{SchedulingCache, SchedulingOutcome, SchedulingQueue, schedule};
+use xebec_scheduler::{SchedulingCache, SchedulingOutcome, SchedulingQueue, schedule_in_order};
 use xebec_state::{Key, State};
 
 use self::background_writes::{BackgroundWrites, changed_objects};
 use self::decision_writer::{DecisionWriter, WriteReport};
 use self::event_queue::EventQueue;
-use crate::leader::{LeaderTerm, state_changes};
+use crate::leader::{LeaderTerm, panics, state_changes};
 
 pub(super) const COMPONENT: &str = "default-scheduler";
 /// How often to try every pod and repeat its Event. Events expire, and `describe` shows them.
 const EVENT_REPEAT_INTERVAL: Duration = Duration::from_secs(300);
-/// The number of pods to place before yielding the thread.
+/// The number of pods to place before yielding the thread, and the time.
 const MAX_PODS_PER_PASS: usize = 256;
+const MAX_TIME_PER_PASS: Duration = Duration::from_millis(50);
 
 struct Scheduler {
     term: LeaderTerm,
@@ -103,10 +104,12 @@ impl Scheduler {
     }
 
     fn apply(&mut self, resource: &str, object: &Object, deleted: bool) {
-        self.cache.apply(resource, object, deleted);
-        if resource == "pods" {
-            self.queue.apply(object, deleted);
-        }
+        panics::contain(COMPONENT, object, || {
+            self.cache.apply(resource, object, deleted);
+            if resource == "pods" {
+                self.queue.apply(object, deleted);
+            }
+        });
     }
 
     /// Replaces what the cache has assumed about a decision by what is stored.
@@ -131,17 +134,21 @@ impl Scheduler {
     /// Schedules some pods and starts their writes. Returns false if none was ready.
     fn pass(&mut self) -> bool {
         let (metrics, started_at) = (&self.term.scheduler_metrics, Instant::now());
-        let pods = self.queue.pop(self.term.since.elapsed(), MAX_PODS_PER_PASS.min(self.writes.free_slots()));
-        let active = self.queue.count_ready() + pods.len() + self.writes.count_pods();
+        let (now, limit) = (self.term.since.elapsed(), MAX_PODS_PER_PASS.min(self.writes.free_slots()));
+        self.queue.end_backoffs(now);
+        let turns = (0..limit).take_while(|count| *count == 0 || started_at.elapsed() < MAX_TIME_PER_PASS);
+        let pods = turns.map_while(|_| self.queue.pop());
+        let decisions =
+            schedule_in_order(&mut self.cache, pods, &|namespace| budgets(&self.state, namespace));
+        let active = self.queue.count_ready() + decisions.len();
         metrics.set_pending(
-            self.queue.count_ready() + pods.len(),
-            self.queue.count_pending().saturating_sub(active),
+            active,
+            self.queue.count_pending().saturating_sub(active + self.writes.count_pods()),
         );
-        if pods.is_empty() {
+        if decisions.is_empty() {
             self.repeats_events &= self.queue.count_ready() > 0;
             return false;
         }
-        let decisions = schedule(&mut self.cache, &pods, &|namespace| budgets(&self.state, namespace));
         metrics.record_algorithm(started_at.elapsed());
         for decision in &decisions {
             self.queue.record(decision, self.term.since.elapsed());

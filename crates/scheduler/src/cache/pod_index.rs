@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use xebec_api::selector::LabelSelector;
-
+use crate::pod_selector::PodSelector;
 use crate::{NamespacedName, PodInfo};
 
 /// A property by which pods are found.
@@ -24,8 +23,8 @@ pub(crate) enum PodLookup<'a> {
 
 impl<'a> PodLookup<'a> {
     /// Finds the pods that a selector may match.
-    pub(crate) fn selected_by(selector: &'a LabelSelector) -> Self {
-        Self::Labeled(selector.exact().next())
+    pub(crate) fn selected_by(selector: &'a PodSelector) -> Self {
+        Self::Labeled(selector.required_label())
     }
 
     /// Finds the pods with an affinity term that may match this pod.
@@ -97,7 +96,7 @@ fn lookups_of(pod: &PodInfo) -> impl Iterator<Item = PodLookup<'_>> {
     let selectors = terms.filter_map(|term| term.selector.as_ref());
     labels_and_none(pod)
         .map(PodLookup::Labeled)
-        .chain(selectors.map(|selector| PodLookup::Selecting(selector.exact().next())))
+        .chain(selectors.map(|selector| PodLookup::Selecting(selector.required_label())))
         .chain(pod.volume_claims.iter().map(|claim| PodLookup::Using(&claim.key)))
 }
 

@@ -87,12 +87,15 @@ fn a_pod_in_flight_misses_no_event_and_retries_a_failed_write() {
     ] {
         let TestScheduler { mut cache, mut queue, now, .. } = full_cluster();
         queue.wake_all();
-        let decision = schedule(&mut cache, &queue.pop(now * 2, 1), &|_| Vec::new()).remove(0);
+        queue.end_backoffs(now * 2);
+        let decision = schedule(&mut cache, queue.pop().as_slice(), &|_| Vec::new()).remove(0);
         queue.record(&decision, now * 2);
         queue.wake(&event);
-        assert!(queue.pop(now * 3, 1).is_empty(), "a pod has one attempt at a time");
+        queue.end_backoffs(now * 3);
+        assert!(queue.pop().is_none(), "a pod has one attempt at a time");
         queue.finish(&decision.pod, is_written);
-        assert_eq!(queue.pop(now * 3, 1).len(), usize::from(is_retried), "{event:?}");
+        queue.end_backoffs(now * 3);
+        assert_eq!(queue.pop().is_some(), is_retried, "{event:?}");
     }
 }
 
@@ -100,5 +103,6 @@ fn a_pod_in_flight_misses_no_event_and_retries_a_failed_write() {
 fn a_deleted_pod_leaves_nothing_behind() {
     let mut scheduler = full_cluster();
     let queue = &scheduler.delete("pods", pod("p", "1")).queue;
-    assert_eq!(format!("{queue:?}"), format!("{:?}", SchedulingQueue::default()));
+    assert!(queue.pods.is_empty() && queue.backing_off.is_empty() && queue.subscribers.is_empty());
+    assert!(queue.ready.is_empty(), "{queue:?}");
 }

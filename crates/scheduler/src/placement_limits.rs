@@ -1,0 +1,71 @@
+//! Bounds what a pod may ask of the scheduler. Each of its rules is tested against every node or many pods.
+//!
+//! A pod beyond a limit is unschedulable. If it is on a node already, its rules do not bind other pods.
+
+use std::fmt;
+
+use serde_json::Value;
+use xebec_api::object::{Object, list};
+
+/// Terms of pod affinity and anti-affinity, and topology spread constraints.
+const MAX_TERMS: usize = 128;
+/// JSON values in [`RULE_FIELDS`].
+const MAX_RULE_VALUES: usize = 10_000;
+const RULE_FIELDS: [&str; 4] = ["affinity", "nodeSelector", "tolerations", "topologySpreadConstraints"];
+const MAX_RESOURCES: usize = 128;
+const MAX_HOST_PORTS: usize = 2000;
+
+/// The limit that a pod exceeds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OversizedPod {
+    /// Too many terms that select pods.
+    Terms,
+    /// Too many keys and values in all rules.
+    RuleValues,
+    /// Too many kinds of requested resources.
+    Resources,
+    /// Too many host ports.
+    HostPorts,
+}
+
+impl OversizedPod {
+    pub(crate) fn from_rules(pod: &Object) -> Option<Self> {
+        let kinds = ["podAffinity", "podAntiAffinity"].map(|kind| pod.get(&["spec", "affinity", kind]));
+        let lists = kinds.into_iter().filter_map(|kind| kind?.as_object()).flat_map(|kind| kind.values());
+        let terms: usize = lists.filter_map(Value::as_array).map(Vec::len).sum();
+        if terms + list(pod, &["spec", "topologySpreadConstraints"]).count() > MAX_TERMS {
+            return Some(Self::Terms);
+        }
+        let fields = RULE_FIELDS.into_iter().filter_map(|field| pod.get(&["spec", field]));
+        (fields.map(count_values).sum::<usize>() > MAX_RULE_VALUES).then_some(Self::RuleValues)
+    }
+
+    pub(crate) fn from_needs(resources: usize, host_ports: usize) -> Option<Self> {
+        (resources > MAX_RESOURCES)
+            .then_some(Self::Resources)
+            .or((host_ports > MAX_HOST_PORTS).then_some(Self::HostPorts))
+    }
+}
+
+impl fmt::Display for OversizedPod {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (limit, what) = match self {
+            Self::Terms => (MAX_TERMS, "pod affinity terms and topology spread constraints"),
+            Self::RuleValues => (
+                MAX_RULE_VALUES,
+                "values in affinity, nodeSelector, tolerations and topologySpreadConstraints",
+            ),
+            Self::Resources => (MAX_RESOURCES, "kinds of requested resources"),
+            Self::HostPorts => (MAX_HOST_PORTS, "host ports"),
+        };
+        write!(f, "the pod has more than {limit} {what}: use fewer")
+    }
+}
+
+fn count_values(value: &Value) -> usize {
+    1 + match value {
+        Value::Array(items) => items.iter().map(count_values).sum(),
+        Value::Object(fields) => fields.values().map(count_values).sum(),
+        _ => 0,
+    }
+}
