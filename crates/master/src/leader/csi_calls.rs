@@ -21,8 +21,8 @@ use xebec_state::State;
 use self::attempt::attempt;
 use self::call_queue::{AttemptOutcome, CallQueue};
 use self::live_view::LiveView;
-use crate::leader::LeaderTerm;
 use crate::leader::state_changes::latest_changes;
+use crate::leader::{LeaderTerm, panics};
 
 /// The number of objects that are worked on at a time.
 const MAX_CONCURRENT_ATTEMPTS: usize = 32;
@@ -41,10 +41,11 @@ async fn follow_objects(term: &LeaderTerm) {
         let state = term.context.api.state();
         for resource in csi::WATCHED_RESOURCES {
             for change in latest_changes(&seen, &state, resource, &term.objects) {
-                view.apply_change(&change);
-                csi::affected_keys(&view, resource, &change.object)
-                    .into_iter()
-                    .for_each(|key| queue.add(key));
+                let keys = panics::contain(csi::COMPONENT, &change.object, || {
+                    view.apply_change(&change);
+                    csi::affected_keys(&view, resource, &change.object)
+                });
+                keys.into_iter().flatten().for_each(|key| queue.add(key));
             }
         }
         seen = state;
@@ -70,7 +71,12 @@ fn start<'a>(
     queue: &mut CallQueue,
     key: ObjectKey,
 ) -> Option<BoxFuture<'a, (ObjectKey, AttemptOutcome)>> {
-    let Some(work) = csi::find_work(view, &key) else {
+    let Some(found) = panics::catch(|| csi::find_work(view, &key)) else {
+        let outcome = report_panic(&key);
+        queue.finish(key, outcome, Instant::now());
+        return None;
+    };
+    let Some(work) = found else {
         let exists = view.find(&key.resource, &key.namespace, &key.name).is_some();
         queue.finish(key, if exists { AttemptOutcome::Idle } else { AttemptOutcome::Done }, Instant::now());
         return None;
@@ -81,7 +87,14 @@ fn start<'a>(
         return None;
     }
     Some(Box::pin(async move {
-        let outcome = attempt(term, view, &key, work).await;
+        let outcome =
+            panics::catch_async(attempt(term, view, &key, work)).await.unwrap_or_else(|| report_panic(&key));
         (key, outcome)
     }))
+}
+
+fn report_panic(key: &ObjectKey) -> AttemptOutcome {
+    let ObjectKey { resource, namespace, name } = key;
+    tracing::error!(resource, namespace, name, "the work for a CSI driver panicked; will retry");
+    AttemptOutcome::Failed
 }
