@@ -62,9 +62,8 @@ impl Controller for AccountSecrets {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let mut secrets = view.list(SECRETS, None);
-        secrets.retain(is_token_secret);
-        secrets.iter().map(|secret| ObjectKey::from_object(SECRETS, secret)).collect()
+        let secrets = view.scan(SECRETS, None).filter(is_token_secret);
+        secrets.map(|secret| ObjectKey::from_object(SECRETS, &secret)).collect()
     }
 }
 

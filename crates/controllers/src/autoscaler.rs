@@ -79,7 +79,7 @@ impl Controller for HorizontalPodAutoscaler {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(AUTOSCALERS, None).iter().map(|found| ObjectKey::from_object(AUTOSCALERS, found)).collect()
+        view.object_keys(AUTOSCALERS)
     }
 }
 

@@ -56,10 +56,7 @@ impl Controller for CronJob {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(CRON_JOBS, None)
-            .iter()
-            .map(|cron_job| ObjectKey::from_object(CRON_JOBS, cron_job))
-            .collect()
+        view.object_keys(CRON_JOBS)
     }
 }
 

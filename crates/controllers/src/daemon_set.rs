@@ -73,8 +73,8 @@ impl Controller for DaemonSet {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let sets = view.list(DAEMON_SETS, None);
-        sets.iter().flat_map(|set| set_keys(set.namespace(), set.name(), view.names(NODES))).collect()
+        let sets = view.object_keys(DAEMON_SETS);
+        sets.iter().flat_map(|set| set_keys(&set.namespace, &set.name, view.names(NODES))).collect()
     }
 }
 
@@ -99,12 +99,11 @@ fn keys_for_pod(view: &dyn ClusterView, pod: &Object, owner: Option<&str>) -> Ve
 /// The keys of the sets whose placement on a node has changed.
 fn keys_for_node(view: &dyn ClusterView, node: &Object) -> Vec<ObjectKey> {
     let update = ObjectUpdate::read(view, NODES, node);
-    let mut sets = view.list(DAEMON_SETS, None);
-    sets.retain(|set| {
+    let sets = view.scan(DAEMON_SETS, None).filter(|set| {
         let rules = PlacementRules::new(set);
         update.changes(|node| rules.for_node(node))
     });
-    sets.iter().flat_map(|set| set_keys(set.namespace(), set.name(), [node.name().to_owned()])).collect()
+    sets.flat_map(|set| set_keys(set.namespace(), set.name(), [node.name().to_owned()])).collect()
 }
 
 fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, plan: &mut Plan) {

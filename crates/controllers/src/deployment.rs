@@ -59,8 +59,7 @@ impl Controller for Deployment {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let all = view.list(DEPLOYMENTS, None);
-        all.iter().map(|deployment| ObjectKey::from_object(DEPLOYMENTS, deployment)).collect()
+        view.object_keys(DEPLOYMENTS)
     }
 }
 

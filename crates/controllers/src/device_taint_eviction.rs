@@ -48,7 +48,7 @@ impl Controller for DeviceTaintEviction {
         }
         let mut evicted = BTreeMap::new();
         let mut needs_taint_times = false;
-        for claim in view.list(RESOURCE_CLAIMS, None) {
+        for claim in view.scan(RESOURCE_CLAIMS, None) {
             for (taint, seconds) in limiting_taints(&claim, &taints) {
                 let added = device::TIME_ADDED.get(taint);
                 needs_taint_times |= seconds > 0 && added.is_none();
@@ -69,9 +69,7 @@ impl Controller for DeviceTaintEviction {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let keys_of = |resource| {
-            view.list(resource, None).into_iter().flat_map(move |it| self.keys(view, resource, &it))
-        };
+        let keys_of = |resource| view.scan(resource, None).flat_map(move |it| self.keys(view, resource, &it));
         keys_of(RESOURCE_SLICES).chain(keys_of(DEVICE_TAINT_RULES)).collect()
     }
 }

@@ -46,10 +46,7 @@ impl Controller for DisruptionBudget {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(DISRUPTION_BUDGETS, None)
-            .iter()
-            .map(|budget| ObjectKey::from_object(DISRUPTION_BUDGETS, budget))
-            .collect()
+        view.object_keys(DISRUPTION_BUDGETS)
     }
 }
 

@@ -55,7 +55,7 @@ impl Controller for EndpointSlice {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(SERVICES, None).iter().map(|service| ObjectKey::from_object(SERVICES, service)).collect()
+        view.object_keys(SERVICES)
     }
 }
 

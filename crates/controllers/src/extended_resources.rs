@@ -63,7 +63,7 @@ impl Controller for ExtendedResources {
         if view.names(DEVICE_CLASSES).is_empty() {
             return Vec::new();
         }
-        view.list(PODS, None).iter().flat_map(|pod| self.keys(view, PODS, pod)).collect()
+        view.scan(PODS, None).flat_map(|pod| self.keys(view, PODS, &pod)).collect()
     }
 }
 

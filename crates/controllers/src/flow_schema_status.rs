@@ -46,7 +46,7 @@ impl Controller for FlowSchemaStatus {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(SCHEMAS, None).iter().map(|schema| ObjectKey::from_object(SCHEMAS, schema)).collect()
+        view.object_keys(SCHEMAS)
     }
 }
 

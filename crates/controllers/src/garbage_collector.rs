@@ -72,9 +72,10 @@ impl Controller for GarbageCollector {
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
         for resource in view.kinds().stored().map(|row| row.storage_name()) {
-            let mut objects = view.list(&resource, None);
-            objects.retain(|object| object.is_terminating() || !owner_references(object).is_empty());
-            keys.extend(objects.iter().map(|object| ObjectKey::from_object(&resource, object)));
+            let is_concerned =
+                |object: &Object| object.is_terminating() || !owner_references(object).is_empty();
+            let objects = view.scan(&resource, None).filter(is_concerned);
+            keys.extend(objects.map(|object| ObjectKey::from_object(&resource, &object)));
         }
         keys
     }

@@ -53,7 +53,7 @@ impl Controller for HostPorts {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(NODES, None).iter().map(|node| ObjectKey::from_object(NODES, node)).collect()
+        view.object_keys(NODES)
     }
 }
 

@@ -61,10 +61,7 @@ impl Controller for IpAddress {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let services = view.list(SERVICES, None);
-        address_keys(view)
-            .chain(services.iter().map(|service| ObjectKey::from_object(SERVICES, service)))
-            .collect()
+        address_keys(view).chain(view.object_keys(SERVICES)).collect()
     }
 }
 

@@ -74,7 +74,7 @@ impl Controller for Job {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(JOBS, None).iter().map(|job| ObjectKey::from_object(JOBS, job)).collect()
+        view.object_keys(JOBS)
     }
 }
 

@@ -111,7 +111,7 @@ fn delete_content_of_kind(
     plan: &mut Plan,
 ) {
     let resource = row.storage_name();
-    for object in view.list(&resource, Some(namespace.name())) {
+    for object in view.scan(&resource, Some(namespace.name())) {
         if object.is_terminating() || object::FINALIZERS.first(&object).is_some() || resource == PODS {
             remaining.count(row.group(), row.plural(), &object);
         }

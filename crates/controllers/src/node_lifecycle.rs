@@ -58,7 +58,7 @@ impl Controller for NodeLifecycle {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(NODES, None).iter().map(|node| ObjectKey::from_object(NODES, node)).collect()
+        view.object_keys(NODES)
     }
 }
 

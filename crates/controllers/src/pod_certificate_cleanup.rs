@@ -35,7 +35,7 @@ impl Controller for PodCertificateCleanup {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(REQUESTS, None).iter().map(|request| ObjectKey::from_object(REQUESTS, request)).collect()
+        view.object_keys(REQUESTS)
     }
 }
 

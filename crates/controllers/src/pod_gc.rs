@@ -63,13 +63,13 @@ impl Controller for PodGc {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let pods = view.list(PODS, None);
-        let nodes: BTreeSet<&str> = pods.iter().map(|pod| pod::NODE_NAME.get(pod)).collect();
-        let gone = nodes
-            .into_iter()
-            .filter(|node| !node.is_empty() && node_presence(view, node) != NodePresence::Present);
-        let gone = gone.map(|node| ObjectKey::new(NODES, "", node));
-        let abandoned = pods.iter().flat_map(|pod| tracking::abandoned_keys(view, PODS, pod));
+        let (mut nodes, mut abandoned) = (BTreeSet::new(), Vec::new());
+        for pod in view.scan(PODS, None) {
+            nodes.insert(pod::NODE_NAME.get(&pod).to_owned());
+            abandoned.extend(tracking::abandoned_keys(view, PODS, &pod));
+        }
+        nodes.retain(|node: &String| !node.is_empty() && node_presence(view, node) != NodePresence::Present);
+        let gone = nodes.into_iter().map(|node| ObjectKey::new(NODES, "", node));
         gone.chain(abandoned).chain(has_too_many_terminated(view).then(terminated_pods_key)).collect()
     }
 }

@@ -53,7 +53,7 @@ impl Controller for ReplicaSet {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(REPLICA_SETS, None).iter().map(|set| ObjectKey::from_object(REPLICA_SETS, set)).collect()
+        view.object_keys(REPLICA_SETS)
     }
 }
 

@@ -37,8 +37,7 @@ impl Controller for ReplicationController {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let all = view.list(REPLICATION_CONTROLLERS, None);
-        all.iter().map(|controller| ObjectKey::from_object(REPLICATION_CONTROLLERS, controller)).collect()
+        view.object_keys(REPLICATION_CONTROLLERS)
     }
 }
 

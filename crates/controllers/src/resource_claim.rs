@@ -56,9 +56,7 @@ impl Controller for ResourceClaim {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let keys_of = |resource| {
-            view.list(resource, None).into_iter().flat_map(move |it| self.keys(view, resource, &it))
-        };
+        let keys_of = |resource| view.scan(resource, None).flat_map(move |it| self.keys(view, resource, &it));
         keys_of(RESOURCE_CLAIMS).chain(keys_of(PODS)).collect()
     }
 }

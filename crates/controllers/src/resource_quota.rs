@@ -54,7 +54,7 @@ impl Controller for ResourceQuota {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(QUOTAS, None).iter().map(|quota| ObjectKey::from_object(QUOTAS, quota)).collect()
+        view.object_keys(QUOTAS)
     }
 }
 

@@ -52,8 +52,7 @@ impl Controller for ServiceAccounts {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let namespaces = view.list(NAMESPACES, None);
-        namespaces.iter().map(|namespace| ObjectKey::from_object(NAMESPACES, namespace)).collect()
+        view.object_keys(NAMESPACES)
     }
 }
 

@@ -68,7 +68,7 @@ impl Controller for StatefulSet {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(STATEFUL_SETS, None).iter().map(|set| ObjectKey::from_object(STATEFUL_SETS, set)).collect()
+        view.object_keys(STATEFUL_SETS)
     }
 }
 

@@ -26,8 +26,21 @@ pub trait ClusterView {
     /// it is new.
     fn previous(&self, resource: &str, namespace: &str, name: &str) -> Option<Object>;
 
-    /// All objects of a resource, in one namespace or in all, in key order.
-    fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object>;
+    /// All objects of a resource, in one namespace or in all, in key order. Decodes one at a time: together
+    /// they can take fifty times the memory that they take in the store.
+    fn scan<'a>(
+        &'a self,
+        resource: &'a str,
+        namespace: Option<&'a str>,
+    ) -> Box<dyn Iterator<Item = Object> + 'a>;
+
+    /// Like [`ClusterView::scan`], for a caller that needs all objects at once.
+    fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object> {
+        self.scan(resource, namespace).collect()
+    }
+
+    /// The keys of all objects of a resource, in order. Decodes nothing.
+    fn object_keys(&self, resource: &str) -> Vec<ObjectKey>;
 
     /// The names of all objects of a resource, in key order. Decodes nothing.
     fn names(&self, resource: &str) -> Vec<String>;

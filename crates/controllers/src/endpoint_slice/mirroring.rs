@@ -57,10 +57,7 @@ impl Controller for EndpointSliceMirroring {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(ENDPOINTS, None)
-            .iter()
-            .map(|endpoints| ObjectKey::from_object(ENDPOINTS, endpoints))
-            .collect()
+        view.object_keys(ENDPOINTS)
     }
 }
 

@@ -59,8 +59,7 @@ pub(crate) fn abandoned_keys(view: &dyn ClusterView, resource: &str, object: &Ob
             pods.iter().filter(|pod| is_tracked(pod)).map(|pod| ObjectKey::from_object(PODS, pod)).collect()
         }
         NAMESPACES if object.is_terminating() => {
-            let pods = view.list(PODS, Some(object.name()));
-            pods.iter().flat_map(|pod| abandoned_keys(view, PODS, pod)).collect()
+            view.scan(PODS, Some(object.name())).flat_map(|pod| abandoned_keys(view, PODS, &pod)).collect()
         }
         _ => Vec::new(),
     }

@@ -77,7 +77,7 @@ impl Controller for ClaimBinder {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        object_keys(VOLUME_CLAIMS, &view.list(VOLUME_CLAIMS, None))
+        view.object_keys(VOLUME_CLAIMS)
     }
 }
 

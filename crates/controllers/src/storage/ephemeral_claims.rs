@@ -6,7 +6,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::storage::claim_name;
 
-use super::{object_keys, pods_of_claim};
+use super::pods_of_claim;
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{claim, object, pod};
 use crate::owner::set_dependent_metadata;
@@ -57,13 +57,12 @@ impl Controller for EphemeralClaims {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        pod_keys(view.list(PODS, None))
+        pod_keys(view.scan(PODS, None))
     }
 }
 
-fn pod_keys(mut pods: Vec<Object>) -> Vec<ObjectKey> {
-    pods.retain(has_templates);
-    object_keys(PODS, &pods)
+fn pod_keys(pods: impl IntoIterator<Item = Object>) -> Vec<ObjectKey> {
+    pods.into_iter().filter(has_templates).map(|pod| ObjectKey::from_object(PODS, &pod)).collect()
 }
 
 fn has_templates(pod: &Object) -> bool {

@@ -8,7 +8,7 @@ use xebec_api::pod::node_name;
 use xebec_api::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
 
 use super::attach_detach::attachments;
-use super::{claim_keys, object_keys, pods_of_claim, volume_key};
+use super::{claim_keys, pods_of_claim, volume_key};
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{attachment, object, volume};
 use crate::plan::Plan;
@@ -62,9 +62,7 @@ impl Controller for StorageProtection {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        [VOLUME_CLAIMS, VOLUMES, ATTRIBUTES_CLASSES]
-            .map(|resource| object_keys(resource, &view.list(resource, None)))
-            .concat()
+        [VOLUME_CLAIMS, VOLUMES, ATTRIBUTES_CLASSES].map(|resource| view.object_keys(resource)).concat()
     }
 }
 

@@ -182,3 +182,13 @@ fn pods_do_not_multiply_the_ports_of_a_service() {
     cluster.reconcile_until_stable(&[]);
     assert_eq!(count_slices_at_the_limit(&mut cluster, &EndpointSlice), 16);
 }
+
+#[test]
+fn new_leader_finds_the_workloads_without_decoding_them() {
+    for (controller, workload) in workloads("") {
+        let mut cluster = TestCluster::new();
+        cluster.put(workload);
+        cluster.reads.set(0);
+        assert_eq!((controller.initial_keys(&cluster).len(), cluster.reads.get()), (1, 0));
+    }
+}

@@ -121,8 +121,7 @@ impl ControllerDriver {
     fn keys_of_each_object(&self, controller: &dyn Controller) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
         for resource in state_changes::resources(&self.view.state) {
-            let entries = self.view.state.list(resource, None);
-            for object in entries.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)) {
+            for object in self.view.scan(resource, None) {
                 keys.extend(self.keys(controller, resource, &object));
             }
         }

@@ -94,8 +94,9 @@ impl Scheduler {
     /// Moves to a newer state.
     fn refresh(&mut self, state: Arc<State>) {
         let earlier = std::mem::replace(&mut self.state, state.clone());
+        let objects = self.term.objects.clone();
         for resource in SchedulingCache::resources() {
-            for change in state_changes::latest_changes(&earlier, &state, resource, &self.term.objects) {
+            for change in state_changes::latest_changes(&earlier, &state, resource, &objects) {
                 if change.deleted || !self.writes.is_changing(resource, &change.object) {
                     self.apply(resource, &change.object, change.deleted);
                 }

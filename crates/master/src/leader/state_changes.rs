@@ -49,42 +49,49 @@ pub(crate) fn changes_since(earlier: &State, state: &State, cache: &ObjectCache)
 
 /// The newest version of each object of a resource that differs between two states. An object that was
 /// deleted and created again may appear only as the new one.
-pub(crate) fn latest_changes(
-    earlier: &State,
-    state: &State,
-    resource: &str,
-    cache: &ObjectCache,
-) -> Vec<ObjectChange> {
+pub(crate) fn latest_changes<'a>(
+    earlier: &'a State,
+    state: &'a State,
+    resource: &'a str,
+    cache: &'a ObjectCache,
+) -> Box<dyn Iterator<Item = ObjectChange> + 'a> {
     if state.changed_at(resource) <= earlier.revision() {
-        return Vec::new();
+        return Box::new(std::iter::empty());
     }
     let events = state.events(resource, earlier.revision()).ok().filter(|_| earlier.revision() > 0);
-    let Some(events) = events else { return compare_states(earlier, state, resource, cache) };
+    let Some(events) = events else { return Box::new(compare_states(earlier, state, resource, cache)) };
     let latest: BTreeMap<_, _> = events.map(|event| (&event.key, event)).collect();
-    latest.into_values().filter_map(|event| object_change(event, cache)).collect()
+    Box::new(latest.into_values().filter_map(|event| object_change(event, cache)))
 }
 
-/// Finds the changes of a resource when its events are gone. Decodes only the objects that differ.
-fn compare_states(earlier: &State, state: &State, resource: &str, cache: &ObjectCache) -> Vec<ObjectChange> {
-    let change = |entry: &ObjectEntry, deleted| {
-        Some(ObjectChange { resource: resource.into(), deleted, object: cache.read(entry)? })
-    };
-    let (mut before, mut changes) = (earlier.list(resource, None).peekable(), Vec::new());
+/// Finds the changes of a resource when its events are gone. Decodes only the objects that differ, one at a time.
+fn compare_states<'a>(
+    earlier: &'a State,
+    state: &'a State,
+    resource: &'a str,
+    cache: &'a ObjectCache,
+) -> impl Iterator<Item = ObjectChange> {
+    let (mut before, mut differing) = (earlier.list(resource, None).peekable(), Vec::new());
     for (namespace, name, entry) in state.list(resource, None) {
         while let Some((.., gone)) = before.next_if(|old| (old.0, old.1) < (namespace, name)) {
-            changes.extend(change(gone, true));
+            differing.push((Some(gone), None));
         }
-        let old = before.next_if(|old| (old.0, old.1) == (namespace, name));
-        if old.is_none_or(|(.., old)| old.revision != entry.revision) {
-            let new = change(entry, false);
-            let is_replaced =
-                |old: &ObjectChange| new.as_ref().is_some_and(|new| new.object.uid() != old.object.uid());
-            changes.extend(old.and_then(|(.., old)| change(old, true)).filter(is_replaced));
-            changes.extend(new);
+        let old = before.next_if(|old| (old.0, old.1) == (namespace, name)).map(|(.., old)| old);
+        if old.is_none_or(|old| old.revision != entry.revision) {
+            differing.push((old, Some(entry)));
         }
     }
-    changes.extend(before.filter_map(|(.., gone)| change(gone, true)));
-    changes
+    differing.extend(before.map(|(.., gone)| (Some(gone), None)));
+    let change = move |entry: Option<&ObjectEntry>, deleted| {
+        Some(ObjectChange { resource: resource.into(), deleted, object: cache.read(entry?)? })
+    };
+    differing.into_iter().flat_map(move |(old, new)| {
+        let new = change(new, false);
+        let is_gone =
+            |old: &ObjectChange| new.as_ref().is_none_or(|new| new.object.uid() != old.object.uid());
+        let gone = change(old, true).filter(is_gone);
+        gone.into_iter().chain(new)
+    })
 }
 
 fn object_change(event: &Event, cache: &ObjectCache) -> Option<ObjectChange> {

@@ -15,6 +15,9 @@ use xebec_state::{Key, ObjectEntry, State};
 use crate::leader::object_index::ObjectIndex;
 use crate::leader::{LeaderTerm, time_before};
 
+/// The JSON that counts as one read: more than a usual pod has.
+const BYTES_PER_READ: usize = 16 << 10;
+
 /// A state together with its index.
 pub(crate) struct StateView {
     /// The index of the controller that is reconciling.
@@ -27,7 +30,7 @@ pub(crate) struct StateView {
     pub(crate) state: Arc<State>,
     /// The state before the changes whose keys are being queued.
     pub(crate) earlier: Option<Arc<State>>,
-    /// The number of objects that were read.
+    /// The number of objects that were read. A large one counts several times.
     pub(crate) reads: Cell<usize>,
     /// The kinds of `state`.
     pub(crate) kinds: Arc<KindRegistry>,
@@ -40,7 +43,7 @@ impl StateView {
     }
 
     fn decode(&self, entry: &ObjectEntry) -> Option<Object> {
-        self.reads.set(self.reads.get() + 1);
+        self.reads.set(self.reads.get() + entry.value.len().div_ceil(BYTES_PER_READ));
         self.term.objects.read(entry)
     }
 }
@@ -54,8 +57,19 @@ impl ClusterView for StateView {
         self.decode(self.earlier.as_ref()?.get(&Key::new(resource, namespace, name))?)
     }
 
-    fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object> {
-        self.state.list(resource, namespace).filter_map(|(_, _, entry)| self.decode(entry)).collect()
+    fn scan<'a>(
+        &'a self,
+        resource: &'a str,
+        namespace: Option<&'a str>,
+    ) -> Box<dyn Iterator<Item = Object> + 'a> {
+        Box::new(self.state.list(resource, namespace).filter_map(|(_, _, entry)| self.decode(entry)))
+    }
+
+    fn object_keys(&self, resource: &str) -> Vec<ObjectKey> {
+        let entries = self.state.list(resource, None);
+        entries
+            .map(|(namespace, name, _)| ObjectKey::new(resource, namespace.to_string(), name.to_string()))
+            .collect()
     }
 
     fn names(&self, resource: &str) -> Vec<String> {
@@ -115,7 +129,13 @@ impl ClusterView for StateView {
         if let Some(selector) = selector {
             match self.index.selected(resource, namespace, selector) {
                 Some(selected) => keys.extend(selected),
-                None => return self.list(resource, Some(namespace)),
+                None => {
+                    let is_candidate = |object: &Object| {
+                        selector.matches(object)
+                            || keys.contains(&Key::new(resource, namespace, object.name()))
+                    };
+                    return self.scan(resource, Some(namespace)).filter(is_candidate).collect();
+                }
             }
         }
         keys.into_iter().filter_map(|key| self.read(key)).collect()

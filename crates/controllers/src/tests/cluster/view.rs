@@ -56,8 +56,18 @@ impl ClusterView for TestCluster {
         self.previous.get(&object_id(resource, namespace, name)).map(|object| self.read(object))
     }
 
-    fn list(&self, resource: &str, namespace: Option<&str>) -> Vec<Object> {
-        self.read_from(resource, |object| namespace.is_none_or(|namespace| object.namespace() == namespace))
+    fn scan<'a>(
+        &'a self,
+        resource: &'a str,
+        namespace: Option<&'a str>,
+    ) -> Box<dyn Iterator<Item = Object> + 'a> {
+        let is_in_scope = |object: &Object| namespace.is_none_or(|namespace| object.namespace() == namespace);
+        Box::new(self.read_from(resource, is_in_scope).into_iter())
+    }
+
+    fn object_keys(&self, resource: &str) -> Vec<ObjectKey> {
+        let ids = self.objects.keys().filter(|id| id.0 == resource);
+        ids.map(|(_, namespace, name)| ObjectKey::new(resource, namespace, name)).collect()
     }
 
     fn names(&self, resource: &str) -> Vec<String> {
