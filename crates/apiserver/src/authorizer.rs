@@ -5,9 +5,13 @@
 //! - All users have the rules of their Roles and ClusterRoles (`rbac.rs`).
 //! - The ingress may only read Secrets with certificates (`ingress_account.rs`).
 
+pub(crate) mod coverage;
+mod decoded_objects;
 pub(crate) mod escalation;
 mod ingress_account;
+pub(crate) mod namespace_limits;
 mod node;
+mod policy_rule;
 mod rbac;
 
 use std::fmt::Write as _;
@@ -17,11 +21,13 @@ use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
-pub(crate) use rbac::{PolicyRule, contains_or_wildcard, matches_path, matches_resource};
+pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path, matches_resource};
 use rbac::{RESOURCES, SubjectGrants};
 
 use crate::compiled::Compiled;
 use crate::{MASTERS_GROUP, User};
+
+const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 
 /// The attributes of a request that authorization depends on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -124,8 +130,8 @@ impl Authorizer {
             || ingress_account::allows_request(user, attributes) && self.grants(state).allow(user, attributes)
     }
 
-    /// The compiled rules of a state. They are recompiled only when a role or binding changed.
+    /// The compiled rules of a state. Only the roles and bindings that changed are compiled again.
     pub(crate) fn grants(&self, state: &State) -> Arc<SubjectGrants> {
-        self.grants.get(state, &RESOURCES, |_| SubjectGrants::compile(state))
+        self.grants.get(state, &RESOURCES, |known| known.cloned().unwrap_or_default().updated(state))
     }
 }

@@ -15,6 +15,7 @@ mod outbound;
 mod outcomes;
 mod pod_certificates;
 mod rbac;
+mod rbac_limits;
 mod rest;
 mod runtime_class;
 mod samples;

@@ -20,22 +20,51 @@ pub fn is_pure_aggregate(role: &Object) -> bool {
         && (role.annotation(COPIED_RULES).is_some() || list(role, &["rules"]).next().is_none())
 }
 
-/// Each of the ClusterRoles with the rules that it grants, through any number of steps.
-pub fn effective_rules(roles: &[Object]) -> impl Iterator<Item = (&Object, Vec<&Value>)> {
-    let selected: Vec<Vec<usize>> = roles.iter().map(|role| selected_roles(role, roles)).collect();
-    roles.iter().enumerate().map(move |(start, role)| {
+/// What decides which ClusterRoles a role selects, and which select it.
+pub struct RoleSelection {
+    labels: Vec<(String, String)>,
+    selectors: Vec<LabelSelector>,
+}
+
+impl RoleSelection {
+    /// The labels and selectors of a ClusterRole.
+    #[must_use]
+    pub fn from_role(role: &Object) -> Self {
+        Self {
+            labels: role.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            selectors: list(role, SELECTORS).map(LabelSelector::from_object).collect(),
+        }
+    }
+
+    fn selects(&self, other: &Self) -> bool {
+        let labels = || other.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        self.selectors.iter().any(|selector| selector.matches_labels(labels()))
+    }
+}
+
+/// For each role, its own position and those of the roles that it selects through any number of steps.
+pub fn reached_roles(roles: &[&RoleSelection]) -> impl Iterator<Item = BTreeSet<usize>> + use<> {
+    let selected_by = |role: &&RoleSelection| {
+        // Nearly all roles select nothing, and must not cost a pass over the others.
+        let candidates = if role.selectors.is_empty() { 0 } else { roles.len() };
+        (0..candidates).filter(|index| role.selects(roles[*index])).collect()
+    };
+    let selected: Vec<Vec<usize>> = roles.iter().map(selected_by).collect();
+    (0..selected.len()).map(move |start| {
         let (mut reached, mut pending) = (BTreeSet::from([start]), vec![start]);
         while let Some(index) = pending.pop() {
             pending.extend(selected[index].iter().filter(|next| reached.insert(**next)));
         }
-        let sources = reached.into_iter().map(|index| &roles[index]).filter(|role| !is_pure_aggregate(role));
-        (role, sources.flat_map(|source| list(source, &["rules"])).collect())
+        reached
     })
 }
 
-fn selected_roles(role: &Object, all: &[Object]) -> Vec<usize> {
-    let selectors = list(role, SELECTORS).map(LabelSelector::from_object);
-    selectors
-        .flat_map(|selector| (0..all.len()).filter(move |index| selector.matches(&all[*index])))
-        .collect()
+/// Each of the ClusterRoles with the rules that it grants.
+pub fn effective_rules(roles: &[Object]) -> impl Iterator<Item = (&Object, Vec<&Value>)> {
+    let selections: Vec<RoleSelection> = roles.iter().map(RoleSelection::from_role).collect();
+    let reached = reached_roles(&selections.iter().collect::<Vec<_>>());
+    roles.iter().zip(reached).map(move |(role, reached)| {
+        let sources = reached.into_iter().map(|index| &roles[index]).filter(|role| !is_pure_aggregate(role));
+        (role, sources.flat_map(|source| list(source, &["rules"])).collect())
+    })
 }

@@ -3,16 +3,17 @@
 //! A user who writes a role must hold its rules or have the verb `escalate`. A user who binds a
 //! role must hold its rules or have the verb `bind`.
 
+use std::collections::HashSet;
+use std::fmt::Display;
+
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 
-use super::{AccessRequest, PolicyRule};
+use super::coverage::CoverageCheck;
+use super::rbac::{RoleRules, SubjectGrants};
+use super::{AccessRequest, PolicyRule, RBAC_GROUP};
 use crate::MASTERS_GROUP;
 use crate::pipeline::AdmissionContext;
-
-const GROUP: &str = "rbac.authorization.k8s.io";
-/// The lists of a rule multiply, so a small role could take hours to check.
-const MAX_CHECKED_PERMISSIONS: usize = 50_000;
 
 /// Checks a role or binding before it is stored. Other objects always pass.
 pub(crate) fn check(
@@ -21,35 +22,36 @@ pub(crate) fn check(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let user = &admission.ctx.user;
-    if admission.target.row.group() != GROUP || user.is_in(MASTERS_GROUP) {
+    if admission.target.row.group() != RBAC_GROUP || user.is_in(MASTERS_GROUP) {
         return Ok(());
     }
     if old.is_some_and(|old| grants_the_same(object, old)) {
         return Ok(());
     }
-    let namespace = object.namespace();
+    let (grants, namespace) = (admission.server.authorizer().grants(admission.state), object.namespace());
+    let is_allowed = |verb: &str, group: &str, resource: &str, name: &str| {
+        grants.allow(user, &AccessRequest::new(verb, group, resource, namespace, name))
+    };
     match admission.target.row.plural() {
         plural @ ("roles" | "clusterroles") => {
-            if is_allowed(admission, "escalate", plural, namespace, object.name()) {
+            if is_allowed("escalate", RBAC_GROUP, plural, object.name()) {
                 return Ok(());
             }
             let aggregates =
                 old.into_iter().chain([object]).any(|role| role.get(&["aggregationRule"]).is_some());
-            let rules = PolicyRule::from_role(object);
-            if aggregates && !holds_all(admission, namespace) {
+            if aggregates && !is_allowed("*", "*", "*", "") {
                 return refuse(admission, "an aggregation rule selects rules that you may not hold");
             }
-            check_held(admission, &rules, namespace)
+            check_held(admission, &grants, &[PolicyRule::from_role(object).into()], namespace)
         }
         "rolebindings" | "clusterrolebindings" => {
             let kind = object.text(&["roleRef", "kind"]);
             let plural = if kind == "Role" { "roles" } else { "clusterroles" };
-            if is_allowed(admission, "bind", plural, namespace, object.text(&["roleRef", "name"])) {
+            if is_allowed("bind", RBAC_GROUP, plural, object.text(&["roleRef", "name"])) {
                 return Ok(());
             }
-            let grants = admission.server.authorizer().grants(admission.state);
             match grants.referenced_role(object) {
-                Some(rules) => check_held(admission, &rules, namespace),
+                Some(rules) => check_held(admission, &grants, rules, namespace),
                 None => refuse(admission, "the role does not exist, so what it grants cannot be checked"),
             }
         }
@@ -67,41 +69,23 @@ fn grants_the_same(new: &Object, old: &Object) -> bool {
         && new.annotations().eq(old.annotations())
 }
 
-fn is_allowed(
-    admission: &AdmissionContext<'_>,
-    verb: &str,
-    resource: &str,
-    namespace: &str,
-    name: &str,
-) -> bool {
-    let request = AccessRequest::new(verb, GROUP, resource, namespace, name);
-    admission.server.authorizer().allows(admission.state, &admission.ctx.user, &request)
-}
-
-fn holds_all(admission: &AdmissionContext<'_>, namespace: &str) -> bool {
-    let request = AccessRequest::new("*", "*", "*", namespace, "");
-    admission.server.authorizer().grants(admission.state).allow(&admission.ctx.user, &request)
-}
-
 fn check_held(
     admission: &AdmissionContext<'_>,
-    rules: &[PolicyRule],
+    grants: &SubjectGrants,
+    wanted: &[RoleRules],
     namespace: &str,
 ) -> Result<(), ApiError> {
-    let grants = admission.server.authorizer().grants(admission.state);
-    if rules.iter().map(PolicyRule::count_permissions).fold(0, usize::saturating_add)
-        > MAX_CHECKED_PERMISSIONS
-    {
-        return refuse(admission, "the role has too many permissions to check: split it");
-    }
-    let held: Vec<&PolicyRule> = grants.rules_for_user(&admission.ctx.user, namespace).collect();
-    rules
-        .iter()
-        .find_map(|rule| rule.find_uncovered(&held))
-        .map_or(Ok(()), |missing| refuse(admission, &missing))
+    let roles: Vec<&RoleRules> = grants.roles_for_user(&admission.ctx.user, namespace).collect();
+    // Passing on a role that the user holds needs no comparison, however large it is.
+    let held_roles: HashSet<_> = roles.iter().map(|rules| rules.as_ptr()).collect();
+    let others = wanted.iter().filter(|rules| !held_roles.contains(&rules.as_ptr()));
+    let held: Vec<&PolicyRule> = roles.iter().flat_map(|rules| rules.iter()).collect();
+    let mut coverage = CoverageCheck::new(&held);
+    let covered = others.flat_map(|rules| rules.iter()).try_for_each(|rule| coverage.require(rule));
+    covered.or_else(|error| refuse(admission, error))
 }
 
-fn refuse(admission: &AdmissionContext<'_>, detail: &str) -> Result<(), ApiError> {
+fn refuse(admission: &AdmissionContext<'_>, detail: impl Display) -> Result<(), ApiError> {
     let user = &admission.ctx.user;
     let message = format!(
         "{} {:?} is forbidden: user {:?} (groups={:?}) is attempting to grant RBAC permissions not currently held: {detail}",

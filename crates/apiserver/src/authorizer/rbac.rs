@@ -1,16 +1,20 @@
-//! RBAC: Roles, ClusterRoles and their bindings, compiled to the rules of each user and group.
+//! RBAC: an index of Roles, ClusterRoles and their bindings.
+//!
+//! One namespace costs the others nothing. A change decodes only the changed objects, a request looks only
+//! at the bindings of its own subjects and namespace, and a role counts once however often it is bound.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
-use serde_json::Value;
-use xebec_api::object::Object;
-use xebec_kinds::role_aggregation::effective_rules;
+use imbl::OrdMap;
+use xebec_api::object::{Object, list};
+use xebec_kinds::role_aggregation::{RoleSelection, is_pure_aggregate, reached_roles};
 use xebec_state::State;
 
 use super::AccessRequest;
+use super::decoded_objects::DecodedObjects;
+use super::policy_rule::{PolicyRule, RuleQuery};
 use crate::User;
-use crate::store::codec;
 
 const ROLES: &str = "rbac.authorization.k8s.io/roles";
 const CLUSTER_ROLES: &str = "rbac.authorization.k8s.io/clusterroles";
@@ -20,167 +24,93 @@ const CLUSTER_ROLE_BINDINGS: &str = "rbac.authorization.k8s.io/clusterrolebindin
 /// The kinds that define the rules.
 pub(super) const RESOURCES: [&str; 4] = [ROLES, CLUSTER_ROLES, ROLE_BINDINGS, CLUSTER_ROLE_BINDINGS];
 
-/// A rule of a role.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PolicyRule {
-    pub(crate) verbs: Vec<String>,
-    pub(crate) groups: Vec<String>,
-    pub(crate) resources: Vec<String>,
-    pub(crate) names: Vec<String>,
-    pub(crate) urls: Vec<String>,
+/// The rules that are written in one role. Its address identifies the role.
+pub(super) type RoleRules = Arc<[PolicyRule]>;
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum BoundSubject {
+    User(Arc<str>),
+    Group(Arc<str>),
 }
 
-impl PolicyRule {
-    /// The rules of a Role or ClusterRole.
-    pub(crate) fn from_role(role: &Object) -> Vec<Self> {
-        let rules = role.get(&["rules"]).and_then(Value::as_array);
-        rules.into_iter().flatten().map(Self::parse).collect()
-    }
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum RoleReference {
+    ClusterRole(Arc<str>),
+    Role(Arc<str>),
+}
 
-    pub(crate) fn parse(rule: &Value) -> Self {
-        let list = |key: &str| {
-            let list = rule.get(key).and_then(Value::as_array);
-            list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-        };
-        Self {
-            verbs: list("verbs"),
-            groups: list("apiGroups"),
-            resources: list("resources"),
-            names: list("resourceNames"),
-            urls: list("nonResourceURLs"),
+impl RoleReference {
+    fn from_binding(binding: &Object) -> Option<Self> {
+        let name = binding.text(&["roleRef", "name"]).into();
+        match binding.text(&["roleRef", "kind"]) {
+            "ClusterRole" => Some(Self::ClusterRole(name)),
+            "Role" => Some(Self::Role(name)),
+            _ => None,
         }
     }
-
-    fn allows(&self, request: &AccessRequest<'_>, name: &str) -> bool {
-        if !contains_or_wildcard(&self.verbs, request.verb) {
-            return false;
-        }
-        if !request.path.is_empty() {
-            return self.urls.iter().any(|url| matches_path(url, request.path));
-        }
-        contains_or_wildcard(&self.groups, request.group)
-            && self.resources.iter().any(|pattern| matches_resource(pattern, request.resource))
-            && (self.names.is_empty() || self.names.iter().any(|found| found == name))
-    }
-
-    /// The number of single permissions that this rule combines.
-    pub(crate) fn count_permissions(&self) -> usize {
-        let objects =
-            self.groups.len().saturating_mul(self.resources.len()).saturating_mul(self.names.len().max(1));
-        self.verbs.len().saturating_mul(objects.saturating_add(self.urls.len()))
-    }
-
-    /// Describes the first permission of this rule that no held rule grants. Only a `*` covers a `*`.
-    pub(crate) fn find_uncovered(&self, held: &[&Self]) -> Option<String> {
-        let lacks = |request: AccessRequest<'_>| {
-            // A rule for some names does not cover all objects, even if one of its names is empty.
-            let applies = |rule: &Self| rule.names.is_empty() || !request.name.is_empty();
-            !held.iter().any(|rule| applies(rule) && rule.allows(&request, request.name))
-        };
-        let any_name = [String::new()];
-        let names = if self.names.is_empty() { &any_name[..] } else { &self.names[..] };
-        for verb in &self.verbs {
-            if let Some(url) = self.urls.iter().find(|url| lacks(AccessRequest::for_path(verb, url))) {
-                return Some(format!("{verb} path {url:?}"));
-            }
-            for group in &self.groups {
-                for resource in &self.resources {
-                    if names.iter().any(|name| lacks(AccessRequest::new(verb, group, resource, "", name))) {
-                        return Some(format!("{verb} {resource} in API group {group:?}"));
-                    }
-                }
-            }
-        }
-        None
-    }
 }
 
-/// Whether a list contains a value or `*`.
-pub(crate) fn contains_or_wildcard(list: &[String], value: &str) -> bool {
-    list.iter().any(|found| found == "*" || found == value)
+/// A subject has a role in a namespace, or with `""` in all. The order keeps a subject's roles together.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct RoleGrant {
+    namespace: Arc<str>,
+    subject: BoundSubject,
+    role: RoleReference,
 }
 
-/// A trailing `*` matches everything below the path.
-pub(crate) fn matches_path(pattern: &str, path: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == path, |start| path.starts_with(start))
+struct DecodedClusterRole {
+    /// Empty for a role whose `rules` are only a copy.
+    own_rules: RoleRules,
+    selection: RoleSelection,
 }
 
-/// `*` matches everything; `*/scale` matches this subresource of everything.
-pub(crate) fn matches_resource(pattern: &str, resource: &str) -> bool {
-    match pattern.strip_prefix("*/") {
-        Some(wanted) => resource.split_once('/').is_some_and(|(_, subresource)| subresource == wanted),
-        None => pattern == "*" || pattern == resource,
-    }
-}
-
-/// The rules of a subject, with the namespace in which they apply.
-struct ScopedRules {
-    /// `None` for all namespaces.
-    namespace: Option<String>,
-    rules: Arc<Vec<PolicyRule>>,
-}
-
-/// The rules of all users and groups.
-#[derive(Default)]
+/// The rules of all users and groups. Clones share memory.
+#[derive(Clone, Default)]
 pub(crate) struct SubjectGrants {
-    users: HashMap<String, Vec<ScopedRules>>,
-    groups: HashMap<String, Vec<ScopedRules>>,
-    /// The roles by namespace (`""` for ClusterRoles) and name.
-    roles: HashMap<(String, String), Arc<Vec<PolicyRule>>>,
+    roles: DecodedObjects<RoleRules>,
+    cluster_roles: DecodedObjects<Arc<DecodedClusterRole>>,
+    role_bindings: DecodedObjects<Arc<[RoleGrant]>>,
+    cluster_role_bindings: DecodedObjects<Arc<[RoleGrant]>>,
+    /// Each grant, with the number of times that bindings state it.
+    grants: OrdMap<RoleGrant, usize>,
+    /// For each ClusterRole, its own rules and those that it aggregates.
+    cluster_rules: Arc<HashMap<Arc<str>, Vec<RoleRules>>>,
 }
 
 impl SubjectGrants {
-    /// Compiles all roles and bindings of a state.
-    pub(super) fn compile(state: &State) -> Self {
-        let mut grants = Self { roles: roles(state), ..Self::default() };
-        for binding in read(state, CLUSTER_ROLE_BINDINGS) {
-            grants.bind(&binding, None);
+    /// The index of a state, from the index of any other state.
+    pub(super) fn updated(mut self, state: &State) -> Self {
+        self.roles.update(state, ROLES, |role| PolicyRule::from_role(role).into());
+        if !self.cluster_roles.update(state, CLUSTER_ROLES, decode_cluster_role).is_empty() {
+            self.cluster_rules = Arc::new(self.aggregate_cluster_roles());
         }
-        for binding in read(state, ROLE_BINDINGS) {
-            grants.bind(&binding, Some(binding.namespace()));
-        }
-        grants
-    }
-
-    /// The rules of the role that a binding refers to.
-    pub(crate) fn referenced_role(&self, binding: &Object) -> Option<Arc<Vec<PolicyRule>>> {
-        let namespace = match binding.text(&["roleRef", "kind"]) {
-            "ClusterRole" => "",
-            "Role" if !binding.namespace().is_empty() => binding.namespace(),
-            _ => return None,
-        };
-        let name = binding.text(&["roleRef", "name"]);
-        self.roles.get(&(namespace.to_owned(), name.to_owned())).cloned()
-    }
-
-    fn bind(&mut self, binding: &Object, namespace: Option<&str>) {
-        let Some(rules) = self.referenced_role(binding) else { return };
-        let subjects = binding.get(&["subjects"]).and_then(Value::as_array);
-        for subject in subjects.into_iter().flatten() {
-            let text = |key: &str| subject.get(key).and_then(Value::as_str).unwrap_or_default();
-            let grant = ScopedRules { namespace: namespace.map(str::to_owned), rules: rules.clone() };
-            let name = text("name").to_owned();
-            match text("kind") {
-                "User" => self.users.entry(name).or_default().push(grant),
-                "Group" => self.groups.entry(name).or_default().push(grant),
-                "ServiceAccount" => {
-                    let own = if text("namespace").is_empty() {
-                        namespace.unwrap_or("")
-                    } else {
-                        text("namespace")
-                    };
-                    let name = format!("system:serviceaccount:{own}:{name}");
-                    self.users.entry(name).or_default().push(grant);
+        let mut changes = self.role_bindings.update(state, ROLE_BINDINGS, decode_binding);
+        changes.extend(self.cluster_role_bindings.update(state, CLUSTER_ROLE_BINDINGS, decode_binding));
+        for change in changes {
+            for grant in change.new.as_deref().unwrap_or_default() {
+                *self.grants.entry(grant.clone()).or_insert(0) += 1;
+            }
+            for grant in change.old.as_deref().unwrap_or_default() {
+                if let Some(count @ 2..) = self.grants.remove(grant) {
+                    self.grants.insert(grant.clone(), count - 1);
                 }
-                _ => {}
             }
         }
+        self
+    }
+
+    fn aggregate_cluster_roles(&self) -> HashMap<Arc<str>, Vec<RoleRules>> {
+        let roles: Vec<_> = self.cluster_roles.in_namespace("").collect();
+        let selections: Vec<&RoleSelection> = roles.iter().map(|(_, role)| &role.selection).collect();
+        let rules = reached_roles(&selections)
+            .map(|reached| reached.into_iter().map(|index| roles[index].1.own_rules.clone()).collect());
+        roles.iter().map(|(name, _)| Arc::clone(name)).zip(rules).collect()
     }
 
     /// Whether a rule of the user allows the request.
     pub(crate) fn allow(&self, user: &User, request: &AccessRequest<'_>) -> bool {
-        let name = request.object_name();
-        self.rules_for_user(user, request.namespace).any(|rule| rule.allows(request, &name))
+        let query = RuleQuery::new(request);
+        self.rules_for_user(user, request.namespace).any(|rule| rule.allows(&query))
     }
 
     /// The rules of a user in a namespace, or for `""` those that apply in all namespaces.
@@ -189,33 +119,81 @@ impl SubjectGrants {
         user: &'a User,
         namespace: &'a str,
     ) -> impl Iterator<Item = &'a PolicyRule> {
-        let own = self.users.get(&user.name);
-        let groups = user.groups.iter().filter_map(|group| self.groups.get(group));
-        own.into_iter()
-            .chain(groups)
-            .flatten()
-            .filter(move |grant| grant.namespace.as_deref().is_none_or(|own| own == namespace))
-            .flat_map(|grant| grant.rules.iter())
+        self.roles_for_user(user, namespace).flat_map(|rules| rules.iter())
+    }
+
+    /// Each role of a user once. Those of all namespaces come first, so that a request which they allow
+    /// never reads what a namespace's owner wrote.
+    pub(super) fn roles_for_user<'a>(
+        &'a self,
+        user: &'a User,
+        namespace: &'a str,
+    ) -> impl Iterator<Item = &'a RoleRules> {
+        let scopes = std::iter::once("").chain(Some(namespace).filter(|namespace| !namespace.is_empty()));
+        let mut seen = HashSet::new();
+        scopes
+            .flat_map(move |scope| self.roles_in_scope(user, scope))
+            .filter(move |rules| seen.insert(rules.as_ptr().addr()))
+    }
+
+    fn roles_in_scope<'a>(&'a self, user: &User, scope: &'a str) -> impl Iterator<Item = &'a RoleRules> {
+        let namespace: Arc<str> = scope.into();
+        let groups: BTreeSet<&str> = user.groups.iter().map(String::as_str).collect();
+        let groups = groups.into_iter().map(|group| BoundSubject::Group(group.into()));
+        let mut roles = BTreeSet::new();
+        for subject in groups.chain([BoundSubject::User(user.name.as_str().into())]) {
+            let role = RoleReference::ClusterRole(Arc::default());
+            let first = RoleGrant { namespace: namespace.clone(), subject, role };
+            let later = self.grants.range::<_, RoleGrant>(first.clone()..).map(|(grant, _)| grant);
+            let own = later.take_while(|it| it.subject == first.subject && it.namespace == namespace);
+            roles.extend(own.map(|grant| &grant.role));
+        }
+        roles.into_iter().filter_map(move |role| self.resolve(&namespace, role)).flatten()
+    }
+
+    /// The rules of the role that a binding refers to, by the roles in which they are written.
+    pub(super) fn referenced_role(&self, binding: &Object) -> Option<&[RoleRules]> {
+        self.resolve(&binding.namespace().into(), &RoleReference::from_binding(binding)?)
+    }
+
+    fn resolve(&self, namespace: &Arc<str>, role: &RoleReference) -> Option<&[RoleRules]> {
+        match role {
+            RoleReference::ClusterRole(name) => self.cluster_rules.get(name).map(Vec::as_slice),
+            RoleReference::Role(name) => self.roles.get(namespace, name).map(std::slice::from_ref),
+        }
+    }
+
+    /// The number of rules of each Role in a namespace.
+    pub(super) fn rule_counts<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = usize> {
+        self.roles.in_namespace(namespace).map(|(_, rules)| rules.len())
+    }
+
+    /// The number of subjects of each RoleBinding in a namespace.
+    pub(super) fn subject_counts<'a>(&'a self, namespace: &'a str) -> impl Iterator<Item = usize> {
+        self.role_bindings.in_namespace(namespace).map(|(_, grants)| grants.len())
     }
 }
 
-fn read(state: &State, resource: &str) -> Vec<Object> {
-    // An unreadable role grants nothing.
-    state.list(resource, None).filter_map(|(_, _, entry)| codec::decode(entry).ok()).collect()
+fn decode_cluster_role(role: &Object) -> Arc<DecodedClusterRole> {
+    let rules = if is_pure_aggregate(role) { Vec::new() } else { PolicyRule::from_role(role) };
+    Arc::new(DecodedClusterRole { own_rules: rules.into(), selection: RoleSelection::from_role(role) })
 }
 
-fn roles(state: &State) -> HashMap<(String, String), Arc<Vec<PolicyRule>>> {
-    let cluster_roles = read(state, CLUSTER_ROLES);
-    let mut roles = HashMap::new();
-    for (role, rules) in effective_rules(&cluster_roles) {
-        let rules = rules.into_iter().map(PolicyRule::parse).collect();
-        roles.insert((String::new(), role.name().to_owned()), Arc::new(rules));
-    }
-    for role in read(state, ROLES) {
-        roles.insert(
-            (role.namespace().to_owned(), role.name().to_owned()),
-            Arc::new(PolicyRule::from_role(&role)),
-        );
-    }
-    roles
+fn decode_binding(binding: &Object) -> Arc<[RoleGrant]> {
+    let Some(role) = RoleReference::from_binding(binding) else { return Arc::default() };
+    let namespace: Arc<str> = binding.namespace().into();
+    let grants = list(binding, &["subjects"]).filter_map(|subject| {
+        let text = |key: &str| subject[key].as_str().unwrap_or_default();
+        let subject = match text("kind") {
+            "User" => BoundSubject::User(text("name").into()),
+            "Group" => BoundSubject::Group(text("name").into()),
+            "ServiceAccount" => {
+                let own = if text("namespace").is_empty() { &namespace } else { text("namespace") };
+                BoundSubject::User(format!("system:serviceaccount:{own}:{}", text("name")).into())
+            }
+            _ => return None,
+        };
+        Some(RoleGrant { namespace: namespace.clone(), subject, role: role.clone() })
+    });
+    grants.collect()
 }

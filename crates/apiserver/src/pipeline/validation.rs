@@ -14,7 +14,7 @@ use xebec_kinds::object_part::ObjectPart;
 use super::AdmissionContext;
 use super::plugins::{signer_access, signing_request};
 use crate::RequestContext;
-use crate::authorizer::escalation;
+use crate::authorizer::{escalation, namespace_limits};
 use crate::custom_kinds::schema_rules;
 use crate::object_rules::certificate_fields;
 use crate::request::option_parsing;
@@ -96,5 +96,6 @@ pub(crate) fn run(
     }
     signing_request::check(admission, new, old)?;
     signer_access::check(admission, new, old)?;
+    namespace_limits::check(admission, new, old)?;
     escalation::check(admission, new, old)
 }

@@ -7,6 +7,7 @@ use xebec_api::object::{Object, list};
 
 use super::{default_flows, default_roles};
 use crate::authorizer::PolicyRule;
+use crate::authorizer::coverage::CoverageCheck;
 
 /// The stored object with what it lacks of its default.
 pub(super) fn reconcile(stored: &Object, default: &Object) -> Object {
@@ -35,7 +36,7 @@ pub(super) fn reconcile(stored: &Object, default: &Object) -> Object {
     let held = PolicyRule::from_role(stored);
     let held: Vec<&PolicyRule> = held.iter().collect();
     append_missing(&mut new, default, &["rules"], |rule| {
-        PolicyRule::parse(rule).find_uncovered(&held).is_some()
+        CoverageCheck::new(&held).require(&PolicyRule::parse(rule)).is_err()
     });
     new
 }

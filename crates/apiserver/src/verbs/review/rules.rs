@@ -5,7 +5,14 @@ use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_state::State;
 
+use crate::authorizer::{PolicyRule, RuleValues};
 use crate::{ApiServer, MASTERS_GROUP, User};
+
+/// The maximum size of the listed rules. A user can hold far more, and the request is tiny.
+const MAX_LISTED_BYTES: usize = 2 << 20;
+/// What JSON adds to a rule, and to each of its values.
+const RULE_OVERHEAD_BYTES: usize = 64;
+const VALUE_OVERHEAD_BYTES: usize = 3;
 
 pub(super) fn evaluate(
     server: &ApiServer,
@@ -23,21 +30,40 @@ pub(super) fn evaluate(
         resources.push(json!({"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"]}));
         paths.push(json!({"verbs": ["*"], "nonResourceURLs": ["*"]}));
     }
+    let mut omission =
+        user.node().map(|_| "the node authorizer decides per object and cannot list its rules");
+    let mut listed_bytes = 0;
     for rule in server.authorizer().grants(state).rules_for_user(user, namespace) {
+        listed_bytes += json_bytes(rule);
+        if listed_bytes > MAX_LISTED_BYTES {
+            omission = Some("the user has too many rules: only the first ones are listed");
+            break;
+        }
         if !rule.urls.is_empty() {
-            paths.push(json!({"verbs": rule.verbs, "nonResourceURLs": rule.urls}));
+            paths.push(json!({"verbs": to_json(&rule.verbs), "nonResourceURLs": to_json(&rule.urls)}));
             continue;
         }
-        let mut entry = json!({"verbs": rule.verbs, "apiGroups": rule.groups, "resources": rule.resources});
+        let [verbs, groups, kinds] = [&rule.verbs, &rule.groups, &rule.resources].map(to_json);
+        let mut entry = json!({"verbs": verbs, "apiGroups": groups, "resources": kinds});
         if !rule.names.is_empty() {
-            entry["resourceNames"] = json!(rule.names);
+            entry["resourceNames"] = to_json(&rule.names);
         }
         resources.push(entry);
     }
-    let mut status = json!({"resourceRules": resources, "nonResourceRules": paths, "incomplete": false});
-    if user.node().is_some() {
-        status["incomplete"] = true.into();
-        status["evaluationError"] = "the node authorizer decides per object and cannot list its rules".into();
+    let mut status =
+        json!({"resourceRules": resources, "nonResourceRules": paths, "incomplete": omission.is_some()});
+    if let Some(omission) = omission {
+        status["evaluationError"] = omission.into();
     }
     Ok(status)
+}
+
+fn to_json(values: &RuleValues) -> Value {
+    values.iter().collect()
+}
+
+fn json_bytes(rule: &PolicyRule) -> usize {
+    let lists = [&rule.verbs, &rule.groups, &rule.resources, &rule.names, &rule.urls];
+    let values = lists.into_iter().flat_map(RuleValues::iter);
+    RULE_OVERHEAD_BYTES + values.map(|value| value.len() + VALUE_OVERHEAD_BYTES).sum::<usize>()
 }
