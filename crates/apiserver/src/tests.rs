@@ -14,6 +14,7 @@ mod node_restriction;
 mod outbound;
 mod outcomes;
 mod pod_certificates;
+mod pod_security;
 mod rbac;
 mod rbac_limits;
 mod rest;

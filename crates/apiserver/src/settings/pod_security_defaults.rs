@@ -72,7 +72,9 @@ impl PodSecurityDefaults {
 
     /// Adds the missing labels to a namespace.
     pub(crate) fn fill_in(&self, namespace: &mut Object) {
-        if self.exempt_namespaces.iter().any(|exempt| exempt == namespace.name()) {
+        let is_exempt = self.exempt_namespaces.iter().any(|exempt| exempt == namespace.name());
+        warn_at_the_enforced_level(namespace, if is_exempt { None } else { Level::parse(&self.warn) });
+        if is_exempt {
             return;
         }
         for (mode, level, version) in self.modes() {
@@ -82,6 +84,22 @@ impl PodSecurityDefaults {
                     namespace.set(&path, value);
                 }
             }
+        }
+    }
+}
+
+/// A workload is accepted even if its pods will be refused, so its author needs a warning. As in Kubernetes,
+/// an `enforce` label that is stricter than the default for warnings stands in for a missing `warn` label.
+fn warn_at_the_enforced_level(namespace: &mut Object, default: Option<Level>) {
+    let value =
+        |namespace: &Object, mode: &str| namespace.text(&["metadata", "labels", &label(mode)]).to_owned();
+    if !value(namespace, "warn").is_empty() || Level::parse(&value(namespace, "enforce")) <= default {
+        return;
+    }
+    for (from, to) in [("enforce", "warn"), ("enforce-version", "warn-version")] {
+        if value(namespace, to).is_empty() {
+            let enforced = value(namespace, from);
+            namespace.set(&["metadata", "labels", &label(to)], enforced);
         }
     }
 }

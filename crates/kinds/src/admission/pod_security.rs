@@ -11,6 +11,9 @@ use xebec_api::object::Object;
 /// The prefix of the namespace labels. The mode follows, such as `enforce`.
 const LABEL_PREFIX: &str = "pod-security.kubernetes.io/";
 
+/// The prefix of the annotations that select the AppArmor profile of a container. Its name follows.
+pub(crate) const APP_ARMOR_PREFIX: &str = "container.apparmor.security.beta.kubernetes.io/";
+
 /// The levels of the Pod Security Standards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
@@ -49,13 +52,13 @@ pub fn label(mode: &str) -> String {
     format!("{LABEL_PREFIX}{mode}")
 }
 
-/// The violations of a pod spec at the level of a namespace for a mode, as `violates PodSecurity
+/// The violations of a pod at the level of a namespace for a mode, as `violates PodSecurity
 /// "restricted:latest": …`; `None` if there are none.
 #[must_use]
-pub fn violation(namespace: &Object, mode: &str, spec: &Value) -> Option<String> {
+pub fn violation(namespace: &Object, mode: &str, pod: &PodSpec<'_>) -> Option<String> {
     let label_value = |label: &str| namespace.text(&["metadata", "labels", label]).to_owned();
     let level = Level::parse(&label_value(&label(mode)))?;
-    let found = violations(level, spec);
+    let found = violations(level, pod);
     let version = label_value(&label(&format!("{mode}-version")));
     let version = if version.is_empty() { "latest" } else { &version };
     (!found.is_empty()).then(|| format!("PodSecurity \"{}:{version}\": {}", level.as_str(), found.join(", ")))
@@ -63,12 +66,11 @@ pub fn violation(namespace: &Object, mode: &str, spec: &Value) -> Option<String>
 
 /// All violations, such as `host namespaces (hostNetwork=true)`.
 #[must_use]
-pub fn violations(level: Level, spec: &Value) -> Vec<String> {
-    let pod = PodSpec { spec };
+pub fn violations(level: Level, pod: &PodSpec<'_>) -> Vec<String> {
     let found = match level {
         Level::Privileged => Vec::new(),
-        Level::Baseline => baseline::check(&pod, false),
-        Level::Restricted => [baseline::check(&pod, true), restricted::check(&pod)].concat(),
+        Level::Baseline => baseline::check(pod, false),
+        Level::Restricted => [baseline::check(pod, true), restricted::check(pod)].concat(),
     };
     found.into_iter().map(|(reason, detail)| format!("{reason} ({detail})")).collect()
 }
@@ -76,12 +78,33 @@ pub fn violations(level: Level, spec: &Value) -> Vec<String> {
 /// A violated rule, and the details.
 type Violation = (&'static str, String);
 
-/// A pod spec.
-struct PodSpec<'a> {
+/// What the levels restrict in a pod or a pod template.
+#[derive(PartialEq, Eq)]
+pub struct PodSpec<'a> {
     spec: &'a Value,
+    /// The annotations that select an AppArmor profile.
+    app_armor_annotations: Vec<(&'a str, &'a str)>,
 }
 
 impl<'a> PodSpec<'a> {
+    /// The pod template at a path of an object. With an empty path, the object is a pod.
+    #[must_use]
+    pub fn at(object: &'a Object, path: &[&str]) -> Option<Self> {
+        let annotations = object.text_map(&[path, &["metadata", "annotations"]].concat());
+        Some(Self {
+            spec: object.get(&[path, &["spec"]].concat())?,
+            app_armor_annotations: annotations.filter(|(key, _)| key.starts_with(APP_ARMOR_PREFIX)).collect(),
+        })
+    }
+
+    /// Whether both have the same containers with the same images and profiles.
+    #[must_use]
+    pub fn runs_the_same_as(&self, other: &Self) -> bool {
+        let identity = |container: &'a Value| (name(container), &container["image"]);
+        self.containers().map(identity).eq(other.containers().map(identity))
+            && self.app_armor_annotations == other.app_armor_annotations
+    }
+
     fn items(&self, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
         self.spec.get(field).and_then(Value::as_array).into_iter().flatten()
     }
@@ -141,8 +164,12 @@ mod tests {
 
     use super::*;
 
+    fn pod(spec: &Value) -> PodSpec<'_> {
+        PodSpec { spec, app_armor_annotations: Vec::new() }
+    }
+
     fn violation_text(level: Level, spec: &Value) -> String {
-        violations(level, spec).join("\n") + "\n"
+        violations(level, &pod(spec)).join("\n") + "\n"
     }
 
     #[test]
@@ -205,17 +232,33 @@ mod tests {
     }
 
     #[test]
+    fn unknown_values_and_second_volume_types_are_violations() {
+        let context = json!({"appArmorProfile": {"type": "unconfined"}, "procMount": "unmasked",
+            "seccompProfile": {"type": "unconfined"}});
+        let spec = json!({"containers": [{"name": "a", "securityContext": context}],
+            "volumes": [{"name": "v", "emptyDir": {}, "hostPath": {"path": "/"}}]});
+        expect![[r#"
+            forbidden AppArmor profile (container "a" must not set AppArmor profile type to "unconfined")
+            hostPath volumes (volume "v")
+            procMount (container "a" must not set securityContext.procMount to "unmasked")
+            seccompProfile (container "a" must not set securityContext.seccompProfile.type to "unconfined")
+        "#]]
+        .assert_eq(&violation_text(Level::Baseline, &spec));
+        assert!(violation_text(Level::Restricted, &spec).contains("restricted volume type \"hostPath\""));
+    }
+
+    #[test]
     fn namespace_labels_set_the_level() {
         let labels = json!({"pod-security.kubernetes.io/enforce": "baseline",
             "pod-security.kubernetes.io/enforce-version": "v1.30", "pod-security.kubernetes.io/warn": "rubbish"});
         let mut namespace = Object::default();
         namespace.set(&["metadata", "labels"], labels);
         let spec = json!({"hostIPC": true});
-        let found = violation(&namespace, "enforce", &spec);
+        let found = violation(&namespace, "enforce", &pod(&spec));
         assert_eq!(found.as_deref(), Some("PodSecurity \"baseline:v1.30\": host namespaces (hostIPC=true)"));
-        assert_eq!(violation(&namespace, "enforce", &json!({})), None);
+        assert_eq!(violation(&namespace, "enforce", &pod(&json!({}))), None);
         assert_eq!(
-            [violation(&namespace, "warn", &spec), violation(&namespace, "audit", &spec)],
+            [violation(&namespace, "warn", &pod(&spec)), violation(&namespace, "audit", &pod(&spec))],
             [None, None]
         );
     }

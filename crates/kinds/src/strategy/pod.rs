@@ -3,6 +3,8 @@
 mod columns;
 mod update;
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
@@ -12,6 +14,7 @@ use xebec_api::well_known::MIRROR_POD;
 
 use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::pod_spec::{self, PodOwner};
+use crate::admission::pod_security::APP_ARMOR_PREFIX;
 use crate::field_ref::FieldRef;
 use crate::object_part::ObjectPart;
 use crate::resource::{Column, Strategy};
@@ -70,8 +73,12 @@ impl Strategy for Pod {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = update::validate(new, old);
-        errors.extend(validate_mirror_annotation(new, old));
+        errors.extend(validate_fixed_annotations(new, old));
         errors
+    }
+
+    fn validate_status(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        validate_fixed_annotations(new, old)
     }
 
     fn validate_part_update(&self, part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -128,11 +135,20 @@ impl Strategy for Pod {
     }
 }
 
-/// A node does not run a mirror pod, so no pod may become one or stop being one.
-fn validate_mirror_annotation(new: &Object, old: &Object) -> Option<FieldError> {
-    let annotation = FieldRef::field(new, "metadata").key("annotations").key(MIRROR_POD);
-    (new.annotation(MIRROR_POD) != old.annotation(MIRROR_POD))
-        .then(|| annotation.forbidden("may not add, remove or update the mirror pod annotation"))
+/// Annotations that decide how a pod runs are as fixed as its spec. A node does not run a mirror pod, and
+/// Pod Security has admitted the AppArmor profiles.
+fn validate_fixed_annotations(new: &Object, old: &Object) -> Vec<FieldError> {
+    let keys = new.annotations().chain(old.annotations()).map(|(key, _)| key);
+    let fixed: BTreeSet<&str> =
+        keys.filter(|key| *key == MIRROR_POD || key.starts_with(APP_ARMOR_PREFIX)).collect();
+    let annotations = FieldRef::field(new, "metadata").key("annotations");
+    let changed = fixed.into_iter().filter(|key| new.annotation(key) != old.annotation(key));
+    changed
+        .map(|key| {
+            let what = if key == MIRROR_POD { "the mirror pod annotation" } else { "AppArmor annotations" };
+            annotations.key(key).forbidden(&format!("may not add, remove or update {what}"))
+        })
+        .collect()
 }
 
 /// Defaults pod-level requests to the containers' total, or else to the pod-level limits.

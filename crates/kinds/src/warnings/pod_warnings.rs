@@ -7,6 +7,7 @@ use xebec_api::name;
 use super::{
     PodParts, address_form, byte_fractions, deprecated_labels, environment_vars, port_overlaps, volume_paths,
 };
+use crate::admission::pod_security::APP_ARMOR_PREFIX;
 use crate::field_ref::FieldRef;
 
 /// Deprecated annotations, and the fields that replace them.
@@ -19,7 +20,7 @@ const ANNOTATIONS: [(&str, &str); 4] = [
 /// Deprecated annotations that end with a container name.
 const CONTAINER_ANNOTATIONS: [(&str, &str); 2] = [
     ("container.seccomp.security.alpha.kubernetes.io/", "seccompProfile"),
-    ("container.apparmor.security.beta.kubernetes.io/", "appArmorProfile"),
+    (APP_ARMOR_PREFIX, "appArmorProfile"),
 ];
 
 pub(super) fn check(pod: &PodParts<'_>, warnings: &mut Vec<String>) {

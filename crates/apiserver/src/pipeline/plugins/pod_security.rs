@@ -6,59 +6,56 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_kinds::admission::pod_security::violation;
-use xebec_kinds::object_part::ObjectPart;
+use xebec_kinds::admission::pod_security::{PodSpec, violation};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::codec;
 
-/// The path of the pod spec in a kind, if it has one.
+/// The path of the pod template in a kind, if it has one.
 fn path(storage_name: &str) -> Option<&'static [&'static str]> {
     Some(match storage_name {
-        "pods" => &["spec"],
-        "podtemplates" => &["template", "spec"],
+        "pods" => &[],
+        "podtemplates" => &["template"],
         "replicationcontrollers"
         | "apps/daemonsets"
         | "apps/deployments"
         | "apps/replicasets"
         | "apps/statefulsets"
-        | "batch/jobs" => &["spec", "template", "spec"],
-        "batch/cronjobs" => &["spec", "jobTemplate", "spec", "template", "spec"],
+        | "batch/jobs" => &["spec", "template"],
+        "batch/cronjobs" => &["spec", "jobTemplate", "spec", "template"],
         _ => return None,
     })
 }
 
-/// Refuses a pod, or warns about it; for workloads only warns. Objects whose pod spec does not change
-/// are not checked again.
+/// Refuses a pod, or warns about it; for workloads only warns. A template is checked again when it
+/// changes, and a pod when it is to run something else.
 pub(crate) fn check(
     admission: &AdmissionContext<'_>,
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    // No level restricts resources, so a pod that predates its namespace's level can be resized.
-    if admission.target.part() == Some(ObjectPart::Resize) {
-        return Ok(());
-    }
     let row = &admission.target.row;
     let Some(path) = path(&row.storage_name()) else { return Ok(()) };
-    let Some(spec) = new.get(path).filter(|spec| old.and_then(|old| old.get(path)) != Some(*spec)) else {
+    let (Some(pod), is_pod) = (PodSpec::at(new, path), path.is_empty()) else { return Ok(()) };
+    // Validation fixes all that a level restricts in a pod's containers. So a pod that predates its
+    // namespace's level can still be resized, or lose a scheduling gate.
+    let is_unchanged = |old: PodSpec<'_>| if is_pod { pod.runs_the_same_as(&old) } else { pod == old };
+    if old.and_then(|old| PodSpec::at(old, path)).is_some_and(is_unchanged) {
         return Ok(());
-    };
+    }
     let Some(entry) = admission.state.get(&Key::new("namespaces", "", &admission.target.namespace)) else {
         return Ok(());
     };
     let mut namespace = codec::decode(entry)?;
     admission.settings().pod_security.fill_in(&mut namespace);
-    if row.kind() == "Pod"
-        && let Some(detail) = violation(&namespace, "enforce", spec)
-    {
+    if is_pod && let Some(detail) = violation(&namespace, "enforce", &pod) {
         return Err(forbidden(row, new.name(), &format!("violates {detail}")));
     }
-    if let Some(detail) = violation(&namespace, "warn", spec) {
+    if let Some(detail) = violation(&namespace, "warn", &pod) {
         admission.ctx.warnings.add(format!("would violate {detail}"));
     }
-    if let Some(detail) = violation(&namespace, "audit", spec) {
+    if let Some(detail) = violation(&namespace, "audit", &pod) {
         admission
             .ctx
             .audit

@@ -1,8 +1,10 @@
 //! The level `baseline`: forbids known privilege escalations.
 
+use std::collections::BTreeSet;
+
 use serde_json::Value;
 
-use super::{PodSpec, Violation, name, quoted, quoted_with_noun, strings_at};
+use super::{PodSpec, Violation, context, name, quoted, quoted_with_noun, strings_at};
 
 const ALLOWED_CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
@@ -19,6 +21,8 @@ const ALLOWED_CAPABILITIES: [&str; 13] = [
     "SETUID",
     "SYS_CHROOT",
 ];
+/// The types of AppArmor and seccomp profiles that confine a container.
+const CONFINING_PROFILES: [&str; 2] = ["Localhost", "RuntimeDefault"];
 const SE_LINUX_TYPES: [&str; 5] =
     ["", "container_engine_t", "container_init_t", "container_kvm_t", "container_t"];
 const SAFE_SYSCTLS: [&str; 14] = [
@@ -62,12 +66,35 @@ fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
     value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
+/// The pod and the containers that set a field of their security context to a value other than the allowed
+/// ones, with these values.
+fn forbidden_values<'a>(
+    pod: &PodSpec<'a>,
+    pointer: &str,
+    allowed: &[&str],
+) -> Option<(String, Vec<&'a str>)> {
+    let is_forbidden = |value: &str| !value.is_empty() && !allowed.contains(&value);
+    let contexts = pod.contexts_where(|context| is_forbidden(text(context, pointer)))?;
+    let values = pod.containers().chain([pod.spec]).map(|owner| text(context(owner), pointer));
+    let values: BTreeSet<&str> = values.filter(|value| is_forbidden(value)).collect();
+    Some((contexts, values.into_iter().collect()))
+}
+
 fn app_armor(pod: &PodSpec<'_>) -> Option<Violation> {
-    let contexts = pod.contexts_where(|context| text(context, "/appArmorProfile/type") == "Unconfined")?;
-    Some((
-        "forbidden AppArmor profile",
-        format!("{contexts} must not set AppArmor profile type to \"Unconfined\""),
-    ))
+    let is_confining =
+        |value: &str| matches!(value, "" | "runtime/default") || value.starts_with("localhost/");
+    let annotations = pod.app_armor_annotations.iter().filter(|(_, value)| !is_confining(value));
+    let annotations: Vec<String> = annotations.map(|(key, value)| format!("{key}={value:?}")).collect();
+    let (contexts, types) = forbidden_values(pod, "/appArmorProfile/type", &CONFINING_PROFILES).unzip();
+    let noun = if annotations.len() == 1 { "annotation" } else { "annotations" };
+    let setters: Vec<&str> =
+        contexts.as_deref().into_iter().chain(annotations.first().map(|_| noun)).collect();
+    let values: Vec<String> =
+        types.into_iter().flatten().map(|kind| format!("{kind:?}")).chain(annotations).collect();
+    let reason = if values.len() == 1 { "forbidden AppArmor profile" } else { "forbidden AppArmor profiles" };
+    let detail =
+        format!("{} must not set AppArmor profile type to {}", setters.join(" and "), values.join(", "));
+    (!values.is_empty()).then_some((reason, detail))
 }
 
 fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
@@ -144,9 +171,8 @@ fn privileged(pod: &PodSpec<'_>) -> Option<Violation> {
 }
 
 fn proc_mount(pod: &PodSpec<'_>) -> Option<Violation> {
-    let is_unmasked = |container: &Value| text(container, "/securityContext/procMount") == "Unmasked";
-    let containers = pod.containers_where(is_unmasked)?;
-    Some(("procMount", format!("{containers} must not set securityContext.procMount to \"Unmasked\"")))
+    let (containers, values) = forbidden_values(pod, "/procMount", &["Default"])?;
+    Some(("procMount", format!("{containers} must not set securityContext.procMount to {}", quoted(&values))))
 }
 
 fn se_linux(pod: &PodSpec<'_>) -> Option<Violation> {
@@ -157,12 +183,10 @@ fn se_linux(pod: &PodSpec<'_>) -> Option<Violation> {
     Some(("seLinuxOptions", format!("{contexts} set forbidden securityContext.seLinuxOptions")))
 }
 
-fn seccomp(pod: &PodSpec<'_>) -> Option<Violation> {
-    let contexts = pod.contexts_where(|context| text(context, "/seccompProfile/type") == "Unconfined")?;
-    Some((
-        "seccompProfile",
-        format!("{contexts} must not set securityContext.seccompProfile.type to \"Unconfined\""),
-    ))
+pub(super) fn seccomp(pod: &PodSpec<'_>) -> Option<Violation> {
+    let (contexts, types) = forbidden_values(pod, "/seccompProfile/type", &CONFINING_PROFILES)?;
+    let detail = format!("{contexts} must not set securityContext.seccompProfile.type to {}", quoted(&types));
+    Some(("seccompProfile", detail))
 }
 
 fn sysctls(pod: &PodSpec<'_>) -> Option<Violation> {

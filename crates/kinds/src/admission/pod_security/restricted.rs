@@ -47,8 +47,8 @@ fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
 
 fn volumes(pod: &PodSpec<'_>) -> Option<Violation> {
     let forbidden_type = |volume: &'_ Value| -> Option<String> {
-        let kind = volume.as_object()?.keys().find(|key| *key != "name")?;
-        (!ALLOWED_VOLUME_TYPES.contains(&kind.as_str())).then(|| kind.clone())
+        let mut kinds = volume.as_object()?.keys().filter(|key| *key != "name");
+        kinds.find(|kind| !ALLOWED_VOLUME_TYPES.contains(&kind.as_str())).cloned()
     };
     let forbidden: Vec<(&str, String)> =
         pod.items("volumes").filter_map(|volume| Some((name(volume), forbidden_type(volume)?))).collect();
@@ -84,17 +84,12 @@ fn user(pod: &PodSpec<'_>) -> Option<Violation> {
 }
 
 fn seccomp(pod: &PodSpec<'_>) -> Option<Violation> {
-    let kind = |context: &Value| {
-        let kind = context.pointer("/seccompProfile/type").and_then(Value::as_str);
-        kind.unwrap_or_default().to_owned()
-    };
-    let is_violating =
-        |context: &Value| !matches!(kind(context).as_str(), "" | "RuntimeDefault" | "Localhost");
-    if let Some(contexts) = pod.contexts_where(is_violating) {
-        let detail = format!("{contexts} must not set securityContext.seccompProfile.type to \"Unconfined\"");
-        return Some(("seccompProfile", detail));
+    if let Some(violation) = baseline::seccomp(pod) {
+        return Some(violation);
     }
-    let containers = containers_without(pod, |context| !kind(context).is_empty())?;
+    let has_type =
+        |context: &Value| context["seccompProfile"]["type"].as_str().is_some_and(|kind| !kind.is_empty());
+    let containers = containers_without(pod, has_type)?;
     let requirement = "must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\"";
     Some(("seccompProfile", format!("pod or {containers} {requirement}")))
 }
