@@ -25,6 +25,7 @@ mod signing_requests;
 mod stream_permissions;
 mod streams;
 pub(crate) mod tls_server;
+mod token_audiences;
 mod tokens;
 mod verbs;
 mod versions;

@@ -10,6 +10,7 @@ use serde_json::Value;
 use xebec_api::object::{Object, list};
 use xebec_state::{Key, State};
 
+pub(crate) use self::storage::bound_volume;
 use super::AccessRequest;
 use crate::User;
 use crate::store::codec;

@@ -1,6 +1,8 @@
 //! The subresource `token` of ServiceAccounts: issues a signed token. A token that is bound to a
 //! pod is invalid once the pod is deleted.
 
+mod node_request;
+
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
@@ -48,7 +50,6 @@ impl ApiServer {
         account.subresource.clear();
         let account = read(&state, &account)?;
         let pod = find_pod(&state, target, request)?;
-        check_node(ctx, pod.as_ref())?;
         let now = self.settings().clock.now();
         let seconds = lifetime(target, request)?;
         let expires = now.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(now);
@@ -64,8 +65,11 @@ impl ApiServer {
             account: target.name.clone(),
             account_uid: account.uid().to_owned(),
             node: pod.as_ref().and_then(|pod| node_claim(&state, pod)),
-            pod: pod.map(|pod| ObjectClaim { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
+            pod: pod
+                .as_ref()
+                .map(|pod| ObjectClaim { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
         };
+        node_request::check(self, &state, &ctx.user, &claims, pod.as_ref(), &account)?;
         let mut response = request.clone();
         response.set(&["metadata", "creationTimestamp"], rfc3339(now));
         response.set(&["spec", "audiences"], audiences);
@@ -149,14 +153,4 @@ fn check_pod(target: &Target, request: &Object, pod: &Object) -> Result<(), ApiE
         return Err(invalid(target, "spec.boundObjectRef", detail));
     }
     Ok(())
-}
-
-/// A node agent only gets tokens that are bound to its own pods.
-fn check_node(ctx: &RequestContext, pod: Option<&Object>) -> Result<(), ApiError> {
-    let Some(node) = ctx.user.node() else { return Ok(()) };
-    if pod.is_some_and(|pod| pod.text(&["spec", "nodeName"]) == node) {
-        return Ok(());
-    }
-    let message = format!("node {node:?} may only request tokens bound to a pod of its own");
-    Err(ApiError::new(Reason::Forbidden, message))
 }

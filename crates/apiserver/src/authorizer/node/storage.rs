@@ -46,7 +46,7 @@ pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str
 }
 
 /// The volume that a claim names, if it names the claim in turn.
-fn bound_volume(state: &State, namespace: &str, name: &str) -> Option<Object> {
+pub(crate) fn bound_volume(state: &State, namespace: &str, name: &str) -> Option<Object> {
     let claim = codec::decode(state.get(&Key::new("persistentvolumeclaims", namespace, name))?).ok()?;
     let volume =
         codec::decode(state.get(&Key::new(VOLUMES, "", claim.text(&["spec", "volumeName"])))?).ok()?;
