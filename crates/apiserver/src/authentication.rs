@@ -6,7 +6,9 @@
 pub(crate) mod impersonation;
 pub mod login;
 pub mod node_key;
+pub mod node_lock;
 pub(crate) mod request_identity;
+pub(crate) mod revocation;
 pub(crate) mod secret_token;
 pub mod service_account;
 
@@ -19,7 +21,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
-use xebec_state::{Key, State, json_scan};
+use xebec_state::State;
 
 use crate::authentication::secret_token::SecretTokenClaims;
 use crate::authentication::service_account::{TokenClaims, TokenKeys};
@@ -30,6 +32,8 @@ const ACCOUNT_USER_PREFIX: &str = "system:serviceaccount:";
 /// The pod that a token is bound to, as a key of [`User::extra`].
 const POD_NAME: &str = "pod-name";
 const POD_UID: &str = "pod-uid";
+/// The node of that pod.
+const NODE_NAME: &str = "node-name";
 /// The Secret that contains a token, as a key of [`User::extra`].
 const SECRET_NAME: &str = "secret-name";
 const SECRET_UID: &str = "secret-uid";
@@ -66,7 +70,7 @@ impl Authenticator<'_> {
             (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
                 let user = certificate(der)?;
-                node_key::check(&user, state)?;
+                revocation::check(&user, state, self.now)?;
                 Ok(user)
             }
             (None, None) => Err(unauthorized(
@@ -101,9 +105,10 @@ impl Authenticator<'_> {
             return Ok((secret_user(&claims, secret_uid), vec![self.issuer.to_owned()]));
         }
         let mut claims = keys.verify(token, self.issuer, audiences, self.now).map_err(refused)?;
-        check_not_revoked(&claims, state)?;
+        let user = account_user(&claims);
+        revocation::check(&user, state, self.now)?;
         claims.audiences.retain(|audience| audiences.contains(&audience.as_str()));
-        Ok((account_user(&claims), claims.audiences))
+        Ok((user, claims.audiences))
     }
 }
 
@@ -146,42 +151,6 @@ pub fn certificate(der: &[u8]) -> Result<User, ApiError> {
     Ok(user)
 }
 
-/// Rejects a token whose ServiceAccount or bound pod was deleted.
-fn check_not_revoked(claims: &TokenClaims, state: &State) -> Result<(), ApiError> {
-    let exists =
-        |resource: &str, name: &str, uid: &str| exists(state, resource, &claims.namespace, name, uid);
-    if !exists("serviceaccounts", &claims.account, &claims.account_uid) {
-        return Err(unauthorized("the bearer token's ServiceAccount was deleted"));
-    }
-    match &claims.pod {
-        Some(pod) if !exists("pods", &pod.name, &pod.uid) => {
-            Err(unauthorized("the bearer token's pod was deleted"))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Whether the ServiceAccount, pod or Secret of a token was deleted since the user was authenticated.
-pub(crate) fn is_token_revoked(user: &User, state: &State) -> bool {
-    let Some((namespace, account)) = account_name(&user.name).filter(|_| !user.uid.is_empty()) else {
-        return false;
-    };
-    let extra = |key: &str| user.extra.get(&extra_key(key)).and_then(|values| values.first());
-    let is_deleted = |resource: &str, name: &str, uid: &str| match (extra(name), extra(uid)) {
-        (Some(name), Some(uid)) => !exists(state, resource, namespace, name, uid),
-        _ => false,
-    };
-    is_deleted("pods", POD_NAME, POD_UID)
-        || is_deleted("secrets", SECRET_NAME, SECRET_UID)
-        || !exists(state, "serviceaccounts", namespace, account, &user.uid)
-}
-
-/// Whether the object with this uid exists.
-fn exists(state: &State, resource: &str, namespace: &str, name: &str, uid: &str) -> bool {
-    let entry = state.get(&Key::new(resource, namespace, name));
-    entry.and_then(|entry| json_scan::plain_text(&entry.value, ["metadata", "uid"])) == Some(uid)
-}
-
 /// The namespace and name in a ServiceAccount's user name.
 pub(crate) fn account_name(user: &str) -> Option<(&str, &str)> {
     user.strip_prefix(ACCOUNT_USER_PREFIX)?.split_once(':')
@@ -194,7 +163,7 @@ fn extra(claims: &TokenClaims) -> BTreeMap<String, Vec<String>> {
         ("credential-id", Some(format!("JTI={}", claims.id))),
         (POD_NAME, pod.map(|pod| pod.name.clone())),
         (POD_UID, pod.map(|pod| pod.uid.clone())),
-        ("node-name", node.map(|node| node.name.clone())),
+        (NODE_NAME, node.map(|node| node.name.clone())),
         ("node-uid", node.map(|node| node.uid.clone()).filter(|uid| !uid.is_empty())),
     ];
     let fields = fields.into_iter().filter_map(|(key, value)| Some((key, value?)));

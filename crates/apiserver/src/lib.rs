@@ -44,7 +44,7 @@ mod watch_hub;
 
 pub use aggregation::FrontProxy;
 pub use authentication::request_identity::IdentityObserver;
-pub use authentication::{node_key, service_account};
+pub use authentication::{node_key, node_lock, service_account};
 pub use authorizer::{AccessRequest, Authorizer};
 pub use request::context::{
     AUTHENTICATED_GROUP, DEFAULT_TIMEOUT, FieldValidation, MASTERS_GROUP, NODE_USER_PREFIX, NODES_GROUP,

@@ -18,6 +18,7 @@ mod pod_security;
 mod rbac;
 mod rbac_limits;
 mod rest;
+mod revocation;
 mod runtime_class;
 mod samples;
 mod scheduling_gates;

@@ -14,8 +14,6 @@ use xebec_api::object::Object;
 use xebec_client::Client;
 
 const MAX_CACHED_REVIEWS: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
-/// How long a revoked token or permission may still work.
-const GRANT_LIFETIME: Duration = Duration::from_secs(120);
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
 
 /// A status, and the reason for it.
@@ -30,6 +28,8 @@ struct ReviewKind {
     plural: &'static str,
     /// The field of the status that says yes.
     verdict: &'static str,
+    /// How long a yes still counts after it was revoked.
+    grant_lifetime: Duration,
 }
 
 const TOKEN_REVIEW: ReviewKind = ReviewKind {
@@ -37,12 +37,14 @@ const TOKEN_REVIEW: ReviewKind = ReviewKind {
     kind: "TokenReview",
     plural: "tokenreviews",
     verdict: "authenticated",
+    grant_lifetime: Duration::from_secs(10),
 };
 const ACCESS_REVIEW: ReviewKind = ReviewKind {
     group: "authorization.k8s.io",
     kind: "SubjectAccessReview",
     plural: "subjectaccessreviews",
     verdict: "allowed",
+    grant_lifetime: Duration::from_secs(120),
 };
 
 pub(super) struct AccessReviewer {
@@ -106,7 +108,7 @@ impl AccessReviewer {
             (StatusCode::SERVICE_UNAVAILABLE, format!("the {} failed: see the node's log", kind.kind))
         })?;
         let status = answer.get(&["status"]).filter(|status| status[kind.verdict] == true).cloned();
-        let lifetime = if status.is_some() { GRANT_LIFETIME } else { REFUSAL_LIFETIME };
+        let lifetime = if status.is_some() { kind.grant_lifetime } else { REFUSAL_LIFETIME };
         self.cache().put(key, (Instant::now() + lifetime, status.clone()));
         Ok(status)
     }

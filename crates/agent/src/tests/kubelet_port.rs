@@ -110,7 +110,7 @@ async fn callers_need_a_token_and_a_permission() {
         port.api.fail_next(Fault::Refuse(ApiError::new(Reason::Forbidden, "no")));
     }
     assert_eq!(&port.get("/metrics", "valid-metrics").await[..3], "200", "the reviews are cached");
-    skip_seconds(120).await;
+    skip_seconds(10).await;
     assert_eq!(&port.get("/metrics", "valid-metrics").await[..3], "503");
 }
 

@@ -1,6 +1,8 @@
 //! Impersonation through the headers `Impersonate-User`, `-Group`, `-Uid` and `-Extra-KEY`, for both
 //! APIs. The sender needs the verb `impersonate` for each value.
 
+use std::sync::Arc;
+
 use http::{HeaderMap, HeaderName};
 use percent_encoding::percent_decode_str;
 use xebec_api::error::{ApiError, Reason};
@@ -47,7 +49,7 @@ pub(crate) async fn impersonate(
         "impersonating a user"
     );
     context.audit.record_impersonation(&user);
-    Ok(RequestContext { user, ..context })
+    Ok(RequestContext { user, impersonator: Some(Arc::new(context.user)), ..context })
 }
 
 async fn authorize(server: &ApiServer, context: &RequestContext, user: &User) -> Result<(), ApiError> {

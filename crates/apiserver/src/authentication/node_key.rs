@@ -14,6 +14,7 @@ use xebec_api::object::Object;
 use xebec_state::{Key, State, json_scan};
 
 use crate::User;
+use crate::authentication::node_lock::{NodeLock, locked_out_message};
 use crate::authentication::unauthorized;
 use crate::store::codec;
 
@@ -52,9 +53,12 @@ pub(crate) fn extra(public_key: &[u8]) -> BTreeMap<String, Vec<String>> {
     BTreeMap::from([(NODE_KEY.to_owned(), vec![fingerprint(public_key)])])
 }
 
-/// Rejects an agent whose Node is bound to another key.
+/// Rejects an agent that is locked out, or whose Node is bound to another key.
 pub(crate) fn check(user: &User, state: &State) -> Result<(), ApiError> {
     let (Some(name), Some(proven)) = (user.node(), proven_by(user)) else { return Ok(()) };
+    if NodeLock::read(state, name).is_some_and(|lock| lock.successor.as_deref() != Some(proven)) {
+        return Err(unauthorized(locked_out_message(name)));
+    }
     let Some(entry) = state.get(&Key::new("nodes", "", name)) else { return Ok(()) };
     // Every request of an agent passes here, so the usual case decodes nothing.
     if json_scan::plain_text(&entry.value, ["metadata", "annotations", NODE_KEY]) == Some(proven) {

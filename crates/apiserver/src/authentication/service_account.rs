@@ -165,7 +165,7 @@ pub(crate) struct TokenClaims {
     pub(crate) account: String,
     pub(crate) account_uid: String,
     pub(crate) pod: Option<ObjectClaim>,
-    /// The node of that pod. It only informs: the token outlives the Node.
+    /// The node of that pod. The token outlives the Node, but not a lock of its name.
     pub(crate) node: Option<ObjectClaim>,
 }
 

@@ -1,4 +1,4 @@
-//! Ends a stream when its user loses the permission for it, as soon as a watch would end. The last
+//! Ends a stream when its user loses the permission for it or the credentials are revoked. The last
 //! message is the refusal.
 
 use std::sync::Arc;
@@ -9,7 +9,6 @@ use futures::{FutureExt, StreamExt};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
-use crate::authentication::{is_token_revoked, unauthorized};
 use crate::pipeline::refused;
 use crate::verbs::PERMISSION_CHECK_INTERVAL;
 use crate::{AccessRequest, ApiServer, Authorizer, RequestContext, Store};
@@ -32,9 +31,6 @@ impl StreamPermission {
     /// The refusal that the stream would get now, by this master's own state.
     fn refusal(&self) -> Option<ApiError> {
         let (state, user) = (self.store.state(), &self.ctx.user);
-        if is_token_revoked(user, &state) {
-            return Some(unauthorized("the bearer token's ServiceAccount or pod was deleted"));
-        }
         let attributes = AccessRequest::new(self.verb, "", &self.resource, &self.namespace, &self.pod);
         let allowed = self.authorizer.allows(&state, user, &attributes);
         (!allowed).then(|| refused(&self.ctx, &attributes))
@@ -59,12 +55,19 @@ impl ApiServer {
             namespace: pod.namespace().to_owned(),
             pod: pod.name().to_owned(),
         };
-        let lost = async move {
+        let forbidden = async move {
             loop {
                 tokio::time::sleep(PERMISSION_CHECK_INTERVAL).await;
                 if let Some(refusal) = permission.refusal() {
                     return refusal;
                 }
+            }
+        };
+        let revoked = self.credentials_revoked(ctx);
+        let lost = async move {
+            tokio::select! {
+                refusal = revoked => refusal,
+                refusal = forbidden => refusal,
             }
         };
         lost.boxed().shared()

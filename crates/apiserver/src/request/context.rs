@@ -66,6 +66,8 @@ impl User {
 pub struct RequestContext {
     /// The user.
     pub user: User,
+    /// The sender, if that is somebody else who impersonates the user.
+    pub impersonator: Option<Arc<User>>,
     /// The timeout of each request made with this context. The leader's loops make many requests with
     /// one context. It does not end a watch.
     pub timeout: Duration,
@@ -135,6 +137,7 @@ impl RequestContext {
         let field_manager = user.name.rsplit(':').next().unwrap_or_default().to_owned();
         Self {
             user,
+            impersonator: None,
             timeout: DEFAULT_TIMEOUT,
             audit_id,
             audit: AuditTrail::default(),

@@ -36,7 +36,7 @@ pub(super) async fn serve(
     let destination = remote.service.resolve(&server.state(), rand::random()).map_err(unreachable)?;
     let mut request = ForwardedRequest::new(request, &remote.service.authority(), uri.path())?;
     add_identity(request.headers_mut(), &ctx.user)?;
-    request.send(server, remote.pool.as_ref().map_err(unreachable)?, destination).await
+    request.send(server, ctx, remote.pool.as_ref().map_err(unreachable)?, destination).await
 }
 
 /// Refuses a path that the remote server might read differently.

@@ -1,20 +1,25 @@
 //! Passes a request on to another server and its answer back, for `proxy` subresources and aggregated APIs.
 //!
 //! The caller's credentials, and headers that claim an identity, never leave the master. The caller gets a
-//! raw connection only after the server has agreed to an upgrade.
+//! raw connection only after the server has agreed to an upgrade. The exchange ends when the caller's
+//! credentials are revoked.
+
+mod revocable_body;
 
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
+use futures::future::BoxFuture;
 use http::header::{CONNECTION, COOKIE, HOST, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use xebec_api::error::{ApiError, Reason};
 
+use self::revocable_body::RevocableBody;
 use super::websocket_token;
-use crate::ApiServer;
 use crate::outbound::{ConnectionPool, Destination};
+use crate::{ApiServer, RequestContext};
 
 /// Headers that describe one connection (RFC 9110, section 7.6.1).
 const HOP_BY_HOP: [&str; 9] = [
@@ -66,20 +71,26 @@ impl ForwardedRequest {
     pub(super) async fn send(
         self,
         server: &ApiServer,
+        ctx: &RequestContext,
         pool: &ConnectionPool,
         destination: Destination,
     ) -> Result<Response, ApiError> {
-        let mut answer = pool.send(server, destination, self.request).await.map_err(unreachable)?;
+        let mut revoked = server.credentials_revoked(ctx);
+        let mut answer = tokio::select! {
+            answer = pool.send(server, destination, self.request) => answer.map_err(unreachable)?,
+            refusal = &mut revoked => return Err(refusal),
+        };
         let is_upgraded = answer.status() == StatusCode::SWITCHING_PROTOCOLS;
         if is_upgraded {
             let caller = self.upgrade.ok_or_else(|| unreachable("the server switched protocols unasked"))?;
-            let copying = copy_upgraded(caller, hyper::upgrade::on(&mut answer));
+            let copying =
+                copy_upgraded(caller, hyper::upgrade::on(&mut answer), server.credentials_revoked(ctx));
             tokio::spawn(server.settings().shutdown.clone().run_until_cancelled_owned(copying));
         }
         let (mut parts, body) = answer.into_parts();
         remove_hop_by_hop(&mut parts.headers, is_upgraded);
         parts.version = http::Version::default();
-        Ok(Response::from_parts(parts, Body::new(body)))
+        Ok(Response::from_parts(parts, Body::new(RevocableBody::new(body, revoked))))
     }
 }
 
@@ -151,13 +162,14 @@ fn remove_identity(headers: &mut HeaderMap) {
 }
 
 /// Copies until either side closes, so that a server cannot hold the connection of a caller who left.
-async fn copy_upgraded(caller: OnUpgrade, server: OnUpgrade) {
+async fn copy_upgraded(caller: OnUpgrade, server: OnUpgrade, revoked: BoxFuture<'static, ApiError>) {
     let Ok((caller, server)) = tokio::try_join!(caller, server) else { return };
     let (mut from_caller, mut to_caller) = tokio::io::split(TokioIo::new(caller));
     let (mut from_server, mut to_server) = tokio::io::split(TokioIo::new(server));
     tokio::select! {
         _ = tokio::io::copy(&mut from_caller, &mut to_server) => {}
         _ = tokio::io::copy(&mut from_server, &mut to_caller) => {}
+        _ = revoked => {}
     }
 }
 

@@ -73,7 +73,7 @@ pub(super) async fn serve(
     );
     let links = LinkRewriter { prefix: &path.prefix, hosts: [host, destination.authority()] };
     let pool = if address.is_https { &*api.proxy_pools.https } else { &api.proxy_pools.http };
-    links.rewrite_response(request.send(server, pool, destination).await?, has_body).await
+    links.rewrite_response(request.send(server, ctx, pool, destination).await?, has_body).await
 }
 
 async fn authorized_object<'a>(

@@ -21,7 +21,7 @@ pub(super) async fn with_keys() -> FakeApiServer {
 }
 
 /// Requests a token as client-go does.
-async fn token(fixture: &FakeApiServer, spec: Value) -> Object {
+pub(super) async fn token(fixture: &FakeApiServer, spec: Value) -> Object {
     let empty = json!({"token": "", "expirationTimestamp": null});
     let request = object(json!({"spec": spec, "status": empty}));
     let target = target("serviceaccounts", "bot").subresource("token");

@@ -86,7 +86,7 @@ impl ApiServer {
             filter,
             subscription: subscription.map_err(|compacted| too_old(after, compacted.floor))?,
             conversions: self.watch_hub().results.join(&target.row, "converted"),
-            permission: WatchPermission::new(self.authorizer(), ctx, target, options),
+            permission: WatchPermission::new(ctx, target, options),
             initial: has_initial.then(|| ObjectScan::new(state, None)),
             bookmarks: options.bookmarks,
             is_bookmark_due: false,

@@ -11,6 +11,7 @@ use super::streams::{open, rest};
 use super::*;
 use crate::tests::object;
 use crate::tests::outbound::{echo, expose};
+use crate::tests::rbac::{binding, put};
 use crate::tests::tls_server::TlsServer;
 
 const NAMESPACE: &str = "/api/v1/namespaces/default";
@@ -28,6 +29,10 @@ async fn web_cluster() -> (RestFixture, u16) {
     let site = Router::new()
         .route("/page", any(async || Html("<a href=\"/next\">test</a>")))
         .route("/moved", any(async || Redirect::temporary("/page")))
+        .route(
+            "/endless",
+            any(async || Body::from_stream(futures::stream::pending::<std::io::Result<Bytes>>())),
+        )
         .route("/socket", any(echo_socket))
         .fallback(echo);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -72,6 +77,26 @@ async fn redirects_links_and_upgrades_lead_through_the_proxy() {
     let mut socket = open(&rest, &format!("{proxy}/socket"), "chat").await;
     socket.send(Message::text("hello")).await.expect("sent");
     assert_eq!(socket.next().await.expect("open").expect("a message"), Message::text("hello"));
+}
+
+#[tokio::test]
+async fn a_proxied_stream_ends_with_its_credentials() {
+    let (rest, _) = web_cluster().await;
+    let account = json!({"kind": "ServiceAccount", "name": "bot"});
+    put(&rest.api, binding("RoleBinding", "bot", ("ClusterRole", "edit"), account)).await;
+    let bot = rest.api.create("serviceaccounts", object(json!({"metadata": {"name": "bot"}}))).await;
+    let request = TestRequest::new("GET", &format!("{NAMESPACE}/services/web:main/proxy/endless"))
+        .header("impersonate-user", "system:serviceaccount:default:bot")
+        .header("impersonate-uid", bot.uid());
+    let response = rest.router.clone().oneshot(request.request).await.expect("infallible");
+    assert_eq!(response.status(), 200);
+    assert_eq!(
+        rest.call(TestRequest::new("DELETE", &format!("{NAMESPACE}/serviceaccounts/bot"))).await.code,
+        200
+    );
+    let body = tokio::time::timeout(std::time::Duration::from_secs(30), response.into_body().collect()).await;
+    let refusal = body.expect("the body ends").expect_err("with an error").to_string();
+    assert!(refusal.contains("ServiceAccount was deleted"), "{refusal}");
 }
 
 #[tokio::test]

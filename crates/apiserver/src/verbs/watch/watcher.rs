@@ -59,7 +59,7 @@ impl Watcher {
         let now = Instant::now();
         self.server.settings().shutdown.is_cancelled()
             || self.end <= now
-            || self.permission.is_lost(self.server.store().as_ref(), now)
+            || self.permission.is_lost(&self.server, now)
     }
 
     async fn step(&mut self) -> WatchStep {

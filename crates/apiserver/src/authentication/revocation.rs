@@ -1,0 +1,95 @@
+//! Decides whether a credential that was valid has been revoked, for new requests and for open streams.
+//!
+//! A token ends with the objects that it names, and a node's certificate with its claim to the Node. A
+//! finalizer can hold an object for ever, so its deletion counts from `deletionTimestamp`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use jiff::{SignedDuration, Timestamp};
+use xebec_api::error::ApiError;
+use xebec_state::{Key, State, json_scan};
+
+use super::node_lock::NodeLock;
+use super::{
+    NODE_NAME, POD_NAME, POD_UID, SECRET_NAME, SECRET_UID, account_name, extra_key, node_key, unauthorized,
+};
+use crate::{ApiServer, RequestContext, User};
+
+/// How long a token outlives `deletionTimestamp`, as in Kubernetes. It covers the skew between clocks, and a
+/// pod's last requests.
+const DELETION_LEEWAY: SignedDuration = SignedDuration::from_secs(60);
+/// The interval between two checks of an open stream's credentials.
+pub(crate) const REVOCATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Refuses a user whose token or certificate is revoked.
+pub(crate) fn check(user: &User, state: &State, now: Timestamp) -> Result<(), ApiError> {
+    node_key::check(user, state)?;
+    let Some((namespace, account)) = account_name(&user.name).filter(|_| !user.uid.is_empty()) else {
+        return Ok(());
+    };
+    let extra = |key: &str| user.extra.get(&extra_key(key))?.first().map(String::as_str);
+    let secret = extra(SECRET_NAME).zip(extra(SECRET_UID));
+    // A token from a Secret is refused from the start of a deletion, as in Kubernetes.
+    let leeway = if secret.is_some() { SignedDuration::ZERO } else { DELETION_LEEWAY };
+    for (kind, resource, object) in [
+        ("ServiceAccount", "serviceaccounts", Some((account, user.uid.as_str()))),
+        ("pod", "pods", extra(POD_NAME).zip(extra(POD_UID))),
+        ("Secret", "secrets", secret),
+    ] {
+        let Some((name, uid)) = object else { continue };
+        let entry = state.get(&Key::new(resource, namespace, name));
+        let metadata = |field| json_scan::plain_text(&entry?.value, ["metadata", field]);
+        let is_over = |deleted: &str| deleted.parse().ok().is_none_or(|at| now.duration_since(at) >= leeway);
+        if metadata("uid") != Some(uid) || metadata("deletionTimestamp").is_some_and(is_over) {
+            return Err(unauthorized(format!("the bearer token's {kind} was deleted")));
+        }
+    }
+    // Whoever has the host has the tokens of its pods, and those of DaemonSets are never evicted.
+    match extra(NODE_NAME) {
+        Some(node) if NodeLock::read(state, node).is_some_and(|lock| lock.successor.is_none()) => {
+            Err(unauthorized(format!("the bearer token's pod is on node {node:?}, which is locked out")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// The users on whose credentials an open stream depends: its user, and whoever impersonates them.
+pub(crate) struct StreamCredentials(Vec<User>);
+
+impl StreamCredentials {
+    pub(crate) fn new(ctx: &RequestContext) -> Self {
+        let users = std::iter::once(&ctx.user).chain(ctx.impersonator.as_deref());
+        let is_revocable = |user: &&User| user.node().is_some() || account_name(&user.name).is_some();
+        Self(users.filter(is_revocable).cloned().collect())
+    }
+
+    pub(crate) fn check(&self, state: &State, now: Timestamp) -> Result<(), ApiError> {
+        self.0.iter().try_for_each(|user| check(user, state, now))
+    }
+}
+
+impl ApiServer {
+    /// Completes with the refusal once the credentials of a request are revoked, by this master's own state.
+    #[must_use]
+    pub fn credentials_revoked(&self, ctx: &RequestContext) -> BoxFuture<'static, ApiError> {
+        let credentials = StreamCredentials::new(ctx);
+        if credentials.0.is_empty() {
+            return Box::pin(std::future::pending());
+        }
+        // A stream must not keep the store of a stopped master open.
+        let (store, clock) = (Arc::downgrade(self.store()), Arc::clone(&self.settings().clock));
+        Box::pin(async move {
+            loop {
+                tokio::time::sleep(REVOCATION_CHECK_INTERVAL).await;
+                let Some(state) = store.upgrade().map(|store| store.state()) else {
+                    return unauthorized("this master has stopped: use another one");
+                };
+                if let Err(refusal) = credentials.check(&state, clock.now()) {
+                    return refusal;
+                }
+            }
+        })
+    }
+}

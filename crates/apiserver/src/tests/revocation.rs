@@ -1,0 +1,111 @@
+//! Credentials that end while an object is held by a finalizer or a node is locked out, in open watches too.
+
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use http::HeaderMap;
+use serde_json::json;
+use tokio::time::timeout;
+use xebec_kinds::resource_table;
+use xebec_state::{Operation, Transaction};
+
+use super::rbac::{binding, put};
+use super::tokens::{authenticate, token, with_keys};
+use super::{TestServer, admin, certificate, object, pod, target};
+use crate::authentication::Credentials;
+use crate::authentication::impersonation::impersonate;
+use crate::fake::FakeApiServer;
+use crate::node_lock::NodeLock;
+use crate::{DeleteOptions, RequestContext, Store as _, Target, WatchOptions, WatchStream};
+
+/// Far beyond every interval. Time is paused, and the server's clock moves only when a test advances it.
+const LONG: Duration = Duration::from_secs(100);
+
+/// A cluster in which pod `web` runs on n1 as `bot`, who may edit, and the token of that pod.
+async fn with_pod_token() -> (FakeApiServer, TestServer, String) {
+    let fixture = with_keys().await;
+    let api = TestServer(fixture.server.clone());
+    let mut web = pod("web");
+    web.set(&["spec", "serviceAccountName"], "bot");
+    web.set(&["spec", "nodeName"], "n1");
+    api.create("pods", web).await;
+    let bot = json!({"kind": "ServiceAccount", "name": "bot"});
+    put(&api, binding("RoleBinding", "bot", ("ClusterRole", "edit"), bot)).await;
+    let issued = token(&fixture, json!({"boundObjectRef": {"kind": "Pod", "name": "web"}})).await;
+    (fixture, api, issued.text(&["status", "token"]).to_owned())
+}
+
+fn context(fixture: &FakeApiServer, token: &str) -> RequestContext {
+    RequestContext::new(authenticate(fixture, token).expect("a valid token"), "test".into())
+}
+
+async fn watch(api: &TestServer, context: &RequestContext) -> WatchStream {
+    api.0.watch(context, &target("services", ""), &WatchOptions::default()).await.expect("a watch")
+}
+
+async fn ends(watch: &mut WatchStream, within: Duration) -> bool {
+    timeout(within, async { while watch.next().await.is_some() {} }).await.is_ok()
+}
+
+async fn hold_and_delete(api: &TestServer, plural: &str, name: &str) {
+    api.patch(&target(plural, name), json!({"metadata": {"finalizers": ["example.com/keep"]}})).await;
+    api.0.delete(&admin(), &target(plural, name), &DeleteOptions::default()).await.expect("terminating");
+}
+
+#[tokio::test(start_paused = true)]
+async fn tokens_end_a_minute_after_the_deletion_time() {
+    for (plural, name, kind, grace_seconds) in
+        [("pods", "web", "pod", 30), ("serviceaccounts", "bot", "ServiceAccount", 0)]
+    {
+        let (fixture, api, token) = with_pod_token().await;
+        let is_reviewed_valid = async || {
+            let row = resource_table::find_review("authentication.k8s.io", "tokenreviews").expect("a kind");
+            let review = object(json!({"spec": {"token": token}}));
+            let review =
+                api.0.create(&admin(), &Target::collection(row, ""), review).await.expect("an answer");
+            review.get(&["status", "authenticated"]) == Some(&true.into())
+        };
+        let bot = context(&fixture, &token);
+        let (mut watch, mut revoked) = (watch(&api, &bot).await, api.0.credentials_revoked(&bot));
+        hold_and_delete(&api, plural, name).await;
+        fixture.clock.advance(grace_seconds + 59);
+        assert!(authenticate(&fixture, &token).is_ok() && is_reviewed_valid().await, "{kind}");
+        assert!(!ends(&mut watch, LONG).await && timeout(LONG, &mut revoked).await.is_err(), "{kind}");
+
+        fixture.clock.advance(1);
+        let refusal = format!("Unauthorized: the bearer token's {kind} was deleted");
+        assert_eq!(authenticate(&fixture, &token), Err(refusal.clone()));
+        assert!(!is_reviewed_valid().await, "{kind}");
+        assert_eq!(timeout(Duration::from_secs(2), revoked).await.expect("revoked").message, refusal);
+        assert!(ends(&mut watch, Duration::from_secs(11)).await, "{kind}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn impersonation_does_not_outlive_the_senders_token() {
+    let (fixture, api, token) = with_pod_token().await;
+    let mut headers = HeaderMap::new();
+    headers.insert("impersonate-user", "system:serviceaccount:default:bot".parse().expect("ASCII"));
+    let disguised = impersonate(&api.0, context(&fixture, &token), &headers).await.expect("an editor may");
+    let mut watch = watch(&api, &disguised).await;
+    assert!(!ends(&mut watch, LONG).await);
+    hold_and_delete(&api, "pods", "web").await;
+    fixture.clock.advance(90);
+    assert!(ends(&mut watch, Duration::from_secs(11)).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_lock_ends_the_watches_of_a_node_and_the_tokens_of_its_pods() {
+    let (fixture, api, token) = with_pod_token().await;
+    let chain = certificate("system:node:n1", "system:nodes");
+    let credentials = Credentials { certificate: Some(&chain[0]), ..Credentials::default() };
+    let mut watch = watch(&api, &api.0.authenticate(&credentials, None).expect("no lock")).await;
+    assert!(!ends(&mut watch, LONG).await);
+    let operations = vec![Operation::Put(NodeLock::key("n1"), "not even readable".into())];
+    fixture.store.propose(Transaction { operations, ..Transaction::default() }).await.expect("stored");
+    assert!(ends(&mut watch, Duration::from_secs(11)).await);
+    let refusal = api.0.authenticate(&credentials, None).expect_err("locked out");
+    assert!(refusal.message.contains("node \"n1\" is locked out"), "{refusal}");
+    let refusal = "Unauthorized: the bearer token's pod is on node \"n1\", which is locked out";
+    assert_eq!(authenticate(&fixture, &token), Err(refusal.to_owned()));
+}
