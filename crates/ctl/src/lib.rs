@@ -73,7 +73,7 @@ fn print_parse_error(error: &clap::Error, out: &mut Output) -> ExitCode {
     // Help and version are not errors. `xctl rollout` without a subcommand prints its help.
     if !error.use_stderr() || error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
         // The reader may have closed the pipe.
-        let _ = out.line(error.render().ansi().to_string().trim_end());
+        let _ = out.styled_line(error.render().ansi().to_string().trim_end());
         return ExitCode::SUCCESS;
     }
     out.error(&error_hints::format_usage_error(&error.to_string()));

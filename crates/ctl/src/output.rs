@@ -1,4 +1,6 @@
 //! The only module that prints. It uses colors and a live progress line only on a terminal.
+//!
+//! Text is escaped unless the caller chooses a method that says otherwise.
 
 pub(crate) mod error_hints;
 pub(crate) mod go_template;
@@ -61,7 +63,23 @@ impl Output {
 
     /// Prints one line to stdout.
     pub(crate) fn line(&mut self, text: impl Display) -> io::Result<()> {
+        self.styled_line(printable(&text.to_string()))
+    }
+
+    /// Prints one line with xctl's own colors. The caller has escaped the text between them.
+    pub(crate) fn styled_line(&mut self, text: impl Display) -> io::Result<()> {
         writeln!(self.stdout, "{text}")
+    }
+
+    /// Prints a table; see [`text_table::format_rows`].
+    pub(crate) fn table(&mut self, headers: &[&str], rows: &[Vec<String>]) -> io::Result<()> {
+        text_table::format_rows(headers, rows).into_iter().try_for_each(|line| self.styled_line(line))
+    }
+
+    /// Writes output that a program may read, such as that of a template. Only a terminal gets it escaped.
+    pub(crate) fn data(&mut self, text: &str) -> io::Result<()> {
+        let is_terminal = self.unfiltered.as_ref().is_some_and(|(stdout, _)| stdout.is_terminal());
+        self.write_bytes(if is_terminal { printable(text) } else { text.into() }.as_bytes())
     }
 
     /// Writes unchanged bytes to stdout and flushes it.
@@ -122,7 +140,7 @@ impl ProgressLine {
     /// Shows new progress.
     pub(crate) fn update(&mut self, out: &mut Output, text: String) -> io::Result<()> {
         match &self.bar {
-            Some(bar) => bar.set_message(text),
+            Some(bar) => bar.set_message(printable(&text).into_owned()),
             None if self.last == text => {}
             None => {
                 out.line(&text)?;

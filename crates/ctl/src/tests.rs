@@ -4,6 +4,7 @@ mod commands;
 mod custom_kinds;
 mod get_round_trip;
 mod guestbook;
+mod hidden_characters;
 mod manifest_sources;
 mod masters;
 mod progress_line;

@@ -58,7 +58,7 @@ impl ChangePrinter {
                 if *format == OutputFormat::Yaml && self.documents > 0 {
                     out.line("---")?;
                 }
-                out.write_bytes(format.render(&full_value(resource, object))?.as_bytes())?;
+                out.data(&format.render(&full_value(resource, object))?)?;
             }
         }
         self.documents += 1;

@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::{ArgAction, Args};
 
 use crate::commands::delete::NameFormat;
-use crate::output::{Output, text_table};
+use crate::output::Output;
 use crate::session::Session;
 
 /// Arguments of `api-resources`.
@@ -54,8 +54,6 @@ pub(crate) async fn run(session: &Session, args: &ApiResourcesArgs, out: &mut Ou
         .collect();
     rows.sort();
     let headers = ["NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"];
-    for line in text_table::format_rows(if args.no_headers { &[] } else { &headers }, &rows) {
-        out.line(line)?;
-    }
+    out.table(if args.no_headers { &[] } else { &headers }, &rows)?;
     Ok(())
 }

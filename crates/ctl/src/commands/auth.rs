@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table::find_review;
 
-use crate::output::{Output, text_table};
+use crate::output::Output;
 use crate::session::Session;
 
 #[derive(Subcommand)]
@@ -131,9 +131,7 @@ async fn list_permissions(session: &Session, no_headers: bool, out: &mut Output)
         out.note(format!("warning: the list may be incomplete: {reason}"))?;
     }
     let headers = ["Resources", "Non-Resource URLs", "Resource Names", "Verbs"];
-    for line in text_table::format_rows(if no_headers { &[] } else { &headers }, &rule_rows(status)) {
-        out.line(line)?;
-    }
+    out.table(if no_headers { &[] } else { &headers }, &rule_rows(status))?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -177,9 +175,7 @@ async fn who_am_i(session: &Session, out: &mut Output) -> Result<ExitCode> {
     let name = user.get("username").and_then(Value::as_str).unwrap_or_default();
     let rows =
         [vec!["Username".to_owned(), name.to_owned()], vec!["Groups".to_owned(), format!("[{groups}]")]];
-    for line in text_table::format_rows(&["ATTRIBUTE", "VALUE"], &rows) {
-        out.line(line)?;
-    }
+    out.table(&["ATTRIBUTE", "VALUE"], &rows)?;
     Ok(ExitCode::SUCCESS)
 }
 

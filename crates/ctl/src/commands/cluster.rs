@@ -13,7 +13,7 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, RemoveMasterRequest};
 
 use crate::commands::get::{StructuredFormat, print_value};
-use crate::output::{Output, text_table};
+use crate::output::Output;
 use crate::session::Session;
 
 #[derive(Subcommand)]
@@ -125,9 +125,6 @@ fn print_status(status: &ClusterStatusResponse, out: &mut Output) -> Result<()> 
                 .to_vec()
         })
         .collect();
-    for line in text_table::format_rows(&["NAME", "ROLE", "REACHABLE", "CLIENTS", "PEERS", "MATCHED"], &rows)
-    {
-        out.line(line)?;
-    }
+    out.table(&["NAME", "ROLE", "REACHABLE", "CLIENTS", "PEERS", "MATCHED"], &rows)?;
     Ok(())
 }

@@ -13,7 +13,7 @@ use xebec_api::text_file;
 
 use crate::cli::GlobalArgs;
 use crate::commands::delete::NameFormat;
-use crate::output::{Output, text_table};
+use crate::output::Output;
 use crate::session::connection::kubeconfig_path;
 
 #[derive(Subcommand)]
@@ -177,9 +177,7 @@ fn get_contexts(config: &Mapping, args: &ContextsArgs, out: &mut Output) -> Resu
         return Ok(());
     }
     let headers = ["CURRENT", "NAME", "CLUSTER", "AUTHINFO", "NAMESPACE"];
-    for line in text_table::format_rows(if args.no_headers { &[] } else { &headers }, &rows) {
-        out.line(line)?;
-    }
+    out.table(if args.no_headers { &[] } else { &headers }, &rows)?;
     Ok(())
 }
 

@@ -55,8 +55,7 @@ pub(crate) async fn run(session: &Session, args: &DescribeArgs, out: &mut Output
         if index > 0 {
             out.line("\n")?;
         }
-        // `line` removes colors if the output is not a terminal.
-        out.line(describe_object(session, args, resource, object).await?.trim_end())?;
+        out.styled_line(describe_object(session, args, resource, object).await?.trim_end())?;
     }
     Ok(())
 }

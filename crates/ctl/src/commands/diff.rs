@@ -9,11 +9,11 @@ use clap::Args;
 use serde_json::Value;
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_kinds::resource::Resource;
-use xebec_schema::text_format::yaml;
 
 use crate::commands::apply::encode_string_data;
 use crate::manifest::{self, ManifestArgs, merge, private_dir};
 use crate::output::Output;
+use crate::output::printable::printable_yaml;
 use crate::session::{Session, without_managed_fields};
 
 /// Arguments of `diff`.
@@ -50,7 +50,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
     let mut command = Command::new("diff");
     command.args(["-u", "-N", "LIVE", "MERGED"]).current_dir(directory.path());
     let output = command.output().context("cannot run diff: check that it is installed")?;
-    out.write_bytes(&output.stdout)?;
+    out.data(&String::from_utf8_lossy(&output.stdout))?;
     out.write_error_bytes(&output.stderr)?;
     Ok(output
         .status
@@ -71,7 +71,7 @@ fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Resul
     }
     let group = if resource.group().is_empty() { String::new() } else { format!("{}.", resource.group()) };
     let name = format!("{group}{}.{}.{}", resource.singular(), object.namespace(), object.name());
-    let text = yaml::to_string(&object.into_value());
+    let text = printable_yaml(&object.into_value());
     std::fs::write(directory.join(name), text).context("cannot write a temporary file")
 }
 

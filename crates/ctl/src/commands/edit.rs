@@ -10,9 +10,9 @@ use xebec_api::object::Object;
 use xebec_api::text_file;
 use xebec_client::ApiError;
 use xebec_kinds::resource::Resource;
-use xebec_schema::text_format::yaml;
 
 use crate::manifest::{self, private_dir};
+use crate::output::printable::printable_yaml;
 use crate::output::{Output, warning};
 use crate::session::{Session, reference, without_managed_fields};
 
@@ -46,7 +46,7 @@ pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) ->
 }
 
 async fn edit_object(session: &Session, resource: &'static Resource, object: &Object) -> Result<bool> {
-    let original = yaml::to_string(&without_managed_fields(object.clone()).into_value());
+    let original = printable_yaml(&without_managed_fields(object.clone()).into_value());
     let directory = private_dir::create("xctl-edit-")?;
     let file = format!("{}.yaml", object.name());
     let path = directory.path().join(&file);

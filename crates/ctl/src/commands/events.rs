@@ -93,7 +93,7 @@ fn print_events(
         .collect();
     let lines = text_table::format_rows(&headers, &rows);
     for line in lines.into_iter().skip(usize::from(!with_headers)) {
-        out.line(line)?;
+        out.styled_line(line)?;
     }
     Ok(out.write_bytes(b"")?)
 }

@@ -8,7 +8,6 @@ use xebec_client::Patch;
 use xebec_kinds::resource::Resource;
 
 use crate::output::Output;
-use crate::output::printable::printable;
 use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::{Session, reference};
 
@@ -63,7 +62,7 @@ async fn list_values(
         }
         let indent = if objects.len() > 1 { " " } else { "" };
         for (key, value) in object.text_map(&["metadata", field]) {
-            out.line(printable(&format!("{indent}{key}={value}")))?;
+            out.line(format!("{indent}{key}={value}"))?;
         }
     }
     Ok(())

@@ -14,7 +14,7 @@ use xebec_rpc::v1::{
 use crate::cli::durations;
 use crate::commands::cluster;
 use crate::commands::get::{StructuredFormat, print_value};
-use crate::output::{Output, text_table};
+use crate::output::Output;
 use crate::session::Session;
 
 #[derive(Subcommand)]
@@ -126,9 +126,7 @@ async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Res
         return Ok(out.note("No tokens found. Create one with `xctl token create`.")?);
     }
     let rows: Vec<Vec<String>> = tokens.iter().map(table_row).collect();
-    for line in text_table::format_rows(&["ID", "FOR", "USED", "EXPIRES", "DESCRIPTION"], &rows) {
-        out.line(line)?;
-    }
+    out.table(&["ID", "FOR", "USED", "EXPIRES", "DESCRIPTION"], &rows)?;
     Ok(())
 }
 

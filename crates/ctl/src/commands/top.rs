@@ -7,7 +7,7 @@ use xebec_client::ListParams;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
-use crate::output::{Output, text_table};
+use crate::output::Output;
 use crate::selection::resource_arg;
 use crate::session::Session;
 
@@ -84,9 +84,7 @@ fn print_rows(mut rows: Vec<UsageRow>, by: Option<SortBy>, headers: &[&str], out
         None => {}
     }
     let rows: Vec<Vec<String>> = rows.into_iter().map(|row| row.cells).collect();
-    for line in text_table::format_rows(headers, &rows) {
-        out.line(line)?;
-    }
+    out.table(headers, &rows)?;
     Ok(())
 }
 

@@ -20,7 +20,7 @@ pub(crate) struct TextTable {
 impl TextTable {
     /// Formats the next rows; see [`format_rows`].
     pub(crate) fn format_rows(&mut self, headers: &[&str], rows: &[Vec<String>]) -> Vec<String> {
-        let headers: Vec<String> = headers.iter().map(|&header| header.to_owned()).collect();
+        let headers: Vec<String> = headers.iter().map(|header| printable_cell(header).into_owned()).collect();
         let cells = |row: &Vec<String>| row.iter().map(|text| printable_cell(text).into_owned()).collect();
         let rows: Vec<Vec<String>> = rows.iter().map(cells).collect();
         for row in std::iter::once(&headers).chain(&rows) {

@@ -22,7 +22,7 @@ use super::ParsedValue;
 use super::budget::ByteBudget;
 use crate::schema_table::TypeSchema;
 
-pub use self::write::to_string;
+pub use self::write::{to_string, to_string_escaping};
 
 /// Why parsing YAML failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

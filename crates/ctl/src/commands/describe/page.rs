@@ -43,14 +43,18 @@ impl DescriptionPage {
 
     /// Adds one unformatted line.
     pub(super) fn line(&mut self, text: impl AsRef<str>) {
-        let line = format!("{}{}", " ".repeat(2 * self.depth), text.as_ref());
+        self.styled_line(&printable(text.as_ref()));
+    }
+
+    fn styled_line(&mut self, text: &str) {
+        let line = format!("{}{text}", " ".repeat(2 * self.depth));
         self.text.push_str(line.trim_end());
         self.text.push('\n');
     }
 
     /// Adds `Name:` and an indented section below it.
     pub(super) fn section(&mut self, name: &str, fill: impl FnOnce(&mut Self)) {
-        self.line(format!("{}:", printable(name)));
+        self.line(format!("{name}:"));
         self.depth += 1;
         fill(self);
         self.depth -= 1;
@@ -63,7 +67,7 @@ impl DescriptionPage {
         }
         self.section(name, |page| {
             for line in text_table::format_rows(headers, rows) {
-                page.line(line);
+                page.styled_line(&line);
             }
         });
     }

@@ -6,10 +6,9 @@ use anyhow::{Result, anyhow, bail};
 use serde_json::Value;
 use xebec_api::json_path::{JsonPath, JsonPathTemplate};
 use xebec_api::text_file;
-use xebec_schema::text_format::yaml;
 
-use super::print::pretty_json;
 use crate::output::go_template::GoTemplate;
+use crate::output::printable::{printable_json, printable_yaml};
 
 /// How objects are printed.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,11 +81,11 @@ impl OutputFormat {
     /// The format does not print values, or the template fails for this value.
     pub(crate) fn render(&self, value: &Value) -> Result<String> {
         match self {
-            Self::Json => Ok(pretty_json(value)),
-            Self::Yaml => Ok(yaml::to_string(value)),
+            Self::Json => Ok(printable_json(value)),
+            Self::Yaml => Ok(printable_yaml(value)),
             Self::JsonPath(template) => Ok(template.print(value)),
             Self::JsonPathAsJson(path) => {
-                Ok(pretty_json(&path.find(value).into_iter().cloned().collect::<Value>()))
+                Ok(printable_json(&path.find(value).into_iter().cloned().collect::<Value>()))
             }
             Self::GoTemplate(template) => template.print(value).map_err(|message| anyhow!(message)),
             Self::Wide | Self::Name | Self::Columns(_) | Self::TemplateOption(_) => {

@@ -9,10 +9,10 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;
-use xebec_schema::text_format::yaml;
 
 use super::{GetArgs, OutputFormat, StructuredFormat};
-use crate::output::{Output, text_table};
+use crate::output::Output;
+use crate::output::printable::{printable_json, printable_yaml};
 use crate::session::{Session, reference, without_managed_fields};
 
 type KindObjects<'a> = (&'a Resource, Vec<Object>);
@@ -40,7 +40,7 @@ pub(super) fn print_objects(
             print_columns(args, columns, &objects.collect::<Vec<_>>(), out)
         }
         Some(OutputFormat::Wide) | None => print_tables(session, args, &groups, out),
-        Some(format) => Ok(out.write_bytes(format.render(&object_or_list(args, groups))?.as_bytes())?),
+        Some(format) => Ok(out.data(&format.render(&object_or_list(args, groups))?)?),
     }
 }
 
@@ -89,9 +89,7 @@ fn print_columns(
 ) -> Result<()> {
     let rows: Vec<Vec<String>> = objects.iter().map(|object| column_cells(columns, object)).collect();
     let headings = headings(columns);
-    for line in text_table::format_rows(if args.no_headers { &[] } else { &headings }, &rows) {
-        out.line(line)?;
-    }
+    out.table(if args.no_headers { &[] } else { &headings }, &rows)?;
     Ok(())
 }
 
@@ -122,25 +120,11 @@ pub(crate) fn full_value(resource: &Resource, object: Object) -> Value {
 /// Prints a value as JSON or YAML.
 pub(crate) fn print_value(value: &Value, format: Option<StructuredFormat>, out: &mut Output) -> Result<()> {
     if format == Some(StructuredFormat::Yaml) {
-        out.write_bytes(yaml::to_string(value).as_bytes())?;
+        out.write_bytes(printable_yaml(value).as_bytes())?;
     } else {
-        out.write_bytes(pretty_json(value).as_bytes())?;
+        out.write_bytes(printable_json(value).as_bytes())?;
     }
     Ok(())
-}
-
-/// Indented JSON with a final newline. Control characters that JSON allows are escaped too, because a
-/// terminal would interpret them.
-pub(super) fn pretty_json(value: &Value) -> String {
-    let mut text = String::new();
-    for letter in format!("{value:#}").chars() {
-        match letter {
-            '\u{7f}'..='\u{9f}' => text.push_str(&format!("\\u{:04x}", u32::from(letter))),
-            _ => text.push(letter),
-        }
-    }
-    text.push('\n');
-    text
 }
 
 fn print_tables(
@@ -169,9 +153,7 @@ fn print_tables(
         }
         let headers = headers(args, resource);
         let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-        for line in text_table::format_rows(&headers, &cells) {
-            out.line(line)?;
-        }
+        out.table(&headers, &cells)?;
     }
     Ok(())
 }
@@ -202,17 +184,4 @@ pub(super) fn cells(session: &Session, args: &GetArgs, resource: &Resource, obje
         cells.push(if labels.is_empty() { "<none>".to_owned() } else { labels.join(",") });
     }
     cells
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn json_escapes_control_characters() {
-        let value = json!({"a": "x\u{7f}y\u{85}z\u{9b}5m\u{1b}[2J ü 🎉 \u{2028}"});
-        let text = pretty_json(&value);
-        assert_eq!(text, "{\n  \"a\": \"x\\u007fy\\u0085z\\u009b5m\\u001b[2J ü 🎉 \u{2028}\"\n}\n");
-        assert_eq!(serde_json::from_str::<Value>(&text).expect("valid JSON"), value);
-    }
 }

@@ -135,14 +135,12 @@ impl WatchPrinter {
             }
             Some(OutputFormat::JsonPath(template)) => {
                 for object in objects {
-                    out.write_bytes(template.print(&value(object)).as_bytes())?;
+                    out.data(&template.print(&value(object)))?;
                 }
             }
             Some(OutputFormat::GoTemplate(template)) => {
                 for object in objects {
-                    out.write_bytes(
-                        template.print(&value(object)).map_err(|message| anyhow!(message))?.as_bytes(),
-                    )?;
+                    out.data(&template.print(&value(object)).map_err(|message| anyhow!(message))?)?;
                 }
             }
             Some(OutputFormat::JsonPathAsJson(_)) => {
@@ -178,7 +176,7 @@ impl WatchPrinter {
         let skipped = usize::from(self.has_printed_headers && !headers.is_empty());
         self.has_printed_headers = true;
         for line in self.table.format_rows(headers, &rows).into_iter().skip(skipped) {
-            out.line(line)?;
+            out.styled_line(line)?;
         }
         Ok(())
     }

@@ -6,9 +6,9 @@ use xebec_api::object::Object;
 use xebec_api::well_known::{CHANGE_CAUSE, REVISION};
 use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
-use xebec_schema::text_format::yaml;
 
-use crate::output::{Output, text_table};
+use crate::output::Output;
+use crate::output::printable::printable_yaml;
 use crate::selection::resource_arg;
 use crate::session::{Session, reference};
 
@@ -29,9 +29,7 @@ pub(super) async fn run(
     let revisions = revisions(session, resource, &object).await?;
     if revision == 0 {
         out.line(reference(resource, name))?;
-        for line in text_table::format_rows(&["REVISION", "CHANGE-CAUSE"], &rows(&revisions)) {
-            out.line(line)?;
-        }
+        out.table(&["REVISION", "CHANGE-CAUSE"], &rows(&revisions))?;
         return Ok(());
     }
     let Some((_, stored)) = revisions.iter().find(|(number, _)| *number == revision) else {
@@ -39,7 +37,7 @@ pub(super) async fn run(
     };
     out.line(format!("{} with revision #{revision}", reference(resource, name)))?;
     let template = template(stored).unwrap_or_default();
-    out.write_bytes(yaml::to_string(&template).as_bytes())?;
+    out.write_bytes(printable_yaml(&template).as_bytes())?;
     Ok(())
 }
 

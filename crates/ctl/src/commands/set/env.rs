@@ -6,7 +6,6 @@ use xebec_api::object::Object;
 
 use super::containers_mut;
 use crate::output::Output;
-use crate::output::printable::printable;
 use crate::selection::object_selector::{self, ObjectSelector};
 use crate::selection::resource_arg;
 use crate::session::{Session, reference};
@@ -111,7 +110,7 @@ pub(super) async fn list(
                 let name = text(variable, "name");
                 match variable.get("valueFrom") {
                     Some(source) => out.line(format!("# {name} from {source}"))?,
-                    None => out.line(format!("{name}={}", printable(&text(variable, "value"))))?,
+                    None => out.line(format!("{name}={}", text(variable, "value")))?,
                 }
             }
         }
