@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
-use tonic::Status;
+use tonic::{Code, Status};
 use xebec_client::{Channel, Client};
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
@@ -24,6 +24,8 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The session ends if the master does not accept a heartbeat within this time.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// The pause after a master has refused the node's certificate. That seldom changes without an administrator.
+const REFUSED_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 const MOVED_ADVICE: &str = "if the masters have new addresses, set masters in the configuration and restart";
 
 /// The session of this node with any one master.
@@ -40,21 +42,30 @@ pub(crate) struct MasterSession {
 impl MasterSession {
     /// Keeps a session open until the agent stops.
     pub(crate) async fn run(self) {
-        loop {
-            let session = async {
-                let channel =
-                    self.client.channel().await.map_err(|error| format!("{error}; {MOVED_ADVICE}"))?;
-                self.run_session(channel).await.map_err(|status| status.message().to_owned())
-            };
-            tokio::select! {
-                outcome = session => if let Err(error) = outcome { tracing::warn!(error, "the session ended") },
-                () = self.stop.cancelled() => return,
+        let reconnect = async {
+            loop {
+                let pause = self.connect_once().await;
+                tokio::time::sleep(pause).await;
             }
-            tokio::select! {
-                () = tokio::time::sleep(RETRY_INTERVAL) => {}
-                () = self.stop.cancelled() => return,
-            }
-        }
+        };
+        self.stop.run_until_cancelled(reconnect).await;
+    }
+
+    /// Holds one session, logs why it ended, and returns the pause before the next.
+    async fn connect_once(&self) -> Duration {
+        let error = match self.client.channel().await {
+            Ok(channel) => match self.run_session(channel).await {
+                Ok(()) => return RETRY_INTERVAL,
+                Err(status) if status.code() == Code::Unauthenticated => {
+                    tracing::error!("the masters refuse this node: {}", status.message());
+                    return REFUSED_RETRY_INTERVAL;
+                }
+                Err(status) => status.message().to_owned(),
+            },
+            Err(error) => format!("{error}; {MOVED_ADVICE}"),
+        };
+        tracing::warn!(error, "the session ended");
+        RETRY_INTERVAL
     }
 
     async fn run_session(&self, channel: Channel) -> Result<(), Status> {

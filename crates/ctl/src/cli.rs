@@ -108,6 +108,9 @@ pub(crate) enum Command {
     Cordon(cordon::CordonArgs),
     /// Mark nodes as schedulable
     Uncordon(cordon::CordonArgs),
+    /// Lock nodes out of the cluster
+    #[command(subcommand)]
+    Node(node::NodeCommand),
     /// Manage join tokens for nodes and masters
     #[command(subcommand)]
     Token(token::TokenCommand),

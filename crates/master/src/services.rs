@@ -4,6 +4,7 @@ mod cluster;
 mod host;
 mod join_tokens;
 mod metrics;
+mod node_locks;
 mod nodes;
 mod sessions;
 

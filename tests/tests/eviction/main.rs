@@ -1,6 +1,7 @@
 //! Node-pressure eviction on the demo cluster. The tests do not exhaust the machine's memory: the node
 //! `n2` gets an eviction threshold that is higher than any machine's capacity.
 
+mod node_lock;
 mod resources;
 mod self_fencing;
 
@@ -60,7 +61,8 @@ fn main() -> ExitCode {
             condition_and_taint_end_with_the_pressure,
             resources::pod_over_its_storage_limit_is_evicted,
             resources::node_pins_cpus_and_rotates_logs_as_configured,
-            self_fencing::pod_of_a_cut_off_node_ends_before_its_replacement_exists
+            self_fencing::pod_of_a_cut_off_node_ends_before_its_replacement_exists,
+            node_lock::locked_node_stays_out_until_it_joins_with_a_new_key
         ],
     )
 }

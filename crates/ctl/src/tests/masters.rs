@@ -1,4 +1,4 @@
-//! Commands about the cluster's masters and join tokens.
+//! Commands about the cluster's masters, join tokens and locks of nodes.
 
 use std::sync::{Arc, Mutex};
 
@@ -105,6 +105,38 @@ impl Cluster for FakeMasters {
         self.0.lock().expect("lock is not poisoned").push(request.into_inner().id);
         Ok(Response::new(v1::DeleteTokenResponse {}))
     }
+
+    async fn lock_node(
+        &self,
+        request: Request<v1::LockNodeRequest>,
+    ) -> Result<Response<v1::LockNodeResponse>, Status> {
+        let has_node = request.into_inner().name == "n1";
+        let valid_tokens = Vec::from_iter(has_node.then(|| "0a1b2c3d".to_owned()));
+        Ok(Response::new(v1::LockNodeResponse { has_node, valid_tokens }))
+    }
+
+    async fn list_node_locks(
+        &self,
+        _: Request<v1::ListNodeLocksRequest>,
+    ) -> Result<Response<v1::ListNodeLocksResponse>, Status> {
+        let lock = |(name, successor_key): (&str, &str)| v1::NodeLock {
+            name: name.to_owned(),
+            locked_at: "2026-11-24T10:00:00Z".to_owned(),
+            locked_by: "jane".to_owned(),
+            keys: vec!["sha256:01".to_owned()],
+            successor_key: successor_key.to_owned(),
+        };
+        Ok(Response::new(v1::ListNodeLocksResponse {
+            locks: [("n1", ""), ("n2", "sha256:02")].map(lock).into(),
+        }))
+    }
+
+    async fn unlock_node(
+        &self,
+        _: Request<v1::UnlockNodeRequest>,
+    ) -> Result<Response<v1::UnlockNodeResponse>, Status> {
+        Ok(Response::new(v1::UnlockNodeResponse {}))
+    }
 }
 
 /// Returns a client of the fake masters, and their address.
@@ -172,6 +204,29 @@ async fn lists_and_removes_tokens_by_id() {
         ["0a1b2c3d", "4e5f6a7b"],
         "no secret is sent"
     );
+}
+
+#[tokio::test]
+async fn locking_a_node_names_what_is_left_to_do() {
+    let (client, _) = start_masters(FakeMasters::default()).await;
+    let mut output = String::new();
+    for words in ["node lock n1", "node lock m1", "node locks", "node locks -o name", "node unlock m1"] {
+        output.push_str(&run_xctl(client.clone(), words).await);
+    }
+    expect![[r#"
+        node/n1 locked out
+        Its pods keep running until you stop the host. Remove the Node with `xctl delete node n1`.
+        With a join token, the host can join under another name. Revoke them with `xctl token rm 0a1b2c3d`.
+        node/m1 locked out
+        There is no Node m1. If the name is wrong, run `xctl node unlock m1`.
+        NAME   LOCKED                 BY     REJOINED
+        n1     2026-11-24T10:00:00Z   jane   no
+        n2     2026-11-24T10:00:00Z   jane   with a new key
+        n1
+        n2
+        node/m1 unlocked
+    "#]]
+    .assert_eq(&output);
 }
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use futures::stream::BoxStream;
 use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
-use tonic::{Status, Streaming};
+use tonic::Status;
 use xebec_rpc::v1;
 
 /// The buffer of a tunnel, in bytes, for each direction.
@@ -128,7 +128,7 @@ impl NodeSessions {
     pub(crate) fn accept_tunnel(
         &self,
         tunnel_id: &str,
-        frames: Streaming<v1::TunnelFrame>,
+        frames: BoxStream<'static, Result<v1::TunnelFrame, Status>>,
     ) -> Result<BoxStream<'static, Result<v1::TunnelFrame, Status>>, Status> {
         let waiting = self.pending_tunnels().remove(tunnel_id);
         let waiting = waiting.ok_or_else(|| Status::not_found("no pending request for this tunnel"))?;

@@ -1,4 +1,4 @@
-//! `xebec.v1.Cluster`: status, membership of masters, join tokens and backups.
+//! `xebec.v1.Cluster`: status, membership of masters, join tokens, the locks of nodes, and backups.
 
 mod backup;
 mod members;
@@ -137,6 +137,35 @@ impl v1::cluster_server::Cluster for ClusterService {
         self.0.delete_token(&id).await.map_err(|error| to_status(&error))?;
         tracing::info!(user = context.user.name, id, "deleted a join token");
         Ok(Response::new(v1::DeleteTokenResponse {}))
+    }
+
+    async fn lock_node(
+        &self,
+        request: Request<v1::LockNodeRequest>,
+    ) -> Result<Response<v1::LockNodeResponse>, Status> {
+        let context = self.authorize_admin(&request, "lock nodes out")?;
+        let locked = self.0.lock_node(&context.user.name, &request.into_inner().name).await;
+        locked.map(Response::new).map_err(|error| to_status(&error))
+    }
+
+    async fn list_node_locks(
+        &self,
+        request: Request<v1::ListNodeLocksRequest>,
+    ) -> Result<Response<v1::ListNodeLocksResponse>, Status> {
+        self.authorize_admin(&request, "list the locks of nodes")?;
+        let locks = self.0.list_node_locks().await.map_err(|error| to_status(&error))?;
+        Ok(Response::new(v1::ListNodeLocksResponse { locks }))
+    }
+
+    async fn unlock_node(
+        &self,
+        request: Request<v1::UnlockNodeRequest>,
+    ) -> Result<Response<v1::UnlockNodeResponse>, Status> {
+        let context = self.authorize_admin(&request, "unlock nodes")?;
+        let node = request.into_inner().name;
+        self.0.unlock_node(&node).await.map_err(|error| to_status(&error))?;
+        tracing::info!(user = context.user.name, node, "unlocked a node");
+        Ok(Response::new(v1::UnlockNodeResponse {}))
     }
 
     type BackupStream = backup::BackupStream;

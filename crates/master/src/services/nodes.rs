@@ -21,6 +21,7 @@ use xebec_rpc::v1::session_up::Message;
 use crate::agents::node_name_claim::{self, NodeNameClaim};
 use crate::master::MasterContext;
 use crate::pki::{CertificatePurpose, requested_key};
+use crate::services::node_locks;
 use crate::tokens::TokenUse;
 
 /// How often to retry binding a Node to a key after a conflict.
@@ -50,7 +51,7 @@ impl v1::nodes_server::Nodes for NodesService {
         &self,
         request: Request<v1::RenewNodeRequest>,
     ) -> Result<Response<v1::JoinNodeResponse>, Status> {
-        let (node, key) = self.authenticate_node(&request)?;
+        let NodeCaller { node, key, .. } = self.authenticate_node(&request)?;
         let csr = request.into_inner().csr;
         let renewed = self.0.renew_node(&node, key.as_deref(), &csr).await;
         renewed.map(Response::new).map_err(|error| to_status(&error))
@@ -60,7 +61,8 @@ impl v1::nodes_server::Nodes for NodesService {
         &self,
         request: Request<Streaming<v1::SessionUp>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        let (node, key) = self.authenticate_node(&request)?;
+        let NodeCaller { node, key, context } = self.authenticate_node(&request)?;
+        let revoked = self.0.api.credentials_revoked(&context);
         let mut inbound = request.into_inner();
         let hello = match inbound.message().await?.and_then(|inbound| inbound.message) {
             Some(Message::Hello(hello)) => hello,
@@ -90,6 +92,7 @@ impl v1::nodes_server::Nodes for NodesService {
             tokio::select! {
                 () = receive_heartbeats => {}
                 () = bind => {}
+                refusal = revoked => tracing::warn!(node, "refused an open session: {refusal}"),
             }
             shared.sessions.close(&node, id);
             tracing::info!(node, "a node's session ended");
@@ -105,25 +108,33 @@ impl v1::nodes_server::Nodes for NodesService {
         &self,
         request: Request<Streaming<v1::TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
-        self.authenticate_node(&request)?;
+        let revoked = self.0.api.credentials_revoked(&self.authenticate_node(&request)?.context);
         let mut frames = request.into_inner();
         let first = frames
             .message()
             .await?
             .ok_or_else(|| Status::invalid_argument("a tunnel must start with its id"))?;
-        self.0.sessions.accept_tunnel(&first.tunnel_id, frames).map(Response::new)
+        self.0.sessions.accept_tunnel(&first.tunnel_id, frames.take_until(revoked).boxed()).map(Response::new)
     }
 }
 
+/// The agent that sent a request.
+struct NodeCaller {
+    node: String,
+    /// The key that it proved to hold.
+    key: Option<String>,
+    context: RequestContext,
+}
+
 impl NodesService {
-    /// The node whose agent sent the request, and the key that it proved to hold.
-    fn authenticate_node<T>(&self, request: &Request<T>) -> Result<(String, Option<String>), Status> {
+    fn authenticate_node<T>(&self, request: &Request<T>) -> Result<NodeCaller, Status> {
         let context = authenticate(&self.0.api, request).map_err(|error| to_status(&error))?;
         let node = context.user.node().ok_or_else(|| {
             let why = format!("User {:?} is not a node agent", context.user.name);
             to_status(&ApiError::new(Reason::Forbidden, why))
         })?;
-        Ok((node.to_owned(), node_key::proven_by(&context.user).map(str::to_owned)))
+        let (node, key) = (node.to_owned(), node_key::proven_by(&context.user).map(str::to_owned));
+        Ok(NodeCaller { node, key, context })
     }
 }
 
@@ -137,8 +148,10 @@ impl MasterContext {
         let key = node_key::fingerprint(&key);
         let earlier = self.keys.authority.user_ignoring_expiry(&request.certificate);
         let claim = NodeNameClaim { name, key: &key };
+        node_locks::check_join(&self.node.state(), claim, &token.id)?;
         node_name_claim::check_join(claim, earlier.as_ref(), self.get_node(name).await?.as_ref())?;
         self.count_use(&token, TokenUse::Node, &format!("{name} {key}"), now).await?;
+        self.admit_successor(claim, &token.id).await?;
         self.node_certificate(name, &request.csr)
     }
 

@@ -114,6 +114,75 @@ async fn token_does_not_permit_another_hosts_name() {
     master.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lock_outlives_the_node_and_admits_only_a_new_key_with_a_new_token() {
+    let master = TestMaster::start().await;
+    let service = ClusterService(master.shared.clone());
+    let admin = || Some(master.certificate("xebec-admin", "system:masters"));
+    let lock = async |certificate, name: &str| {
+        let request = request_with_certificate(certificate, v1::LockNodeRequest { name: name.to_owned() });
+        service.lock_node(request).await.map(tonic::Response::into_inner).map_err(describe_status)
+    };
+    let unlock = async |certificate, name: &str| {
+        let request = request_with_certificate(certificate, v1::UnlockNodeRequest { name: name.to_owned() });
+        service.unlock_node(request).await.map(drop).map_err(describe_status)
+    };
+    let authenticate = |certificate: &[u8]| {
+        let request = request_with_certificate(Some(certificate.to_vec()), ());
+        xebec_apiserver::grpc::authenticate(&master.shared.api, &request).map(drop)
+    };
+    let (old_token, [host, successor, absent]) =
+        (token(&master, 0).await, [(); 3].map(|()| JoiningHost::new()));
+    let old = host.join(&master, &old_token, "n1", "").await.expect("joined");
+    let unregistered = absent.join(&master, &old_token, "n2", "").await.expect("joined");
+    register(&master, &old).await;
+    assert!(lock(Some(old.clone()), "n2").await.expect_err("no admin").starts_with("PermissionDenied"));
+    let locked = lock(admin(), "n1").await.expect("locked");
+    assert_eq!((locked.has_node, locked.valid_tokens.len()), (true, 1));
+    let internal = RequestContext::internal("test");
+    master.shared.api.delete(&internal, &node("n1"), &DeleteOptions::default()).await.expect("deleted");
+
+    expect![[r#"Unauthorized: this key of node "n1" is locked out: to join again, delete the Node, remove the folder pki from the host's data_dir, and join with a new token (`xctl token create`); `xctl node unlock n1` admits the old key again"#]]
+        .assert_eq(&authenticate(&old).expect_err("locked out").message);
+    assert!(host.renew(&master, &old).await.expect_err("no renewal").contains("is locked out"));
+    unlock(Some(old.clone()), "n1").await.expect_err("not by itself");
+    assert!(
+        unlock(Some(unregistered.clone()), "n1").await.expect_err("no admin").starts_with("PermissionDenied")
+    );
+    let new_token = token(&master, 0).await;
+    for name in ["n1", "n3"] {
+        assert!(host.join(&master, &new_token, name, "").await.expect_err(name).contains("is locked out"));
+    }
+    let refused =
+        successor.join(&master, &old_token, "n1", "").await.expect_err("the old host has this token");
+    assert!(refused.contains("locked out after this token was created"), "{refused}");
+    let new = successor.join(&master, &new_token, "n1", "").await.expect("a new key and a new token");
+    assert!(authenticate(&new).is_ok() && authenticate(&old).is_err());
+
+    assert!(!lock(admin(), "n2").await.expect("the key need not be known").has_node);
+    authenticate(&unregistered).expect_err("locked out");
+    let listed =
+        service.list_node_locks(request_with_certificate(admin(), v1::ListNodeLocksRequest {})).await;
+    let listed: Vec<_> = listed
+        .expect("listed")
+        .into_inner()
+        .locks
+        .into_iter()
+        .map(|it| (it.name, it.keys, it.successor_key))
+        .collect();
+    assert_eq!(
+        listed,
+        [("n1".into(), vec![host.key()], successor.key()), ("n2".into(), vec![], String::new())]
+    );
+    unlock(admin(), "n2").await.expect("unlocked");
+    authenticate(&unregistered).expect("admitted again");
+    assert!(unlock(admin(), "n2").await.expect_err("no lock").starts_with("NotFound"));
+    lock(admin(), "n1").await.expect("locked again");
+    assert!(authenticate(&new).is_err() && authenticate(&old).is_err());
+    drop(service);
+    master.stop().await;
+}
+
 /// Earlier versions did not bind Nodes to keys.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_of_an_earlier_version_keeps_its_name() {

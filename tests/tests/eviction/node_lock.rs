@@ -1,0 +1,50 @@
+//! A node that is locked out while its agent runs.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::ensure;
+use xebec_tests::demo::Demo;
+use xebec_tests::objects::condition;
+use xebec_tests::permissions::write_private;
+use xebec_tests::waiting::eventually;
+
+use super::TIMEOUT;
+
+fn wait_for_readiness(demo: &Demo, is_expected: bool) {
+    eventually("the readiness of n2", TIMEOUT, || {
+        let node = demo.xctl_json(&["get", "node", "n2"])?;
+        ensure!((condition(&node, "Ready")["status"] == "True") == is_expected, "{:#}", node["status"]);
+        Ok(())
+    });
+}
+
+pub(crate) fn locked_node_stays_out_until_it_joins_with_a_new_key(demo: &Demo) {
+    let host = demo.dir().join("n2");
+    let count_in_log =
+        |text: &str| fs::read_to_string(host.join("log")).expect("a log").matches(text).count();
+    wait_for_readiness(demo, true);
+    demo.xctl(&["node", "lock", "n2"]).expect("the lock succeeds");
+    wait_for_readiness(demo, false);
+    assert!(
+        count_in_log("the masters refuse this node: Unauthorized: this key of node \"n2\" is locked out") > 0
+    );
+
+    demo.xctl(&["delete", "node", "n2"]).expect("the delete succeeds");
+    let attempts = count_in_log("failed to update node status");
+    eventually("two attempts to register", TIMEOUT, || {
+        ensure!(count_in_log("failed to update node status") >= attempts + 2);
+        Ok(())
+    });
+    demo.xctl(&["get", "node", "n2"]).expect_err("the Node stays deleted");
+
+    demo.kill_component("n2");
+    fs::remove_dir_all(host.join("data/pki")).expect("the node has a key");
+    write_private(&host.join("token"), &demo.xctl(&["token", "create"]).expect("a token"));
+    demo.start_node(
+        "n2",
+        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n2.toml"),
+    );
+    wait_for_readiness(demo, true);
+    assert!(demo.xctl(&["node", "locks"]).expect("the list succeeds").contains("with a new key"));
+}
