@@ -91,6 +91,17 @@ pub fn explain_stray_character(line: &str) -> Option<String> {
     Some(format!("it has a {name} {glyph}(U+{:04X}): write {replacement}", u32::from(stray)))
 }
 
+/// Names the likely cause of a YAML syntax error in this line, which starts at 1: a typographic character or a tab.
+#[must_use]
+pub fn explain_yaml_error(text: &str, line: usize) -> Option<String> {
+    // A parser may report an error only after it has started the next line.
+    let mut near = text.lines().skip(line.saturating_sub(2)).take(2);
+    near.clone().find_map(explain_stray_character).or_else(|| {
+        let is_tab_indented = |line: &str| line.trim_start_matches(' ').starts_with('\t');
+        near.any(is_tab_indented).then(|| "indent with spaces, not tabs".to_owned())
+    })
+}
+
 /// The description of a typographic character, and its replacement.
 fn stray_character(letter: char) -> Option<(&'static str, &'static str)> {
     Some(match letter {

@@ -14,6 +14,20 @@ use crate::RuntimeError;
 /// Where k3s keeps its registry settings.
 pub const K3S_REGISTRIES_FILE: &str = "/etc/rancher/k3s/registries.yaml";
 
+/// Why a `registries.yaml` is invalid.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::image) enum RegistriesFileError {
+    #[error(transparent)]
+    Syntax(#[from] serde_yaml_ng::Error),
+    #[error("{error}: {hint}")]
+    ExplainedSyntax { error: serde_yaml_ng::Error, hint: String },
+    /// The line is not quoted, since it may have a password.
+    #[error("line {line}: {hint}")]
+    StrayCharacter { line: usize, hint: String },
+    #[error(transparent)]
+    Field(#[from] serde_path_to_error::Error<serde_yaml_ng::Error>),
+}
+
 impl RegistriesConfig {
     /// Reads a `registries.yaml`. A missing file configures nothing.
     pub fn load(path: &Path) -> Result<RegistriesConfig, RuntimeError> {
@@ -25,13 +39,46 @@ impl RegistriesConfig {
         }
     }
 
-    pub(in crate::image) fn from_yaml(text: &str) -> Result<RegistriesConfig, Box<dyn std::error::Error>> {
-        let typed: Value = serde_yaml_ng::from_str(text)?;
+    pub(in crate::image) fn from_yaml(text: &str) -> Result<RegistriesConfig, RegistriesFileError> {
+        let typed: Value = serde_yaml_ng::from_str(text).map_err(|error| explain_syntax(text, error))?;
         let mut document =
             VerbatimScalars(&typed).deserialize(serde_yaml_ng::Deserializer::from_str(text))?;
         document.apply_merge()?;
+        refuse_stray_characters(&document, &[], text)?;
         normalize(&mut document, &[]);
         Ok(serde_path_to_error::deserialize(document)?)
+    }
+}
+
+fn explain_syntax(text: &str, error: serde_yaml_ng::Error) -> RegistriesFileError {
+    match error.location().and_then(|location| text_file::explain_yaml_error(text, location.line())) {
+        Some(hint) => RegistriesFileError::ExplainedSyntax { error, hint },
+        None => error.into(),
+    }
+}
+
+/// A typographic space or quote is valid YAML, but turns a setting into an unknown key or a plain string. Only
+/// credentials, file names, replacements and the values of unknown keys may have one.
+fn refuse_stray_characters(value: &Value, path: &[&str], text: &str) -> Result<(), RegistriesFileError> {
+    let check = |word: &str| {
+        let Some(hint) = text_file::explain_stray_character(word) else { return Ok(()) };
+        // A plain string may span lines, which YAML joins with spaces.
+        let part = word.split(' ').find(|part| text_file::explain_stray_character(part).is_some());
+        let index = text.lines().position(|line| line.contains(part.unwrap_or(word)));
+        Err(RegistriesFileError::StrayCharacter { line: index.unwrap_or(0) + 1, hint })
+    };
+    match value {
+        Value::String(word) if path.len() < 4 || path.ends_with(&["insecure_skip_verify"]) => check(word),
+        Value::Sequence(items) => items.iter().try_for_each(|item| refuse_stray_characters(item, path, text)),
+        Value::Mapping(table) => table.iter().try_for_each(|(key, value)| {
+            let key = key.as_str().unwrap_or_default();
+            check(key)?;
+            if known_keys(path).is_some_and(|known| !known.contains(&key)) {
+                return Ok(());
+            }
+            refuse_stray_characters(value, &[path, &[key]].concat(), text)
+        }),
+        _ => Ok(()),
     }
 }
 

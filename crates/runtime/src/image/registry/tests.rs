@@ -91,6 +91,46 @@ fn errors_name_the_field_but_no_secret() {
 }
 
 #[test]
+fn tabs_and_typographic_characters_get_the_hints_of_manifests() {
+    let dir = tempfile::tempdir().expect("tempdir");
+    let path = dir.path().join("registries.yaml");
+    let load = |text: &str| {
+        std::fs::write(&path, text).expect("write");
+        let prefix = format!("{}: ", path.display());
+        RegistriesConfig::load(&path).map_err(|error| error.to_string().replace(&prefix, ""))
+    };
+    let errors = [
+        "mirrors:\n\ta:\n\t\tendpoint: [b]\n",
+        "mirrors:\n  a:\n\tendpoint: [b]\n",
+        "mirrors:\n\u{a0}\u{a0}a:\n\u{a0}\u{a0}\u{a0}\u{a0}endpoint: [b]\n",
+        "mirrors:\n  a:\n    endpoint:\n      -\u{a0}https://b\n",
+        "mirrors:\n  “*”:\n    endpoint: [b]\n",
+        "mirrors:\n  a:\n    endpoint: [“https://b”]\n",
+        "configs:\n  a:\n    auth:\n      password:\u{a0}secret\n",
+        "configs:\n  a:\n    auth:\n      username: u\n      password:\u{a0}secret\n",
+        "configs:\n  a:\n    tls:\n      insecure_skip_verify: true\u{a0}\n",
+    ]
+    .map(|text| {
+        let error = load(text).expect_err(text);
+        assert_eq!(load(&format!("\u{feff}{}", text.replace('\n', "\r\n"))), Err(error.clone()));
+        error + "\n"
+    });
+    expect![[r#"
+        found character that cannot start any token at line 2 column 1, while scanning for the next token: indent with spaces, not tabs
+        found character that cannot start any token at line 3 column 1, while scanning for the next token: indent with spaces, not tabs
+        line 2: it has a non-breaking space (U+00A0): write a space
+        line 4: it has a non-breaking space (U+00A0): write a space
+        line 2: it has a typographic quote “ (U+201C): write "
+        line 3: it has a typographic quote “ (U+201C): write "
+        line 4: it has a non-breaking space (U+00A0): write a space
+        could not find expected ':' at line 6 column 1, while scanning a simple key at line 5 column 7: it has a non-breaking space (U+00A0): write a space
+        line 4: it has a non-breaking space (U+00A0): write a space
+    "#]].assert_eq(&errors.concat());
+    load("# “a”\nnote: a\u{a0}b\nconfigs: {a: {auth: {username: u, password: “a\u{a0}b”}}}")
+        .expect("is valid");
+}
+
+#[test]
 fn toml_has_the_same_shape_and_overrides_the_file() {
     let yaml = |text| RegistriesConfig::from_yaml(text).expect("is valid");
     let own: RegistriesConfig = toml::from_str("configs.a.auth.auth = 'dTpwOg=='").expect("is valid");

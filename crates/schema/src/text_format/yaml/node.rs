@@ -266,13 +266,7 @@ fn explain(text: &str, error: &libyaml_safer::Error) -> YamlError {
         };
     };
     let line = line_number(mark.line);
-    // The parser may report an error only after it has started the next line.
-    let near = text.lines().skip(line.saturating_sub(2)).take(2);
-    let hint = near.clone().find_map(explain_stray_character).or_else(|| {
-        let is_tab_indented = |line: &str| line.trim_start_matches(' ').starts_with('\t');
-        near.clone().any(is_tab_indented).then(|| "indent with spaces, not tabs".to_owned())
-    });
-    match hint {
+    match xebec_api::text_file::explain_yaml_error(text, line) {
         Some(hint) => YamlError::new(line, format!("{problem}: {hint}")),
         None => YamlError::new(line, problem),
     }
