@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek};
 use std::os::unix::fs::FileExt;
-use std::path::{Component, Path};
+use std::path::Path;
 
-use super::layer::decompress;
+use tokio_util::sync::CancellationToken;
+
+use super::layer::{decompress, is_compressed};
+use super::rooted_dir::clean;
 
 /// The maximum size of a JSON document (index, manifest, config).
 const MAX_DOCUMENT_BYTES: u64 = 8 << 20;
@@ -27,18 +30,29 @@ impl Archive {
         }
         let mut magic = [0; 4];
         let read = file.read_at(&mut magic, 0)?;
-        if magic[..read].starts_with(&[0x1f, 0x8b]) || magic == [0x28, 0xb5, 0x2f, 0xfd] {
+        if is_compressed(&magic[..read]) {
             let mut plain = unnamed_file(scratch)?;
-            io::copy(&mut decompress(file)?, &mut plain)?;
+            io::copy(&mut decompress(file, &CancellationToken::new())?, &mut plain)?;
             plain.rewind()?;
             file = plain;
         }
-        let mut files = BTreeMap::new();
+        let (mut files, mut links) = (BTreeMap::new(), Vec::new());
         for entry in tar::Archive::new(&file).entries_with_seek()? {
             let entry = entry?;
             if entry.header().entry_type().is_file() {
                 let name = normal_name(&entry.path()?);
                 files.insert(name, (entry.raw_file_position(), entry.size()));
+            } else if let Some(target) =
+                entry.link_name()?.filter(|_| entry.header().entry_type().is_symlink())
+            {
+                let path = entry.path()?;
+                links.push((normal_name(&path), normal_name(&path.with_file_name(target.as_os_str()))));
+            }
+        }
+        // `docker save` writes a repeated layer as a link.
+        for (name, target) in links {
+            if let Some(&file) = files.get(&target) {
+                files.insert(name, file);
             }
         }
         Ok(Archive { file, files })
@@ -74,8 +88,7 @@ impl Archive {
 }
 
 fn normal_name(path: &Path) -> String {
-    let parts = path.components().filter(|part| matches!(part, Component::Normal(_)));
-    parts.map(|part| part.as_os_str().to_string_lossy()).collect::<Vec<_>>().join("/")
+    clean(path).to_string_lossy().into_owned()
 }
 
 /// Creates an unnamed temporary file. It is deleted with its last descriptor.

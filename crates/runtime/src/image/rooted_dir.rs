@@ -1,6 +1,6 @@
 //! File operations that cannot leave a directory. Symbolic links are resolved as if the directory
 //! were the root (`openat2` with `RESOLVE_IN_ROOT`).
-#![allow(unsafe_code, reason = "openat2 and lsetxattr have no safe wrapper here")]
+#![allow(unsafe_code, reason = "openat2 has no safe wrapper here")]
 
 use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
@@ -35,13 +35,6 @@ impl RootedDir {
     /// Opens an existing file or directory below this one, only to refer to it.
     pub(crate) fn find(&self, path: &Path) -> io::Result<OwnedFd> {
         self.openat2(path, libc::O_PATH)
-    }
-
-    /// Returns the parent directory of `path`, and the file name. Creates missing directories.
-    pub(crate) fn parent(&self, path: &Path) -> io::Result<(OwnedFd, CString)> {
-        let clean = clean(path);
-        let name = clean.file_name().ok_or_else(|| io::Error::other("the path has no file name"))?;
-        Ok((self.dir(clean.parent().unwrap_or(Path::new("")))?, c_string(name)?))
     }
 
     /// Opens a directory below this one. Creates it if it is missing.
@@ -133,15 +126,4 @@ pub(super) fn clean(path: &Path) -> PathBuf {
 
 pub(crate) fn c_string(text: &OsStr) -> io::Result<CString> {
     CString::new(text.as_bytes()).map_err(|_| io::Error::other("the path contains a NUL byte"))
-}
-
-/// Sets an extended attribute of a file without following links.
-pub(crate) fn set_xattr(parent: &OwnedFd, name: &CString, key: &str, value: &[u8]) -> io::Result<()> {
-    let mut path = format!("/proc/self/fd/{}/", parent.as_raw_fd()).into_bytes();
-    path.extend_from_slice(name.as_bytes());
-    let path = CString::new(path).map_err(|_| io::Error::other("the path contains a NUL byte"))?;
-    let key = CString::new(key).map_err(|_| io::Error::other("the attribute name contains a NUL byte"))?;
-    // SAFETY: both strings and the value outlive the call, and the length is the value's.
-    let set = unsafe { libc::lsetxattr(path.as_ptr(), key.as_ptr(), value.as_ptr().cast(), value.len(), 0) };
-    if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }

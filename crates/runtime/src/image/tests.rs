@@ -2,6 +2,7 @@
 //! damaged archives.
 
 mod compatibility;
+pub(super) mod raw_tar;
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt, symlink};
@@ -162,7 +163,10 @@ fn a_docker_archive_is_imported() {
     let mut tar = tar::Builder::new(gzip);
     append(&mut tar, "manifest.json", manifest.as_bytes()).expect("appends");
     append(&mut tar, "c.json", config.as_bytes()).expect("appends");
-    append(&mut tar, "l/layer.tar", &layer).expect("appends");
+    let mut link = file_header(0, 0o777);
+    link.set_entry_type(tar::EntryType::Symlink);
+    tar.append_link(&mut link, "l/layer.tar", "../first/layer.tar").expect("appends");
+    append(&mut tar, "first/layer.tar", &layer).expect("appends");
     tar.into_inner().expect("finishes").finish().expect("finishes");
 
     let store = ImageStore::open(scratch.path()).expect("opens");
@@ -173,7 +177,7 @@ fn a_docker_archive_is_imported() {
 }
 
 #[test]
-fn layers_are_unpacked_without_devices_and_within_the_directory() {
+fn layers_are_unpacked_within_the_directory() {
     if !root_or_skip("devices and trusted attributes") {
         return;
     }
@@ -193,7 +197,7 @@ fn layers_are_unpacked_without_devices_and_within_the_directory() {
     link(&mut tar, tar::EntryType::Link, "b", Path::new("a"));
     let mut device = file_header(0, 0o666);
     device.set_entry_type(tar::EntryType::Block);
-    device.set_device_major(254).expect("a number");
+    device.set_device_major(60).expect("a number");
     tar.append_data(&mut device, "disk", std::io::empty()).expect("appends");
     link(&mut tar, tar::EntryType::Link, "again", Path::new("./disk"));
     link(&mut tar, tar::EntryType::Symlink, "escape", &outside);
@@ -204,7 +208,7 @@ fn layers_are_unpacked_without_devices_and_within_the_directory() {
 
     assert!(fs::metadata(dir.join("gone/file")).expect("a whiteout").file_type().is_char_device());
     assert_eq!(fs::metadata(dir.join("b")).expect("a link").nlink(), 2);
-    assert_eq!(["disk", "again"].map(|name| fs::symlink_metadata(dir.join(name)).is_ok()), [false, false]);
+    assert!(fs::metadata(dir.join("again")).expect("a link").file_type().is_block_device());
     assert_eq!(fs::read_dir(&outside).expect("reads").count(), 0);
     let inside = dir.join(outside.strip_prefix("/").expect("absolute")).join("file");
     assert_eq!(fs::read_to_string(inside).expect("it stayed inside"), "caught");

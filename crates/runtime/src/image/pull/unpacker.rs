@@ -1,8 +1,8 @@
 //! Unpacks layers while they download, and moves them into the store once both digests match.
 //!
 //! Each layer has its own thread. It waits for the network, and so must not occupy tokio's blocking
-//! pool, which the removal of pods needs. When the download is dropped, the thread sees a truncated
-//! layer, removes its files and exits.
+//! pool, which the removal of pods needs. When the outcome is dropped, the thread stops,
+//! removes its files and exits.
 
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
@@ -11,11 +11,12 @@ use std::{fs, thread};
 
 use bytes::{Buf as _, Bytes};
 use tokio::sync::{mpsc, oneshot};
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::resolve::RemoteLayer;
 use crate::RuntimeError;
-use crate::image::layer::{publish_layer, unpack};
+use crate::image::layer::{publish_layer, unpack_until};
 use crate::image::pull_dir::PullDir;
 use crate::image::{PullError, PullErrorKind};
 
@@ -42,17 +43,22 @@ impl LayerUnpacker {
         let (input, chunks) = mpsc::channel(QUEUED_CHUNKS);
         let (report, outcome) = oneshot::channel();
         let (staging, running) = (self.staging.clone(), self.threads.token());
+        let cancel = CancellationToken::new();
+        let cancel_on_drop = cancel.clone().drop_guard();
         let spawned = thread::Builder::new().name("unpack-layer".into()).spawn(move || {
             let partial = staging.path().join(layer.diff_id.hex());
             let source = ChunkReader { chunks, current: Bytes::new() };
             // The pull may have been canceled.
-            let _ = report.send(unpack_verified(source, &layer, &partial, &target));
+            let _ = report.send(unpack_verified(source, &layer, &partial, &target, &cancel));
             // Otherwise, an async task would delete these files when it drops the directory.
             let _ = fs::remove_dir_all(partial);
             drop((staging, running));
         });
         spawned.map_err(|error| RuntimeError::io("starting a thread", error))?;
-        Ok((input, async { outcome.await.map_err(|_| PullError::corrupt("layer", "unpacking panicked"))? }))
+        Ok((input, async move {
+            let _cancel_on_drop = cancel_on_drop;
+            outcome.await.map_err(|_| PullError::corrupt("layer", "unpacking panicked"))?
+        }))
     }
 
     /// Waits until all threads have cleaned up.
@@ -67,12 +73,13 @@ fn unpack_verified(
     layer: &RemoteLayer,
     partial: &Path,
     target: &Path,
+    cancel: &CancellationToken,
 ) -> Result<(), PullError> {
     let subject = format!("layer {}", layer.digest);
     let disk_error =
         |error: io::Error| PullError::new(PullErrorKind::Disk, format!("unpacking {subject}: {error}"));
     fs::create_dir(partial).map_err(disk_error)?;
-    let unpacked = unpack(source, partial).map_err(|error| match error.kind() {
+    let unpacked = unpack_until(source, partial, cancel).map_err(|error| match error.kind() {
         ErrorKind::StorageFull
         | ErrorKind::QuotaExceeded
         | ErrorKind::ReadOnlyFilesystem

@@ -1,0 +1,158 @@
+//! Decompresses gzip and zstd, which it detects by the first bytes.
+//!
+//! A zstd frame chooses the size of its decoder's window: a few kilobytes can fill 128 MiB, the most that
+//! libzstd allows. Large windows therefore share one budget in the process.
+
+use std::io::{self, BufRead, BufReader, Read};
+use std::thread;
+use std::time::Duration;
+
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio_util::sync::CancellationToken;
+use zstd::zstd_safe::{DCtx, InBuffer, OutBuffer, get_error_name};
+
+use super::{BUFFER_BYTES, LayerError};
+
+/// A decoder up to this size never waits. It suffices for Go's encoder, and for zstd up to level 19.
+const FREE_WINDOW_BYTES: usize = 10 << 20;
+const WINDOW_BUDGET_BYTES: usize = 192 << 20;
+const WINDOW_POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// One permit for each byte.
+static WINDOW_BUDGET: Semaphore = Semaphore::const_new(WINDOW_BUDGET_BYTES);
+
+fn is_gzip(start: &[u8]) -> bool {
+    matches!(start, [0x1f, 0x8b, 0x08, ..])
+}
+
+/// A stream may also start with a frame that decoders skip.
+fn is_zstd(start: &[u8]) -> bool {
+    matches!(start, [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
+}
+
+/// Whether [`decompress`] changes data that starts with these four bytes.
+pub(in crate::image) fn is_compressed(start: &[u8]) -> bool {
+    is_gzip(start) || is_zstd(start)
+}
+
+/// Returns uncompressed data unchanged. `cancel` ends a wait for memory.
+pub(in crate::image) fn decompress<'a>(
+    source: impl Read + 'a,
+    cancel: &CancellationToken,
+) -> io::Result<Box<dyn Read + 'a>> {
+    let mut source = BufReader::with_capacity(BUFFER_BYTES, source);
+    let mut start = Vec::new();
+    source.by_ref().take(4).read_to_end(&mut start)?;
+    let whole = io::Cursor::new(start.clone()).chain(source);
+    Ok(if is_gzip(&start) {
+        Box::new(flate2::bufread::MultiGzDecoder::new(whole))
+    } else if is_zstd(&start) {
+        Box::new(ZstdReader::new(whole, &WINDOW_BUDGET, cancel.clone()))
+    } else {
+        Box::new(whole)
+    })
+}
+
+struct ZstdReader<'a, R> {
+    source: R,
+    decoder: DCtx<'static>,
+    is_between_frames: bool,
+    budget: &'a Semaphore,
+    reserved: Option<SemaphorePermit<'a>>,
+    cancel: CancellationToken,
+}
+
+impl<'a, R> ZstdReader<'a, R> {
+    fn new(source: R, budget: &'a Semaphore, cancel: CancellationToken) -> Self {
+        ZstdReader {
+            source,
+            decoder: DCtx::create(),
+            is_between_frames: true,
+            budget,
+            reserved: None,
+            cancel,
+        }
+    }
+
+    /// Waits until the budget covers the decoder. A window that was just allocated occupies no memory yet.
+    fn reserve_window(&mut self) -> io::Result<()> {
+        let needed_bytes = self.decoder.sizeof();
+        if needed_bytes <= self.reserved.as_ref().map_or(FREE_WINDOW_BYTES, SemaphorePermit::num_permits) {
+            return Ok(());
+        }
+        // The previous window is freed, and two readers that wait while they hold permits could deadlock.
+        self.reserved = None;
+        while !self.cancel.is_cancelled() {
+            self.reserved = self.budget.try_acquire_many(needed_bytes.min(WINDOW_BUDGET_BYTES) as u32).ok();
+            if self.reserved.is_some() {
+                return Ok(());
+            }
+            thread::sleep(WINDOW_POLL_INTERVAL);
+        }
+        Err(LayerError::Canceled.into())
+    }
+}
+
+impl<R: BufRead> Read for ZstdReader<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut output = OutBuffer::around(buffer);
+        while output.pos() == 0 && output.capacity() > 0 {
+            let mut input = InBuffer::around(self.source.fill_buf()?);
+            let is_at_end = input.src.is_empty();
+            if is_at_end && self.is_between_frames {
+                break;
+            }
+            let expected_bytes = self.decoder.decompress_stream(&mut output, &mut input);
+            let consumed_bytes = input.pos();
+            self.source.consume(consumed_bytes);
+            self.is_between_frames =
+                expected_bytes.map_err(|code| LayerError::Zstd(get_error_name(code)))? == 0;
+            if is_at_end && output.pos() == 0 && !self.is_between_frames {
+                return Err(LayerError::Zstd("the last frame is truncated").into());
+            }
+            self.reserve_window()?;
+        }
+        Ok(output.pos())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+
+    fn frame(window_log: u32) -> Vec<u8> {
+        let mut encoder = zstd::Encoder::new(Vec::new(), 1).expect("the level is valid");
+        encoder.window_log(window_log).expect("the window is valid");
+        encoder.write_all(&[7; 1 << 20]).expect("compresses");
+        encoder.finish().expect("compresses")
+    }
+
+    #[test]
+    fn large_windows_wait_for_each_other_and_small_ones_do_not() {
+        let (budget, running, canceled) =
+            (Semaphore::new(WINDOW_BUDGET_BYTES), CancellationToken::new(), CancellationToken::new());
+        canceled.cancel();
+        let read_all = |frames: &[u8], cancel: &CancellationToken| {
+            let mut reader = ZstdReader::new(frames, &budget, cancel.clone());
+            io::copy(&mut reader, &mut io::sink()).map_err(|error| error.to_string())
+        };
+        let (small, large) = (frame(23), frame(27));
+        let late_large = [small.as_slice(), &large].concat();
+        let mut holder = ZstdReader::new(large.as_slice(), &budget, running.clone());
+        holder.read_exact(&mut [0]).expect("the budget is free");
+        assert_eq!(read_all(&small, &canceled), Ok(1 << 20));
+        assert_eq!(read_all(&late_large, &canceled), Err("the pull was canceled".into()));
+        drop(holder);
+        assert_eq!(read_all(&late_large, &running), Ok(2 << 20));
+        assert_eq!(
+            read_all(&frame(28), &running),
+            Err("zstd: Frame requires too much memory for decoding".into())
+        );
+        assert_eq!(
+            read_all(&small[..small.len() - 1], &running),
+            Err("zstd: the last frame is truncated".into())
+        );
+    }
+}
