@@ -10,6 +10,7 @@ mod decode;
 mod digest;
 mod encode;
 mod gc;
+mod go_json;
 mod import;
 mod layer;
 mod loaded_libraries;

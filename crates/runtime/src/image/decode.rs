@@ -1,89 +1,73 @@
 //! Parses image indexes, manifests and configs into the types of `oci-spec`.
 //!
-//! Archives often deviate from the specification, which `oci-spec` enforces. A document is therefore
-//! first reduced to the fields that the store uses, with defaults for missing strings.
-//!
-//! Manifests and configs are stored as they arrive, and earlier releases must be able to read them
-//! after a downgrade. So `null` is accepted only where those releases accept it.
+//! Images often deviate from the specification, which `oci-spec` enforces. A document is therefore first reduced
+//! to the fields that the store uses, by the rules of [`go_json`].
 
-use std::collections::BTreeMap;
 use std::io;
 
-use oci_spec::image::{ImageConfiguration, ImageIndex, ImageManifest};
-use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
-use serde_json::{Map, Value};
+use oci_spec::image::{Arch, ImageConfiguration, ImageIndex, ImageManifest, Os, Platform};
 
-use self::JsonShape::{Any, KeySet, List, Object, StringMap, StringOrEmpty};
-use super::Digest;
+use super::go_json::DocumentSource::{self, Outside};
+use super::go_json::JsonShape::{self, KeySet, List, Number, Optional, Struct, Text, TextMap};
+use super::{Digest, go_json};
 
-/// The parts of a JSON value that are passed to `oci-spec`.
-enum JsonShape {
-    /// The whole value.
-    Any,
-    /// A string, which is empty if the field is missing.
-    StringOrEmpty,
-    /// An object with string values.
-    StringMap,
-    /// The keys of an object. Any other value has none, since earlier releases stored it without a check.
-    KeySet,
-    /// These fields of an object, or `null`. Other fields are not parsed.
-    Object(&'static [(&'static str, JsonShape)]),
-    /// A list with items of this shape.
-    List(&'static JsonShape),
-}
+/// overlayfs takes 500 layers, and one is kept for the folder layer.
+pub(super) const MAX_LAYERS: usize = 499;
 
-const DESCRIPTOR: JsonShape = Object(&[
-    ("mediaType", StringOrEmpty),
-    ("digest", Any),
-    ("size", Any),
-    ("platform", Object(&[("architecture", Any), ("os", Any)])),
-    ("annotations", StringMap),
+const PLATFORM: JsonShape = Optional(&Struct(&[("architecture", Text), ("os", Text), ("variant", Text)]));
+const DESCRIPTOR: JsonShape = Struct(&[("mediaType", Text), ("digest", Text), ("size", Number)]);
+const INDEX_ENTRY: JsonShape =
+    Struct(&[("mediaType", Text), ("digest", Text), ("size", Number), ("platform", PLATFORM)]);
+const NAMED_INDEX_ENTRY: JsonShape = Struct(&[
+    ("mediaType", Text),
+    ("digest", Text),
+    ("size", Number),
+    ("platform", PLATFORM),
+    ("annotations", TextMap),
 ]);
-const INDEX: JsonShape = Object(&[("schemaVersion", Any), ("manifests", List(&DESCRIPTOR))]);
-const DESCRIPTOR_WITH_VARIANT: JsonShape = Object(&[
-    ("mediaType", StringOrEmpty),
-    ("digest", Any),
-    ("size", Any),
-    ("platform", Object(&[("architecture", Any), ("os", Any), ("variant", Any)])),
-]);
-const MANIFEST: JsonShape = Object(&[
-    ("schemaVersion", Any),
-    ("mediaType", StringOrEmpty),
-    ("config", DESCRIPTOR),
-    ("layers", List(&DESCRIPTOR)),
-]);
-const PROCESS: JsonShape = Object(&[
-    ("User", StringOrEmpty),
-    ("Env", Any),
-    ("Entrypoint", Any),
-    ("Cmd", Any),
-    ("WorkingDir", StringOrEmpty),
-    ("StopSignal", StringOrEmpty),
+const INDEX: JsonShape = Struct(&[("schemaVersion", Number), ("manifests", Optional(&List(&INDEX_ENTRY)))]);
+const NAMED_INDEX: JsonShape = Struct(&[("schemaVersion", Number), ("manifests", List(&NAMED_INDEX_ENTRY))]);
+const MANIFEST: JsonShape =
+    Struct(&[("schemaVersion", Number), ("config", DESCRIPTOR), ("layers", List(&DESCRIPTOR))]);
+const PROCESS: JsonShape = Struct(&[
+    ("User", Text),
+    ("Env", Optional(&List(&Text))),
+    ("Entrypoint", Optional(&List(&Text))),
+    ("Cmd", Optional(&List(&Text))),
+    ("WorkingDir", Text),
+    ("StopSignal", Text),
     ("Volumes", KeySet),
 ]);
-const CONFIG: JsonShape = Object(&[
-    ("architecture", StringOrEmpty),
-    ("os", StringOrEmpty),
+const CONFIG: JsonShape = Struct(&[
+    ("architecture", Text),
+    ("os", Text),
     ("config", PROCESS),
-    ("rootfs", Object(&[("type", StringOrEmpty), ("diff_ids", Any)])),
+    ("rootfs", Struct(&[("type", Text), ("diff_ids", List(&Text))])),
 ]);
 
+/// Fails for a document without `manifests`.
 pub(super) fn index(bytes: &[u8]) -> io::Result<ImageIndex> {
-    parse(bytes, &INDEX)
+    Ok(go_json::parse(bytes, &INDEX, Outside)?)
 }
 
-/// An index with what a pull needs: CPU variants, but no annotations.
-pub(super) fn index_with_variants(bytes: &[u8]) -> io::Result<ImageIndex> {
-    parse(bytes, &Object(&[("schemaVersion", Any), ("manifests", List(&DESCRIPTOR_WITH_VARIANT))]))
+/// The top index of an archive, whose annotations name the images.
+pub(super) fn named_index(bytes: &[u8]) -> io::Result<ImageIndex> {
+    Ok(go_json::parse(bytes, &NAMED_INDEX, Outside)?)
 }
 
-pub(super) fn manifest(bytes: &[u8]) -> io::Result<ImageManifest> {
-    parse(bytes, &MANIFEST)
+pub(super) fn manifest(bytes: &[u8], source: DocumentSource) -> io::Result<ImageManifest> {
+    Ok(go_json::parse(bytes, &MANIFEST, source)?)
 }
 
-pub(super) fn config(bytes: &[u8]) -> io::Result<ImageConfiguration> {
-    parse(bytes, &CONFIG)
+pub(super) fn config(bytes: &[u8], source: DocumentSource) -> io::Result<ImageConfiguration> {
+    let config: ImageConfiguration = go_json::parse(bytes, &CONFIG, source)?;
+    let count = config.rootfs().diff_ids().len();
+    if source == Outside && count > MAX_LAYERS {
+        return Err(io::Error::other(format!(
+            "the image has {count} layers, and at most {MAX_LAYERS} can be mounted"
+        )));
+    }
+    Ok(config)
 }
 
 /// The digests of the uncompressed layers, lowest first. `oci-spec` does not validate them.
@@ -91,39 +75,21 @@ pub(super) fn diff_ids(config: &ImageConfiguration) -> io::Result<Vec<Digest>> {
     config.rootfs().diff_ids().iter().map(|id| id.parse().map_err(io::Error::other)).collect()
 }
 
-fn parse<T: DeserializeOwned>(bytes: &[u8], shape: &JsonShape) -> io::Result<T> {
-    Ok(serde_json::from_value(reduce(&String::from_utf8_lossy(bytes), shape)?)?)
+/// Whether this node runs programs for the platform. As in containerd, case does not matter, the system may be
+/// left out, and the architecture may have the name that the kernel gives it.
+pub(super) fn is_native(os: &Os, architecture: &Arch) -> bool {
+    let architecture = match architecture.to_string().to_lowercase().as_str() {
+        "x86_64" | "x86-64" => Arch::Amd64,
+        "aarch64" => Arch::ARM64,
+        name => name.into(),
+    };
+    matches!(os.to_string().to_lowercase().as_str(), "" | "linux") && architecture == Arch::default()
 }
 
-fn reduce(json: &str, shape: &JsonShape) -> serde_json::Result<Value> {
-    match shape {
-        Any => serde_json::from_str(json),
-        StringOrEmpty => serde_json::from_str(json).map(Value::String),
-        StringMap => serde_json::from_str(json).map(Value::Object),
-        KeySet => {
-            let object: BTreeMap<String, &RawValue> = serde_json::from_str(json).unwrap_or_default();
-            Ok(object.into_keys().map(|key| (key, Map::new())).collect())
-        }
-        Object(fields) => reduce_object(json, fields),
-        List(item_shape) => {
-            let items: Vec<&RawValue> = serde_json::from_str(json)?;
-            items.iter().map(|item| reduce(item.get(), item_shape)).collect()
-        }
-    }
-}
-
-fn reduce_object(json: &str, fields: &[(&str, JsonShape)]) -> serde_json::Result<Value> {
-    let object: Option<BTreeMap<String, &RawValue>> = serde_json::from_str(json)?;
-    let Some(object) = object else { return Ok(Value::Null) };
-    let mut reduced = Map::new();
-    for (name, shape) in fields {
-        let value = match (object.get(*name), shape) {
-            (Some(value), _) => reduce(value.get(), shape)
-                .map_err(|error| serde::de::Error::custom(format!("{name}: {error}")))?,
-            (None, StringOrEmpty) => Value::from(""),
-            (None, _) => continue,
-        };
-        reduced.insert((*name).to_owned(), value);
-    }
-    Ok(Value::Object(reduced))
+/// Whether the platform is native and its variant is the first. Later ones, such as amd64/v3, need instructions
+/// that this CPU may lack.
+pub(super) fn is_baseline(platform: &Platform) -> bool {
+    let variant = platform.variant().as_deref().unwrap_or_default().to_lowercase();
+    is_native(platform.os(), platform.architecture())
+        && matches!(variant.as_str(), "" | "v1" | "8" | "v8" | "v8.0")
 }

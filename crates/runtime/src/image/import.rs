@@ -4,14 +4,16 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use oci_spec::image::{ANNOTATION_REF_NAME, Arch, Descriptor, MediaType, Os};
+use oci_spec::image::{ANNOTATION_REF_NAME, Arch, Descriptor, MediaType};
 use serde::Deserialize;
 
 use super::archive::Archive;
 use super::encode::ANNOTATION_IMAGE_NAME;
+use super::go_json::DocumentSource::Outside;
+use super::go_json::JsonShape::{self, List, Struct, Text};
 use super::layer::{publish_layer, unpack};
 use super::pack::blob_path;
-use super::{Digest, ImageName, ImageStore, decode, encode};
+use super::{Digest, ImageName, ImageStore, decode, encode, go_json};
 use crate::RuntimeError;
 
 /// The maximum nesting of indexes.
@@ -67,7 +69,7 @@ impl ImageStore {
     }
 
     fn import_image(&self, archive: &Archive, candidate: &ArchiveImage) -> io::Result<()> {
-        let diff_ids = decode::diff_ids(&decode::config(&candidate.config)?)?;
+        let diff_ids = decode::diff_ids(&decode::config(&candidate.config, Outside)?)?;
         if diff_ids.len() != candidate.layers.len() {
             return Err(io::Error::other("the config and the manifest list different numbers of layers"));
         }
@@ -110,12 +112,15 @@ struct ArchiveLayer {
     digest: Option<Digest>,
 }
 
+const DOCKER_MANIFESTS: JsonShape =
+    List(&Struct(&[("Config", Text), ("RepoTags", List(&Text)), ("Layers", List(&Text))]));
+
 /// An entry of a Docker archive's `manifest.json`, which is not an OCI document.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct DockerManifest {
     config: String,
-    repo_tags: Option<Vec<String>>,
+    repo_tags: Vec<String>,
     layers: Vec<String>,
 }
 
@@ -140,7 +145,7 @@ fn apply_name(mut found: Vec<ArchiveImage>, name: Option<&str>) -> io::Result<Ve
 }
 
 fn oci_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
-    let index = decode::index(&archive.document("index.json")?)?;
+    let index = decode::named_index(&archive.document("index.json")?)?;
     let mut found = Vec::new();
     for entry in index.manifests() {
         if let Some(descriptor) = manifest_for_platform(archive, entry, MAX_INDEX_DEPTH)? {
@@ -161,7 +166,7 @@ fn manifest_for_platform(
         entry
             .platform()
             .as_ref()
-            .is_none_or(|platform| *platform.os() == Os::Linux && *platform.architecture() == Arch::default())
+            .is_none_or(|platform| decode::is_native(platform.os(), platform.architecture()))
     };
     if !matches_platform(entry) {
         return Ok(None);
@@ -183,7 +188,7 @@ fn manifest_for_platform(
 
 fn oci_image(archive: &Archive, entry: &Descriptor, descriptor: &Descriptor) -> io::Result<ArchiveImage> {
     let bytes = blob(archive, descriptor)?;
-    let manifest = decode::manifest(&bytes)?;
+    let manifest = decode::manifest(&bytes, Outside)?;
     let config = blob(archive, manifest.config())?;
     let layer = |layer: &Descriptor| {
         let digest = Digest::from_descriptor(layer)?;
@@ -216,15 +221,15 @@ fn blob(archive: &Archive, descriptor: &Descriptor) -> io::Result<Vec<u8>> {
 }
 
 fn docker_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
-    let entries: Vec<DockerManifest> = serde_json::from_slice(&archive.document("manifest.json")?)?;
+    let entries: Vec<DockerManifest> =
+        go_json::parse(&archive.document("manifest.json")?, &DOCKER_MANIFESTS, Outside)?;
     entries.into_iter().map(|entry| docker_image(archive, entry)).collect()
 }
 
 fn docker_image(archive: &Archive, entry: DockerManifest) -> io::Result<ArchiveImage> {
     let config = archive.document(&entry.config)?;
-    let diff_ids = decode::diff_ids(&decode::config(&config)?)?;
-    let tags = entry.repo_tags.unwrap_or_default();
-    let names = tags.iter().map(|tag| tag.parse::<ImageName>().map_err(io::Error::other));
+    let diff_ids = decode::diff_ids(&decode::config(&config, Outside)?)?;
+    let names = entry.repo_tags.iter().map(|tag| tag.parse::<ImageName>().map_err(io::Error::other));
     // A Docker archive has no OCI manifest, so this creates one for its layers.
     let descriptors = diff_ids
         .iter()

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::store::read_json;
-use super::{Digest, Image, ImageName, ImageStore};
+use super::{Digest, Image, ImageName, ImageStore, ProcessConfig};
 use crate::{ImageInfo, RuntimeError};
 
 /// A name that refers to an image.
@@ -56,12 +56,14 @@ impl ImageStore {
         Ok(self.named_images()?.into_iter().map(|(_, info)| info).collect())
     }
 
+    /// The images that have a name, without the settings of their process.
     pub(super) fn named_images(&self) -> Result<Vec<(Image, ImageInfo)>, RuntimeError> {
         let mut images = Vec::new();
         for (digest, references) in self.references_by_manifest()? {
             if let Some(image) = self.load(&digest, &references[0].name)? {
                 let info = self.describe(&image, &references);
-                images.push((image, info));
+                // The settings of one image can take megabytes.
+                images.push((Image { process: ProcessConfig::default(), ..image }, info));
             }
         }
         images.sort_by(|(_, left), (_, right)| left.names.cmp(&right.names));

@@ -25,6 +25,7 @@ use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
 use xebec_durable::{AtomicFile, PRIVATE_MODE};
 
+use super::go_json::DocumentSource;
 use super::pull_dir::is_pull_dir;
 use super::references::ImageReference;
 use super::{Digest, ImageName, ProcessConfig, decode};
@@ -307,13 +308,13 @@ impl ImageStore {
 
 /// Parses a manifest. Returns the digest of its config and the total size of its layers.
 fn config_digest_and_size(manifest: &[u8]) -> io::Result<(Digest, u64)> {
-    let manifest = decode::manifest(manifest)?;
+    let manifest = decode::manifest(manifest, DocumentSource::Store)?;
     let size_bytes = manifest.layers().iter().map(|layer| layer.size()).fold(0, u64::saturating_add);
     Ok((Digest::from_descriptor(manifest.config())?, size_bytes))
 }
 
 fn process_and_diff_ids(config: &[u8]) -> io::Result<(ProcessConfig, Vec<Digest>)> {
-    let config = decode::config(config)?;
+    let config = decode::config(config, DocumentSource::Store)?;
     let process = config.config().as_ref().map(ProcessConfig::from).unwrap_or_default();
     Ok((process, decode::diff_ids(&config)?))
 }

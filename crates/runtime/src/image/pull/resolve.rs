@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::io;
 
-use oci_spec::image::{Arch, Descriptor, ImageConfiguration, ImageIndex, ImageManifest, Os, Platform};
+use oci_spec::image::{Arch, Descriptor, ImageConfiguration, ImageIndex, ImageManifest, Platform};
 
+use crate::image::go_json::DocumentSource::Outside;
 use crate::image::import::MAX_INDEX_DEPTH;
 use crate::image::registry::Repository;
 use crate::image::{Digest, PullError, PullErrorKind, decode};
@@ -31,14 +32,14 @@ pub(super) async fn resolve(repository: &Repository<'_>, reference: &str) -> Res
     let mut manifest = repository.manifest(reference).await?;
     let registry_digest = Digest::from_bytes(&manifest);
     for _ in 0..MAX_INDEX_DEPTH {
-        let Ok(index) = decode::index_with_variants(&manifest) else { break };
+        let Ok(index) = decode::index(&manifest) else { break };
         let digest = Digest::from_descriptor(select_manifest(&index)?).map_err(invalid)?;
         manifest = repository.manifest(&digest.to_string()).await?;
     }
-    let parsed_manifest = decode::manifest(&manifest).map_err(invalid)?;
+    let parsed_manifest = decode::manifest(&manifest, Outside).map_err(invalid)?;
     let config =
         repository.config(&Digest::from_descriptor(parsed_manifest.config()).map_err(invalid)?).await?;
-    let parsed_config = decode::config(&config).map_err(invalid)?;
+    let parsed_config = decode::config(&config, Outside).map_err(invalid)?;
     check_platform(&parsed_config)?;
     let layers = distinct_layers(&parsed_manifest, &parsed_config).map_err(invalid)?;
     Ok(RemoteImage { registry_digest, manifest, config, layers })
@@ -48,7 +49,7 @@ pub(super) async fn resolve(repository: &Repository<'_>, reference: &str) -> Res
 fn select_manifest(index: &ImageIndex) -> Result<&Descriptor, PullError> {
     let entries = || index.manifests().iter();
     entries()
-        .find(|entry| entry.platform().as_ref().is_some_and(is_supported))
+        .find(|entry| entry.platform().as_ref().is_some_and(decode::is_baseline))
         .or_else(|| entries().find(|entry| entry.platform().is_none()))
         .ok_or_else(|| {
             let platforms = entries().filter_map(|entry| entry.platform().as_ref()).map(platform_name);
@@ -58,23 +59,16 @@ fn select_manifest(index: &ImageIndex) -> Result<&Descriptor, PullError> {
         })
 }
 
-fn is_supported(platform: &Platform) -> bool {
-    // Later variants, such as amd64/v3, need instructions that this CPU may lack.
-    let is_baseline = matches!(platform.variant().as_deref(), None | Some("" | "v1" | "v8"));
-    *platform.os() == Os::Linux && *platform.architecture() == Arch::default() && is_baseline
-}
-
 fn platform_name(platform: &Platform) -> String {
-    let variant = platform.variant().as_ref().map(|variant| format!("/{variant}")).unwrap_or_default();
-    format!("{}/{}{variant}", platform.os(), platform.architecture())
+    let variant = platform.variant().as_deref().unwrap_or_default();
+    format!("{}/{}/{variant}", platform.os(), platform.architecture()).trim_end_matches('/').to_owned()
 }
 
 /// Some tools leave the platform empty, which is accepted.
 fn check_platform(config: &ImageConfiguration) -> Result<(), PullError> {
-    let (os, architecture) = (config.os().to_string(), config.architecture().to_string());
-    if matches!(os.as_str(), "" | "linux")
-        && (architecture.is_empty() || *config.architecture() == Arch::default())
-    {
+    let (os, architecture) = (config.os(), config.architecture());
+    let assumed = if architecture.to_string().is_empty() { &Arch::default() } else { architecture };
+    if decode::is_native(os, assumed) {
         return Ok(());
     }
     Err(unsupported_platform(&format!("{os}/{architecture}")))

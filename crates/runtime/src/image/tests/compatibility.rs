@@ -73,6 +73,82 @@ fn missing_and_null_fields_are_accepted() {
     }
 }
 
+/// The process of a config that has these fields before its `rootfs`, as JSON.
+fn process_of(fields: &str) -> Result<String, String> {
+    let imported = import(&format!(r#"{{{fields},"RootFS":{{"DIFF_IDS":["LAYER"]}}}}"#), json!({}));
+    imported.map(|image| json!(image.process).to_string()).map_err(|error| error.to_string())
+}
+
+#[test]
+fn config_is_read_as_go_reads_it() {
+    for (fields, expected) in [
+        (r#""config":{"user":"1000"}"#, r#"{"User":"1000"}"#),
+        (r#""CONFIG":{"uſer":"1000","Wor\u212aingdir":"/w"}"#, r#"{"User":"1000","WorkingDir":"/w"}"#),
+        (r#""config":{"User":null,"WorkingDir":null,"StopSignal":null},"os":null"#, "{}"),
+        (r#""config":{"User":"","user":"1000"}"#, r#"{"User":"1000"}"#),
+        (r#""config":{"user":"1000","User":null}"#, r#"{"User":"1000"}"#),
+        (
+            r#""config":{"User":"1000"},"Config":{"Cmd":["a"]},"config":null"#,
+            r#"{"Cmd":["a"],"User":"1000"}"#,
+        ),
+        (r#""config":{"Cmd":["a","b","c"],"cmd":[null,"d"]}"#, r#"{"Cmd":["a","d"]}"#),
+        (r#""config":{"Cmd":["a"],"cmd":null,"Entrypoint":[null]}"#, r#"{"Entrypoint":[""]}"#),
+        (
+            r#""config":{"Env":["A=\udc80\ud800b\ud83d\ude00"],"\udc80":1e999}"#,
+            "{\"Env\":[\"A=\u{fffd}\u{fffd}b😀\"]}",
+        ),
+    ] {
+        let expected: Value = serde_json::from_str(expected).expect("valid JSON");
+        assert_eq!(process_of(fields), Ok(expected.to_string()), "{fields}");
+    }
+    let error = process_of(r#""config":{"user":1000}"#).expect_err("it must not run as root");
+    assert!(error.contains("config: User: invalid type: integer `1000`, expected a string"), "{error}");
+}
+
+#[test]
+fn index_and_manifest_are_read_as_go_reads_them() {
+    let mut archive = TestArchive::new();
+    let layer = archive.add_blob([0; 1024], json!({"mediaType": null, "annotations": null}));
+    let config = MINIMAL_CONFIG.replace("LAYER", layer["digest"].as_str().expect("digest is a string"));
+    let config = archive.add_blob(config, json!({}));
+    let manifest = json!({"Config": {"DIGEST": config["digest"]}, "Layers": [layer], "mediaType": null});
+    let platform = json!({"OS": "Linux", "Architecture": std::env::consts::ARCH});
+    let manifest = archive.add_blob(manifest.to_string(), json!({"Platform": platform}));
+    let index = json!({"Manifests": [manifest]}).to_string();
+    let entry =
+        archive.add_blob(index, json!({"mediatype": MediaType::ImageIndex, "annotations": {"a": null}}));
+    assert_eq!(json!(archive.import(entry).expect("import succeeds").digest), manifest["digest"]);
+}
+
+#[test]
+fn documents_are_validated_and_bounded() {
+    let rootfs = |diff_ids: Value| json!({"rootfs": {"diff_ids": diff_ids}}).to_string();
+    for (config, expected) in [
+        (rootfs(json!(["sha256:.."])), "is malformed"),
+        (rootfs(json!(vec!["LAYER"; 500])), "the image has 500 layers, and at most 499 can be mounted"),
+        (json!({"config": {"Env": vec![""; 2_000_000]}}).to_string(), "config: Env: more than 10000 items"),
+    ] {
+        let error = import(&config, json!({})).expect_err("is refused").to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn stored_image_stays_usable_although_it_would_be_refused_now() {
+    let dir = TempDir::new().expect("tempdir");
+    let (store, diff_id) = (ImageStore::open(dir.path()).expect("opens"), Digest::from_bytes(b""));
+    fs::create_dir(store.layer_path(&diff_id)).expect("mkdir");
+    let process = json!({"user": 1000, "Env": vec!["A=b"; 20_000]});
+    let config = json!({"config": process, "rootfs": {"diff_ids": vec![&diff_id; 600]}}).to_string();
+    let names = ["old".parse().expect("valid name")];
+    store
+        .put_image(config.as_bytes(), &encode::manifest(config.as_bytes(), Vec::new()), &names)
+        .expect("stores");
+    assert!(!store.reclaim().expect("reclaims"));
+    let image = store.find("old").expect("reads").expect("exists");
+    assert_eq!(image.process.env.map(|variables| variables.len()), Some(20_000));
+}
+
 #[test]
 fn unused_fields_may_be_invalid() {
     let config = r#"{"created":0,"author":"\udc80","history":[null],"rootfs":{"diff_ids":["LAYER"]},
@@ -91,13 +167,6 @@ fn docker_manifest_list_resolves_to_this_platform() {
     let list = json!({"schemaVersion": 2, "manifests": [foreign, native]});
     let entry = archive.add_blob(list.to_string(), docker("distribution.manifest.list.v2+json"));
     assert_eq!(json!(archive.import(entry).expect("import succeeds").digest), native["digest"]);
-}
-
-#[test]
-fn documents_that_earlier_releases_cannot_read_are_rejected() {
-    assert!(import(r#"{"config":{"User":null},"rootfs":{"diff_ids":["LAYER"]}}"#, json!({})).is_err());
-    assert!(import(r#"{"rootfs":{"diff_ids":["sha256:.."]}}"#, json!({})).is_err());
-    assert!(import(MINIMAL_CONFIG, json!({"annotations": null})).is_err());
 }
 
 #[test]
