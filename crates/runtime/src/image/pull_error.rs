@@ -4,6 +4,8 @@ use std::fmt;
 
 use crate::RuntimeError;
 
+const MAX_MESSAGE_CHARS: usize = 2000;
+
 /// A failed pull. The caller adds the image's name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{kind}: {message}")]
@@ -47,9 +49,9 @@ pub enum PullErrorKind {
 }
 
 impl PullError {
-    /// Creates an error.
+    /// Creates an error. A long message is cut, since a registry chooses parts of it.
     pub fn new(kind: PullErrorKind, message: impl Into<String>) -> PullError {
-        PullError { kind, message: message.into() }
+        PullError { kind, message: format!("{:.MAX_MESSAGE_CHARS$}", message.into()) }
     }
 
     pub(super) fn corrupt(part: impl fmt::Display, cause: impl fmt::Display) -> PullError {

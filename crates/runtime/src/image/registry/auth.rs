@@ -9,10 +9,14 @@ use reqwest::{Method, Request, StatusCode};
 use serde_json::Value;
 use url::{Url, form_urlencoded};
 
-use super::http_client::{read_document, require_success};
+use super::http_client::{MAX_ANSWER_BYTES, read_document, require_success};
 use super::retry::RequestFailure;
 use super::{Credentials, Endpoint, HttpClient};
 use crate::image::PullErrorKind;
+use crate::image::go_json::JsonShape::{self, Struct, Text};
+use crate::image::go_json::{self, DocumentSource};
+
+const TOKEN_ANSWER: JsonShape = Struct(&[("token", Text), ("access_token", Text)]);
 
 /// The `Authorization` header that answers a 401. `None` if the credentials fit no challenge.
 pub(super) async fn answer_challenge(
@@ -85,8 +89,8 @@ async fn fetch_token(http: &HttpClient, request: Request) -> Result<HeaderValue,
     if response.status() == StatusCode::BAD_REQUEST {
         return Err(denied("the registry's token service answered 400 Bad Request"));
     }
-    let body = read_document(require_success(response, "a token").await?).await?;
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let body = read_document(require_success(response, "a token").await?, MAX_ANSWER_BYTES).await?;
+    let body: Value = go_json::parse(&body, &TOKEN_ANSWER, DocumentSource::Outside).unwrap_or_default();
     let mut tokens = ["token", "access_token"].into_iter().filter_map(|key| body[key].as_str());
     let token = tokens.find(|token| !token.is_empty());
     secret_header("Bearer", token.ok_or_else(|| denied("the registry's token service sent no token"))?)

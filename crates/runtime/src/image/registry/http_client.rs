@@ -15,12 +15,15 @@ use super::endpoint::server_address;
 use super::retry::{RequestFailure, is_plain_http};
 use super::{Endpoint, RetryPolicy, tls};
 use crate::blocking::run_blocking;
+use crate::image::go_json::JsonShape::{self, List, Struct, Text};
+use crate::image::go_json::{self, DocumentSource};
 use crate::image::{PullError, PullErrorKind};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_REDIRECTS: usize = 10;
-/// The maximum size of a manifest, a config or a token. Registries accept manifests of 4 MiB.
-const MAX_DOCUMENT_BYTES: usize = 8 << 20;
+/// The maximum size of an answer with a token or an error.
+pub(super) const MAX_ANSWER_BYTES: usize = 1 << 20;
+const ERROR_ANSWER: JsonShape = Struct(&[("errors", List(&Struct(&[("message", Text)])))]);
 
 pub(in crate::image) struct HttpClient {
     client: reqwest::Client,
@@ -93,12 +96,15 @@ pub(super) async fn next_chunk(response: &mut Response) -> Result<Option<bytes::
     response.chunk().await.map_err(|error| RequestFailure::from_transport(response.url(), error))
 }
 
-pub(super) async fn read_document(mut response: Response) -> Result<Vec<u8>, RequestFailure> {
+pub(super) async fn read_document(
+    mut response: Response,
+    max_bytes: usize,
+) -> Result<Vec<u8>, RequestFailure> {
     let mut document = Vec::new();
     while let Some(chunk) = next_chunk(&mut response).await? {
-        if document.len() + chunk.len() > MAX_DOCUMENT_BYTES {
+        if document.len() + chunk.len() > max_bytes {
             let server = server_address(response.url());
-            let message = format!("{server} sent a document of more than {} MiB", MAX_DOCUMENT_BYTES >> 20);
+            let message = format!("{server} sent a document of more than {} MiB", max_bytes >> 20);
             return Err(RequestFailure::permanent(PullErrorKind::Corrupt, message));
         }
         document.extend_from_slice(&chunk);
@@ -115,9 +121,9 @@ pub(super) async fn require_success(response: Response, subject: &str) -> Result
     }
     let retry_after_secs = header(&response, RETRY_AFTER).and_then(|text| text.parse().ok()).unwrap_or(0);
     let mut message = format!("{} answered {status} for {subject}", server_address(response.url()));
-    let body = read_document(response).await.unwrap_or_default();
-    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
-    if let Some(detail) = body["errors"][0]["message"].as_str() {
+    let body = read_document(response, MAX_ANSWER_BYTES).await.unwrap_or_default();
+    let body: Value = go_json::parse(&body, &ERROR_ANSWER, DocumentSource::Outside).unwrap_or_default();
+    if let Some(detail) = body["errors"][0]["message"].as_str().filter(|detail| !detail.is_empty()) {
         message = format!("{message}: {:.200}", detail.replace(char::is_control, " "));
     }
     Err(RequestFailure::from_status(status, Duration::from_secs(retry_after_secs), message))

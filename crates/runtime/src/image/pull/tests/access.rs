@@ -101,7 +101,7 @@ async fn credentials_do_not_follow_redirects() {
     for repository in ["app", "denied"] {
         push(&registry, repository, &[TestLayer::new("file", 1)]);
     }
-    let token_service = Front::start(&registry, |_| Reply::Forward).await;
+    let token_service = Front::start(&registry, |_| Reply::Body("{}".into())).await;
     let challenge = bearer_challenge(&token_service);
     let storage = Front::start(&registry, move |request| {
         if request.contains("/denied/") { Reply::Status(401, challenge.clone()) } else { Reply::Forward }
@@ -120,8 +120,39 @@ async fn credentials_do_not_follow_redirects() {
     node.puller.pull(&front.name("app"), &credentials).await.expect("pulls");
     let error = node.puller.pull(&front.name("denied"), &credentials).await.expect_err("is denied");
     assert!(!error.message.contains("secret"), "{error}");
-    assert_eq!([storage.count("GET "), storage.count("authorization"), token_service.count("")], [3, 0, 0]);
+    assert_eq!([storage.count("GET "), storage.count("authorization")], [3, 0]);
+    assert_eq!([token_service.count("GET "), token_service.count("authorization")], [1, 0]);
     node.assert_fails(&front.name("cycle"), PullErrorKind::Network).await;
+}
+
+#[tokio::test]
+async fn host_behind_a_redirect_gets_its_own_anonymous_token() {
+    let registry = start_registry();
+    push(&registry, "app", &[TestLayer::new("a", 1), TestLayer::new("b", 1)]);
+    let token_service = Front::start(&registry, |_| Reply::Body(r#"{"Token": "anonymous"}"#.into())).await;
+    let challenge = bearer_challenge(&token_service);
+    let target = Front::start(&registry, move |request| {
+        if request.contains("Bearer anonymous") {
+            Reply::Forward
+        } else {
+            Reply::Status(401, challenge.clone())
+        }
+    })
+    .await;
+    let address = target.address;
+    let front = Front::start(&registry, move |request| match request.split(' ').nth(1) {
+        Some(path) if request.contains("authorization") => {
+            Reply::Status(307, format!("Location: http://{address}{path}"))
+        }
+        _ => Reply::Status(401, "WWW-Authenticate: Basic".into()),
+    })
+    .await;
+    for credentials in [password(PASSWORD), Credentials::RegistryToken("secret".into())] {
+        TestNode::new().puller.pull(&front.name("app"), &[credentials]).await.expect("pulls");
+    }
+    assert_eq!([token_service.count("GET "), token_service.count("authorization")], [2, 0]);
+    assert_eq!([target.count("authorization"), target.count("Bearer anonymous")], [8, 8]);
+    assert_eq!(front.count("anonymous"), 0);
 }
 
 #[tokio::test]
