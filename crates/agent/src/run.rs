@@ -200,6 +200,7 @@ pub(crate) fn spawn_pod_tasks(
         container_specs.volumes.clone(),
     );
     let factory = WorkerFactory {
+        pull_slots: Default::default(),
         node_address: config.address,
         data_dir,
         client: client.clone(),

@@ -4,4 +4,5 @@
 pub(crate) mod garbage_collection;
 mod keyring;
 pub(super) mod pull_policy;
+pub(crate) mod pull_slots;
 pub(super) mod pull_task;

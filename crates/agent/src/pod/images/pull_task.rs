@@ -9,6 +9,7 @@ use xebec_runtime::image::{ImageName, PullError};
 use xebec_runtime::{Runtime, RuntimeError};
 
 use super::keyring::Keyring;
+use super::pull_slots::PullSlots;
 use crate::events::EventRecorder;
 use crate::pod::machine::backoff::MISSING_INPUT_DELAY;
 use crate::pod::model::BoundPod;
@@ -21,6 +22,7 @@ const MAX_PULL_SECRET_BYTES: usize = 2 << 20;
 /// The inputs of a pull.
 pub(crate) struct PullTask {
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) slots: PullSlots,
     pub(crate) sources: Arc<SourceCache>,
     pub(crate) events: EventRecorder,
     pub(crate) bound: BoundPod,
@@ -49,6 +51,7 @@ impl PullTask {
     async fn pull(&self) -> Result<(), PullError> {
         let Self { events, bound, container, image, .. } = self;
         let requested_at = Instant::now();
+        let _slot = self.slots.acquire(bound.object.namespace()).await;
         let credentials = self.read_keyring().await.lookup(&self.normalized_name);
         events.normal(&bound.object, container, "Pulling", format!("Pulling image {image:?}"));
         let started_at = Instant::now();

@@ -17,6 +17,7 @@ use crate::events::EventRecorder;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::node::start_permit::StartPermit;
+use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
 use crate::pod::probe::ProbeTasks;
@@ -37,6 +38,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) data_dir: DataDir,
     pub(crate) client: Client,
     pub(crate) runtime: Arc<dyn Runtime>,
+    pub(crate) pull_slots: PullSlots,
     pub(crate) clock: Clock,
     pub(crate) events: EventRecorder,
     pub(crate) pods: Arc<Cache>,
@@ -87,7 +89,7 @@ impl WorkerFactory {
             sizing: PodSizing::default(),
             readiness: ReadinessByRun::new(),
             probes: ProbeTasks::default(),
-            pulls: RunningPulls::default(),
+            pulls: RunningPulls::new(self.pull_slots.clone()),
             reporter,
             last_reported: LastReportedStatus::default(),
             recorded_backoffs: BTreeMap::new(),

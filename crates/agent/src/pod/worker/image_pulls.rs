@@ -12,19 +12,24 @@ use xebec_runtime::{ContainerSpec, MountSource};
 use super::PodWorker;
 use crate::pod::api_status::has_final_phase;
 use crate::pod::images::pull_policy::{self, ImageDecision};
+use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::images::pull_task::PullTask;
 use crate::pod::machine::history::ImagePull;
 use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::start_error::StartError;
 
 /// The running pulls of a pod, at most one for each container.
-#[derive(Default)]
 pub(super) struct RunningPulls {
+    slots: PullSlots,
     tasks: JoinSet<Result<(), String>>,
     by_container: BTreeMap<String, AbortHandle>,
 }
 
 impl RunningPulls {
+    pub(super) fn new(slots: PullSlots) -> Self {
+        Self { slots, tasks: JoinSet::new(), by_container: BTreeMap::new() }
+    }
+
     fn spawn(&mut self, task: PullTask) {
         let previous = self.by_container.insert(task.container.clone(), self.tasks.spawn(task.run()));
         debug_assert!(previous.is_none(), "no start is planned during a pull");
@@ -110,6 +115,7 @@ impl PodWorker {
         self.history.record_pull_start(container, image);
         self.pulls.spawn(PullTask {
             runtime: self.runtime.clone(),
+            slots: self.pulls.slots.clone(),
             sources: self.sources.clone(),
             events: self.events.clone(),
             bound: bound.clone(),

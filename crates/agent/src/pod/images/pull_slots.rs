@@ -1,0 +1,46 @@
+//! Limits the parallel pulls of each namespace, since each pull takes memory and threads. One limit for the node
+//! would let a namespace with a slow registry hold up all others.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+const MAX_PULLS_PER_NAMESPACE: usize = 4;
+
+/// The slots of all namespaces. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct PullSlots {
+    by_namespace: Arc<Mutex<BTreeMap<String, Arc<Semaphore>>>>,
+}
+
+impl PullSlots {
+    /// Waits for a slot, in the order of arrival. Dropping the permit frees it.
+    pub(crate) async fn acquire(&self, namespace: &str) -> OwnedSemaphorePermit {
+        let slots = {
+            let mut by_namespace = self.by_namespace.lock().expect("lock is not poisoned");
+            by_namespace.retain(|_, slots| Arc::strong_count(slots) > 1);
+            let create = || Arc::new(Semaphore::new(MAX_PULLS_PER_NAMESPACE));
+            by_namespace.entry(namespace.to_owned()).or_insert_with(create).clone()
+        };
+        slots.acquire_owned().await.expect("the semaphore is never closed")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[test]
+    fn namespace_waits_only_for_its_own_pulls() {
+        let slots = PullSlots::default();
+        let try_acquire = |namespace| slots.acquire(namespace).now_or_never();
+        let mut running: Vec<_> = (0..100).filter_map(|_| try_acquire("busy")).collect();
+        assert_eq!(running.len(), MAX_PULLS_PER_NAMESPACE);
+        assert!(try_acquire("other").is_some());
+        running.pop();
+        assert!(try_acquire("busy").is_some());
+    }
+}
