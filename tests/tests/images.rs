@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use xebec_tests::child_process::expect_success;
 use xebec_tests::demo::Demo;
 use xebec_tests::registry::{PASSWORD, Registry, RegistryOptions, USERNAME};
 use xebec_tests::suite::SharedCluster;
@@ -27,6 +28,7 @@ fn main() -> ExitCode {
             pod_starts_once_its_secret_is_corrected,
             failed_pulls_are_explained,
             only_always_follows_a_moved_tag,
+            later_layer_keeps_the_mode_of_tmp_for_a_lower_case_user,
             deletion_cancels_a_stalled_pull,
             image_commands_pull_list_and_remove,
             restarted_agent_repeats_an_interrupted_pull,
@@ -89,6 +91,33 @@ fn only_always_follows_a_moved_tag(cluster: &RegistryDemo) {
             cluster.wait_for_output(&format!("logs {pod}"), expected);
         }
     }
+}
+
+fn later_layer_keeps_the_mode_of_tmp_for_a_lower_case_user(cluster: &RegistryDemo) {
+    let dir = tempfile::tempdir().expect("the directory is created");
+    let shell = |script: &str| expect_success(Command::new("sh").args(["-ec", script]).current_dir(&dir));
+    shell(
+        "mkdir -m 1777 tmp; cp /bin/busybox .; tar cf 1.tar busybox tmp; touch tmp/seed; tar cf 2.tar tmp/seed",
+    );
+    let diff_ids =
+        ["1.tar", "2.tar"].map(|file| format!("sha256:{:.64}", shell(&format!("sha256sum {file}"))));
+    let command = [
+        "/busybox",
+        "sh",
+        "-c",
+        "echo >/tmp/new && /busybox stat -c '%a %u' /tmp /tmp/new; /busybox sleep 600",
+    ];
+    let config = json!({"config": {"user": "1000", "cmd": command, "WorkingDir": null},
+        "rootfs": {"type": "layers", "diff_ids": diff_ids}});
+    let manifest = json!([{"Config": "config.json", "Layers": ["1.tar", "2.tar"]}]);
+    for (file, document) in [("config.json", config), ("manifest.json", manifest)] {
+        fs::write(dir.path().join(file), document.to_string()).expect("the file is written");
+    }
+    shell("tar cf image.tar *.json 1.tar 2.tar");
+    let source = format!("docker-archive:{}", dir.path().join("image.tar").display());
+    let image = cluster.registry.copy_from(&source, "seeded:1", &[]).expect("the image is pushed");
+    cluster.run_pod("seeded", &image, &json!({}));
+    cluster.wait_for_output("logs seeded", "1777 0\n644 1000\n");
 }
 
 fn deletion_cancels_a_stalled_pull(cluster: &RegistryDemo) {

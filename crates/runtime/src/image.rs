@@ -9,6 +9,7 @@ mod archive;
 mod decode;
 mod digest;
 mod encode;
+mod folder_layer;
 mod gc;
 mod go_json;
 mod import;

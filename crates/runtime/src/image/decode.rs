@@ -11,7 +11,7 @@ use super::go_json::DocumentSource::{self, Outside};
 use super::go_json::JsonShape::{self, KeySet, List, Number, Optional, Struct, Text, TextMap};
 use super::{Digest, go_json};
 
-/// overlayfs takes 500 layers, and one is kept for the folder layer.
+/// overlayfs takes 500 layers, and one is kept for [`super::folder_layer`].
 pub(super) const MAX_LAYERS: usize = 499;
 
 const PLATFORM: JsonShape = Optional(&Struct(&[("architecture", Text), ("os", Text), ("variant", Text)]));

@@ -5,6 +5,7 @@
 //! images/leases.lock            held while leases are written or checked
 //! images/blobs/<hex>            manifests and configs
 //! images/layers/<hex>/          an unpacked layer, named by its diff id
+//! images/folders/<hex>/         the folder layer of a stack of layers
 //! images/refs/<hex of name>     {"name", "manifest"}, and "registry_digest" if it was pulled
 //! images/leases/<owner>         the layers that a running container uses
 //! images/tmp/                   incomplete files and directories
@@ -25,6 +26,7 @@ use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
 use xebec_durable::{AtomicFile, PRIVATE_MODE};
 
+use super::folder_layer::folder_layer_id;
 use super::go_json::DocumentSource;
 use super::pull_dir::is_pull_dir;
 use super::references::ImageReference;
@@ -59,7 +61,7 @@ impl ImageStore {
         let store = ImageStore { root: data_dir.join("images") };
         private_dir(&store.root)
             .map_err(|error| RuntimeError::io(format!("creating {}", store.root.display()), error))?;
-        for dir in ["blobs", "layers", "refs", "leases", "tmp"] {
+        for dir in ["blobs", "folders", "layers", "refs", "leases", "tmp"] {
             let path = store.root.join(dir);
             fs::create_dir_all(&path)
                 .map_err(|error| RuntimeError::io(format!("creating {}", path.display()), error))?;
@@ -270,12 +272,13 @@ impl ImageStore {
             };
             kept.insert(config.hex().to_owned());
             if let Some((_, diff_ids)) = self.document(&config, &reference.name, process_and_diff_ids)? {
-                kept.extend(diff_ids.iter().map(|id| id.hex().to_owned()));
+                kept.extend(directory_names(&diff_ids));
             }
         }
         let leases = self.lock_leases()?;
-        let in_use = self.leases()?.into_iter().flatten().chain(self.staged_layers()?);
-        kept.extend(in_use.map(|id| id.hex().to_owned()));
+        for diff_ids in self.leases()?.iter().chain([&self.staged_layers()?]) {
+            kept.extend(directory_names(diff_ids));
+        }
         let unneeded = |path: &PathBuf| {
             !path.file_name().is_some_and(|name| kept.contains(name.to_string_lossy().as_ref()))
         };
@@ -284,7 +287,7 @@ impl ImageStore {
             remove_file(path)?;
         }
         let mut unused = Vec::new();
-        for path in self.files("layers")?.into_iter().filter(unneeded) {
+        for path in self.files("layers")?.into_iter().chain(self.files("folders")?).filter(unneeded) {
             unused.push(self.move_to_tmp(&path)?);
         }
         drop(leases);
@@ -304,6 +307,11 @@ impl ImageStore {
         fs::rename(path, &renamed).map_err(fail)?;
         Ok(renamed)
     }
+}
+
+/// The names of the directories that a stack of layers needs.
+fn directory_names(diff_ids: &[Digest]) -> impl Iterator<Item = String> {
+    diff_ids.iter().cloned().chain([folder_layer_id(diff_ids)]).map(|id| id.hex().to_owned())
 }
 
 /// Parses a manifest. Returns the digest of its config and the total size of its layers.

@@ -2,6 +2,10 @@
 //! damaged archives.
 
 mod compatibility;
+mod containerd;
+mod folders;
+mod generated_layers;
+mod mounted_tree;
 pub(super) mod raw_tar;
 
 use std::fs;

@@ -39,5 +39,6 @@ fn lease(store: &ImageStore, owner: &str, name: &str) -> Result<Image, RuntimeEr
     let missing = || RuntimeError::ImageNotFound { image: name.to_owned() };
     let found = store.find(name)?.ok_or_else(missing)?;
     // The image may have been removed in the meantime.
-    store.lease(owner, &found)?.then_some(found).ok_or_else(missing)
+    store.lease(owner, &found)?.then_some(()).ok_or_else(missing)?;
+    Ok(Image { layers: store.layers_to_mount(&found)?, ..found })
 }

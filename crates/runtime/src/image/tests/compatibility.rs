@@ -146,6 +146,7 @@ fn stored_image_stays_usable_although_it_would_be_refused_now() {
         .expect("stores");
     assert!(!store.reclaim().expect("reclaims"));
     let image = store.find("old").expect("reads").expect("exists");
+    assert_eq!(store.layers_to_mount(&image).expect("has layers"), [store.layer_path(&diff_id)]);
     assert_eq!(image.process.env.map(|variables| variables.len()), Some(20_000));
 }
 
