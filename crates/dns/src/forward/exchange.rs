@@ -9,20 +9,21 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use hickory_proto::ProtoError;
-use hickory_proto::op::{Edns, Message, Query};
-use hickory_proto::rr::{Name, RecordType};
+use hickory_proto::op::{Edns, Header, Message, MessageType, Query};
+use hickory_proto::rr::{Name, Record, RecordType};
 use hickory_proto::serialize::binary::{BinDecodable as _, BinDecoder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout};
 
 use super::{UpstreamQuery, UpstreamResponse};
+use crate::query::HEADER_BYTES;
 use crate::response::MAX_UDP_BYTES;
 
 /// How long to wait for one resolver, over UDP and TCP each.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_millis(1500);
-/// The receive buffer, which is larger than the advertised size. A longer response is cut off and
-/// ignored.
+/// The receive buffer, which is larger than the advertised size. A longer response is cut off, and
+/// counts as truncated.
 const RECEIVE_BYTES: usize = 4096;
 
 /// Why an exchange failed.
@@ -96,7 +97,7 @@ async fn exchange_by_udp(upstream: SocketAddr, message: &Message) -> Result<Mess
     loop {
         let bytes = socket.recv(&mut buffer).await?;
         // A datagram that does not match may be spoofed: keep waiting for the real response.
-        if let Some(response) = parse_response(&buffer[..bytes], message) {
+        if let Some(response) = parse_datagram(&buffer[..bytes], message) {
             return Ok(response);
         }
     }
@@ -114,11 +115,36 @@ async fn exchange_by_tcp(upstream: SocketAddr, message: &Message) -> Result<Mess
 
 /// Parses a response, if it matches this query.
 fn parse_response(bytes: &[u8], query: &Message) -> Option<Message> {
-    use hickory_proto::op::MessageType::Response;
     let response = Message::from_vec(bytes).ok()?;
     let header_matches =
-        response.metadata.id == query.metadata.id && response.metadata.message_type == Response;
+        response.metadata.id == query.metadata.id && response.metadata.message_type == MessageType::Response;
     (header_matches && response.queries == query.queries).then_some(response)
+}
+
+/// Like [`parse_response`], but a datagram may end anywhere (RFC 1035, 4.2.1). What remains of it is a
+/// truncated response, whether or not whoever cut it has set the flag.
+fn parse_datagram(bytes: &[u8], query: &Message) -> Option<Message> {
+    parse_response(bytes, query).or_else(|| {
+        let mut decoder = BinDecoder::new(bytes);
+        let Header { metadata, counts } = Header::read(&mut decoder).ok()?;
+        let has_our_question = match Query::read(&mut decoder) {
+            Ok(question) => counts.queries == 1 && query.queries == [question],
+            // Some resolvers send only the header.
+            Err(_) => metadata.truncation && bytes.len() == HEADER_BYTES,
+        };
+        if !has_our_question
+            || metadata.id != query.metadata.id
+            || metadata.message_type != MessageType::Response
+        {
+            return None;
+        }
+        let mut response = Message::response(metadata.id, metadata.op_code);
+        response.metadata = metadata;
+        response.metadata.truncation = true;
+        response.queries.clone_from(&query.queries);
+        response.answers = (0..counts.answers).map_while(|_| Record::read(&mut decoder).ok()).collect();
+        Some(response)
+    })
 }
 
 #[cfg(test)]

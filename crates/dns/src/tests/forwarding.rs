@@ -23,6 +23,10 @@ enum UpstreamBehavior {
     Truncates,
     /// Truncates its UDP responses but includes a record, and does not serve TCP.
     TruncatesWithoutTcp,
+    /// Cuts its UDP responses to this many bytes, and marks them as truncated.
+    CutsAfter(usize),
+    /// Ignores the size that the query allows.
+    SendsHugeDatagrams,
     /// Sends mismatched responses first.
     SendsForgedResponses,
     Silent,
@@ -107,6 +111,12 @@ fn answers(behavior: UpstreamBehavior, query: &[u8]) -> Vec<Vec<u8>> {
             answer.metadata.truncation = true;
             answer.add_answer(address(1));
         }
+        UpstreamBehavior::CutsAfter(length) => {
+            answer.metadata.truncation = true;
+            answer.add_answers((2..9).map(address));
+            return vec![bytes(&answer)[..length].to_vec()];
+        }
+        UpstreamBehavior::SendsHugeDatagrams => drop(answer.add_answers((0..500).map(|_| address(2)))),
         UpstreamBehavior::IgnoresOneName if name.to_string() == "dead.test." => return Vec::new(),
         UpstreamBehavior::Answers
         | UpstreamBehavior::LosesEveryOtherQuery
@@ -282,4 +292,17 @@ async fn forwarding_loops_end() {
     let text = ask(&resolver, "A www.example.com.").await;
     assert!(text.starts_with("Server Failure"), "{text}");
     assert_eq!(query_count.load(Ordering::Relaxed), 2, "one query per round");
+}
+
+#[tokio::test]
+async fn a_response_that_is_cut_anywhere_is_asked_for_over_tcp() {
+    use UpstreamBehavior::{Answers, CutsAfter, SendsHugeDatagrams};
+    let answer = async |behavior| {
+        let upstream = TestUpstream::start(behavior).await;
+        ask(&resolver(vec![upstream.address]), "A www.example.com.").await
+    };
+    let whole = answer(Answers).await;
+    for behavior in [CutsAfter(12), CutsAfter(40), CutsAfter(63), SendsHugeDatagrams] {
+        assert_eq!(answer(behavior).await, whole);
+    }
 }

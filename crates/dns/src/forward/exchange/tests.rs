@@ -1,14 +1,14 @@
 //! Fuzz tests of upstream responses: random bytes and corrupted valid responses. Nothing may panic,
 //! and forwarded responses must respect the size limit.
 
-use hickory_proto::op::{MessageType, ResponseCode};
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::RData;
 use hickory_proto::rr::rdata::{A, CNAME, SOA, TXT};
-use hickory_proto::rr::{RData, Record};
 use proptest::prelude::*;
 use xebec_dataplane::dns;
 
 use super::*;
-use crate::query::{self, HEADER_BYTES};
+use crate::query;
 
 /// `www.example.com`, its type and its class.
 const QUESTION: &[u8] = b"\x03www\x07example\x03com\0\0\x01\0\x01";
@@ -61,7 +61,7 @@ fn valid_response(kind: usize) -> Vec<u8> {
 /// Parses bytes as a response and forwards it. Returns whether it was valid.
 fn parse_and_forward(bytes: &[u8]) -> bool {
     let query_message = query_message();
-    let Some(answer) = parse_response(bytes, &query_message) else { return false };
+    let Some(answer) = parse_datagram(bytes, &query_message) else { return false };
     let Ok(response) = UpstreamResponse::new(answer, Instant::now()) else { return false };
     let client = query_message.to_vec().expect("the message encodes");
     let query = query::Query::read(&client).expect("a query");
@@ -80,6 +80,25 @@ fn parse_and_forward(bytes: &[u8]) -> bool {
 #[test]
 fn valid_responses_are_accepted() {
     assert!((0..RESPONSE_KINDS).all(|kind| parse_and_forward(&valid_response(kind))));
+}
+
+#[test]
+fn a_datagram_that_ends_inside_a_record_keeps_its_whole_records() {
+    let (whole, first_record) = (valid_response(0), HEADER_BYTES + QUESTION.len());
+    for flags in [0x81, 0x83] {
+        for length in first_record..whole.len() {
+            let mut cut = whole[..length].to_vec();
+            cut[2] = flags;
+            let response = parse_datagram(&cut, &query_message()).expect("the response is recognized");
+            assert!(response.metadata.truncation);
+            assert_eq!(response.answers.len(), ((length - first_record) / 16).min(3), "{length}");
+            for forged_byte in [0, HEADER_BYTES + 1] {
+                let mut forged = cut.clone();
+                forged[forged_byte] ^= 1;
+                assert_eq!(parse_datagram(&forged, &query_message()), None, "another id or name");
+            }
+        }
+    }
 }
 
 proptest! {
