@@ -14,10 +14,20 @@ pub(super) fn or_none(text: &str) -> String {
 /// A list as `a,b,c + 2 more...`, or `placeholder` if it is empty.
 pub(super) fn truncated_list(items: impl Iterator<Item = String>, placeholder: &str) -> String {
     let items: Vec<String> = items.collect();
-    match items.len() {
+    truncated_list_of(items.len(), items.into_iter(), placeholder)
+}
+
+/// Like [`truncated_list`], for `count` items of which only the printed ones are made.
+pub(super) fn truncated_list_of(
+    count: usize,
+    items: impl Iterator<Item = String>,
+    placeholder: &str,
+) -> String {
+    let printed = items.take(MAX_ITEMS).collect::<Vec<_>>().join(",");
+    match count {
         0 => placeholder.to_owned(),
-        1..=MAX_ITEMS => items.join(","),
-        count => format!("{} + {} more...", items[..MAX_ITEMS].join(","), count - MAX_ITEMS),
+        1..=MAX_ITEMS => printed,
+        count => format!("{printed} + {} more...", count - MAX_ITEMS),
     }
 }
 

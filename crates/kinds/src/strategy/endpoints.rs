@@ -5,7 +5,7 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::{Object, list};
 
-use super::cell_format::truncated_list;
+use super::cell_format::truncated_list_of;
 use super::defaults::{items_mut, set_default};
 use crate::address;
 use crate::field_ref::FieldRef;
@@ -37,7 +37,9 @@ impl Strategy for Endpoints {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![truncated_list(list(object, &["subsets"]).flat_map(socket_addresses), "<none>")]
+        let subsets = || list(object, &["subsets"]);
+        let count = subsets().map(|it| items(it, "addresses").count() * items(it, "ports").count().max(1));
+        vec![truncated_list_of(count.sum(), subsets().flat_map(socket_addresses), "<none>")]
     }
 }
 
@@ -67,14 +69,33 @@ fn validate_subset(subset: &FieldRef<'_>, rule: fn(&str) -> name::RuleResult, er
     }
 }
 
-fn socket_addresses(subset: &Value) -> Vec<String> {
-    let items = |field: &str| subset.get(field).and_then(Value::as_array).into_iter().flatten();
-    let addresses = items("addresses").filter_map(|address| address.get("ip")?.as_str());
-    let ports: Vec<i64> = items("ports").filter_map(|port| port.get("port")?.as_i64()).collect();
-    addresses
-        .flat_map(|ip| match ports.as_slice() {
-            [] => vec![ip.to_owned()],
-            ports => ports.iter().map(|port| format!("{ip}:{port}")).collect(),
-        })
-        .collect()
+fn items<'a>(subset: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+    subset.get(field).and_then(Value::as_array).into_iter().flatten()
+}
+
+/// Every address with every port. There may be far too many to collect.
+fn socket_addresses(subset: &Value) -> impl Iterator<Item = String> {
+    let addresses = items(subset, "addresses").filter_map(|address| address.get("ip")?.as_str());
+    addresses.flat_map(move |ip| {
+        let without_port = items(subset, "ports").next().is_none().then(|| ip.to_owned());
+        items(subset, "ports").map(move |port| format!("{ip}:{}", port["port"])).chain(without_port)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_cell_does_not_combine_every_address_with_every_port() {
+        let mut endpoints = Object::default();
+        let (addresses, ports) = (vec![json!({"ip": "10.0.0.1"}); 20_000], vec![json!({"port": 80}); 20_000]);
+        endpoints.set(&["subsets"], json!([{"addresses": addresses, "ports": ports}]));
+        assert_eq!(
+            Endpoints.cells(&endpoints, 0),
+            ["10.0.0.1:80,10.0.0.1:80,10.0.0.1:80 + 399999997 more..."]
+        );
+    }
 }
