@@ -8,19 +8,18 @@ use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{
-    CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, RootCertStore,
+    CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, OtherError, RootCertStore,
     SignatureScheme,
 };
-
-use crate::tls;
+use xebec_tls::CertificateDefect;
 
 /// Verifies as rustls does, but like Go also accepts a certificate that is itself in the bundle.
 /// Most guides create one with `openssl req -x509`, which marks it as a CA, and rustls refuses a CA
-/// as a server.
+/// as a server. A refusal carries the [`CertificateDefect`], if there is one.
 #[derive(Clone, Debug)]
 pub struct BundleVerifier {
     roots: Arc<RootCertStore>,
-    bundle: Vec<CertificateDer<'static>>,
+    trusted: Arc<[CertificateDer<'static>]>,
     algorithms: WebPkiSupportedAlgorithms,
     skip: bool,
 }
@@ -29,13 +28,15 @@ impl BundleVerifier {
     /// Trusts the bundle, and the given roots of the host.
     #[must_use]
     pub fn new(bundle: Vec<CertificateDer<'static>>, host_roots: Vec<CertificateDer<'static>>) -> Self {
+        let trusted: Arc<[_]> = bundle.into_iter().chain(host_roots).collect();
         let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(host_roots.into_iter().chain(bundle.iter().cloned()));
-        let algorithms = tls::provider().signature_verification_algorithms;
-        Self { roots: Arc::new(roots), bundle, algorithms, skip: false }
+        roots.add_parsable_certificates(trusted.iter().cloned());
+        let algorithms = xebec_tls::provider().signature_verification_algorithms;
+        Self { roots: Arc::new(roots), trusted, algorithms, skip: false }
     }
 
-    /// Accepts every certificate.
+    /// Accepts every certificate. It does not check that the server has the certificate's key either:
+    /// that would prove nothing, and fail for keys and formats that rustls does not know.
     #[must_use]
     pub fn insecure() -> Self {
         Self { skip: true, ..Self::new(Vec::new(), Vec::new()) }
@@ -44,12 +45,48 @@ impl BundleVerifier {
     /// Starts a configuration for TLS 1.2 and 1.3 with this verifier.
     #[must_use]
     pub fn into_config(self) -> ConfigBuilder<ClientConfig, WantsClientCert> {
-        ClientConfig::builder_with_provider(tls::provider())
+        ClientConfig::builder_with_provider(Arc::new(xebec_tls::client_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default versions")
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(self))
     }
+
+    fn verify_chain(
+        &self,
+        server: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        let parsed = ParsedCertificate::try_from(server)?;
+        let algorithms = self.algorithms.all;
+        match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)
+        {
+            // The validity period is checked first, and has its own errors.
+            Err(Error::InvalidCertificate(error))
+                if (is_vague(&error) || error == CertificateError::UnknownIssuer)
+                    && self.trusted.contains(server) =>
+            {
+                Ok(())
+            }
+            verified => verified,
+        }
+    }
+}
+
+/// Whether an error is about the form of a chain, and does not tell a user what is wrong with it.
+fn is_vague(error: &CertificateError) -> bool {
+    matches!(
+        error,
+        CertificateError::Other(_)
+            | CertificateError::BadSignature
+            | CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+            | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. }
+    )
+}
+
+fn refusal(defect: CertificateDefect) -> Error {
+    CertificateError::Other(OtherError(Arc::new(defect))).into()
 }
 
 impl ServerCertVerifier for BundleVerifier {
@@ -64,17 +101,18 @@ impl ServerCertVerifier for BundleVerifier {
         if self.skip {
             return Ok(ServerCertVerified::assertion());
         }
-        let parsed = ParsedCertificate::try_from(end_entity)?;
-        let algorithms = self.algorithms.all;
-        match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)
-        {
-            // The validity period is checked first, and has its own errors.
-            Err(Error::InvalidCertificate(CertificateError::Other(_) | CertificateError::UnknownIssuer))
-                if self.bundle.contains(end_entity) => {}
-            verified => verified?,
+        let defect = || CertificateDefect::find(end_entity, intermediates.iter().chain(self.trusted.iter()));
+        self.verify_chain(end_entity, intermediates, now).map_err(|error| match &error {
+            Error::InvalidCertificate(cause) if is_vague(cause) => defect().map_or(error, refusal),
+            _ => error,
+        })?;
+        verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name).map_err(|error| {
+            defect().filter(|defect| *defect == CertificateDefect::NoAlternativeName).map_or(error, refusal)
+        })?;
+        match CertificateDefect::find_in_key(end_entity) {
+            Some(defect) => Err(refusal(defect)),
+            None => Ok(ServerCertVerified::assertion()),
         }
-        verify_server_name(&parsed, server_name)?;
-        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -83,6 +121,9 @@ impl ServerCertVerifier for BundleVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.skip {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
     }
 
@@ -92,6 +133,9 @@ impl ServerCertVerifier for BundleVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.skip {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
     }
 
@@ -99,3 +143,6 @@ impl ServerCertVerifier for BundleVerifier {
         self.algorithms.supported_schemes()
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -49,6 +49,7 @@ pub const CLIENT_STREAMING: &[&str] = include!(concat!(env!("OUT_DIR"), "/client
 pub mod bundle_verifier;
 pub mod encoded_struct;
 pub mod error;
+pub mod handshake_failure;
 pub mod object;
 pub mod pinned;
 pub mod tls;

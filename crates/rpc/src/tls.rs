@@ -1,25 +1,39 @@
-//! One rustls provider (ring) and TLS 1.3 for the whole process.
+//! One rustls provider and TLS 1.3 for the whole process.
 
 use std::sync::Arc;
 
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::ServerName;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::sign::SingleCertAndKey;
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
+use xebec_tls::KeyPairError;
 
-/// Installs ring as the process's provider. Later calls change nothing.
+/// Installs the process's provider. Later calls change nothing.
 pub fn install_provider() {
     // An error means that a provider is already installed.
-    let _ = CryptoProvider::install_default(rustls::crypto::ring::default_provider());
+    let _ = CryptoProvider::install_default(xebec_tls::provider());
 }
 
 /// The provider for every TLS configuration of this process.
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(xebec_tls::provider())
+}
+
+/// A client certificate that a user provides. Unlike rustls' `with_client_auth_cert`, this accepts X.509
+/// version 1, which `openssl x509 -req` writes and servers accept.
+///
+/// # Errors
+/// The key cannot sign, or belongs to another certificate.
+pub fn client_identity(
+    chain: Vec<CertificateDer<'static>>,
+    key: PrivateKeyDer<'static>,
+) -> Result<Arc<SingleCertAndKey>, KeyPairError> {
+    Ok(Arc::new(xebec_tls::key_pair(chain, key)?.into()))
 }
 
 /// Connects gRPC channels with a rustls configuration. Unlike with tonic's own TLS, the client

@@ -8,6 +8,8 @@ use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
 use xebec_api::pem;
 use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_rpc::handshake_failure;
+use xebec_rpc::tls::client_identity;
 
 use super::OutboundError;
 use super::destination::ByteStream;
@@ -69,7 +71,9 @@ impl ClientTls {
         } else {
             let chain = pem::certificates(&credentials.certificate_pem).map_err(unusable_identity)?;
             let key = pem::key(&credentials.key_pem).map_err(unusable_identity)?;
-            builder.with_client_auth_cert(chain, key).map_err(unusable_identity)?
+            let identity = client_identity(chain, key)
+                .map_err(|error| unusable_identity(format!("{error}: {}", error.cure())))?;
+            builder.with_client_cert_resolver(identity)
         };
         Ok(Self { connector: Arc::new(config).into(), server_name })
     }
@@ -80,7 +84,9 @@ impl ClientTls {
     ) -> Result<Box<dyn ByteStream>, OutboundError> {
         match self.connector.connect(self.server_name.clone(), stream).await {
             Ok(stream) => Ok(Box::new(stream)),
-            Err(error) => Err(OutboundError(format!("tls: {error}"))),
+            Err(error) => {
+                Err(OutboundError(format!("tls: {}", handshake_failure::describe_io(&error, "caBundle"))))
+            }
         }
     }
 }

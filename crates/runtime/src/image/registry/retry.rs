@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use reqwest::StatusCode;
 use url::Url;
+use xebec_rpc::handshake_failure;
 
 use super::endpoint::server_address;
 use crate::image::{PullError, PullErrorKind};
@@ -78,9 +79,10 @@ impl RequestFailure {
         if is_plain_http(&error) {
             let advice = format!("for plain HTTP, add \"http://{server}\" to the endpoints of its mirrors");
             Self::permanent(PullErrorKind::Certificate, format!("{server} does not speak TLS: {advice}"))
-        } else if cause.is::<rustls::Error>() {
-            let advice = format!("check configs.\"{server}\".tls in the node's registry settings");
-            Self::permanent(PullErrorKind::Certificate, format!("{server}: {cause}: {advice}"))
+        } else if let Some(cause) = cause.downcast_ref() {
+            let ca_setting = format!("configs.\"{server}\".tls.ca_file of the node's registry settings");
+            let message = format!("{server}: {}", handshake_failure::describe(cause, &ca_setting));
+            Self::permanent(PullErrorKind::Certificate, message)
         } else {
             let cause = if error.is_timeout() { "timed out".to_owned() } else { cause.to_string() };
             let error = PullError::new(PullErrorKind::Network, format!("{server}: {cause}"));

@@ -8,6 +8,7 @@ use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
 use xebec_api::text_file;
 use xebec_rpc::bundle_verifier::BundleVerifier;
+use xebec_rpc::tls::client_identity;
 
 use super::config::TlsConfig;
 
@@ -27,9 +28,10 @@ pub(super) fn client_config(config: &TlsConfig) -> Result<ClientConfig, String> 
         (None, None) => Ok(builder.with_no_client_auth()),
         (Some(cert_file), Some(key_file)) => {
             let key: PrivateKeyDer<'_> = read_pem("key_file", key_file)?.swap_remove(0);
-            builder
-                .with_client_auth_cert(read_pem("cert_file", cert_file)?, key)
-                .map_err(|error| format!("tls.cert_file and tls.key_file are not a usable pair: {error}"))
+            let identity = client_identity(read_pem("cert_file", cert_file)?, key).map_err(|error| {
+                format!("tls.cert_file and tls.key_file are not a usable pair: {error}: {}", error.cure())
+            })?;
+            Ok(builder.with_client_cert_resolver(identity))
         }
         _ => Err("set both tls.cert_file and tls.key_file, or neither".into()),
     }

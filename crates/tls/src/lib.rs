@@ -1,0 +1,23 @@
+//! The keys and certificates that users bring: to an Ingress, a registry, a webhook or an aggregated
+//! API.
+//!
+//! rustls with ring accepts fewer of them than Go does. This crate adds the missing ECDSA algorithms.
+//! For whatever still cannot work, it names the cause and the cure. The process that serves a
+//! certificate and those that report on it call the same function, so they cannot disagree.
+//!
+//! It does no I/O and reads no clock.
+
+mod certificate_defect;
+mod ecdsa_verification;
+#[cfg(any(test, feature = "fake"))]
+pub mod fake;
+mod key_pair;
+mod key_type;
+mod p521_key_exchange;
+mod private_keys;
+mod provider;
+
+pub use certificate_defect::CertificateDefect;
+pub use key_pair::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
+pub use key_type::KeyType;
+pub use provider::{client_provider, provider};
