@@ -2,10 +2,11 @@
 //! specification (kubernetes/dns, docs/specification.md, schema 1.1.0).
 //!
 //! A [`ClusterZone`] collects changes and publishes immutable [`DnsTable`]s. The cost of publishing
-//! depends on what changed, and the cost of a lookup does not depend on the number of records.
+//! depends on what changed, and the cost of a lookup hardly depends on the number of records.
 //! Neither type knows of wire messages, sockets or time.
 
 mod dns_table;
+mod headless_budget;
 mod name;
 mod records;
 mod reverse;

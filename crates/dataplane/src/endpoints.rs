@@ -66,7 +66,7 @@ impl<'a> SlicesByService<'a> {
         Self(by_service)
     }
 
-    pub(crate) fn for_service<'s>(&'s self, namespace: &'s str, service: &'s str) -> &'s [&'s Object] {
+    pub(crate) fn for_service(&self, namespace: &'a str, service: &'a str) -> &[&'a Object] {
         self.0.get(&(namespace, service)).map(Vec::as_slice).unwrap_or_default()
     }
 }
@@ -87,30 +87,44 @@ pub(crate) enum EndpointState {
     Ready,
 }
 
-/// Collects all endpoints that the slices contain for a port.
-pub(crate) fn collect_endpoints(
-    slices: &[&Object],
-    port_name: &str,
-    protocol: Protocol,
-    node: &str,
-) -> BTreeMap<Endpoint, EndpointState> {
-    let mut states = BTreeMap::new();
-    for slice in slices {
-        let mut ports = list(slice, &["ports"]).filter(|port| parse_protocol(port) == Some(protocol));
-        let port = ports.find(|port| text(port, "name") == port_name).and_then(|port| number(port, "port"));
-        let Some(port) = port else { continue };
-        for endpoint in list(slice, &["endpoints"]) {
-            let address = endpoint.pointer("/addresses/0").and_then(Value::as_str);
-            let Some(address) = address.and_then(|text| text.parse().ok()) else { continue };
-            let local = !node.is_empty() && text(endpoint, "nodeName") == node;
-            let entry = Endpoint { address: SocketAddrV4::new(address, port), local };
-            // A pod may briefly be in two slices. The order of their updates is unknown, so the
-            // better state counts.
-            let best = states.entry(entry).or_insert(EndpointState::Retired);
-            *best = (*best).max(endpoint_state(endpoint));
+/// The slices of one Service by the name and protocol of their ports, each with the port's number.
+pub(crate) struct SlicesByPort<'a>(BTreeMap<(&'a str, Protocol), Vec<(&'a Object, u16)>>);
+
+impl<'a> SlicesByPort<'a> {
+    pub(crate) fn new(slices: &[&'a Object]) -> Self {
+        let mut by_port: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for &slice in slices {
+            for port in list(slice, &["ports"]) {
+                if let Some((protocol, number)) = parse_protocol(port).zip(number(port, "port")) {
+                    by_port.entry((text(port, "name"), protocol)).or_default().push((slice, number));
+                }
+            }
         }
+        Self(by_port)
     }
-    states
+
+    /// Collects all endpoints that the slices contain for a port.
+    pub(crate) fn collect_endpoints(
+        &self,
+        port_name: &str,
+        protocol: Protocol,
+        node: &str,
+    ) -> BTreeMap<Endpoint, EndpointState> {
+        let mut states = BTreeMap::new();
+        for &(slice, port) in self.0.get(&(port_name, protocol)).into_iter().flatten() {
+            for endpoint in list(slice, &["endpoints"]) {
+                let address = endpoint["addresses"][0].as_str();
+                let Some(address) = address.and_then(|text| text.parse().ok()) else { continue };
+                let local = !node.is_empty() && text(endpoint, "nodeName") == node;
+                let entry = Endpoint { address: SocketAddrV4::new(address, port), local };
+                // A pod may briefly be in two slices. The order of their updates is unknown, so the
+                // better state counts.
+                let best = states.entry(entry).or_insert(EndpointState::Retired);
+                *best = (*best).max(endpoint_state(endpoint));
+            }
+        }
+        states
+    }
 }
 
 fn endpoint_state(endpoint: &Value) -> EndpointState {
@@ -124,7 +138,7 @@ fn endpoint_state(endpoint: &Value) -> EndpointState {
     }
 }
 
-/// Selects the endpoints for new connections.
+/// Selects the endpoints for new connections, sorted.
 pub(crate) fn select_endpoints(
     states: &BTreeMap<Endpoint, EndpointState>,
     local_only: bool,

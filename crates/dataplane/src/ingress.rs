@@ -4,22 +4,30 @@
 //! Each rule is independent. If one is invalid (its Service or port does not exist, or an older
 //! Ingress has the same host and path), it becomes an [`IngressProblem`] and the others are not
 //! affected. A request for a rule without a working backend gets a 503; it never falls through to a
-//! rule of another Ingress.
+//! rule of another Ingress. The same holds for the 403 of an Ingress that asks for a restriction which is
+//! not enforced.
+//!
+//! The time and memory of a table grow with the size of the objects, never with a product of two.
 
+mod annotations;
 mod backend;
 mod class;
 mod ingress_table;
 mod own_service;
+mod path_guard;
 mod path_normalization;
+mod prefix_map;
 mod problem;
 mod rules;
 mod table_builder;
 
+pub use annotations::{annotation_warnings, unenforced_restrictions};
 pub use backend::IngressBackend;
-pub use class::{CONTROLLER, is_served};
+pub use class::{CONTROLLER, has_status_from, is_served};
 pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
 pub use own_service::{is_ingress_service, needs_true_peers};
-pub use problem::IngressProblem;
+pub use problem::{CONFLICT, IngressProblem, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND};
+pub(crate) use table_builder::routing_annotations;
 pub use table_builder::{IngressSources, build_ingress_table};
 
 /// The memory limit of the ingress pod. It accepts as many connections as fit.

@@ -11,7 +11,10 @@ pub mod ingress;
 mod json_fields;
 pub mod load_balancer;
 mod proxy_node;
+pub mod route_budget;
 mod route_table;
+mod source_ranges;
+pub mod trimming;
 
 pub use endpoints::{Endpoint, Protocol};
 pub use host_port_routes::{HOST_PORTS, HostPortRoute};

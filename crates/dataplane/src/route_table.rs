@@ -6,6 +6,7 @@
 //!   [`crate::address_claims`]).
 //! - Clients outside the cluster get the endpoints that `externalTrafficPolicy` allows. Clients
 //!   inside get all endpoints, also at node ports and external addresses.
+//! - A Service beyond its namespace's budget gets no ports (see [`crate::route_budget`]).
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
@@ -17,9 +18,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 
 use crate::address_claims::AddressClaims;
-use crate::endpoints::{
-    Endpoint, Protocol, SlicesByService, collect_endpoints, parse_protocol, select_endpoints,
-};
+use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, parse_protocol, select_endpoints};
 use crate::host_port_routes::HostPortRoute;
 use crate::ingress::{is_ingress_service, needs_true_peers};
 use crate::json_fields::{list, number, text};
@@ -27,6 +26,8 @@ use crate::load_balancer::{
     TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses,
 };
 use crate::proxy_node::ProxyNode;
+use crate::route_budget::services_over_budget;
+use crate::source_ranges::source_ranges;
 
 /// The affinity timeout of a Service that sets none.
 const DEFAULT_AFFINITY_SECONDS: u64 = 10_800;
@@ -72,6 +73,7 @@ pub fn build_route_table<O: Borrow<Object>>(
     node: &ProxyNode,
 ) -> Vec<ServicePort> {
     let by_service = SlicesByService::new(slices);
+    let over_budget = services_over_budget(services, slices);
     let mut services: Vec<&Object> = services.iter().map(Borrow::borrow).collect();
     services.sort_by_cached_key(|service| claim_order(service));
     let cluster_ips: BTreeSet<Ipv4Addr> = services.iter().copied().flat_map(cluster_addresses).collect();
@@ -80,17 +82,17 @@ pub fn build_route_table<O: Borrow<Object>>(
     let mut ports: Vec<_> =
         node.host_ports.iter().map(|route| compile_host_port(route, &mut claims)).collect();
     for service in services {
-        let slices = by_service.for_service(service.namespace(), service.name());
         let addresses = ServiceAddresses::from_service(service, &cluster_ips);
         // The proxy ignores headless Services, whatever other addresses they name.
-        if addresses.cluster.is_empty() {
+        if addresses.cluster.is_empty() || over_budget.contains(&(service.namespace(), service.name())) {
             continue;
         }
+        let slices = SlicesByPort::new(by_service.for_service(service.namespace(), service.name()));
         let open_on_node = ports_on_node(service, &granted);
         for declared in list(service, &["spec", "ports"]) {
             let on_node =
                 TransportPort::from_field(declared, "port").filter(|port| open_on_node.contains(port));
-            let Some(mut port) = compile_port(service, declared, &addresses, slices, &node.name) else {
+            let Some(mut port) = compile_port(service, declared, &addresses, &slices, &node.name) else {
                 continue;
             };
             claims.claim(&mut port);
@@ -127,8 +129,8 @@ fn compile_host_port(route: &HostPortRoute, claims: &mut AddressClaims<'_>) -> S
 
 /// The addresses of the masters: the endpoints of the Service `default/kubernetes`.
 fn master_addresses(slices: &SlicesByService<'_>) -> BTreeSet<SocketAddrV4> {
-    let endpoints =
-        collect_endpoints(slices.for_service("default", "kubernetes"), "https", Protocol::Tcp, "");
+    let slices = SlicesByPort::new(slices.for_service("default", "kubernetes"));
+    let endpoints = slices.collect_endpoints("https", Protocol::Tcp, "");
     endpoints.into_keys().map(|endpoint| endpoint.address).collect()
 }
 
@@ -142,11 +144,12 @@ fn cluster_addresses(service: &Object) -> BTreeSet<Ipv4Addr> {
     all.filter_map(|text| text.parse().ok()).collect()
 }
 
-/// All addresses of a Service.
+/// All addresses of a Service, and who may use those of its load balancer.
 struct ServiceAddresses {
     cluster: Vec<Ipv4Addr>,
     external: Vec<Ipv4Addr>,
     load_balancer: Vec<Ipv4Addr>,
+    source_ranges: Vec<Ipv4Net>,
 }
 
 impl ServiceAddresses {
@@ -165,6 +168,7 @@ impl ServiceAddresses {
                 load_balancer.map(|ingress| text(ingress, "ip")),
                 cluster_ips,
             ),
+            source_ranges: source_ranges(service),
         }
     }
 
@@ -185,11 +189,11 @@ fn compile_port(
     service: &Object,
     port: &Value,
     addresses: &ServiceAddresses,
-    slices: &[&Object],
+    slices: &SlicesByPort<'_>,
     node: &str,
 ) -> Option<ServicePort> {
     let (port_number, protocol) = (number(port, "port")?, parse_protocol(port)?);
-    let endpoints = collect_endpoints(slices, text(port, "name"), protocol, node);
+    let endpoints = slices.collect_endpoints(text(port, "name"), protocol, node);
     let is_local_policy = |field: &str| service.text(&["spec", field]) == "Local";
     let has_node_port = matches!(service.text(&["spec", "type"]), "NodePort" | "LoadBalancer");
     let node_port = number(port, "nodePort").filter(|_| has_node_port);
@@ -202,7 +206,9 @@ fn compile_port(
     let outside =
         select(has_outside_clients, is_local_policy("externalTrafficPolicy") || needs_true_peers(service));
     let inside = select(has_outside_clients, false);
-    let used = |endpoint: &Endpoint| [&internal, &outside, &inside].iter().any(|all| all.contains(endpoint));
+    let used = |endpoint: &Endpoint| {
+        [&internal, &outside, &inside].iter().any(|all| all.binary_search(endpoint).is_ok())
+    };
     let retired = endpoints.keys().copied().filter(|endpoint| !used(endpoint)).collect();
     let with_port = |addresses: &[Ipv4Addr]| {
         addresses.iter().map(|address| SocketAddrV4::new(*address, port_number)).collect::<Vec<_>>()
@@ -213,7 +219,7 @@ fn compile_port(
         addresses: with_port(&addresses.cluster),
         external_addresses: with_port(&addresses.external),
         load_balancer_addresses: with_port(&addresses.load_balancer),
-        source_ranges: source_ranges(service),
+        source_ranges: addresses.source_ranges.clone(),
         node_port,
         affinity: affinity(service),
         prefers_local: is_ingress_service(service),
@@ -222,13 +228,6 @@ fn compile_port(
         outside_endpoints: outside,
         inside_endpoints: inside,
     })
-}
-
-/// Only IPv4 ranges count. As in Kubernetes, a Service with IPv6 ranges only allows every IPv4
-/// client.
-fn source_ranges(service: &Object) -> Vec<Ipv4Net> {
-    let ranges = list(service, &["spec", "loadBalancerSourceRanges"]).filter_map(Value::as_str);
-    ranges.filter_map(|range| range.trim().parse().ok()).collect()
 }
 
 fn affinity(service: &Object) -> Option<Duration> {

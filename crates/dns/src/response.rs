@@ -134,7 +134,7 @@ impl<'b> ResponseWriter<'b> {
             }
             Records::Srv { service, port, service_at } => self.add_srv(service, port, *service_at, query),
             Records::Names(names) => {
-                for name in *names {
+                for name in names {
                     self.add_name(OwnerName::Question, PTR, name);
                 }
             }
@@ -158,7 +158,9 @@ impl<'b> ResponseWriter<'b> {
         match records {
             Records::Addresses(addresses, family) => {
                 for address in filter_family(addresses, *family) {
-                    self.add_address(Section::Answer, OwnerName::Name(owner.wire()), address);
+                    if !self.add_address(Section::Answer, OwnerName::Name(owner.wire()), address) {
+                        return;
+                    }
                 }
             }
             Records::Address(address) => {

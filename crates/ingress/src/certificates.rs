@@ -7,26 +7,22 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use xebec_api::object::Object;
-use xebec_api::tls_secret::{self, TlsSecretError};
 use xebec_dataplane::ingress::{IngressTable, SecretName, find_by_server_name};
+use xebec_tls::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 
 /// The host name in the default certificate.
 const DEFAULT_HOST: &str = "ingress.xebec.invalid";
 
-/// Why there is no usable certificate.
+/// Why there is no default certificate.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// The Secret holds no certificate.
-    #[error(transparent)]
-    Secret(#[from] TlsSecretError),
-    /// The key is unsupported or does not match the certificate.
-    #[error("tls.key: {0}")]
-    Key(#[from] rustls::Error),
+    /// The generated key is unusable.
+    #[error("cannot load the default certificate: {0}")]
+    Key(#[from] KeyPairError),
     /// Generating the default certificate failed.
     #[error("cannot generate the default certificate: {0}")]
     Default(#[from] rcgen::Error),
@@ -48,8 +44,7 @@ impl Certificates {
     pub(crate) fn new() -> Result<Self, CertificateError> {
         let generated = rcgen::generate_simple_self_signed(vec![DEFAULT_HOST.to_owned()])?;
         let key = PrivateKeyDer::Pkcs8(generated.signing_key.serialize_der().into());
-        let key = default_provider().key_provider.load_private_key(key)?;
-        let default = Arc::new(CertifiedKey::new(vec![generated.cert.der().clone()], key));
+        let default = Arc::new(key_pair(vec![generated.cert.der().clone()], key)?);
         Ok(Self { by_host: ArcSwap::default(), default })
     }
 
@@ -94,7 +89,7 @@ impl CertificateCache {
         if let Some(entry) = self.0.remove(name).filter(|(cached_version, _)| cached_version == version) {
             return entry;
         }
-        let key = parse_certificate(secret).inspect_err(|error| {
+        let key = key_pair_of_secret(secret).map(Arc::new).inspect_err(|error| {
             let (namespace, name) = name;
             tracing::warn!(%namespace, %name, %error, "the Secret contains no usable certificate");
         });
@@ -102,10 +97,17 @@ impl CertificateCache {
     }
 }
 
-fn parse_certificate(secret: &Object) -> Result<Arc<CertifiedKey>, CertificateError> {
-    let (chain, key) = tls_secret::read(secret)?;
-    // Some key types cannot be checked against the certificate, and are accepted.
-    Ok(Arc::new(CertifiedKey::from_der(chain, key, &default_provider())?))
+/// The part of a Secret that is worth caching. An oversized field is cut, and stays oversized.
+pub(crate) fn trim_secret(secret: Object) -> Object {
+    let mut trimmed = Object::default();
+    for field in ["namespace", "name", "resourceVersion"] {
+        trimmed.set(&["metadata", field], secret.text(&["metadata", field]));
+    }
+    for field in ["tls.crt", "tls.key"] {
+        let base64 = secret.text(&["data", field]);
+        trimmed.set(&["data", field], base64.get(..MAX_SECRET_FIELD_BYTES / 3 * 4 + 4).unwrap_or(base64));
+    }
+    trimmed
 }
 
 #[cfg(test)]

@@ -75,6 +75,8 @@ const ENDPOINT_FAILED: ErrorReason =
     (StatusCode::BAD_GATEWAY, "the endpoint closed the connection or sent an invalid response");
 const CONNECTION_LIMIT_REACHED: ErrorReason =
     (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
+const RESTRICTION_NOT_ENFORCED: ErrorReason =
+    (StatusCode::FORBIDDEN, "the Ingress asks for an access restriction that is not enforced");
 const ENDPOINT_TIMEOUT: ErrorReason = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
 
 impl RequestHandler {
@@ -148,6 +150,9 @@ impl RequestHandler {
         let backend = self.table.load().find(host(&request), request.uri().path()).map(Arc::clone);
         let backend = backend.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))?;
         record.set_metrics(self.metrics.find(&backend));
+        if backend.is_refused {
+            return Err(RESTRICTION_NOT_ENFORCED);
+        }
         if backend.endpoints.is_empty() {
             return Err((StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints"));
         }

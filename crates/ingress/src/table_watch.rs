@@ -7,7 +7,9 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
+use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
 
+use crate::certificates::trim_secret;
 use crate::config::IngressConfig;
 use crate::memory_bounds::MAX_CONNECTIONS;
 use crate::metrics::METRICS_PORT;
@@ -87,13 +89,16 @@ struct IngressCaches {
 impl IngressCaches {
     fn start(group: &mut CacheGroup, client: &Client) -> Self {
         let field_selector = "type=kubernetes.io/tls".to_owned();
+        let secrets = CacheSelection { field_selector, ..CacheSelection::all(("", "secrets")) };
+        let mut watch = |resource: (&'static str, &'static str), trim: fn(Object) -> Object| {
+            group.start_with(client, CacheSelection::all(resource), trim)
+        };
         Self {
-            ingresses: group.start(client, CacheSelection::all(("networking.k8s.io", "ingresses"))),
-            classes: group.start(client, CacheSelection::all(("networking.k8s.io", "ingressclasses"))),
-            services: group.start(client, CacheSelection::all(("", "services"))),
-            slices: group.start(client, CacheSelection::all(("discovery.k8s.io", "endpointslices"))),
-            secrets: group
-                .start(client, CacheSelection { field_selector, ..CacheSelection::all(("", "secrets")) }),
+            ingresses: watch(("networking.k8s.io", "ingresses"), trim_ingress),
+            classes: watch(("networking.k8s.io", "ingressclasses"), |class| class),
+            services: watch(("", "services"), trim_service),
+            slices: watch(("discovery.k8s.io", "endpointslices"), trim_slice),
+            secrets: group.start_with(client, secrets, trim_secret),
         }
     }
 

@@ -7,6 +7,7 @@ mod lenient_parsing;
 mod lost_packets;
 mod refused_requests;
 mod requests;
+mod restrictions;
 mod shutdown;
 mod test_endpoint;
 mod test_ingress;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
+use xebec_dataplane::trimming::{trim_service, trim_slice};
 use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
 use xebec_netlink::NetworkWatch;
 
@@ -123,8 +124,12 @@ struct ProxyCaches {
 impl ProxyCaches {
     fn start(group: &mut CacheGroup, client: &Client) -> Self {
         Self {
-            services: group.start(client, CacheSelection::all(("", "services"))),
-            slices: group.start(client, CacheSelection::all(("discovery.k8s.io", "endpointslices"))),
+            services: group.start_with(client, CacheSelection::all(("", "services")), trim_service),
+            slices: group.start_with(
+                client,
+                CacheSelection::all(("discovery.k8s.io", "endpointslices")),
+                trim_slice,
+            ),
             nodes: group
                 .start_with(client, CacheSelection::all(("", "nodes")), |node| NodeNetwork::from_node(&node)),
         }

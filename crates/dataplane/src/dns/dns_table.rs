@@ -4,12 +4,14 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use imbl::{HashMap, HashSet};
+use imbl::{HashMap, HashSet, OrdSet};
 
 use super::name::{Labels, Name};
 use super::records::{Addresses, Protocol, ServiceRecords, SrvPort};
 use super::reverse::{self, ReverseZone};
 
+/// More names of one address than fit into a message.
+const MAX_NAMES_PER_ADDRESS: usize = 4096;
 /// The TXT record of `dns-version`.
 pub const SCHEMA_VERSION: &str = "1.1.0";
 
@@ -100,7 +102,7 @@ pub enum Records<'a> {
         service_at: usize,
     },
     /// The names of an address.
-    Names(&'a [Name]),
+    Names(Vec<&'a Name>),
     /// The version of the specification.
     Version,
     /// The start of authority of this zone.
@@ -120,7 +122,8 @@ pub struct DnsTable {
     pub(super) services: HashMap<Box<[u8]>, Arc<ServiceRecords>>,
     /// Namespaces by their label in wire form.
     pub(super) namespaces: HashSet<Box<[u8]>>,
-    pub(super) pointers: HashMap<IpAddr, Arc<[Name]>>,
+    /// The PTR records. Any number of Services may name one address, and each changes only its own.
+    pub(super) pointers: OrdSet<(IpAddr, Name)>,
     pub(super) serial: u32,
 }
 
@@ -249,7 +252,7 @@ impl DnsTable {
     /// Looks up a reverse name. Names outside the cluster's networks belong to other servers.
     fn lookup_reverse_name(&self, labels: &Labels<'_>, kind: RecordType) -> LookupResult<'_> {
         let address = reverse::parse_reverse_name(labels);
-        let names = address.and_then(|address| self.pointers.get(&address));
+        let names = address.map(|address| self.names_of(address)).unwrap_or_default();
         let zone = || {
             let is_own_zone = |reverse_zone: &&ReverseZone| match address {
                 Some(address) => reverse_zone.contains(address),
@@ -257,14 +260,21 @@ impl DnsTable {
             };
             self.reverse_zones.iter().find(is_own_zone).map(|reverse_zone| &reverse_zone.name)
         };
-        match (names, kind) {
-            (Some(names), RecordType::Ptr | RecordType::Any) => LookupResult::Found(Records::Names(names)),
+        let has_names = !names.is_empty();
+        match kind {
+            RecordType::Ptr | RecordType::Any if has_names => LookupResult::Found(Records::Names(names)),
             _ => match zone() {
                 None => LookupResult::OutsideZones,
                 Some(zone) if labels.count_before(zone) == Some(0) => self.lookup_apex(zone, kind),
-                Some(zone) if names.is_some() || address.is_none() => LookupResult::NoData(zone),
+                Some(zone) if has_names || address.is_none() => LookupResult::NoData(zone),
                 Some(zone) => LookupResult::NoSuchName(zone),
             },
         }
+    }
+
+    fn names_of(&self, address: IpAddr) -> Vec<&Name> {
+        let pointers =
+            self.pointers.range((address, Name::root())..).take_while(|(other, _)| *other == address);
+        pointers.map(|(_, name)| name).take(MAX_NAMES_PER_ADDRESS).collect()
     }
 }

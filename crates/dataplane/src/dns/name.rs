@@ -14,6 +14,11 @@ const MAX_LABELS: usize = MAX_NAME_BYTES / 2;
 pub struct Name(Box<[u8]>);
 
 impl Name {
+    /// The name without labels, which sorts before every other.
+    pub(super) fn root() -> Self {
+        Self(Box::new([0]))
+    }
+
     /// Parses dotted text with or without a trailing dot. Returns `None` for a name that no message
     /// can carry: one with an empty label, a label over 63 bytes, or over 255 bytes in total.
     #[must_use]

@@ -144,7 +144,11 @@ impl ServiceRecords {
     pub(super) fn port(&self, name: &[u8], protocol: Protocol) -> Option<&SrvPort> {
         let Self::Hosted { ports, .. } = self else { return None };
         let name = name.strip_prefix(b"_")?;
-        ports.iter().find(|port| port.name.as_bytes() == name && port.protocol == protocol)
+        ports.get(
+            ports
+                .binary_search_by_key(&(name, protocol), |port| (port.name.as_bytes(), port.protocol))
+                .ok()?,
+        )
     }
 
     /// Whether any port has this protocol. If so, the name `_protocol` exists without records.

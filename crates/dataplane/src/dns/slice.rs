@@ -7,6 +7,7 @@ use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
 
 use super::service::DnsPort;
+use crate::route_budget::slice_routes;
 
 /// An EndpointSlice as DNS sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub struct DnsSlice {
     pub(super) service: Box<str>,
     pub(super) ports: Box<[DnsPort]>,
     pub(super) endpoints: Box<[DnsEndpoint]>,
+    /// What the slice takes from the budget of its namespace.
+    pub(super) routes: usize,
 }
 
 /// One endpoint.
@@ -39,6 +42,7 @@ impl DnsSlice {
             service: service.into(),
             ports: list("ports").filter_map(DnsPort::from_json).collect(),
             endpoints: list("endpoints").map(DnsEndpoint::from_json).collect(),
+            routes: slice_routes(slice),
         })
     }
 }

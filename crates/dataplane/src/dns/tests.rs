@@ -2,6 +2,7 @@
 
 mod answers;
 mod changes;
+mod sizes;
 
 use std::fmt::Write as _;
 use std::sync::Arc;

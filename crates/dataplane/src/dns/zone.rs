@@ -8,6 +8,7 @@ use std::sync::Arc;
 use ipnet::Ipv4Net;
 
 use super::dns_table::DnsTable;
+use super::headless_budget::{HeadlessBudget, ServiceKey};
 use super::name::{Name, push_label};
 use super::records::ServiceRecords;
 use super::reverse::ReverseZone;
@@ -25,15 +26,19 @@ pub struct ZoneSettings {
     pub networks: Vec<Ipv4Net>,
 }
 
-/// The labels `service.namespace` in wire form.
-type ServiceKey = Box<[u8]>;
-
 /// What is known about one Service.
 #[derive(Debug, Default)]
 struct ServiceSources {
     service: Option<Arc<DnsService>>,
     /// Slices by name. There are few, so the list is searched.
     slices: Vec<(Box<str>, Arc<DnsSlice>)>,
+}
+
+impl ServiceSources {
+    fn headless_routes(&self) -> usize {
+        let is_headless = matches!(self.service.as_deref(), Some(DnsService::Headless { .. }));
+        self.slices.iter().filter(|_| is_headless).map(|(_, slice)| slice.routes).sum()
+    }
 }
 
 /// The cluster's zone.
@@ -44,6 +49,7 @@ pub struct ClusterZone {
     /// The Service of each slice, by the slice's namespace and name.
     services_by_slice: BTreeMap<Box<str>, ServiceKey>,
     changed: BTreeSet<ServiceKey>,
+    budget: HeadlessBudget,
 }
 
 impl ClusterZone {
@@ -57,10 +63,16 @@ impl ClusterZone {
             reverse_zones: networks.into_iter().map(ReverseZone::for_network).collect(),
             services: imbl::HashMap::default(),
             namespaces: imbl::HashSet::default(),
-            pointers: imbl::HashMap::default(),
+            pointers: imbl::OrdSet::default(),
             serial: 0,
         };
-        Self { table, sources: BTreeMap::new(), services_by_slice: BTreeMap::new(), changed: BTreeSet::new() }
+        Self {
+            table,
+            sources: BTreeMap::new(),
+            services_by_slice: BTreeMap::new(),
+            changed: BTreeSet::new(),
+            budget: HeadlessBudget::default(),
+        }
     }
 
     /// Sets a Service, or deletes it with `None`. Names that DNS cannot carry are ignored, also in
@@ -106,6 +118,10 @@ impl ClusterZone {
 
     /// Publishes a table with all changes so far. `serial` is used in SOA records only.
     pub fn publish(&mut self, serial: u32) -> DnsTable {
+        for key in &self.changed {
+            self.budget.set(key, self.sources.get(key).map_or(0, ServiceSources::headless_routes));
+        }
+        self.changed.extend(self.budget.settle());
         for key in std::mem::take(&mut self.changed) {
             self.compile(&key);
         }
@@ -115,7 +131,7 @@ impl ClusterZone {
 
     fn compile(&mut self, key: &ServiceKey) {
         let sources = self.sources.get(key);
-        let records = sources.and_then(|sources| {
+        let records = sources.filter(|_| !self.budget.is_left_out(key)).and_then(|sources| {
             ServiceRecords::compile(sources.service.as_deref()?, &sources.slices).map(Arc::new)
         });
         if sources.is_some_and(|sources| sources.service.is_none() && sources.slices.is_empty()) {
@@ -127,11 +143,10 @@ impl ClusterZone {
         }
         // This fails only for a name that is too long for a message, which takes a very long key.
         if let Some(name) = self.name(key) {
-            let old: BTreeSet<IpAddr> = addresses(previous.as_deref());
-            old.iter().for_each(|address| self.remove_pointer(*address, &name));
-            for (address, label) in records.iter().flat_map(|records| records.pointers()) {
-                self.add_pointer(address, label, &name);
+            for pointer in pointers(previous.as_deref(), &name) {
+                self.table.pointers.remove(&pointer);
             }
+            self.table.pointers.extend(pointers(records.as_deref(), &name));
         }
         match records {
             Some(records) => drop(self.table.services.insert(key.clone(), records)),
@@ -144,39 +159,18 @@ impl ClusterZone {
         let prefix = [key, &b"\x03svc"[..]].concat();
         self.table.zone.prepend_labels(&prefix)
     }
+}
 
-    fn add_pointer(&mut self, address: IpAddr, label: Option<&[u8]>, service: &Name) {
+/// The PTR records of the Service with this name.
+fn pointers<'a>(
+    records: Option<&'a ServiceRecords>,
+    service: &'a Name,
+) -> impl Iterator<Item = (IpAddr, Name)> + 'a {
+    records.into_iter().flat_map(ServiceRecords::pointers).filter_map(|(address, label)| {
         let mut prefix = Vec::new();
-        let label = label.map_or(Some(()), |label| push_label(&mut prefix, label));
-        let Some(name) = label.and_then(|()| service.prepend_labels(&prefix)) else { return };
-        let existing = self.table.pointers.get(&address).map(|names| &**names).unwrap_or_default();
-        let mut names: BTreeSet<Name> = existing.iter().cloned().collect();
-        names.insert(name);
-        self.table.pointers.insert(address, names.into_iter().collect());
-    }
-
-    /// Removes the names that an address has through one Service.
-    fn remove_pointer(&mut self, address: IpAddr, service: &Name) {
-        let Some(names) = self.table.pointers.get(&address) else { return };
-        let is_other_name = |name: &&Name| !is_name_of(name, service);
-        let remaining: Arc<[Name]> = names.iter().filter(is_other_name).cloned().collect();
-        if remaining.is_empty() {
-            self.table.pointers.remove(&address);
-        } else {
-            self.table.pointers.insert(address, remaining);
-        }
-    }
-}
-
-/// Whether a name is a Service's own, or one label below it.
-fn is_name_of(name: &Name, service: &Name) -> bool {
-    let first = name.wire().first().map_or(0, |length| usize::from(*length));
-    name == service || name.wire().get(1 + first..) == Some(service.wire())
-}
-
-fn addresses(records: Option<&ServiceRecords>) -> BTreeSet<IpAddr> {
-    let pointers = records.map(ServiceRecords::pointers).unwrap_or_default();
-    pointers.into_iter().map(|(address, _)| address).collect()
+        label.map_or(Some(()), |label| push_label(&mut prefix, label))?;
+        Some((address, service.prepend_labels(&prefix)?))
+    })
 }
 
 fn service_key(namespace: &str, name: &str) -> Option<ServiceKey> {

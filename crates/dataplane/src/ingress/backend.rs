@@ -1,14 +1,20 @@
 //! The backend of a rule: a Service port and its current endpoints.
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::Object;
 
-use crate::endpoints::{Protocol, SlicesByService, collect_endpoints, parse_protocol, select_endpoints};
-use crate::json_fields::{list, text};
+use super::problem::UNSUPPORTED_BACKEND;
+use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, parse_protocol, select_endpoints};
+use crate::json_fields::{list, number, text};
+use crate::route_budget::services_over_budget;
+
+/// How many ports of a Service a message lists.
+const MAX_LISTED_PORTS: usize = 8;
 
 /// One port of a Service.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,39 +26,56 @@ pub struct IngressBackend {
     /// The name of the Service.
     pub service: String,
     /// The endpoints for requests. Empty if none is ready, or if the Service or port does not
-    /// exist.
-    pub endpoints: Vec<SocketAddr>,
+    /// exist. All rules for one port share them.
+    pub endpoints: Arc<[SocketAddr]>,
     /// How long an endpoint may be silent; `None` for the default.
     pub read_timeout_seconds: Option<u32>,
-}
-
-/// The cluster's Services and slices, indexed by name.
-pub(super) struct ServiceIndex<'a> {
-    services: BTreeMap<(&'a str, &'a str), &'a Object>,
-    slices: SlicesByService<'a>,
+    /// Whether requests get a 403, because the Ingress asks for a restriction that is not enforced.
+    pub is_refused: bool,
+    /// The place of the Ingress in the order of precedence, 0 being the first.
+    pub(super) rank: usize,
 }
 
 /// Why a backend was not found: the reason in CamelCase and a message.
 pub(super) type BackendError = (&'static str, String);
 
+type ServiceName<'a> = (&'a str, &'a str);
+
+/// The cluster's Services and slices. Each is read once, however many rules name it.
+pub(super) struct ServiceIndex<'a> {
+    services: BTreeMap<ServiceName<'a>, &'a Object>,
+    slices: SlicesByService<'a>,
+    over_budget: BTreeSet<ServiceName<'a>>,
+    ports: BTreeMap<ServiceName<'a>, ServicePorts<'a>>,
+}
+
 impl<'a> ServiceIndex<'a> {
     pub(super) fn new<O: Borrow<Object>>(services: &'a [O], slices: &'a [O]) -> Self {
         let key = |object: &'a Object| (object.namespace(), object.name());
-        let services = services.iter().map(Borrow::borrow).map(|service| (key(service), service)).collect();
-        Self { services, slices: SlicesByService::new(slices) }
+        Self {
+            services: services.iter().map(Borrow::borrow).map(|service| (key(service), service)).collect(),
+            slices: SlicesByService::new(slices),
+            over_budget: services_over_budget(services, slices),
+            ports: BTreeMap::new(),
+        }
     }
 
-    /// Finds the Service port that an Ingress names as `backend` in its namespace.
-    pub(super) fn find(&self, namespace: &str, backend: &Value) -> Result<IngressBackend, BackendError> {
+    /// Finds the Service port that an Ingress names as `backend` in its namespace. Returns the Service's
+    /// name and the port's endpoints.
+    pub(super) fn find(
+        &mut self,
+        namespace: &'a str,
+        backend: &'a Value,
+    ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError> {
         let Some(reference) = backend.get("service") else {
             return Err((
-                "UnsupportedBackend",
+                UNSUPPORTED_BACKEND,
                 "only Service backends are supported: specify a Service".to_owned(),
             ));
         };
         let name = text(reference, "name");
-        let service = self.services.get(&(namespace, name));
-        let Some(service) = service else {
+        let key = (namespace, name);
+        let Some(&service) = self.services.get(&key) else {
             let message = format!(
                 "service {name:?} does not exist in namespace {namespace:?}: create it, or specify another"
             );
@@ -60,47 +83,61 @@ impl<'a> ServiceIndex<'a> {
         };
         if service.text(&["spec", "type"]) == "ExternalName" {
             let message = format!("service {name:?} is of type ExternalName: use a Service with endpoints");
-            return Err(("UnsupportedBackend", message));
+            return Err((UNSUPPORTED_BACKEND, message));
         }
+        let slices =
+            if self.over_budget.contains(&key) { &[] } else { self.slices.for_service(namespace, name) };
+        let ports = self.ports.entry(key).or_insert_with(|| ServicePorts::new(service, slices));
         let requested = reference.get("port").unwrap_or(&Value::Null);
-        let port = ports(service).find(|port| matches_port(port, requested));
-        let Some(port) = port else { return Err(("PortNotFound", port_not_found(name, service, requested))) };
-        Ok(IngressBackend {
-            namespace: namespace.to_owned(),
-            service: name.to_owned(),
-            endpoints: self.endpoints(namespace, name, text(port, "name")),
-            ..IngressBackend::default()
-        })
-    }
-
-    /// Selects endpoints like the Service proxy, on all nodes.
-    fn endpoints(&self, namespace: &str, service: &str, port_name: &str) -> Vec<SocketAddr> {
-        let states =
-            collect_endpoints(self.slices.for_service(namespace, service), port_name, Protocol::Tcp, "");
-        select_endpoints(&states, false).into_iter().map(|endpoint| endpoint.address.into()).collect()
+        match ports.endpoints(requested) {
+            Some(endpoints) => Ok((name, endpoints)),
+            None => Err(("PortNotFound", ports.describe_missing(name, requested))),
+        }
     }
 }
 
-fn port_not_found(name: &str, service: &Object, requested: &Value) -> String {
-    let requested = match requested.get("number") {
-        Some(number) => number.to_string(),
-        None => format!("{:?}", text(requested, "name")),
-    };
-    let describe = |port: &Value| match (port.get("port").unwrap_or(&Value::Null), text(port, "name")) {
-        (number, "") => number.to_string(),
-        (number, name) => format!("{number} ({name})"),
-    };
-    let all: Vec<String> = ports(service).map(describe).collect();
-    format!("service {name:?} has no TCP port {requested}: it has {}", all.join(", "))
+/// The TCP ports of one Service.
+struct ServicePorts<'a> {
+    names_by_number: BTreeMap<u16, &'a str>,
+    /// By the port's name; `None` until a rule needs them.
+    endpoints: BTreeMap<&'a str, Option<Arc<[SocketAddr]>>>,
+    slices: SlicesByPort<'a>,
 }
 
-fn ports(service: &Object) -> impl Iterator<Item = &Value> {
-    list(service, &["spec", "ports"]).filter(|port| parse_protocol(port) == Some(Protocol::Tcp))
-}
+impl<'a> ServicePorts<'a> {
+    fn new(service: &'a Object, slices: &[&'a Object]) -> Self {
+        let ports =
+            list(service, &["spec", "ports"]).filter(|port| parse_protocol(port) == Some(Protocol::Tcp));
+        let names_by_number: BTreeMap<_, _> =
+            ports.filter_map(|port| Some((number(port, "port")?, text(port, "name")))).collect();
+        let endpoints = names_by_number.values().map(|name| (*name, None)).collect();
+        Self { names_by_number, endpoints, slices: SlicesByPort::new(slices) }
+    }
 
-fn matches_port(port: &Value, requested: &Value) -> bool {
-    match requested.get("number") {
-        Some(number) => port.get("port") == Some(number),
-        None => !text(requested, "name").is_empty() && text(port, "name") == text(requested, "name"),
+    /// Selects endpoints like the Service proxy, on all nodes. `None` if there is no such port.
+    fn endpoints(&mut self, requested: &Value) -> Option<Arc<[SocketAddr]>> {
+        let name = match requested.get("number") {
+            Some(_) => *self.names_by_number.get(&number(requested, "number")?)?,
+            None => Some(text(requested, "name")).filter(|name| !name.is_empty())?,
+        };
+        let endpoints = self.endpoints.get_mut(name)?.get_or_insert_with(|| {
+            let states = self.slices.collect_endpoints(name, Protocol::Tcp, "");
+            select_endpoints(&states, false).into_iter().map(|it| SocketAddr::from(it.address)).collect()
+        });
+        Some(Arc::clone(endpoints))
+    }
+
+    fn describe_missing(&self, service: &str, requested: &Value) -> String {
+        let requested = match requested.get("number") {
+            Some(number) => number.to_string(),
+            None => format!("{:?}", text(requested, "name")),
+        };
+        let describe = |(number, name): (&u16, &&str)| match *name {
+            "" => number.to_string(),
+            name => format!("{number} ({name})"),
+        };
+        let listed: Vec<String> = self.names_by_number.iter().take(MAX_LISTED_PORTS).map(describe).collect();
+        let more = if self.names_by_number.len() > MAX_LISTED_PORTS { " and more" } else { "" };
+        format!("service {service:?} has no TCP port {requested}: it has {}{more}", listed.join(", "))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 
 /// The `spec.controller` of IngressClasses that this controller serves.
@@ -24,4 +24,12 @@ pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
             .any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_own_class(class)),
         name => classes.find(|class| class.name() == name).map_or(name == CLASS, is_own_class),
     }
+}
+
+/// Whether this field manager wrote the addresses in the status of an Ingress.
+#[must_use]
+pub fn has_status_from(ingress: &Object, manager: &str) -> bool {
+    list(ingress, &["metadata", "managedFields"]).any(|entry| {
+        entry["manager"] == manager && entry.pointer("/fieldsV1/f:status/f:loadBalancer/f:ingress").is_some()
+    })
 }

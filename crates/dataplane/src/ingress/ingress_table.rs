@@ -6,6 +6,7 @@ use std::sync::Arc;
 use xebec_api::trusted_proxies::TrustedProxies;
 
 use super::backend::IngressBackend;
+use super::path_normalization::{decode_fully, normalize_path};
 use super::problem::IngressProblem;
 use super::rules::HostRules;
 
@@ -20,6 +21,8 @@ pub struct IngressTable {
     pub(super) wildcards: HashMap<String, HostRules>,
     /// Rules without a host, and default backends for all hosts.
     pub(super) any: HostRules,
+    /// Whether any backend is a refusal.
+    pub(super) has_refusals: bool,
     /// The backends of all rules.
     pub backends: Vec<Arc<IngressBackend>>,
     /// Secrets by host. `*.example.com` covers one more label.
@@ -34,14 +37,44 @@ impl IngressTable {
     /// Finds the backend for a request. The most specific host with a matching path wins: the exact
     /// host, a wildcard, rules without a host; then the default backends in the same order.
     ///
+    /// A refusal is never passed over: a refused default backend comes before the rules of wider hosts, and
+    /// a path is refused if its endpoint may read it as a refused one.
+    ///
     /// `host` may have a port and any case. `path` has no query.
     #[must_use]
     pub fn find(&self, host: &str, path: &str) -> Option<&Arc<IngressBackend>> {
         let host = normalize_host(host);
-        let wildcard = || self.wildcards.get(parent_domain(&host)?);
-        let scopes = [self.hosts.get(host.as_ref()), wildcard(), Some(&self.any)];
-        let paths = scopes.iter().flatten().find_map(|rules| rules.find(path));
-        paths.or_else(|| scopes.iter().flatten().find_map(|rules| rules.default_backend()))
+        if self.has_refusals
+            && path.contains('%')
+            && let Some(refusal) = self.find_as_spelled(&host, &decode_fully(path)).filter(|it| it.is_refused)
+        {
+            return Some(refusal);
+        }
+        self.find_as_spelled(&host, path)
+    }
+
+    fn find_as_spelled(&self, host: &str, path: &str) -> Option<&Arc<IngressBackend>> {
+        let path = normalize_path(path);
+        let wildcard = || self.wildcards.get(parent_domain(host)?);
+        let scopes = [self.hosts.get(host), wildcard(), Some(&self.any)];
+        let scopes = || scopes.into_iter().flatten();
+        // The default backend of all hosts is the last resort, also if it is refused.
+        let refused_default = |rules: &HostRules| {
+            !std::ptr::eq(rules, &self.any) && rules.default_backend().is_some_and(|it| it.is_refused)
+        };
+        let paths = scopes().find_map(|rules| {
+            rules.find(&path).or_else(|| rules.default_backend().filter(|_| refused_default(rules)))
+        });
+        paths.or_else(|| scopes().find_map(HostRules::default_backend))
+    }
+
+    /// The rules of a host as an Ingress names it, in lower case.
+    pub(super) fn rules_mut(&mut self, host: &str) -> &mut HostRules {
+        match (host, host.strip_prefix("*.")) {
+            ("", _) => &mut self.any,
+            (_, Some(rest)) => self.wildcards.entry(rest.to_owned()).or_default(),
+            (_, None) => self.hosts.entry(host.to_owned()).or_default(),
+        }
     }
 }
 

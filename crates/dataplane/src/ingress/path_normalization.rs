@@ -12,6 +12,20 @@ pub(super) fn normalize_path(path: &str) -> Cow<'_, str> {
     if is_normal { path.into() } else { remove_dot_segments(&decode_unreserved(path)).into() }
 }
 
+/// The path as a server reads it that decodes everything first, `%2F` included. `%25` stays, so that
+/// normalizing the result decodes nothing a second time.
+pub(super) fn decode_fully(path: &str) -> String {
+    let mut parts = path.split('%');
+    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+    for part in parts {
+        match part.get(..2).and_then(parse_hex).filter(|byte| *byte != b'%') {
+            Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
+            None => bytes.extend([b'%'].into_iter().chain(part.bytes())),
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
+}
+
 /// Decodes letters, digits and `-._~`, and writes all other codes in upper case.
 fn decode_unreserved(path: &str) -> String {
     let mut rest = path;

@@ -2,6 +2,13 @@
 
 use xebec_api::object::Object;
 
+/// The reason of a rule or certificate that an older Ingress has too.
+pub const CONFLICT: &str = "Conflict";
+/// The reason of a rule that answers 403 because of the annotations of another Ingress.
+pub const REFUSED_BY_OTHER: &str = "RestrictedByOtherIngress";
+/// The reason of a rule whose backend is not a Service with endpoints.
+pub const UNSUPPORTED_BACKEND: &str = "UnsupportedBackend";
+
 /// A rule of an Ingress that cannot work.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IngressProblem {

@@ -1,12 +1,16 @@
 //! The rules of one host. Exact paths match first, then the longest prefix of whole path elements,
-//! then the default backend.
+//! then the default backend. A guard may come before any of them.
 
 use std::collections::HashMap;
-use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 use super::backend::IngressBackend;
+use super::path_guard::{PathGuard, literal_start};
 use super::path_normalization::normalize_path;
+use super::prefix_map::PrefixMap;
+
+/// An exact rule counts as longer than every pattern. Only the guard of a whole host reaches it.
+const EXACT_LENGTH: usize = usize::MAX;
 
 /// How a rule's path is matched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,82 +20,96 @@ pub(super) enum PathType {
     Prefix,
 }
 
-/// The Ingress of a rule as `namespace/name`.
-type IngressOwner = Arc<str>;
-
 /// The rules of one host.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HostRules {
-    exact: HashMap<String, (Arc<IngressBackend>, IngressOwner)>,
+    exact: HashMap<String, RuleSlot>,
     /// Backends by path without a trailing slash; `""` is `/`.
-    prefixes: HashMap<String, (Arc<IngressBackend>, IngressOwner)>,
-    /// The number of elements of the longest prefix, which bounds the work per request.
-    max_depth: usize,
-    default_backend: Option<(Arc<IngressBackend>, IngressOwner)>,
+    prefixes: PrefixMap<RuleSlot>,
+    /// Guards by the start of their paths, one for each namespace.
+    guards: PrefixMap<Vec<PathGuard>>,
+    default_backend: RuleSlot,
+}
+
+/// The backend that has won a rule.
+#[derive(Clone, Debug, Default)]
+struct RuleSlot(Option<Arc<IngressBackend>>);
+
+impl RuleSlot {
+    /// The first backend keeps the rule, and is returned. Only a refusal from its own namespace
+    /// replaces it: whoever adds a protected copy of a rule wants it protected.
+    fn claim(&mut self, backend: Arc<IngressBackend>) -> Option<Arc<IngressBackend>> {
+        let is_replaced = |first: &IngressBackend| {
+            backend.is_refused && !first.is_refused && backend.namespace == first.namespace
+        };
+        let winner = self.0.clone().filter(|first| !is_replaced(first));
+        if winner.is_none() {
+            self.0 = Some(backend);
+        }
+        winner
+    }
 }
 
 impl HostRules {
-    /// Adds a rule. If another Ingress already has the same one, keeps that and returns its owner.
+    /// Adds a rule. If another backend keeps the same one, returns that.
     pub(super) fn add(
         &mut self,
         kind: PathType,
         path: &str,
         backend: Arc<IngressBackend>,
-        owner: &IngressOwner,
-    ) -> Option<IngressOwner> {
-        let path = &*normalize_path(path);
-        let (map, path) = match kind {
-            PathType::Exact => (&mut self.exact, path),
-            PathType::Prefix => (&mut self.prefixes, path.trim_end_matches('/')),
+    ) -> Option<Arc<IngressBackend>> {
+        let path = normalize_path(path);
+        let entry = match kind {
+            PathType::Exact => self.exact.entry(path.into_owned()),
+            PathType::Prefix => self.prefixes.entry(path.trim_end_matches('/').to_owned()),
         };
-        self.max_depth = self.max_depth.max(path.matches('/').count());
-        match map.entry(path.to_owned()) {
-            Entry::Occupied(first) => Some(Arc::clone(&first.get().1)),
-            Entry::Vacant(entry) => {
-                entry.insert((backend, Arc::clone(owner)));
-                None
-            }
+        entry.or_default().claim(backend)
+    }
+
+    /// Adds the default backend of the host. Returns an existing one, as `add` does.
+    pub(super) fn add_default(&mut self, backend: Arc<IngressBackend>) -> Option<Arc<IngressBackend>> {
+        self.default_backend.claim(backend)
+    }
+
+    /// Refuses the paths that a pattern may match.
+    pub(super) fn guard_pattern(&mut self, pattern: &str, backend: Arc<IngressBackend>) {
+        self.add_guard(literal_start(pattern), PathGuard { backend, reach: pattern.len() });
+    }
+
+    /// Refuses every path.
+    pub(super) fn guard_host(&mut self, backend: Arc<IngressBackend>) {
+        self.add_guard(String::new(), PathGuard { backend, reach: EXACT_LENGTH });
+    }
+
+    fn add_guard(&mut self, start: String, guard: PathGuard) {
+        let guards = self.guards.entry(start).or_default();
+        match guards.iter_mut().find(|other| other.backend.namespace == guard.backend.namespace) {
+            Some(other) if other.reach < guard.reach => *other = guard,
+            Some(_) => {}
+            None => guards.push(guard),
         }
     }
 
-    /// Adds the default backend of the host. Returns the owner of an existing one, as `add` does.
-    pub(super) fn add_default(
-        &mut self,
-        backend: Arc<IngressBackend>,
-        owner: &IngressOwner,
-    ) -> Option<IngressOwner> {
-        match &self.default_backend {
-            Some((_, first)) => Some(Arc::clone(first)),
-            None => {
-                self.default_backend = Some((backend, Arc::clone(owner)));
-                None
-            }
-        }
-    }
-
-    /// Finds the backend for a path in any spelling.
+    /// Finds the backend for a normalized path.
     pub(super) fn find(&self, path: &str) -> Option<&Arc<IngressBackend>> {
-        let path = &*normalize_path(path);
-        let exact = self.exact.get(path).or_else(|| self.longest_prefix(path));
-        exact.map(|(backend, _)| backend)
-    }
-
-    fn longest_prefix(&self, path: &str) -> Option<&(Arc<IngressBackend>, IngressOwner)> {
-        // Elements beyond the longest prefix cannot match.
-        let mut prefix = match path.match_indices('/').nth(self.max_depth) {
-            Some((end, _)) => &path[..end],
-            None => path.trim_end_matches('/'),
-        };
-        loop {
-            if let Some(found) = self.prefixes.get(prefix) {
-                return Some(found);
+        let exact = self.exact.get(path).map(|slot| (EXACT_LENGTH, slot));
+        let ends_element = |rest: &str| rest.is_empty() || rest.starts_with('/');
+        let rule = exact.or_else(|| self.prefixes.matching(path, ends_element).next());
+        let rule = rule.and_then(|(length, slot)| Some((length, slot.0.as_ref()?)));
+        if !self.guards.is_empty() {
+            let path = path.to_ascii_lowercase();
+            let mut guards = self.guards.matching(&path, |_| true).flat_map(|(_, guards)| guards);
+            if let Some(guard) =
+                guards.find(|guard| rule.is_none_or(|(length, rule)| guard.overrides(length, rule)))
+            {
+                return Some(&guard.backend);
             }
-            prefix = &prefix[..prefix.rfind('/')?];
         }
+        rule.map(|(_, backend)| backend)
     }
 
     /// The default backend, for requests that match no path.
     pub(super) fn default_backend(&self) -> Option<&Arc<IngressBackend>> {
-        self.default_backend.as_ref().map(|(backend, _)| backend)
+        self.default_backend.0.as_ref()
     }
 }

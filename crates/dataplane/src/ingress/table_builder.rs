@@ -1,20 +1,31 @@
-//! Builds the ingress table. Ingresses are added by age, so that the oldest one wins a conflict.
+//! Builds the ingress table. Ingresses are added by age, so that the oldest one wins a conflict. Canaries
+//! come last: their controller gives them a share of another Ingress's requests, never its place.
 
 use std::borrow::Borrow;
+use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_api::well_known::INGRESS_CLASS;
 
+use super::annotations::{
+    ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,
+};
 use super::backend::{IngressBackend, ServiceIndex};
 use super::class::is_served;
 use super::ingress_table::{IngressTable, SecretName};
 use super::own_service::trusted_proxies;
-use super::problem::IngressProblem;
-use super::rules::{HostRules, PathType};
+use super::path_guard::is_pattern;
+use super::problem::{CONFLICT, IngressProblem, REFUSED_BY_OTHER};
+use super::rules::PathType;
 use crate::json_fields::text;
 
+/// How many problems of one Ingress are reported. Each becomes an event.
+const MAX_PROBLEMS: usize = 16;
+/// How much of a path or of an annotation's value a problem quotes.
+const MAX_QUOTED_BYTES: usize = 128;
 /// How many seconds an endpoint may be silent before the client gets a 504.
 const READ_TIMEOUT_ANNOTATION: &str = "ingress.xebec.io/read-timeout-seconds";
 /// The largest allowed value: a day.
@@ -38,58 +49,125 @@ pub struct IngressSources<'a, O> {
 #[must_use]
 pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -> IngressTable {
     let ingresses = sources.ingresses.iter().map(Borrow::borrow);
-    let mut served: Vec<&Object> = ingresses.filter(|ingress| is_served(ingress, sources.classes)).collect();
-    served.sort_by_key(|ingress: &&Object| {
-        (ingress.text(&["metadata", "creationTimestamp"]), ingress.namespace(), ingress.name())
+    let mut served: Vec<(&Object, ForeignAnnotations<'_>)> = ingresses
+        .filter(|ingress| is_served(ingress, sources.classes))
+        .map(|ingress| (ingress, ForeignAnnotations::from_ingress(ingress)))
+        .collect();
+    served.sort_by_key(|&(ingress, ref annotations)| {
+        let created = ingress.text(&["metadata", "creationTimestamp"]);
+        (annotations.canary.is_some(), created, ingress.namespace(), ingress.name())
     });
-    let services = ServiceIndex::new(sources.services, sources.slices);
-    let mut table =
-        IngressTable { trusted_proxies: trusted_proxies(sources.services), ..IngressTable::default() };
-    for ingress in served {
-        let owner = format!("{}/{}", ingress.namespace(), ingress.name()).into();
-        TableBuilder { table: &mut table, services: &services, ingress, owner }.add(sources.secrets);
+    let mut builder = TableBuilder {
+        table: IngressTable { trusted_proxies: trusted_proxies(sources.services), ..IngressTable::default() },
+        services: ServiceIndex::new(sources.services, sources.slices),
+        secrets: sources.secrets,
+        restricted_hosts: BTreeSet::new(),
+    };
+    for (rank, (ingress, annotations)) in served.iter().enumerate() {
+        IngressBuilder::new(&mut builder, ingress, rank).add(annotations);
+    }
+    let mut table = builder.table;
+    if table.has_refusals {
+        for (ingress, _) in served.iter().filter(|(_, annotations)| annotations.restriction.is_none()) {
+            let problem = find_refusal_by_other(&mut table, ingress);
+            table.problems.extend(problem);
+        }
     }
     table.problems.sort();
     table.problems.dedup();
     table
 }
 
-/// Adds one Ingress to the table.
-struct TableBuilder<'a> {
-    table: &'a mut IngressTable,
-    services: &'a ServiceIndex<'a>,
-    ingress: &'a Object,
-    owner: Arc<str>,
+/// Short annotations that give the same table as all annotations of the Ingress.
+pub(crate) fn routing_annotations(ingress: &Object) -> impl Iterator<Item = (&str, &str)> {
+    let own = [INGRESS_CLASS, READ_TIMEOUT_ANNOTATION];
+    let own = own.into_iter().filter_map(|key| Some((key, quoted_part(ingress.annotation(key)?))));
+    own.chain(ForeignAnnotations::from_ingress(ingress).equivalents())
 }
 
-impl TableBuilder<'_> {
-    fn add(mut self, secrets: &[SecretName]) {
-        for rule in list(self.ingress.get(&["spec", "rules"])) {
-            let host = text(rule, "host").to_ascii_lowercase();
-            for path in list(rule.pointer("/http/paths")) {
-                self.add_path(&host, path);
+/// The table so far, and what the Ingresses share.
+struct TableBuilder<'a> {
+    table: IngressTable,
+    services: ServiceIndex<'a>,
+    secrets: &'a [SecretName],
+    /// The hosts of refused Ingresses.
+    restricted_hosts: BTreeSet<String>,
+}
+
+/// Adds one Ingress to the table.
+struct IngressBuilder<'b, 'a> {
+    shared: &'b mut TableBuilder<'a>,
+    ingress: &'a Object,
+    /// What the backends of this Ingress have in common.
+    template: IngressBackend,
+    is_canary: bool,
+    problem_count: usize,
+}
+
+impl<'b, 'a> IngressBuilder<'b, 'a> {
+    fn new(shared: &'b mut TableBuilder<'a>, ingress: &'a Object, rank: usize) -> Self {
+        let (namespace, name) = (ingress.namespace().to_owned(), ingress.name().to_owned());
+        let template = IngressBackend { namespace, ingress: name, rank, ..IngressBackend::default() };
+        Self { shared, ingress, template, is_canary: false, problem_count: 0 }
+    }
+
+    fn add(mut self, annotations: &ForeignAnnotations<'_>) {
+        if let Some((_, scope)) = annotations.restriction {
+            self.refuse(scope, annotations.patterns.is_some());
+        }
+        self.template.read_timeout_seconds = self.read_timeout();
+        self.is_canary = annotations.canary.is_some();
+        for (host, rule) in paths(self.ingress) {
+            // A canary has no annotations of its own: it inherits the restrictions of its host.
+            if self.is_canary && !self.template.is_refused && self.shared.restricted_hosts.contains(&host) {
+                let message =
+                    "another Ingress restricts access to it, so the rules of this canary are not used";
+                self.report_problem(CONFLICT, format!("host {:?}: {message}", host_or_star(&host)));
+            } else {
+                self.add_path(&host, rule);
             }
         }
         if let Some(backend) = self.ingress.get(&["spec", "defaultBackend"]) {
             self.add_default(backend);
         }
-        for tls in list(self.ingress.get(&["spec", "tls"])) {
-            self.add_certificate(tls, secrets);
+        self.add_certificates();
+    }
+
+    /// Makes every backend of the Ingress a refusal, and guards what its rules alone do not cover.
+    fn refuse(&mut self, scope: RestrictionScope, has_patterns: bool) {
+        for key in unenforced_restrictions(self.ingress) {
+            self.report_problem("RestrictionNotEnforced", describe_restriction(key));
+        }
+        self.template.is_refused = true;
+        let refusal = self.register(self.template.clone());
+        let TableBuilder { table, restricted_hosts, .. } = &mut *self.shared;
+        table.has_refusals = true;
+        for host in hosts(self.ingress) {
+            if scope == RestrictionScope::Hosts {
+                table.rules_mut(&host).guard_host(Arc::clone(&refusal));
+            }
+            restricted_hosts.insert(host);
+        }
+        for (host, rule) in paths(self.ingress) {
+            let path = path_of(rule);
+            // For other controllers, `ImplementationSpecific` also matches inside a path element.
+            if has_patterns || is_pattern(path) || text(rule, "pathType") == "ImplementationSpecific" {
+                table.rules_mut(&host).guard_pattern(path, Arc::clone(&refusal));
+            }
         }
     }
 
-    fn add_path(&mut self, host: &str, rule: &Value) {
-        let path = if text(rule, "path").is_empty() { "/" } else { text(rule, "path") };
+    fn add_path(&mut self, host: &str, rule: &'a Value) {
+        let path = path_of(rule);
         let kind = if text(rule, "pathType") == "Exact" { PathType::Exact } else { PathType::Prefix };
-        let rule_description =
-            format!("host {:?} path {path:?} ({kind:?})", if host.is_empty() { "*" } else { host });
-        let backend = self.backend(&rule_description, rule.get("backend").unwrap_or(&Value::Null));
-        let owner = Arc::clone(&self.owner);
-        if let Some(first) = self.rules(host).add(kind, path, backend, &owner) {
+        let description = format!("{} ({kind:?})", describe_rule(host, path));
+        let backend = self.backend(&description, &rule["backend"]);
+        if let Some(first) = self.shared.table.rules_mut(host).add(kind, path, backend) {
+            let (first, precedence) = (owner_of(&first), self.precedence_of_others());
             self.report_problem(
-                "Conflict",
+                CONFLICT,
                 format!(
-                    "{rule_description}: ingress {first} has the same rule and is older; this one is not used"
+                    "{description}: ingress {first} has the same rule and {precedence}; this one is not used"
                 ),
             );
         }
@@ -97,42 +175,43 @@ impl TableBuilder<'_> {
 
     /// Adds the default backend for the hosts in the Ingress's rules, or for all hosts if it has
     /// none.
-    fn add_default(&mut self, reference: &Value) {
+    fn add_default(&mut self, reference: &'a Value) {
         let backend = self.backend("default backend", reference);
-        let rules = list(self.ingress.get(&["spec", "rules"]));
-        let mut hosts: Vec<String> = rules.map(|rule| text(rule, "host").to_ascii_lowercase()).collect();
-        hosts.sort();
-        hosts.dedup();
-        if hosts.is_empty() {
-            hosts.push(String::new());
-        }
-        for host in hosts {
-            let owner = Arc::clone(&self.owner);
-            if let Some(first) = self.rules(&host).add_default(Arc::clone(&backend), &owner) {
-                let host = if host.is_empty() { "*" } else { &host };
-                self.report_problem("Conflict", format!("default backend of host {host:?}: ingress {first} has one and is older; this one is not used"));
+        for host in hosts(self.ingress) {
+            if let Some(first) = self.shared.table.rules_mut(&host).add_default(Arc::clone(&backend)) {
+                let (host, first) = (host_or_star(&host), owner_of(&first));
+                let precedence = self.precedence_of_others();
+                self.report_problem(CONFLICT, format!("default backend of host {host:?}: ingress {first} has one and {precedence}; this one is not used"));
             }
         }
     }
 
     /// Finds the backend of a rule. If it does not exist, the rule gets a backend without
     /// endpoints, so that its requests are refused and do not reach another rule.
-    fn backend(&mut self, rule: &str, reference: &Value) -> Arc<IngressBackend> {
-        let namespace = self.ingress.namespace();
-        let found = self.services.find(namespace, reference);
-        let mut backend = found.unwrap_or_else(|(reason, message)| {
-            self.report_problem(reason, format!("{rule}: {message}"));
-            IngressBackend { namespace: namespace.to_owned(), ..IngressBackend::default() }
-        });
-        backend.read_timeout_seconds = self.read_timeout();
-        backend.ingress = self.ingress.name().to_owned();
+    fn backend(&mut self, rule: &str, reference: &'a Value) -> Arc<IngressBackend> {
+        let mut backend = self.template.clone();
+        match self.shared.services.find(self.ingress.namespace(), reference) {
+            Ok((service, _)) if backend.is_refused => service.clone_into(&mut backend.service),
+            Ok((service, endpoints)) => {
+                (backend.service, backend.endpoints) = (service.to_owned(), endpoints)
+            }
+            Err((reason, message)) => self.report_problem(reason, format!("{rule}: {message}")),
+        }
+        self.register(backend)
+    }
+
+    fn precedence_of_others(&self) -> &'static str {
+        if self.is_canary { "comes before this canary" } else { "is older" }
+    }
+
+    fn register(&mut self, backend: IngressBackend) -> Arc<IngressBackend> {
         let backend = Arc::new(backend);
-        self.table.backends.push(Arc::clone(&backend));
+        self.shared.table.backends.push(Arc::clone(&backend));
         backend
     }
 
     fn read_timeout(&mut self) -> Option<u32> {
-        let value = self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?;
+        let value = quoted_part(self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?);
         let seconds = value.parse().ok().filter(|seconds| (1..=MAX_READ_TIMEOUT_SECONDS).contains(seconds));
         if seconds.is_none() {
             self.report_problem("InvalidAnnotation", format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
@@ -140,49 +219,113 @@ impl TableBuilder<'_> {
         seconds
     }
 
-    fn rules(&mut self, host: &str) -> &mut HostRules {
-        match (host, host.strip_prefix("*.")) {
-            ("", _) => &mut self.table.any,
-            (_, Some(rest)) => self.table.wildcards.entry(rest.to_owned()).or_default(),
-            (_, None) => self.table.hosts.entry(host.to_owned()).or_default(),
+    /// Adds each certificate for the hosts in its entry, or else for those in the rules.
+    fn add_certificates(&mut self) {
+        let mut rule_hosts: Vec<String> =
+            hosts(self.ingress).into_iter().filter(|it| !it.is_empty()).collect();
+        for tls in list(self.ingress.get(&["spec", "tls"])) {
+            let name = text(tls, "secretName");
+            // Without a name the default certificate is used.
+            if name.is_empty() {
+                continue;
+            }
+            let secret = (self.ingress.namespace().to_owned(), name.to_owned());
+            if self.shared.secrets.binary_search(&secret).is_err() {
+                self.report_problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
+                continue;
+            }
+            let mut hosts: Vec<String> =
+                list(tls.get("hosts")).filter_map(Value::as_str).map(str::to_ascii_lowercase).collect();
+            if hosts.is_empty() {
+                hosts.clone_from(&rule_hosts);
+                // All are taken now. One is enough to report the conflict of a further such entry.
+                rule_hosts.truncate(1);
+            }
+            hosts.into_iter().for_each(|host| self.add_certificate(host, &secret));
         }
     }
 
-    /// Adds a certificate for the hosts in `tls`, or else for those in the rules.
-    fn add_certificate(&mut self, tls: &Value, secrets: &[SecretName]) {
-        let name = text(tls, "secretName");
-        // Without a name the default certificate is used.
-        if name.is_empty() {
-            return;
-        }
-        let secret = (self.ingress.namespace().to_owned(), name.to_owned());
-        if secrets.binary_search(&secret).is_err() {
-            self.report_problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
-            return;
-        }
-        let tls_hosts: Vec<String> =
-            list(tls.get("hosts")).filter_map(Value::as_str).map(str::to_ascii_lowercase).collect();
-        let rules =
-            list(self.ingress.get(&["spec", "rules"])).map(|rule| text(rule, "host").to_ascii_lowercase());
-        let hosts =
-            if tls_hosts.is_empty() { rules.filter(|host| !host.is_empty()).collect() } else { tls_hosts };
-        for host in hosts {
-            match self.table.certificates.entry(host.clone()) {
-                Entry::Vacant(entry) => {
-                    entry.insert(secret.clone());
-                }
-                Entry::Occupied(first) if *first.get() == secret => {}
-                Entry::Occupied(first) => {
-                    let (namespace, first) = first.get().clone();
-                    self.report_problem("Conflict", format!("tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"));
-                }
+    fn add_certificate(&mut self, host: String, secret: &SecretName) {
+        match self.shared.table.certificates.entry(host) {
+            Entry::Vacant(entry) => {
+                entry.insert(secret.clone());
+            }
+            Entry::Occupied(first) if first.get() == secret => {}
+            Entry::Occupied(first) => {
+                let (host, (namespace, first), name) = (first.key(), first.get(), &secret.1);
+                let message = format!(
+                    "tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"
+                );
+                self.report_problem(CONFLICT, message);
             }
         }
     }
 
     fn report_problem(&mut self, reason: &'static str, message: String) {
-        self.table.problems.push(IngressProblem::new(self.ingress, reason, message));
+        self.problem_count += 1;
+        let (reason, message) = match self.problem_count.checked_sub(MAX_PROBLEMS) {
+            None | Some(0) => (reason, message),
+            Some(1) => {
+                ("MoreProblems", format!("only {MAX_PROBLEMS} problems are reported: correct these first"))
+            }
+            Some(_) => return,
+        };
+        self.shared.table.problems.push(IngressProblem::new(self.ingress, reason, message));
     }
+}
+
+/// The first rule of an Ingress without restrictions that answers 403 all the same.
+fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<IngressProblem> {
+    let refuser =
+        |backend: Option<&Arc<IngressBackend>>| backend.filter(|it| it.is_refused).map(|it| owner_of(it));
+    let of_paths = paths(ingress).find_map(|(host, rule)| {
+        let other = refuser(table.find(&host, path_of(rule)))?;
+        Some((describe_rule(&host, path_of(rule)), other))
+    });
+    let (rule, other) = of_paths.or_else(|| {
+        ingress.get(&["spec", "defaultBackend"])?;
+        let other =
+            hosts(ingress).iter().find_map(|host| refuser(table.rules_mut(host).default_backend()))?;
+        Some(("default backend".to_owned(), other))
+    })?;
+    let message = format!(
+        "{rule} answers 403: ingress {other} asks for a restriction that covers it and is not enforced"
+    );
+    Some(IngressProblem::new(ingress, REFUSED_BY_OTHER, message))
+}
+
+/// The hosts of the rules, in lower case. `""` stands for all, also if there are no rules.
+fn hosts(ingress: &Object) -> BTreeSet<String> {
+    let rules = list(ingress.get(&["spec", "rules"]));
+    let hosts: BTreeSet<String> = rules.map(|rule| text(rule, "host").to_ascii_lowercase()).collect();
+    if hosts.is_empty() { [String::new()].into() } else { hosts }
+}
+
+/// The entries of `paths` in all rules, each with its host in lower case.
+fn paths(ingress: &Object) -> impl Iterator<Item = (String, &Value)> {
+    list(ingress.get(&["spec", "rules"])).flat_map(|rule| {
+        list(rule.pointer("/http/paths")).map(move |path| (text(rule, "host").to_ascii_lowercase(), path))
+    })
+}
+
+fn path_of(rule: &Value) -> &str {
+    if text(rule, "path").is_empty() { "/" } else { text(rule, "path") }
+}
+
+fn describe_rule(host: &str, path: &str) -> String {
+    format!("host {:?} path {:?}", host_or_star(host), quoted_part(path))
+}
+
+fn host_or_star(host: &str) -> &str {
+    if host.is_empty() { "*" } else { host }
+}
+
+fn owner_of(backend: &IngressBackend) -> String {
+    format!("{}/{}", backend.namespace, backend.ingress)
+}
+
+fn quoted_part(text: &str) -> &str {
+    &text[..text.floor_char_boundary(MAX_QUOTED_BYTES)]
 }
 
 fn list(value: Option<&Value>) -> impl Iterator<Item = &Value> {

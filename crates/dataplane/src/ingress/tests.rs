@@ -1,6 +1,8 @@
 //! Tests of whole tables of small clusters.
 
 mod model;
+mod restrictions;
+mod sizes;
 
 use expect_test::expect;
 use serde_json::{Value, json};

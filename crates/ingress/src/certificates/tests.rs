@@ -77,16 +77,14 @@ fn only_changed_secrets_are_parsed_again() {
 }
 
 #[test]
-fn invalid_certificates_name_the_field() {
+fn only_a_bounded_part_of_a_secret_is_cached() {
     let (certificate, key) = generate_key_pair();
-    let reason = |certificate: &str, key: &str| {
-        parse_certificate(&secret("s", "1", certificate, key)).expect_err("refused").to_string()
-    };
-    assert_eq!(reason("", &key), "tls.crt is missing or empty");
-    assert_eq!(reason("text", &key), "tls.crt has no PEM block \"CERTIFICATE\"");
-    assert_eq!(reason(&certificate, "text"), "tls.key has no PEM block \"PRIVATE KEY\"");
-    assert!(
-        reason(&certificate, &generate_key_pair().1).starts_with("tls.key: "),
-        "another certificate's key"
-    );
+    let mut stuffed = Object::clone(&secret("s", "1", &certificate, &key));
+    stuffed.set(&["data", "other"], "QUFB".repeat(100_000));
+    stuffed.set(&["metadata", "annotations", "note"], "x".repeat(260_000));
+    let trimmed = trim_secret(stuffed);
+    assert_eq!(trimmed, *secret("s", "1", &certificate, &key));
+    let trimmed = trim_secret(Object::clone(&secret("s", "1", &certificate.repeat(1500), &key)));
+    assert!(trimmed.to_json().len() < 2 * MAX_SECRET_FIELD_BYTES);
+    assert_eq!(key_pair_of_secret(&trimmed).err(), Some(KeyPairError::TooLarge("tls.crt")));
 }

@@ -61,6 +61,11 @@ pub(super) fn object(value: &Value) -> Arc<Object> {
 
 /// A table with endpoints by host. Silent endpoints time out after a second.
 pub(super) fn table(hosts: &[(&str, &[SocketAddr])]) -> IngressTable {
+    annotated_table(hosts, &json!({"ingress.xebec.io/read-timeout-seconds": "1"}))
+}
+
+/// A table with endpoints by host, from an Ingress with these annotations.
+pub(super) fn annotated_table(hosts: &[(&str, &[SocketAddr])], annotations: &Value) -> IngressTable {
     let (mut rules, mut services, mut slices) = (Vec::new(), Vec::new(), Vec::new());
     for (index, (host, endpoints)) in hosts.iter().enumerate() {
         let name = format!("s{index}");
@@ -75,8 +80,8 @@ pub(super) fn table(hosts: &[(&str, &[SocketAddr])]) -> IngressTable {
                 "ports": [{"name": "", "port": endpoint.port()}], "endpoints": [{"addresses": [endpoint.ip().to_string()]}]})));
         }
     }
-    let ingress = object(&json!({"metadata": {"namespace": "default", "name": "i",
-            "annotations": {"ingress.xebec.io/read-timeout-seconds": "1"}},
+    let ingress =
+        object(&json!({"metadata": {"namespace": "default", "name": "i", "annotations": annotations},
         "spec": {"ingressClassName": "xebec", "rules": rules}}));
     build_ingress_table(&IngressSources {
         ingresses: &[ingress],

@@ -12,6 +12,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{IngressSources, IngressTable, build_ingress_table};
+use xebec_tls::fake;
 
 use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{RawClient, TestIngress, certificate, object, table};
@@ -128,4 +129,28 @@ async fn a_client_that_negotiates_http2_must_use_it() {
             && received.ends_with("HTTP/1 request on a connection that negotiated HTTP/2\n"),
         "{received}"
     );
+}
+
+#[tokio::test]
+async fn openssl_connects_to_p521_keys_and_version_1_certificates() {
+    let mut ingress = TestIngress::start(table(&[]));
+    for (index, sample) in [fake::P521, fake::P521_ISSUER, fake::VERSION_1].iter().enumerate() {
+        let secret = secret(&index.to_string(), sample.pem, sample.pem);
+        ingress.server.set_table(tls_table(ingress.http), |_| Some(Arc::clone(&secret)));
+        for version in ["-tls1_2", "-tls1_3"] {
+            let mut openssl = tokio::process::Command::new("openssl");
+            openssl.args([
+                "s_client",
+                version,
+                "-servername",
+                "a.com",
+                "-connect",
+                &ingress.https.to_string(),
+            ]);
+            let output = openssl.stdin(std::process::Stdio::null()).output().await.expect("openssl runs");
+            let (certificate, _) = sample.pem.split_once("-----END").expect("a certificate");
+            let is_served = String::from_utf8_lossy(&output.stdout).contains(certificate);
+            assert!(output.status.success() && is_served, "sample {index} with {version}: {output:?}");
+        }
+    }
 }

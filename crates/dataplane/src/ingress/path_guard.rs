@@ -1,0 +1,84 @@
+//! Keeps other rules from serving the paths that a refused Ingress protects under its own controller.
+//!
+//! There, a path may be a regular expression, and a client certificate is demanded for a whole host. Here
+//! such requests would miss the refused rule and fall to a wider one, often with the same Service behind
+//! it. A guard catches every path that may be meant, and errs towards too many.
+
+use std::sync::Arc;
+
+use super::backend::IngressBackend;
+use super::path_normalization::normalize_path;
+
+/// The characters that make a path a pattern. A dot alone is far more often meant as itself.
+const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '{', '*', '+', '?', '|', '^', '$', '\\'];
+/// How much of a pattern's start is compared, which bounds the work per request.
+const MAX_START_BYTES: usize = 128;
+
+/// The refusal of all paths with a common start.
+#[derive(Clone, Debug)]
+pub(super) struct PathGuard {
+    pub(super) backend: Arc<IngressBackend>,
+    /// The length of the pattern. As in ingress-nginx, a longer rule comes before it.
+    pub(super) reach: usize,
+}
+
+impl PathGuard {
+    /// Whether the guard comes before a rule with a path of this length. It never takes a rule from an
+    /// older Ingress of another namespace, which cannot lead to the protected Service anyway.
+    pub(super) fn overrides(&self, length: usize, rule: &IngressBackend) -> bool {
+        let has_precedence = self.backend.namespace == rule.namespace || self.backend.rank < rule.rank;
+        !rule.is_refused && length <= self.reach && has_precedence
+    }
+}
+
+pub(super) fn is_pattern(path: &str) -> bool {
+    path.contains(PATTERN_CHARACTERS)
+}
+
+/// What every path starts with that matches the pattern, in lower case.
+pub(super) fn literal_start(pattern: &str) -> String {
+    if has_outer_alternative(pattern) {
+        return String::new();
+    }
+    let (mut start, rest) = pattern.split_at(pattern.find(PATTERN_CHARACTERS).unwrap_or(pattern.len()));
+    // The last character may be optional, or stand for any.
+    if rest.starts_with(['*', '?', '{']) || (rest.starts_with('+') && start.ends_with('.')) {
+        start = &start[..start.floor_char_boundary(start.len().saturating_sub(1))];
+    }
+    let start = normalize_path(start);
+    start[..start.floor_char_boundary(MAX_START_BYTES)].to_ascii_lowercase()
+}
+
+fn has_outer_alternative(pattern: &str) -> bool {
+    let mut depth = 0_usize;
+    pattern.bytes().any(|byte| {
+        match byte {
+            b'(' => depth += 1,
+            b')' => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        byte == b'|' && depth == 0
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pattern_has_a_literal_start() {
+        for (pattern, start) in [
+            ("/Admin(/|$)(.*)", "/admin"),
+            ("/api/.*/keys", "/api/"),
+            ("/api/.+", "/api/"),
+            ("/users?/", "/user"),
+            ("/files/*", "/files"),
+            ("/.env", "/.env"),
+            ("/a|/b", ""),
+            ("/caf\u{e9}?", "/caf"),
+            ("*", ""),
+        ] {
+            assert_eq!(literal_start(pattern), start, "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! The clients that may use the load balancer of a Service. A list that cannot be read allows nobody.
+
+use std::net::Ipv4Addr;
+
+use ipnet::{IpNet, Ipv4Net};
+use serde_json::Value;
+use xebec_api::object::Object;
+
+use crate::json_fields::list;
+
+/// The older form of `spec.loadBalancerSourceRanges`, with commas. The field comes first.
+pub(crate) const SOURCE_RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
+
+/// The ranges as they are written.
+pub(crate) fn written_ranges(service: &Object) -> Vec<&str> {
+    let field: Vec<&str> =
+        list(service, &["spec", "loadBalancerSourceRanges"]).filter_map(Value::as_str).collect();
+    let annotation = service.annotation(SOURCE_RANGES_ANNOTATION).filter(|text| !text.trim().is_empty());
+    annotation.filter(|_| field.is_empty()).map_or(field, |text| text.split(',').collect())
+}
+
+/// The allowed networks; none allows all. As in Kubernetes, a Service with only IPv6 ranges allows every
+/// IPv4 client.
+pub(crate) fn source_ranges(service: &Object) -> Vec<Ipv4Net> {
+    let read = |range: &str| match range.trim().parse() {
+        Ok(IpNet::V4(network)) => Some(network),
+        Ok(IpNet::V6(_)) => None,
+        // No client has the unspecified address.
+        Err(_) => Some(Ipv4Net::from(range.trim().parse().unwrap_or(Ipv4Addr::UNSPECIFIED))),
+    };
+    written_ranges(service).into_iter().filter_map(read).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn no_way_to_write_a_restriction_allows_everybody() {
+        let ranges = |field: Value, annotation: &str| {
+            let mut service = Object::default();
+            service.set(&["spec", "loadBalancerSourceRanges"], field);
+            service.set(&["metadata", "annotations", SOURCE_RANGES_ANNOTATION], annotation);
+            format!("{:?}", source_ranges(&service))
+        };
+        assert_eq!(ranges(json!([]), " "), "[]");
+        assert_eq!(ranges(json!([]), "10.0.0.0/8, 192.0.2.0/24"), "[10.0.0.0/8, 192.0.2.0/24]");
+        assert_eq!(ranges(json!(["192.0.2.0/24"]), "10.0.0.0/8"), "[192.0.2.0/24]");
+        assert_eq!(ranges(json!(["192.0.2.7"]), ""), "[192.0.2.7/32]");
+        assert_eq!(ranges(json!(["office"]), ""), "[0.0.0.0/32]");
+    }
+}

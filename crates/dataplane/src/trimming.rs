@@ -1,0 +1,111 @@
+//! Removes from watched objects what routing does not read, before a system pod caches them.
+//!
+//! Annotations, labels and field owners may be far larger than the rest. Without them, a change of
+//! one also rebuilds no table.
+
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_api::pod::condition;
+use xebec_api::well_known::SERVICE_NAME;
+
+use crate::ingress::{is_ingress_service, routing_annotations};
+use crate::load_balancer::SERVED_BY_NODES;
+use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
+
+/// The part of a Service that the proxy and the ingress read.
+#[must_use]
+pub fn trim_service(mut service: Object) -> Object {
+    let is_read = |(key, _): &(&str, &str)| *key == SOURCE_RANGES_ANNOTATION || is_ingress_service(&service);
+    let annotations = to_map(service.annotations().filter(is_read));
+    let conditions: Value = condition(&service, SERVED_BY_NODES).into_iter().cloned().collect();
+    replace_metadata(&mut service, "annotations", annotations);
+    service.set(&["status", "conditions"], conditions);
+    service.remove(&["spec", "selector"]);
+    service
+}
+
+/// The part of an EndpointSlice that the proxy and the ingress read.
+#[must_use]
+pub fn trim_slice(mut slice: Object) -> Object {
+    let labels = to_map(slice.labels().filter(|(key, _)| *key == SERVICE_NAME));
+    replace_metadata(&mut slice, "labels", labels);
+    let endpoints = slice.as_map_mut().get_mut("endpoints").and_then(Value::as_array_mut);
+    for endpoint in endpoints.into_iter().flatten().filter_map(Value::as_object_mut) {
+        endpoint.retain(|field, _| ["addresses", "conditions", "nodeName"].contains(&field.as_str()));
+    }
+    slice
+}
+
+/// The part of an Ingress that the ingress reads.
+#[must_use]
+pub fn trim_ingress(mut ingress: Object) -> Object {
+    let annotations = to_map(routing_annotations(&ingress));
+    replace_metadata(&mut ingress, "annotations", annotations);
+    ingress.remove(&["status"]);
+    ingress
+}
+
+fn to_map<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Value {
+    pairs.collect()
+}
+
+/// Leaves only the name, the age and one field.
+fn replace_metadata(object: &mut Object, field: &str, value: Value) {
+    if let Some(Value::Object(metadata)) = object.as_map_mut().get_mut("metadata") {
+        metadata.retain(|field, _| ["namespace", "name", "creationTimestamp"].contains(&field.as_str()));
+        metadata.insert(field.to_owned(), value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::{ProxyNode, build_route_table};
+
+    /// An object with 260 KB in each place that takes any text.
+    fn stuffed(value: &Value) -> Object {
+        let mut object = Object::from_json(value.to_string().as_bytes()).expect("a map");
+        let filling = "x".repeat(260_000);
+        for field in ["annotations", "labels"] {
+            object.set(&["metadata", field, "note"], filling.as_str());
+        }
+        object.set(&["metadata", "managedFields"], json!([{"manager": filling}]));
+        object
+    }
+
+    #[test]
+    fn trimmed_objects_are_small_and_give_the_same_routes() {
+        let metadata = json!({"namespace": "a", "name": "web", "labels": {SERVICE_NAME: "web"},
+            "annotations": {SOURCE_RANGES_ANNOTATION: "192.0.2.0/24"}});
+        let ports = json!([{"port": 80, "nodePort": 30080}]);
+        let service = stuffed(&json!({"metadata": metadata,
+            "spec": {"type": "LoadBalancer", "clusterIP": "10.43.0.7", "ports": ports},
+            "status": {"loadBalancer": {"ingress": [{"ip": "10.99.0.21", "ports": ports}]},
+                "conditions": [{"type": "Other"}, {"type": SERVED_BY_NODES, "message": "10.99.0.21"}]}}));
+        let slice =
+            stuffed(&json!({"metadata": metadata, "addressType": "IPv4", "ports": ports, "endpoints": [
+            {"addresses": ["10.42.0.1"], "nodeName": "n1", "targetRef": {"name": "x".repeat(9000)}},
+            {"addresses": ["10.42.0.2"], "conditions": {"ready": false}}]}));
+        let own_addresses = [[10, 99, 0, 22].into()].into();
+        let node = ProxyNode { name: "n1".to_owned(), own_addresses, ..ProxyNode::default() };
+        let (services, slices) = ([trim_service(service.clone())], [trim_slice(slice.clone())]);
+        assert!(services[0].to_json().len() + slices[0].to_json().len() < 1000);
+        assert_eq!(
+            build_route_table(&services, &slices, &node),
+            build_route_table(&[service], &[slice], &node)
+        );
+    }
+
+    #[test]
+    fn a_trimmed_ingress_is_small_and_stays_refused() {
+        let mut ingress = stuffed(&json!({"metadata": {"name": "site"}}));
+        for key in ["nginx.ingress.kubernetes.io/server-snippet", "ingress.xebec.io/read-timeout-seconds"] {
+            ingress.set(&["metadata", "annotations", key], "x".repeat(100_000));
+        }
+        let trimmed = trim_ingress(ingress);
+        assert!(trimmed.to_json().len() < 1000);
+        assert_eq!(crate::ingress::unenforced_restrictions(&trimmed).len(), 1);
+    }
+}
