@@ -87,6 +87,7 @@ pub(crate) async fn admit(
         }
         dynamic.validate(Some(result), old).await?;
     }
+    ingress_class::warn_about_annotations(admission, new)?;
     warnings::add(admission, without_effect, new, old);
     Ok(())
 }

@@ -6,13 +6,15 @@
 
 mod entry_points;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::tls_secret;
-use xebec_dataplane::ingress::{IngressProblem, IngressSources, build_ingress_table, is_served};
+use xebec_dataplane::ingress::{
+    IngressProblem, IngressSources, build_ingress_table, has_status_from, is_served,
+};
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_tls::key_pair_of_secret;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::edge_nodes::is_edge_change;
@@ -27,6 +29,8 @@ use entry_points::EntryPoints;
 const COMPONENT: &str = "ingress-controller";
 /// The type of Secrets that hold a certificate.
 const TLS_SECRET: &str = "kubernetes.io/tls";
+/// How many unusable Secrets of one Ingress are reported.
+const MAX_CERTIFICATE_PROBLEMS: usize = 16;
 
 /// The Ingress controller.
 pub(crate) struct Ingress;
@@ -49,7 +53,8 @@ impl Controller for Ingress {
         let mut plan = Plan::empty();
         let ingresses = view.list(INGRESSES, None);
         let classes = view.list(INGRESS_CLASSES, None);
-        let served: Vec<&Object> = ingresses.iter().filter(|ingress| is_served(ingress, &classes)).collect();
+        let (served, others): (Vec<&Object>, Vec<&Object>) =
+            ingresses.iter().partition(|ingress| is_served(ingress, &classes));
         record_use(view, !served.is_empty(), now, &mut plan);
         if ingresses.is_empty() {
             return plan;
@@ -64,8 +69,17 @@ impl Controller for Ingress {
                 plan.warn_once(view, COMPONENT, ingress, PORT_CONFLICT, message.clone());
             }
         }
+        // After a change of class, our addresses would pass for those of the new controller.
+        for ingress in others.into_iter().filter(|ingress| has_status_from(ingress, self.name())) {
+            let mut new = ingress.clone();
+            ingress::LOAD_BALANCER.set(&mut new, serde_json::json!({}));
+            plan.update_status(ingress, new);
+        }
         for problem in problems(view, &ingresses, &classes, &services) {
-            record_problem(view, &ingresses, &problem, &mut plan);
+            // All problems are found again in each reconcile.
+            if let Some(ingress) = view.get(INGRESSES, &problem.namespace, &problem.ingress) {
+                plan.warn_once(view, COMPONENT, &ingress, problem.reason, problem.message);
+            }
         }
         plan
     }
@@ -94,15 +108,34 @@ fn problems(
     classes: &[Object],
     services: &[Object],
 ) -> Vec<IngressProblem> {
-    let secrets = ingresses.iter().flat_map(|ingress| tls_secrets(view, ingress));
-    let mut secrets: Vec<_> =
-        secrets.map(|secret| (secret.namespace().to_owned(), secret.name().to_owned())).collect();
-    secrets.sort();
+    let served = || ingresses.iter().filter(|ingress| is_served(ingress, classes));
+    // Each Secret is read and checked once, however many Ingresses name it.
+    let names: BTreeSet<(&str, &str)> = served().flat_map(secret_names).collect();
+    let errors: BTreeMap<_, _> = names
+        .into_iter()
+        .filter_map(|(namespace, name)| {
+            let secret = view.get(SECRETS, namespace, name).filter(is_tls_secret)?;
+            Some(((namespace, name), key_pair_of_secret(&secret).err()))
+        })
+        .collect();
+    let secrets: Vec<_> =
+        errors.keys().map(|&(namespace, name)| (namespace.to_owned(), name.to_owned())).collect();
     // Problems do not depend on ready endpoints.
     let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets };
     let mut problems = build_ingress_table(&sources).problems;
-    for ingress in ingresses.iter().filter(|ingress| is_served(ingress, classes)) {
-        problems.extend(certificate_problems(view, ingress));
+    for ingress in served() {
+        let unusable =
+            secret_names(ingress).into_iter().filter_map(|key| Some((key.1, errors.get(&key)?.as_ref()?)));
+        problems.extend(unusable.take(MAX_CERTIFICATE_PROBLEMS).map(|(name, error)| IngressProblem {
+            namespace: ingress.namespace().to_owned(),
+            ingress: ingress.name().to_owned(),
+            reason: "InvalidCertificate",
+            message: format!(
+                "tls: secret {name:?} has no usable certificate: {error}; its hosts get the default \
+                 certificate: {}",
+                error.cure()
+            ),
+        }));
     }
     problems
 }
@@ -111,38 +144,10 @@ fn is_tls_secret(secret: &Object) -> bool {
     secret::TYPE.get(secret) == TLS_SECRET
 }
 
-/// The TLS Secrets that an Ingress refers to, each once.
-fn tls_secrets(view: &dyn ClusterView, ingress: &Object) -> Vec<Object> {
+/// The Secrets that an Ingress refers to, by namespace and name.
+fn secret_names(ingress: &Object) -> BTreeSet<(&str, &str)> {
     let names = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
-    let names: BTreeSet<&str> = names.collect();
-    let secrets = names.into_iter().filter_map(|name| view.get(SECRETS, ingress.namespace(), name));
-    secrets.filter(is_tls_secret).collect()
-}
-
-/// Problems of the Secrets that an Ingress refers to, one per Secret. The ingress pods skip such
-/// Secrets without reporting them.
-fn certificate_problems(view: &dyn ClusterView, ingress: &Object) -> Vec<IngressProblem> {
-    let problem = |secret: &Object| {
-        let (name, error) = (secret.name(), tls_secret::read(secret).err()?);
-        Some(IngressProblem {
-            namespace: ingress.namespace().to_owned(),
-            ingress: ingress.name().to_owned(),
-            reason: "InvalidCertificate",
-            message: format!(
-                "tls: secret {name:?} has no usable certificate: {error}; its hosts get the default \
-                 certificate: store a PEM certificate chain in tls.crt and its PEM key in tls.key"
-            ),
-        })
-    };
-    tls_secrets(view, ingress).iter().filter_map(problem).collect()
-}
-
-/// Records an event once per problem, although all problems are found again in each reconcile.
-fn record_problem(view: &dyn ClusterView, ingresses: &[Object], problem: &IngressProblem, plan: &mut Plan) {
-    let is_affected =
-        |object: &&Object| object.namespace() == problem.namespace && object.name() == problem.ingress;
-    let Some(ingress) = ingresses.iter().find(is_affected) else { return };
-    plan.warn_once(view, COMPONENT, ingress, problem.reason, problem.message.clone());
+    names.map(|name| (ingress.namespace(), name)).collect()
 }
 
 #[cfg(test)]

@@ -59,6 +59,7 @@ mod resource_claim;
 mod resource_quota;
 mod resources;
 mod role_aggregation;
+mod route_budget;
 mod service_accounts;
 mod service_cidr;
 mod stateful_set;
@@ -109,6 +110,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(endpoints::Endpoints),
         Box::new(ingress::Ingress),
         Box::new(load_balancer::LoadBalancer),
+        Box::new(route_budget::RouteBudget),
         Box::new(host_ports::HostPorts),
         Box::new(service_cidr::ServiceCidr),
         Box::new(ip_address::IpAddress),

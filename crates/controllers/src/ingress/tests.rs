@@ -2,6 +2,7 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_tls::fake;
 
 use super::*;
 use crate::tests::TestCluster;
@@ -91,9 +92,43 @@ fn each_problem_is_reported_once_for_its_ingress() {
     assert_eq!(reconcile(&mut cluster), Plan::empty());
 }
 
-/// A formally valid PEM document with minimal content, in base64.
-const CERTIFICATE: &str = "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0tCk1BQT0KLS0tLS1FTkQgQ0VSVElGSUNBVEUtLS0tLQo=";
-const KEY: &str = "LS0tLS1CRUdJTiBQUklWQVRFIEtFWS0tLS0tCk1BQT0KLS0tLS1FTkQgUFJJVkFURSBLRVktLS0tLQo=";
+fn events(plan: &Plan) -> String {
+    let events = plan.actions.iter().filter_map(|action| match action {
+        crate::plan::Action::Record(event) => Some(format!("{}: {}\n", event.reason, event.message)),
+        _ => None,
+    });
+    events.collect()
+}
+
+#[test]
+fn a_restriction_is_reported_only_for_our_class() {
+    let mut cluster = cluster();
+    for class in ["xebec", "nginx"] {
+        put(&mut cluster, class, class, "web");
+        cluster.edit_unchecked(INGRESSES, "default", class, |ingress| {
+            ingress.set(&["metadata", "annotations", "nginx.ingress.kubernetes.io/auth-type"], "basic");
+        });
+    }
+    expect![[r#"
+        RestrictionNotEnforced: annotation nginx.ingress.kubernetes.io/auth-type restricts access and is not enforced, so this Ingress answers 403: protect the application in another way and remove the annotation, or use a controller that enforces it
+    "#]].assert_eq(&events(&reconcile(&mut cluster)));
+}
+
+#[test]
+fn an_ingress_that_left_our_class_loses_only_our_addresses() {
+    let mut cluster = cluster();
+    for manager in ["ingress", "nginx"] {
+        put(&mut cluster, manager, "nginx", "web");
+        cluster.edit_unchecked(INGRESSES, "default", manager, |ingress| {
+            let fields = json!({"f:status": {"f:loadBalancer": {"f:ingress": {}}}});
+            ingress.set(&["metadata", "managedFields"], json!([{"manager": manager, "fieldsV1": fields}]));
+            ingress.set(&["status", "loadBalancer", "ingress"], json!([{"ip": "10.99.0.21"}]));
+        });
+    }
+    assert_eq!(cluster.run_controllers(&[&Ingress]), "status Ingress ingress\n");
+    let stored = cluster.get(INGRESSES, "default", "ingress").expect("the object exists");
+    assert_eq!(stored.get(&["status", "loadBalancer", "ingress"]), None);
+}
 
 #[test]
 fn invalid_certificate_is_reported_once_and_rules_still_apply() {
@@ -101,27 +136,25 @@ fn invalid_certificate_is_reported_once_and_rules_still_apply() {
     put(&mut cluster, "site", "xebec", "web");
     cluster.edit_unchecked(INGRESSES, "default", "site", |ingress| {
         let tls = json!([{"secretName": "bad", "hosts": ["a.com"]}, {"secretName": "bad", "hosts": ["b.com"]},
-            {"secretName": "good", "hosts": ["c.com"]}, {"secretName": "gone"}, {}]);
+            {"secretName": "good", "hosts": ["c.com"]}, {"secretName": "gone"}, {},
+            {"secretName": "mixed", "hosts": ["d.com"]}, {"secretName": "short", "hosts": ["e.com"]}]);
         ingress.set(&["spec", "tls"], tls);
     });
-    let mut secret = |name: &str, key: &str| {
-        cluster.put(
-            json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "default", "name": name},
-            "type": TLS_SECRET, "data": {"tls.crt": CERTIFICATE, "tls.key": key}}),
-        );
-    };
-    secret("bad", "dGV4dA==");
-    secret("good", KEY);
-    let plan = reconcile(&mut cluster);
-    let events = plan.actions.iter().filter_map(|action| match action {
-        crate::plan::Action::Record(event) => Some(format!("{}: {}\n", event.reason, event.message)),
-        _ => None,
-    });
+    for (name, mut secret) in [
+        ("bad", fake::tls_secret(fake::P521.pem, "text")),
+        ("good", fake::P521.secret()),
+        ("mixed", fake::tls_secret(fake::P521.pem, fake::VERSION_1.pem)),
+        ("short", fake::RSA_1024.secret()),
+    ] {
+        secret.set(&["metadata"], json!({"namespace": "default", "name": name}));
+        cluster.put(secret.into_value());
+    }
     expect![[r#"
         SecretNotFound: tls: there is no Secret "gone" of type kubernetes.io/tls in namespace "default"; its hosts get the default certificate
         InvalidCertificate: tls: secret "bad" has no usable certificate: tls.key has no PEM block "PRIVATE KEY"; its hosts get the default certificate: store a PEM certificate chain in tls.crt and its PEM key in tls.key
-    "#]]
-    .assert_eq(&events.collect::<String>());
+        InvalidCertificate: tls: secret "mixed" has no usable certificate: the key does not match the certificate; its hosts get the default certificate: use the matching key, and put its certificate first in the chain
+        InvalidCertificate: tls: secret "short" has no usable certificate: an RSA key of 1024 bits is not supported; its hosts get the default certificate: issue the certificate for a new key: ECDSA P-256, or RSA of 2048, 3072 or 4096 bits
+    "#]].assert_eq(&events(&reconcile(&mut cluster)));
 }
 
 #[test]

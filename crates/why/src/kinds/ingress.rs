@@ -1,8 +1,14 @@
-//! Explains an Ingress: whether a controller serves it, and whether the backends of its rules work.
+//! Explains an Ingress: whether a controller serves it, whether its rules are used, and whether their
+//! backends and certificates work.
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::IS_DEFAULT_INGRESS_CLASS;
+use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use xebec_dataplane::ingress::{
+    CONFLICT, IngressSources, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, build_ingress_table, is_served,
+    unenforced_restrictions,
+};
+use xebec_tls::key_pair_of_secret;
 
 use super::service;
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -11,9 +17,17 @@ use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{alternatives, count, inline_message, kind_and_name, list, singular_or_plural};
 
+const TLS_SECRET: &str = "kubernetes.io/tls";
+
 /// Explains the state of an Ingress. Lists all problems, since the rules are independent.
 pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
-    let mut problems: Vec<Explanation> = class_problem(facts, ingress).into_iter().collect();
+    let classes: Vec<&Object> = facts.objects("IngressClass").collect();
+    let is_ours = is_served(ingress, &classes);
+    let mut problems: Vec<Explanation> = if is_ours {
+        restriction_problem(facts, ingress).into_iter().chain(unused_rule(facts, ingress, &classes)).collect()
+    } else {
+        class_problem(facts, ingress).into_iter().collect()
+    };
     let backends = backends(ingress);
     for backend in &backends {
         if let Some(problem) = backend.problem(facts, ingress)
@@ -22,7 +36,7 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
             problems.push(problem);
         }
     }
-    problems.extend(certificate_problems(facts, ingress));
+    problems.extend(certificate_problems(facts, ingress, is_ours));
     let mut problems = problems.into_iter();
     match problems.next() {
         Some(first) => problems.fold(first, Explanation::merge),
@@ -56,24 +70,90 @@ fn describe_port_conflict(facts: &ClusterFacts, ingress: &Object) -> Option<Stri
     })
 }
 
+fn restriction_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
+    let keys = unenforced_restrictions(ingress);
+    let removals: Vec<String> = keys.iter().map(|key| format!("{key}-")).collect();
+    let remove = facts
+        .command(ingress.namespace(), format!("annotate ingress {} {}", ingress.name(), removals.join(" ")));
+    let summary = format!(
+        "{} answers 403 to everybody: the built-in ingress does not enforce {}, and will not serve it unprotected.",
+        kind_and_name(ingress),
+        list(&keys)
+    );
+    (!keys.is_empty()).then(|| {
+        Explanation::unhealthy(ingress, summary)
+            .fix(format!("Protect the application in another way, then open it with {remove}."))
+            .fix("Or set spec.ingressClassName to a controller that enforces the restriction.")
+    })
+}
+
+/// The first rule that another Ingress takes or closes, or whose kind of backend is not supported.
+fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> Option<Explanation> {
+    let ingresses: Vec<&Object> = facts.objects("Ingress").collect();
+    let services: Vec<&Object> = facts.objects("Service").collect();
+    let sources =
+        IngressSources { ingresses: &ingresses, classes, services: &services, slices: &[], secrets: &[] };
+    let problems = build_ingress_table(&sources).problems;
+    let own =
+        || problems.iter().filter(|it| it.namespace == ingress.namespace() && it.ingress == ingress.name());
+    let fixes = [
+        (REFUSED_BY_OTHER, "Remove the restriction from that Ingress, or use another host."),
+        (CONFLICT, "Remove the rule from one of the Ingresses."),
+        (UNSUPPORTED_BACKEND, "Correct the backend of the rule."),
+    ];
+    fixes.into_iter().find_map(|(reason, fix)| {
+        let message = &own().find(|problem| problem.reason == reason)?.message;
+        let summary = format!("{} has a rule without effect: {message}.", kind_and_name(ingress));
+        Some(Explanation::unhealthy(ingress, summary).fix(fix))
+    })
+}
+
+/// Why nobody serves an Ingress that is not ours. A controller shows itself by an address in the status.
 fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
-    if !facts.has_kind("IngressClass") {
+    if object_items(ingress, &["status", "loadBalancer", "ingress"]).next().is_some() {
         return None;
     }
+    let unclaimed = |cause: String| {
+        let summary = format!(
+            "{} has no ingress controller: {cause}, and none has given it an address.",
+            kind_and_name(ingress)
+        );
+        Explanation::unhealthy(ingress, summary)
+    };
+    if let Some(class) = ingress.annotation(INGRESS_CLASS) {
+        let remove = facts
+            .command(ingress.namespace(), format!("annotate ingress {} {INGRESS_CLASS}-", ingress.name()));
+        let fix =
+            format!("Run {remove} and set its spec.ingressClassName to xebec, or deploy that controller.");
+        return Some(unclaimed(format!("its annotation {INGRESS_CLASS} asks for {class}")).fix(fix));
+    }
+    let requested = ingress.text(&["spec", "ingressClassName"]);
+    let class = facts.objects("IngressClass").find(|class| match requested {
+        "" => class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true"),
+        name => class.name() == name,
+    });
+    let cause = match class {
+        Some(class) => {
+            format!("its class {} belongs to {}", class.name(), class.text(&["spec", "controller"]))
+        }
+        None if facts.has_kind("IngressClass") => {
+            return Some(explain_missing_class(facts, ingress, requested));
+        }
+        None => "it does not have the class xebec".to_owned(),
+    };
+    Some(
+        unclaimed(cause).fix("Set its spec.ingressClassName to xebec, or deploy a controller for its class."),
+    )
+}
+
+fn explain_missing_class(facts: &ClusterFacts, ingress: &Object, requested: &str) -> Explanation {
     let classes: Vec<&str> = facts.objects("IngressClass").map(Object::name).collect();
     let known = if classes.is_empty() {
         "the cluster has none".to_owned()
     } else {
         format!("the cluster has {}", list(&classes))
     };
-    let requested = ingress.text(&["spec", "ingressClassName"]);
     if requested.is_empty() {
-        if facts
-            .objects("IngressClass")
-            .any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true"))
-        {
-            return None;
-        }
         let summary = format!(
             "{} has no ingress controller: it specifies no class, and there is no default class ({known}).",
             kind_and_name(ingress)
@@ -82,10 +162,7 @@ fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> 
             Some(class) => format!("Set its spec.ingressClassName to {class}."),
             None => "Set its spec.ingressClassName to the class of an ingress controller.".to_owned(),
         };
-        return Some(Explanation::unhealthy(ingress, summary).fix(fix));
-    }
-    if classes.contains(&requested) {
-        return None;
+        return Explanation::unhealthy(ingress, summary).fix(fix);
     }
     let summary = format!(
         "{} has no ingress controller: its class {requested} does not exist ({known}).",
@@ -96,7 +173,7 @@ fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> 
         Some(class) => format!("Set its spec.ingressClassName to {class}."),
         None => format!("Create the IngressClass {requested} and deploy a controller for it."),
     };
-    Some(Explanation::unhealthy(ingress, summary).fix(fix))
+    Explanation::unhealthy(ingress, summary).fix(fix)
 }
 
 /// The backend of a rule.
@@ -195,10 +272,10 @@ impl<'a> IngressBackend<'a> {
     }
 }
 
-fn certificate_problems(facts: &ClusterFacts, ingress: &Object) -> Vec<Explanation> {
+fn certificate_problems(facts: &ClusterFacts, ingress: &Object, is_ours: bool) -> Vec<Explanation> {
     let secrets = object_items(ingress, &["spec", "tls"]).map(|tls| (tls, text(tls, "/secretName")));
     let secrets = secrets.filter(|(_, name)| !name.is_empty());
-    secrets.filter_map(|(tls, name)| certificate_problem(facts, ingress, tls, name)).collect()
+    secrets.filter_map(|(tls, name)| certificate_problem(facts, ingress, tls, name, is_ours)).collect()
 }
 
 fn certificate_problem(
@@ -206,6 +283,7 @@ fn certificate_problem(
     ingress: &Object,
     tls: &Value,
     name: &str,
+    is_ours: bool,
 ) -> Option<Explanation> {
     let hosts: Vec<&str> = items(tls, "/hosts").filter_map(Value::as_str).collect();
     let hosts = if hosts.is_empty() { "its hosts".to_owned() } else { list(&hosts) };
@@ -218,6 +296,20 @@ fn certificate_problem(
     let secret = facts.find("Secret", ingress.namespace(), name)?;
     let missing: Vec<&str> =
         ["tls.crt", "tls.key"].into_iter().filter(|key| secret.get(&["data", key]).is_none()).collect();
-    (!missing.is_empty())
-        .then(|| Explanation::unhealthy(ingress, format!("{opening} lacks {}.", list(&missing))).fix(create))
+    if !missing.is_empty() {
+        return Some(
+            Explanation::unhealthy(ingress, format!("{opening} lacks {}.", list(&missing))).fix(create),
+        );
+    }
+    // Other controllers accept other Secrets.
+    if !is_ours {
+        return None;
+    }
+    let (cause, cure) = if secret.text(&["type"]) == TLS_SECRET {
+        key_pair_of_secret(secret).err().map(|error| (error.to_string(), error.cure()))?
+    } else {
+        (format!("its type is not {TLS_SECRET}"), "delete it and create it with that type")
+    };
+    let explanation = Explanation::unhealthy(ingress, format!("{opening} is unusable, as {cause}."));
+    Some(explanation.fix(format!("To replace it, {cure}.")))
 }

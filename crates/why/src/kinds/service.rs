@@ -5,6 +5,7 @@ use xebec_api::object::Object;
 use xebec_api::pod::{is_ready as is_ready_pod, is_terminal};
 use xebec_api::selector::LabelSelector;
 use xebec_api::well_known::SERVICE_NAME;
+use xebec_dataplane::route_budget::{MAX_ROUTES_PER_NAMESPACE, services_over_budget};
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -22,6 +23,9 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
             service,
             format!("{} is an alias for the external name {host}.", kind_and_name(service)),
         );
+    }
+    if let Some(explanation) = explain_over_budget(facts, service) {
+        return explanation;
     }
     let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
     if selector.is_empty() {
@@ -41,6 +45,19 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
     }
     explain_undeclared_port(service, &pods)
         .unwrap_or_else(|| explain_healthy(facts, service, ready, pods.len()))
+}
+
+fn explain_over_budget(facts: &ClusterFacts, service: &Object) -> Option<Explanation> {
+    let namespace = service.namespace();
+    let [services, slices] = ["Service", "EndpointSlice"].map(|kind| facts.in_namespace(kind, namespace));
+    services_over_budget(&services, &slices).contains(&(namespace, service.name())).then(|| {
+        let summary = format!(
+            "{} is not served: namespace {namespace} has more than {MAX_ROUTES_PER_NAMESPACE} routes (ports times \
+             endpoints, addresses and source ranges), and it is among the largest Services.",
+            kind_and_name(service)
+        );
+        Explanation::unhealthy(service, summary).fix("Give it fewer ports, or move it to another namespace.")
+    })
 }
 
 /// Formats a selector as `app=web,tier=front`.

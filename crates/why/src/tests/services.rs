@@ -2,6 +2,8 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_tls::fake;
 
 use super::{Situation, event, node, pod_with_state, ready};
 
@@ -94,11 +96,103 @@ fn ingress(class: &str, service: &str, port: &Value) -> Value {
                 {"path": "/", "pathType": "Prefix", "backend": {"service": {"name": service, "port": port}}}]}}]}})
 }
 
+fn own_class() -> Value {
+    json!({"kind": "IngressClass", "metadata": {"name": "xebec"},
+        "spec": {"controller": xebec_dataplane::ingress::CONTROLLER}})
+}
+
+fn served_with(mut secret: Object) -> Situation {
+    secret.set(&["metadata"], json!({"name": "shop-tls", "namespace": "default"}));
+    situation()
+        .with(own_class())
+        .with(secret.into_value())
+        .with(valid_service())
+        .with(ready("web-1"))
+        .with(slice())
+}
+
 fn served() -> Situation {
-    let class = json!({"kind": "IngressClass", "metadata": {"name": "xebec"}});
-    let secret = json!({"kind": "Secret", "metadata": {"name": "shop-tls", "namespace": "default"},
-        "data": {"tls.crt": "YQ==", "tls.key": "Yg=="}});
-    situation().with(class).with(secret).with(valid_service()).with(ready("web-1")).with(slice())
+    served_with(fake::P521.secret())
+}
+
+fn shop() -> Value {
+    ingress("xebec", "web", &json!({"number": 80}))
+}
+
+fn annotated(mut ingress: Value, key: &str, value: &str) -> Value {
+    ingress["metadata"]["annotations"][key] = value.into();
+    ingress
+}
+
+#[test]
+fn ingress_with_a_restriction() {
+    let restricted = annotated(shop(), "nginx.ingress.kubernetes.io/auth-tls-secret", "default/ca");
+    let mut sibling = shop();
+    sibling["metadata"]["name"] = "sibling".into();
+    sibling["spec"]["rules"][0]["http"]["paths"][0]["path"] = "/cart".into();
+    served()
+        .with(restricted)
+        .with(sibling)
+        .check("Ingress/shop", &expect!["Ingress shop answers 403 to everybody: the built-in ingress does not enforce nginx.ingress.kubernetes.io/auth-tls-secret, and will not serve it unprotected; protect the application in another way, then open it with `xctl annotate ingress shop nginx.ingress.kubernetes.io/auth-tls-secret-`. Or set spec.ingressClassName to a controller that enforces the restriction."])
+        .check("Ingress/sibling", &expect![[r#"Ingress sibling has a rule without effect: host "shop.example.com" path "/cart" answers 403: ingress default/shop asks for a restriction that covers it and is not enforced; remove the restriction from that Ingress, or use another host."#]]);
+}
+
+#[test]
+fn ingress_whose_rule_an_older_one_has() {
+    let mut older = shop();
+    older["metadata"] = json!({"name": "older", "namespace": "a"});
+    served().with(older).with(shop()).check("Ingress/shop", &expect![[r#"Ingress shop has a rule without effect: host "shop.example.com" path "/" (Prefix): ingress a/older has the same rule and is older; this one is not used; remove the rule from one of the Ingresses."#]]);
+}
+
+#[test]
+fn ingress_to_an_external_name() {
+    let mut alias = valid_service();
+    alias["metadata"]["name"] = "outside".into();
+    alias["spec"]["type"] = "ExternalName".into();
+    served()
+        .with(alias)
+        .with(ingress("xebec", "outside", &json!({"number": 80})))
+        .check("Ingress/shop", &expect![[r#"Ingress shop has a rule without effect: host "shop.example.com" path "/" (Prefix): service "outside" is of type ExternalName: use a Service with endpoints; correct the backend of the rule."#]]);
+}
+
+#[test]
+fn ingress_of_another_controller() {
+    let class = json!({"kind": "IngressClass", "metadata": {"name": "nginx"}, "spec": {"controller": "k8s.io/ingress-nginx"}});
+    let mut theirs = annotated(
+        ingress("nginx", "web", &json!({"number": 80})),
+        "ingress.kubernetes.io/auth-type",
+        "basic",
+    );
+    served().with(class.clone()).with(theirs.clone()).check("Ingress/shop", &expect!["Ingress shop has no ingress controller: its class nginx belongs to k8s.io/ingress-nginx, and none has given it an address; set its spec.ingressClassName to xebec, or deploy a controller for its class."]);
+    served()
+        .with(annotated(shop(), "kubernetes.io/ingress.class", "traefik"))
+        .check("Ingress/shop", &expect!["Ingress shop has no ingress controller: its annotation kubernetes.io/ingress.class asks for traefik, and none has given it an address; run `xctl annotate ingress shop kubernetes.io/ingress.class-` and set its spec.ingressClassName to xebec, or deploy that controller."]);
+    theirs["status"] = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
+    served_with(fake::RSA_1024.secret()).with(class).with(theirs).check(
+        "Ingress/shop",
+        &expect![
+            "(healthy) Ingress shop is healthy: its 1 rule routes to Service web, which has ready endpoints."
+        ],
+    );
+}
+
+#[test]
+fn ingress_with_an_unusable_certificate() {
+    served_with(fake::RSA_1024.secret()).with(shop()).check("Ingress/shop", &expect!["Ingress shop has no certificate for shop.example.com: the Secret shop-tls is unusable, as an RSA key of 1024 bits is not supported; to replace it, issue the certificate for a new key: ECDSA P-256, or RSA of 2048, 3072 or 4096 bits."]);
+    served_with(fake::tls_secret(fake::P521.pem, fake::VERSION_1.pem))
+        .with(shop())
+        .check("Ingress/shop", &expect!["Ingress shop has no certificate for shop.example.com: the Secret shop-tls is unusable, as the key does not match the certificate; to replace it, use the matching key, and put its certificate first in the chain."]);
+    let mut opaque = fake::P521.secret();
+    opaque.set(&["type"], "Opaque");
+    served_with(opaque).with(shop()).check("Ingress/shop", &expect!["Ingress shop has no certificate for shop.example.com: the Secret shop-tls is unusable, as its type is not kubernetes.io/tls; to replace it, delete it and create it with that type."]);
+}
+
+#[test]
+fn service_with_too_many_routes() {
+    let mut web = valid_service();
+    web["spec"]["ports"] = vec![web["spec"]["ports"][0].clone(); 600].into();
+    web["spec"]["externalIPs"] = vec!["192.0.2.1"; 600].into();
+    situation().with(web).with(ready("web-1")).with(slice()).check("Service/web", &expect!["Service web is not served: namespace default has more than 250000 routes (ports times endpoints, addresses and source ranges), and it is among the largest Services; give it fewer ports, or move it to another namespace."]);
 }
 
 #[test]
@@ -106,9 +200,8 @@ fn ingress_without_backend() {
     served().with(ingress("xebec", "wbe", &json!({"number": 80}))).check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service wbe does not exist (but web does); change the name to web, or create the Service wbe."]);
     served().with(ingress("xebec", "web", &json!({"number": 8080}))).check("Ingress/shop", &expect!["Ingress shop has no backend for its rule shop.example.com/: the Service web has no port 8080, only 80 (http); change the rule's port to 80 (http)."]);
     served().with(ingress("nginx", "web", &json!({"name": "http"}))).check("Ingress/shop", &expect!["Ingress shop has no ingress controller: its class nginx does not exist (the cluster has xebec); set its spec.ingressClassName to xebec."]);
-    let class = json!({"kind": "IngressClass", "metadata": {"name": "xebec"}});
     let typo = service(&json!({"app": "wbe"}), &json!("http"));
-    let situation = situation().with(class).with(typo).with(ready("web-1"));
+    let situation = situation().with(own_class()).with(typo).with(ready("web-1"));
     situation.with(ingress("xebec", "web", &json!({"number": 80}))).check("Ingress/shop", &expect!["Service web has no endpoints: its selector app=wbe matches no pod in namespace default; set spec.selector of the Service to app=web, which web-1 has, or label the intended pods with app=wbe. As a result, Ingress shop has no backend for its rule shop.example.com/: its Service is unavailable. Ingress shop has no certificate for shop.example.com: the Secret shop-tls does not exist. Create it with `xctl create secret tls shop-tls --cert FILE --key FILE`."]);
 }
 

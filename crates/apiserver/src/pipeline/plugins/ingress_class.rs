@@ -1,9 +1,12 @@
 //! Gives a new Ingress without a class the default IngressClass. The Ingress keeps it when the
 //! default changes. If there are several defaults, the newest is used, as in Kubernetes.
+//!
+//! The class also decides whether the writer is warned about the annotations of other controllers.
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use xebec_dataplane::ingress::{annotation_warnings, is_served};
 
 use crate::pipeline::AdmissionContext;
 use crate::store::codec;
@@ -31,6 +34,19 @@ pub(crate) fn set_default(
     }
     if let Some(class) = newest {
         new.set(&["spec", "ingressClassName"], class.name());
+    }
+    Ok(())
+}
+
+/// Warns about the annotations that have no effect, if the built-in ingress serves the Ingress.
+pub(crate) fn warn_about_annotations(admission: &AdmissionContext<'_>, new: &Object) -> Result<(), ApiError> {
+    let is_ingress = admission.target.row.built_in_kind() == Some("Ingress");
+    if !is_ingress || !admission.target.subresource.is_empty() || !admission.ctx.wants_warnings() {
+        return Ok(());
+    }
+    let classes = admission.state.list(CLASSES, None).map(|(_, _, entry)| codec::decode(entry));
+    if is_served(new, &classes.collect::<Result<Vec<Object>, _>>()?) {
+        annotation_warnings(new).into_iter().for_each(|text| admission.ctx.warnings.add(text));
     }
     Ok(())
 }

@@ -29,7 +29,7 @@ const SERVICE_KINDS: &[&str] = &["services", "endpointslices.discovery.k8s.io"];
 /// What decides whether a claim gets a volume, and where its pods can run.
 const STORAGE_KINDS: &[&str] =
     &["persistentvolumes", "storageclasses", "csinodes", "csidrivers", "csistoragecapacities"];
-const INGRESS_KINDS: &[&str] = &["ingressclasses.networking.k8s.io"];
+const INGRESS_KINDS: &[&str] = &["ingressclasses.networking.k8s.io", "ingresses.networking.k8s.io"];
 const CONFIG_USER_KINDS: &[&str] =
     &["pods", "deployments.apps", "daemonsets.apps", "statefulsets.apps", "ingresses.networking.k8s.io"];
 
@@ -68,8 +68,10 @@ pub(super) async fn add_related(
         _ => Vec::new(),
     };
     for kind in kinds.into_iter().flatten() {
-        // Read from all namespaces, since a Service that is missing here may exist in another one.
-        let is_known = *kind == "services" && add_kind(session, resolve_kind(kind)?, "", facts).await?;
+        // A Service that is missing here may exist in another namespace, and all share the hosts of Ingresses.
+        let is_shared = *kind == "services"
+            || resource.built_in_kind() == Some("Ingress") && INGRESS_KINDS.contains(kind);
+        let is_known = is_shared && add_kind(session, resolve_kind(kind)?, "", facts).await?;
         if !is_known {
             add_kind(session, resolve_kind(kind)?, namespace, facts).await?;
         }

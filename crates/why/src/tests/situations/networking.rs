@@ -112,7 +112,8 @@ fn ingress(service: &str, port: i64) -> Value {
 
 fn served(service: &str, port: i64) -> Situation {
     deployed(ready("web-a"))
-        .with(json!({"kind": "IngressClass", "metadata": {"name": "xebec"}}))
+        .with(json!({"kind": "IngressClass", "metadata": {"name": "xebec"},
+        "spec": {"controller": xebec_dataplane::ingress::CONTROLLER}}))
         .with(ingress(service, port))
 }
 

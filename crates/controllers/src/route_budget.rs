@@ -1,0 +1,80 @@
+//! Reports the Services that the proxies, DNS and the ingress leave out, because their namespace has too
+//! many routes. The system pods decide by the same function, and write nothing. A key is a namespace.
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_dataplane::route_budget::{
+    MAX_ROUTES_PER_NAMESPACE, service_routes, services_over_budget, slice_routes,
+};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::plan::Plan;
+use crate::resources::{ENDPOINT_SLICES, NAMESPACES, SERVICES};
+use crate::view::ClusterView;
+
+const COMPONENT: &str = "route-budget-controller";
+
+/// The controller of the event `TooManyRoutes`.
+pub(crate) struct RouteBudget;
+
+impl Controller for RouteBudget {
+    fn name(&self) -> &'static str {
+        "route-budget"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let routes = match resource {
+            SERVICES => service_routes,
+            ENDPOINT_SLICES => slice_routes,
+            _ => return Vec::new(),
+        };
+        let previous = view.previous(resource, object.namespace(), object.name());
+        if previous.is_some_and(|previous| routes(&previous) == routes(object)) {
+            return Vec::new();
+        }
+        vec![ObjectKey::new(NAMESPACES, "", object.namespace())]
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let [services, slices] =
+            [SERVICES, ENDPOINT_SLICES].map(|resource| view.list(resource, Some(&key.name)));
+        let left_out = services_over_budget(&services, &slices);
+        for service in services.iter().filter(|it| left_out.contains(&(it.namespace(), it.name()))) {
+            let message = format!(
+                "this Service is not served: its namespace has more than {MAX_ROUTES_PER_NAMESPACE} routes \
+                 (ports times endpoints, addresses and source ranges), and it is among the largest: give it \
+                 fewer ports, or move it to another namespace"
+            );
+            plan.warn_once(view, COMPONENT, service, "TooManyRoutes", message);
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.names(NAMESPACES).into_iter().map(|name| ObjectKey::new(NAMESPACES, "", name)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::tests::TestCluster;
+
+    #[test]
+    fn only_a_service_that_is_left_out_gets_an_event() {
+        let mut cluster = TestCluster::new();
+        for (name, size) in [("huge", 600), ("web", 1)] {
+            let ports: Value =
+                (1..=size).map(|port| json!({"name": format!("p{port}"), "port": port})).collect();
+            let addresses: Value =
+                (0..size).map(|it| json!(format!("198.18.{}.{}", it / 200, it % 200))).collect();
+            cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "default", "name": name},
+                "spec": {"ports": ports, "externalIPs": addresses}}));
+        }
+        cluster.reconcile(&RouteBudget, &ObjectKey::new(NAMESPACES, "", "default"));
+        assert_eq!(cluster.take_log().trim(), "Warning Service/huge: TooManyRoutes");
+    }
+}
