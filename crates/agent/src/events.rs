@@ -6,10 +6,10 @@ pub(crate) mod sender;
 
 use jiff::Timestamp;
 use tokio::sync::mpsc;
+use xebec_api::excerpt::shorten;
 use xebec_api::object::{Object, list};
 
 use crate::clock::Clock;
-use crate::message_text::shorten;
 
 /// The length of the queue. Further events are dropped.
 const QUEUE_LEN: usize = 256;

@@ -24,7 +24,6 @@ mod host_mounts;
 mod join;
 mod kubelet_port;
 mod logs;
-mod message_text;
 mod metrics;
 mod node;
 mod plugins;

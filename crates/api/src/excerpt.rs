@@ -8,8 +8,9 @@ pub fn shorten(text: String, max_bytes: usize) -> String {
     if text.len() <= max_bytes {
         return text;
     }
-    let half = max_bytes.saturating_sub(ELLIPSIS.len_utf8()) / 2;
-    let (start, end) = (text.floor_char_boundary(half), text.ceil_char_boundary(text.len() - half));
+    let room = max_bytes.saturating_sub(ELLIPSIS.len_utf8());
+    let (start, end) =
+        (text.floor_char_boundary(room.div_ceil(2)), text.ceil_char_boundary(text.len() - room / 2));
     format!("{}{ELLIPSIS}{}", &text[..start], &text[end..])
 }
 

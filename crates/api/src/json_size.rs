@@ -4,12 +4,17 @@
 use std::io;
 
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
+
+use crate::object::Object;
 
 /// The memory of a value without its text and children.
 pub const VALUE_BYTES: usize = size_of::<Value>();
 /// The memory that the first entry of a map allocates: a B-tree node with room for eleven.
 pub const MAP_BYTES: usize = 640;
+
+/// All nodes of a B-tree but its root are about half full.
+const ENTRIES_PER_NODE: usize = 6;
 
 /// The approximate memory of a value.
 #[must_use]
@@ -17,12 +22,22 @@ pub fn tree_bytes(value: &Value) -> usize {
     let parts = match value {
         Value::String(text) => text.len(),
         Value::Array(items) => items.iter().map(tree_bytes).sum(),
-        Value::Object(map) if !map.is_empty() => {
-            MAP_BYTES + map.iter().map(|(key, value)| key.len() + tree_bytes(value)).sum::<usize>()
-        }
+        Value::Object(map) => map_tree_bytes(map),
         _ => 0,
     };
     VALUE_BYTES + parts
+}
+
+/// The approximate memory of an object.
+#[must_use]
+pub fn object_tree_bytes(object: &Object) -> usize {
+    map_tree_bytes(object.as_map())
+}
+
+fn map_tree_bytes(map: &Map<String, Value>) -> usize {
+    // The nodes hold the values themselves.
+    let entries: usize = map.iter().map(|(key, value)| key.len() + tree_bytes(value) - VALUE_BYTES).sum();
+    map.len().div_ceil(ENTRIES_PER_NODE) * MAP_BYTES + entries
 }
 
 /// The length of a value as compact JSON.
@@ -69,7 +84,7 @@ mod tests {
     fn value_is_measured_as_text_as_tree_and_by_count() {
         let value = json!({"a": [1, "x\n", {}]});
         assert_eq!(text_bytes(&value), value.to_string().len());
-        assert_eq!(tree_bytes(&value), 5 * VALUE_BYTES + MAP_BYTES + 3);
+        assert_eq!(tree_bytes(&value), 4 * VALUE_BYTES + MAP_BYTES + 3);
         assert_eq!([4, 5].map(|count| has_more_values([&value], count)), [true, false]);
     }
 }

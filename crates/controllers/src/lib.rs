@@ -32,7 +32,6 @@ mod extended_resources;
 mod fenced_nodes;
 mod fields;
 mod flow_schema_status;
-mod footprint;
 mod garbage_collector;
 mod hash;
 mod host_ports;

@@ -3,11 +3,8 @@
 /// The longest message.
 pub const MAX_MESSAGE_BYTES: usize = 4096;
 
-/// The start of a message, at most [`MAX_MESSAGE_BYTES`] long.
+/// The message, without its middle if it is longer than [`MAX_MESSAGE_BYTES`].
 #[must_use]
 pub fn shorten(message: &str) -> String {
-    if message.len() <= MAX_MESSAGE_BYTES {
-        return message.to_owned();
-    }
-    format!("{}…", &message[..message.floor_char_boundary(MAX_MESSAGE_BYTES - '…'.len_utf8())])
+    xebec_api::excerpt::shorten(message.to_owned(), MAX_MESSAGE_BYTES)
 }

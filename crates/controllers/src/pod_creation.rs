@@ -1,10 +1,10 @@
 //! How many pods a workload may create in one plan. Its spec can ask for billions.
 
+use xebec_api::json_size::object_tree_bytes;
 use xebec_api::object::Object;
 
 use crate::controller::ObjectKey;
 use crate::fields::pod;
-use crate::footprint::object_bytes;
 use crate::plan::Plan;
 use crate::pods;
 use crate::view::ClusterView;
@@ -25,7 +25,8 @@ pub(crate) fn allowed_count<'a>(
     plan: &mut Plan,
 ) -> usize {
     let waiting = owned.into_iter().filter(|pod| pods::is_active(pod) && pod::NODE_NAME.get(pod).is_empty());
-    let (count, bytes) = waiting.fold((0, 0), |(count, bytes), pod| (count + 1, bytes + object_bytes(pod)));
+    let (count, bytes) =
+        waiting.fold((0, 0), |(count, bytes), pod| (count + 1, bytes + object_tree_bytes(pod)));
     if count >= MAX_WAITING_PODS || bytes >= MAX_WAITING_BYTES {
         let message = format!(
             "Error creating: too many pods of this {} wait for a node (at most {MAX_WAITING_PODS}, or {} MiB): \

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use xebec_api::excerpt::shorten;
 use xebec_client::{Cache, ListState};
-
-use crate::message_text;
 
 /// How long the lists may take once a master answers. A node that turned unready at each start of its agent
 /// would be tainted, and lose pods.
@@ -23,7 +22,7 @@ impl RequiredLists {
             let cause = match &*cache.list_state().borrow() {
                 ListState::Listed => return None,
                 ListState::Pending => "no master has finished its answer".to_owned(),
-                ListState::Failed(error) => message_text::shorten(error.to_string(), MAX_CAUSE_BYTES),
+                ListState::Failed(error) => shorten(error.to_string(), MAX_CAUSE_BYTES),
             };
             Some(format!("the agent cannot list {plural}, so no new pod starts: {cause}"))
         })

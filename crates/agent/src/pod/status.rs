@@ -18,6 +18,9 @@ pub(crate) use self::merge::{is_equivalent, merge};
 use super::api_status::container_statuses;
 use super::ephemeral::ephemeral_containers;
 
+/// The limit for a message that quotes a pod or its output, in its status, a queue or the log.
+pub(crate) const MAX_MESSAGE_BYTES: usize = 2048;
+
 /// Builds every field that the agent owns. The conditions have no times yet.
 pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
     let spec = input.pod.spec.clone().unwrap_or_default();

@@ -93,7 +93,7 @@ async fn long_probe_output_is_shortened() {
         |cluster: &TestCluster| cluster.events().into_iter().find(|event| event.contains("Unhealthy"));
     cluster.until("an event", |cluster| unhealthy_event(cluster).is_some()).await;
     let event = unhealthy_event(&cluster).expect("the event exists");
-    assert!(event.starts_with("1 Warning Unhealthy Liveness probe failed: no no ") && event.contains("..."));
+    assert!(event.starts_with("1 Warning Unhealthy Liveness probe failed: no no ") && event.contains('…'));
     assert_eq!(event.len(), "1 Warning Unhealthy ".len() + 1024);
     cluster.stop().await;
 }

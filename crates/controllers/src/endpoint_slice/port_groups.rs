@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use xebec_api::json_size::tree_bytes;
 use xebec_api::object::Object;
 
 use crate::fields::{IntOrString, container, pod, port, service};
-use crate::footprint::value_bytes;
 
 /// The memory of the ports of all groups. The last group may exceed it.
 const MAX_PORTS_BYTES: usize = 16 << 20;
@@ -43,7 +43,7 @@ impl PortGroups {
                 group.endpoints.push(endpoint);
             } else if bytes < MAX_PORTS_BYTES {
                 let ports = resolve(service, &numbers);
-                bytes += value_bytes(&ports);
+                bytes += tree_bytes(&ports);
                 groups.insert(numbers, PortGroup { ports, endpoints: vec![endpoint] });
             } else {
                 is_truncated = true;

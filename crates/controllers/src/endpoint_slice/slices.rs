@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
+use xebec_api::json_size::{object_tree_bytes, tree_bytes};
 use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
 
 use super::MANAGED_BY;
 use crate::fields::{endpoint, endpoint_slice, object};
-use crate::footprint::{object_bytes, value_bytes};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -53,7 +53,7 @@ impl SliceSet<'_> {
         let managed = labeled.filter(|slice| object::LABELS.get(slice, MANAGED_BY) == self.manager);
         let mut stored: BTreeMap<String, Object> =
             managed.map(|slice| (slice.name().to_owned(), slice)).collect();
-        let metadata_bytes = object_bytes(&self.slice_metadata(None, ""));
+        let metadata_bytes = object_tree_bytes(&self.slice_metadata(None, ""));
         let (mut count, mut repeated_bytes) = (0, 0);
         'groups: for ((family, ports_key), (ports, endpoints)) in contents {
             let name = |index: usize| self.name(family, &ports_key, index);
@@ -69,7 +69,7 @@ impl SliceSet<'_> {
                     self.warn_of_omissions(view, plan);
                     break 'groups;
                 }
-                (count, repeated_bytes) = (count + 1, repeated_bytes + metadata_bytes + value_bytes(&ports));
+                (count, repeated_bytes) = (count + 1, repeated_bytes + metadata_bytes + tree_bytes(&ports));
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);

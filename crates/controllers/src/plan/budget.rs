@@ -4,10 +4,10 @@
 //! because the driver may stop after any write. Creates and updates have a budget each, so the status still
 //! follows a full batch of creates. The first write of each always fits, so every plan makes progress.
 
+use xebec_api::json_size::object_tree_bytes;
 use xebec_api::object::Object;
 
 use super::Action;
-use crate::footprint::object_bytes;
 
 /// The memory of the objects that one plan creates, and of those that it updates. The last may exceed it.
 pub const MAX_PLAN_BYTES: usize = 4 << 20;
@@ -40,7 +40,7 @@ impl PlanBudget {
         };
         self.is_cut_off = *used_bytes >= MAX_PLAN_BYTES;
         if !self.is_cut_off {
-            *used_bytes += object_bytes(object);
+            *used_bytes += object_tree_bytes(object);
         }
         !self.is_cut_off
     }
@@ -64,7 +64,7 @@ pub(crate) fn take_for_one_plan(mut objects: impl Iterator<Item = Object>) -> Ve
     while bytes < MAX_PLAN_BYTES
         && let Some(object) = objects.next()
     {
-        bytes += object_bytes(&object);
+        bytes += object_tree_bytes(&object);
         taken.push(object);
     }
     taken

@@ -3,7 +3,7 @@
 //! A first start marks the folder before it writes anything else, and removes the mark before it votes or
 //! serves. So the data of a marked folder was never used. Any other data may be all that is left of a cluster.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -74,7 +74,7 @@ impl FirstStart {
         if !path.exists() {
             return Ok(());
         }
-        let removed = fs::remove_file(&path).and_then(|()| File::open(dir)?.sync_all());
+        let removed = fs::remove_file(&path).and_then(|()| xebec_durable::sync_folder(dir));
         removed.map_err(|source| MasterError::Io { path, source })
     }
 

@@ -7,9 +7,11 @@ use k8s_openapi::api::core::v1::{Container, Probe};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
 
+use xebec_api::excerpt::shorten;
+
 use super::attempt::{ProbeTarget, seconds, try_once};
-use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::model::WorkerMessage;
+use crate::pod::status::MAX_MESSAGE_BYTES;
 
 /// The first pause between attempts while a container starts. It is short, so that the container is ready
 /// soon after its first success.

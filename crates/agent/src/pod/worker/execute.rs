@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use k8s_openapi::api::core::v1::LifecycleHandler;
 use tokio::sync::watch;
+use xebec_api::excerpt::shorten;
 use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason};
 use xebec_kinds::resource_table;
@@ -13,7 +14,6 @@ use xebec_runtime::{Runtime, RuntimeError};
 use super::hooks::HookTarget;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
-use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::admission::isolation::{self, PodRejection};
 use crate::pod::admission::{host_ports, runtime_class, spec_size};
 use crate::pod::container_run::{parse_run_id, run_id};
@@ -24,6 +24,7 @@ use crate::pod::references::environment::EnvError;
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
 use crate::pod::static_pods::is_static_uid;
+use crate::pod::status::MAX_MESSAGE_BYTES;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
 

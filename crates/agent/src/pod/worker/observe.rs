@@ -4,10 +4,10 @@
 use std::collections::btree_map::Entry;
 
 use jiff::Timestamp;
+use xebec_api::excerpt::shorten;
 use xebec_runtime::{ContainerState, Sandbox};
 
 use super::PodWorker;
-use crate::message_text::{MAX_MESSAGE_BYTES, shorten};
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{has_final_phase, is_final_status_stored, reported_running};
 use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_id};
@@ -17,6 +17,7 @@ use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_re
 use crate::pod::priority::{drain_stage, is_critical};
 use crate::pod::resize::allocator::is_placed;
 use crate::pod::static_pods::is_static_uid;
+use crate::pod::status::MAX_MESSAGE_BYTES;
 use crate::pod::{machine, probe, termination_message};
 
 /// The shortest grace period of an evicted pod, for a node that needs the resources now.
