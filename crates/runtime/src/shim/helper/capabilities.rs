@@ -100,17 +100,16 @@ pub(super) fn grant(
     }
     let mut unknown = None;
     let mut parse = |name: &str| {
-        let bit = NAMES.iter().position(|known| known.eq_ignore_ascii_case(name));
+        // containerd ignores a name with `CAP_`. Pods written for CRI-O or an earlier release rely on it.
+        let upper = name.to_ascii_uppercase();
+        let bit = NAMES.iter().position(|known| *known == upper.strip_prefix("CAP_").unwrap_or(&upper));
         if bit.is_none() && !name.eq_ignore_ascii_case("ALL") {
             unknown.get_or_insert_with(|| name.chars().take(MAX_NAME_CHARS).collect::<String>());
         }
         bit.map_or(0, |bit| 1_u64 << bit)
     };
     added.iter().for_each(|name| wanted |= parse(name));
-    // containerd knows no name with `CAP_`, but to keep a capability would confine less than the pod asks for.
-    for name in dropped {
-        wanted &= !parse(name.to_ascii_uppercase().trim_start_matches("CAP_"));
-    }
+    dropped.iter().for_each(|name| wanted &= !parse(name));
     if security.privileged {
         wanted = all();
     }
@@ -178,7 +177,7 @@ mod tests {
             CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID CAP_SETPCAP CAP_NET_BIND_SERVICE CAP_NET_ADMIN CAP_NET_RAW CAP_SYS_CHROOT CAP_MKNOD CAP_AUDIT_WRITE CAP_SETFCAP missing ["SYS_RESOURCE"]
             CAP_NET_BIND_SERVICE missing []
             CAP_CHOWN missing [] unknown NOPE
-            CAP_CHOWN missing [] unknown CAP_SYS_ADMIN
+            CAP_CHOWN CAP_SYS_ADMIN missing []
             CAP_KILL missing []
         "#]]
         .assert_eq(&cases.iter().map(show).collect::<String>());
