@@ -26,6 +26,8 @@ pub(super) struct DeclaredVolumes<'a> {
     pub(super) work: &'a Path,
     /// The SELinux label of the container's files.
     pub(super) label: Option<&'a str>,
+    /// Whether the container may open the device files of its image.
+    pub(super) has_devices: bool,
 }
 
 impl DeclaredVolumes<'_> {
@@ -41,8 +43,11 @@ impl DeclaredVolumes<'_> {
             |path: &String| tree.resolve(Path::new(path)).map_err(|error| failure(path.as_ref(), &error));
         let targets = paths.iter().map(resolve).collect::<Result<BTreeSet<_>, _>>()?;
         let targets = targets.iter().filter(|target| target.parent().is_some() && tree.is_in_image(target));
+        let bind_options = Vec::from_iter((!self.has_devices).then(|| "nodev".to_owned()));
         let mount = |(number, target): (usize, &PathBuf)| match self.create_source(number, target) {
-            Ok(source) => Ok(Mount::bind(source, target, false)),
+            Ok(source) => {
+                Ok(Mount { bind_options: bind_options.clone(), ..Mount::bind(source, target, false) })
+            }
             Err(error) => Err(failure(target, &error.into())),
         };
         targets.enumerate().map(mount).collect()

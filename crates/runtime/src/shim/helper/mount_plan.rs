@@ -79,8 +79,9 @@ impl MountPlanner<'_> {
                 mount
             });
         }
-        let label = self.request.spec.security.file_label();
-        let declared = DeclaredVolumes { root: self.root, work: self.work, label };
+        let security = &self.request.spec.security;
+        let (label, has_devices) = (security.file_label(), security.privileged);
+        let declared = DeclaredVolumes { root: self.root, work: self.work, label, has_devices };
         let volumes = declared.create(&tree, &self.request.process.volumes)?;
         by_target.extend(volumes.into_iter().map(|mount| (mount.target.clone(), mount)));
         Ok(by_target)

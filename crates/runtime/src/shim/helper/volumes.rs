@@ -115,8 +115,13 @@ impl VolumeStager<'_> {
                 staged.map_err(|error| mount_failure(mount, &format!("image {image:?}: {error}")))
             }
         }?;
-        let read_only = mount.read_only || matches!(mount.source, MountSource::Image { .. });
-        Ok(Mount { source: MountSource::Bind(staged), read_only, ..mount.clone() })
+        let mut staged = Mount { source: MountSource::Bind(staged), ..mount.clone() };
+        if matches!(mount.source, MountSource::Image { .. }) {
+            // An image may have device files, and making a mount read-only clears the flags that it lacks.
+            staged.read_only = true;
+            staged.bind_options.push("nodev".to_owned());
+        }
+        Ok(staged)
     }
 
     /// Whether the shim's own copy of the host's mounts will not do.

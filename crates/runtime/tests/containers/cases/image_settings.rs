@@ -28,7 +28,8 @@ pub(super) async fn declared_volumes_are_writable_and_end_with_the_container() {
     });
     let script = "exec 2>&1; echo more >> /data/seed; cat /data/seed
         for dir in /data /data/inner /empty /missing; do head -c 1000000 /dev/urandom > $dir/new; done
-        busybox stat -c '%n %a %u' /empty /missing; grep -c ' /empty overlay' /proc/mounts; echo > /new";
+        busybox stat -c '%n %a %u' /empty /missing; grep -c ' /empty overlay' /proc/mounts;
+        grep -c ' /data overlay [^ ]*nodev' /proc/mounts; echo > /new";
     let change = |spec: &mut ContainerSpec| (spec.image, spec.security.read_only_root) = ("db".into(), true);
     for (uid, user_namespace) in [("u1", false), ("u2", true)] {
         node.runtime.run_sandbox(SandboxSpec { user_namespace, ..node.sandbox(uid) }).await.expect("runs");
@@ -40,6 +41,7 @@ pub(super) async fn declared_volumes_are_writable_and_end_with_the_container() {
                 /empty 1777 0
                 /missing 755 0
                 0
+                1
                 sh: can't create /new: Read-only file system
             "#]]
             .assert_eq(&node.exec(uid, id, script).await.1);
