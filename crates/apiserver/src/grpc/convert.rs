@@ -23,8 +23,9 @@ use crate::{
     WatchEvent, WatchKind, WatchOptions, long_work,
 };
 
-/// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory.
-const MAX_WHOLE_LIST_BYTES: usize = 16 << 20;
+/// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory. It is
+/// the most that `xctl` and the agents of any release accept.
+const MAX_WHOLE_LIST_BYTES: usize = 64 << 20;
 
 /// The target that a request names.
 pub(super) async fn target(server: &ApiServer, target: Option<v1::Target>) -> Result<Target, ApiError> {

@@ -116,7 +116,7 @@ async fn pages_end_at_a_size_and_a_list_without_a_limit_is_complete() {
 
 #[tokio::test]
 async fn a_grpc_list_fits_into_a_message() {
-    let rest = with_megabytes(17).await;
+    let rest = with_megabytes(68).await;
     let service = ResourcesService::new(rest.api.0.clone());
     let (resource, namespace) = ("configmaps".into(), "default".into());
     let target = Some(v1::Target { resource, namespace, ..v1::Target::default() });
@@ -131,5 +131,5 @@ async fn a_grpc_list_fits_into_a_message() {
         sizes.push(page.items.len());
         request.r#continue = page.r#continue;
     }
-    assert_eq!(sizes, [3, 3, 3, 3, 3, 2]);
+    assert_eq!(sizes, [vec![3; 22], vec![2]].concat());
 }
