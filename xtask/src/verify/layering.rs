@@ -18,10 +18,11 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("state", &[]),
     ("scheduler", &["api", "cel"]),
     ("dataplane", &["api"]),
-    ("controllers", &["api", "dataplane", "kinds", "schema"]),
-    ("why", &["api", "kinds", "scheduler"]),
+    ("tls", &["api"]),
+    ("controllers", &["api", "dataplane", "kinds", "schema", "tls"]),
+    ("why", &["api", "dataplane", "kinds", "scheduler", "tls"]),
     ("durable", &[]),
-    ("rpc", &["api"]),
+    ("rpc", &["api", "tls"]),
     ("client", &["api", "durable", "kinds", "rpc"]),
     ("datagram", &[]),
     ("metrics", &[]),
@@ -29,7 +30,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("backup", &["durable", "state"]),
     ("raft", &["api", "durable", "rpc", "state"]),
     ("runtime", &["api", "durable", "netlink", "rpc"]),
-    ("apiserver", &["admission", "api", "apply", "crd", "kinds", "metrics", "rpc", "schema", "state"]),
+    (
+        "apiserver",
+        &["admission", "api", "apply", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"],
+    ),
     (
         "master",
         &[
@@ -47,7 +51,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("agent", &["api", "client", "durable", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
     ("proxy", &["client", "datagram", "dataplane", "metrics", "netlink"]),
-    ("ingress", &["api", "client", "dataplane", "metrics"]),
+    ("ingress", &["api", "client", "dataplane", "metrics", "tls"]),
     ("dns", &["api", "client", "datagram", "dataplane", "metrics"]),
     ("ctl", &["api", "backup", "client", "durable", "kinds", "rpc", "schema", "why"]),
 ];
@@ -65,6 +69,7 @@ const PURE_CRATES: &[&str] = &[
     "scheduler",
     "controllers",
     "dataplane",
+    "tls",
     "why",
 ];
 
