@@ -1,6 +1,6 @@
 //! Validates the `metadata` of all kinds.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
@@ -145,8 +145,8 @@ fn validate_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<
 }
 
 fn validate_owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let stored = stored.items("ownerReferences");
-    let is_stored = |owner: &FieldRef<'_>| stored.iter().any(|other| other.value == owner.value);
+    let stored: HashSet<&Value> = stored.items("ownerReferences").iter().map(|owner| owner.value).collect();
+    let is_stored = |owner: &FieldRef<'_>| stored.contains(owner.value);
     let owners = metadata.items("ownerReferences");
     for owner in owners.iter().filter(|owner| !is_stored(owner)) {
         for field in ["apiVersion", "kind", "name", "uid"] {
@@ -180,8 +180,8 @@ fn validate_finalizers(
     stored: &FieldRef<'_>,
     errors: &mut Vec<FieldError>,
 ) {
-    let stored = stored.items("finalizers");
-    let is_stored = |text: &str| stored.iter().any(|other| other.text() == text);
+    let stored: BTreeSet<&str> = stored.items("finalizers").iter().map(FieldRef::text).collect();
+    let is_stored = |text: &str| stored.contains(text);
     let finalizers = metadata.items("finalizers");
     for finalizer in finalizers.iter().filter(|finalizer| !is_stored(finalizer.text())) {
         let text = finalizer.text();

@@ -254,7 +254,8 @@ impl AllocationPlanner<'_> {
                     port["nodePort"] = number.into();
                     assigned.add(port);
                 }
-                None => self.refuse(&path, "the node port range has no free port".into()),
+                // Each further port would search the whole range again.
+                None => return self.refuse(&path, "the node port range has no free port".into()),
             }
         }
         if !list.is_empty() {

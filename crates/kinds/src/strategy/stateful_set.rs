@@ -1,5 +1,7 @@
 //! StatefulSets.
 
+use std::collections::HashMap;
+
 use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name;
@@ -152,9 +154,13 @@ fn spec_of_pods(spec: &Value) -> Value {
     pod.remove("subdomain");
     let volumes = pod.entry("volumes").or_insert_with(|| json!([]));
     let Some(volumes) = volumes.as_array_mut() else { return spec };
+    let positions =
+        volumes.iter().enumerate().rev().map(|(position, volume)| (volume["name"].clone(), position));
+    let mut positions: HashMap<Value, usize> = positions.collect();
     for name in names {
         let volume = json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
-        match volumes.iter_mut().find(|volume| volume.get("name") == Some(&name)) {
+        let position = *positions.entry(name).or_insert(volumes.len());
+        match volumes.get_mut(position) {
             Some(slot) => *slot = volume,
             None => volumes.push(volume),
         }

@@ -3,6 +3,7 @@
 //! A new address must be in the ranges of the masters' configuration, if there are any, and must
 //! not be an address of a pod or a Service. Addresses that the Service already has may stay.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 
 use serde_json::Value;
@@ -22,8 +23,8 @@ pub(crate) fn check(
     if row.storage_name() != "services" {
         return Ok(());
     }
-    let added =
-        addresses(new).filter(|address| !old.is_some_and(|old| addresses(old).any(|it| it == *address)));
+    let stored: HashSet<IpAddr> = old.into_iter().flat_map(addresses).collect();
+    let added = addresses(new).filter(|address| !stored.contains(address));
     match added.filter_map(|address| refusal(admission.settings(), address)).next() {
         Some(detail) => Err(forbidden(row, new.name(), &detail)),
         None => Ok(()),

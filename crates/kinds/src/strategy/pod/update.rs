@@ -4,6 +4,8 @@
 
 mod gated;
 
+use std::collections::HashSet;
+
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
@@ -86,7 +88,7 @@ fn validate_tolerations(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec
         }
         all
     };
-    let kept = without_seconds(new);
+    let kept: HashSet<Value> = without_seconds(new).into_iter().collect();
     if without_seconds(old).iter().any(|toleration| !kept.contains(toleration)) {
         let why = "existing toleration can not be modified except its tolerationSeconds";
         errors.push(new.key("tolerations").forbidden(why));
@@ -95,10 +97,11 @@ fn validate_tolerations(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec
 
 /// Gates can only be removed.
 fn validate_gates(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let before = old.items("schedulingGates");
+    let before: HashSet<&str> =
+        old.items("schedulingGates").iter().map(|gate| gate.text_of("name")).collect();
     for gate in new.items("schedulingGates") {
         let name = gate.key("name");
-        if !before.iter().any(|old| old.text_of("name") == name.text()) {
+        if !before.contains(name.text()) {
             let why = format!("only deletion is allowed, but found new scheduling gate '{}'", name.text());
             errors.push(name.forbidden(&why));
         }

@@ -1,6 +1,6 @@
 //! Validates containers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
@@ -16,15 +16,17 @@ pub(super) fn validate(spec: &FieldRef<'_>, volumes: &BTreeSet<&str>, errors: &m
         errors.push(spec.key("containers").required(""));
     }
     let mut names = BTreeSet::new();
+    let sources: BTreeMap<_, _> =
+        spec.items("volumes").into_iter().map(|volume| (volume.text_of("name"), volume)).collect();
     for container in spec.items("initContainers") {
         validate_container(&container, volumes, &mut names, errors);
         validate_init(&container, errors);
-        env::validate_file_volumes(spec, &container, errors);
+        env::validate_file_volumes(&sources, &container, errors);
     }
     for container in spec.items("containers") {
         validate_container(&container, volumes, &mut names, errors);
         probes::validate_container(&container, errors);
-        env::validate_file_volumes(spec, &container, errors);
+        env::validate_file_volumes(&sources, &container, errors);
         restart::validate(&container, errors);
     }
 }

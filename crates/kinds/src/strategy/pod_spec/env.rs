@@ -1,5 +1,7 @@
 //! Validates environment variables.
 
+use std::collections::BTreeMap;
+
 use xebec_api::error::FieldError;
 use xebec_api::name;
 
@@ -77,14 +79,14 @@ fn validate_file_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 
 /// Validates that each `fileKeyRef` of a container names an `emptyDir` of the pod.
 pub(super) fn validate_file_volumes(
-    spec: &FieldRef<'_>,
+    volumes: &BTreeMap<&str, FieldRef<'_>>,
     container: &FieldRef<'_>,
     errors: &mut Vec<FieldError>,
 ) {
     let references = container.items("env").into_iter().map(|variable| variable.key("valueFrom"));
     let names = references.filter(FieldRef::is_set).map(|from| from.key("fileKeyRef").key("volumeName"));
     for name in names.filter(|name| !name.is_empty()) {
-        match spec.items("volumes").iter().find(|volume| volume.text_of("name") == name.text()) {
+        match volumes.get(name.text()) {
             None => errors.push(not_found(&name)),
             Some(volume) if volume.key("emptyDir").is_set() => {}
             Some(_) => errors.push(name.invalid("referenced volume must be of type emptyDir")),

@@ -1,6 +1,8 @@
 //! Validates the scheduling fields of a pod: gates, topology spread, tolerations and node
 //! requirements.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use xebec_api::error::FieldError;
 use xebec_api::name;
 
@@ -31,19 +33,23 @@ pub(super) fn validate(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 
 /// Gates must have unique, qualified names.
 fn validate_gates(gates: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
-    for (index, gate) in gates.iter().enumerate() {
+    let mut names = BTreeSet::new();
+    for gate in gates {
         let name = gate.text_of("name");
         if let Err(why) = name::qualified(name) {
             let message = format!("Invalid value: {name:?}: {why}");
             errors.push(FieldError::invalid(gate.path.clone(), message));
         }
-        if gates.iter().take(index).any(|earlier| earlier.text_of("name") == name) {
+        if !names.insert(name) {
             errors.push(FieldError::duplicate(gate.path.clone(), name));
         }
     }
 }
 
 fn validate_topology_spread(constraints: &[FieldRef<'_>], errors: &mut Vec<FieldError>) {
+    let identities =
+        constraints.iter().map(|it| (it.text_of("topologyKey"), it.text_of("whenUnsatisfiable")));
+    let last_positions: BTreeMap<_, usize> = identities.zip(0..).collect();
     for (i, constraint) in constraints.iter().enumerate() {
         let skew = constraint.key("maxSkew");
         let number = skew.int().unwrap_or_default();
@@ -60,10 +66,7 @@ fn validate_topology_spread(constraints: &[FieldRef<'_>], errors: &mut Vec<Field
         if !actions.contains(&action.text()) {
             errors.push(action.not_supported(&actions));
         }
-        let same = |other: &FieldRef<'_>| {
-            other.text_of("topologyKey") == key.text() && other.text_of("whenUnsatisfiable") == action.text()
-        };
-        if constraints.iter().skip(i + 1).any(same) {
+        if last_positions[&(key.text(), action.text())] > i {
             let path = constraint.key("{topologyKey, whenUnsatisfiable}").path;
             errors.push(FieldError::duplicate(path, &format!("{{{}, {}}}", key.text(), action.text())));
         }

@@ -17,7 +17,7 @@ pub(super) fn validate(devices: &FieldRef<'_>) -> Vec<FieldError> {
     for field in ["requests", "constraints", "config"] {
         devices.key(field).validate_max_items(MAX_ITEMS, &mut errors);
     }
-    for request in devices.items("requests") {
+    for request in devices.items("requests").into_iter().take(MAX_ITEMS) {
         add_name("", &request, &mut names, &mut errors);
         let (exact, ranked) = (request.key("exactly"), request.items("firstAvailable"));
         request.key("firstAvailable").validate_max_items(MAX_SUBREQUESTS, &mut errors);
@@ -26,7 +26,7 @@ pub(super) fn validate(devices: &FieldRef<'_>) -> Vec<FieldError> {
             (false, false) => {}
             _ => errors.push(request.required("exactly one of `exactly` or `firstAvailable` is required")),
         }
-        for subrequest in ranked {
+        for subrequest in ranked.into_iter().take(MAX_SUBREQUESTS) {
             add_name(&format!("{}/", request.text_of("name")), &subrequest, &mut names, &mut errors);
             validate_request(&subrequest, &mut errors);
         }
