@@ -175,7 +175,7 @@ impl ApiServer {
             }
             let body_slot = self.flow().acquire_body_slot(ctx, verb).await?;
             let ReceivedBody { is_large, decode, turns_out_large } = body.await?;
-            let mut is_large = is_large || self.works_on_large_objects(verb, target);
+            let mut is_large = is_large || self.is_large_by_target(verb, target);
             let mut _large_slot = self.flow().acquire_large_slot(ctx, is_large).await?;
             let body = long_work::run(is_large, decode)?;
             if !is_large && turns_out_large(&body) {
@@ -200,11 +200,18 @@ impl ApiServer {
         outcome
     }
 
-    fn works_on_large_objects(&self, verb: Verb, target: &Target) -> bool {
+    /// Whether a request is large whatever its body.
+    fn is_large_by_target(&self, verb: Verb, target: &Target) -> bool {
         match verb {
             // They read in batches, and let other tasks run in between.
             Verb::List | Verb::Watch => false,
             Verb::DeleteCollection => true,
+            // They are compared with all that the writer may do.
+            Verb::Create | Verb::Update | Verb::Patch
+                if target.row.group() == "rbac.authorization.k8s.io" =>
+            {
+                true
+            }
             _ if target.name.is_empty() => false,
             _ => {
                 let state = self.state();

@@ -38,6 +38,10 @@ pub(crate) fn check_sent(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     check_bytes(admission, "bytes", new, old)?;
+    // A status has lists too.
+    if old.is_some() && is_component(admission) {
+        return Ok(());
+    }
     let (items, stored) = (ListItems::count(new), || old.map(ListItems::count).unwrap_or_default());
     if admission.target.row.custom.is_some() {
         return check_limit("maps in its lists", items.maps, MAX_CUSTOM_MAP_ITEMS, || stored().maps);
@@ -69,9 +73,14 @@ fn check_bytes(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
-    let is_component = admission.ctx.fence.is_some() || admission.ctx.user.node().is_some();
-    let allowed = |old: &Object| bytes(old) + if is_component { STATUS_ALLOWANCE_BYTES } else { 0 };
+    let allowed =
+        |old: &Object| bytes(old) + if is_component(admission) { STATUS_ALLOWANCE_BYTES } else { 0 };
     check_limit(unit, bytes(new), MAX_BYTES, || old.map_or(0, allowed))
+}
+
+/// Whether one of the leader's loops or a node writes.
+fn is_component(admission: &AdmissionContext<'_>) -> bool {
+    admission.ctx.fence.is_some() || admission.ctx.user.node().is_some()
 }
 
 /// `stored` is what the stored object permits. Only an object over the limit needs it.

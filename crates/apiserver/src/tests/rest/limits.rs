@@ -120,7 +120,8 @@ async fn a_stored_object_over_the_limits_can_change_but_not_grow() {
     let grown = merge_patch(&path, &json!({"metadata": {"annotations": {"a": "x".repeat(10_000)}}}));
     assert!(rest.call(grown).await.failure().starts_with("400 BadRequest: the object has"));
     let (controller, status) = (RequestContext::system("test", 1), target("pods", "a").subresource("status"));
-    let report = Patch::Merge(json!({"status": {"message": "x".repeat(10_000)}}));
+    let report =
+        Patch::Merge(json!({"status": {"message": "x".repeat(10_000), "podIPs": [{"ip": "10.0.0.1"}]}}));
     rest.api.0.patch(&controller, &status, &report).await.expect("a controller can report");
     let shrunk = merge_patch(&path, &json!({"metadata": {"finalizers": ["example.com/a"]}}));
     assert_eq!(rest.call(shrunk).await.code, 200);
@@ -197,4 +198,21 @@ async fn the_only_worker_serves_others_during_a_large_request() {
     let large = object(pod(containers(1_000)));
     let write = tokio::spawn(async move { rest.api.0.create(&admin(), &target("pods", ""), large).await });
     write.await.expect("the task ends").expect("created");
+}
+
+/// Comparing each item with each other takes many minutes here.
+#[tokio::test]
+async fn long_lists_are_validated_in_linear_time() {
+    let (rest, started) = (RestFixture::new().await, std::time::Instant::now());
+    let finalizers: Vec<String> = (0..50_000).map(|n| format!("a/{n}")).collect();
+    let map = json!({"metadata": {"name": "a", "finalizers": finalizers}});
+    assert_eq!(rest.send("POST", MAPS, &map).await.code, 201);
+    assert_eq!(rest.call(merge_patch(&format!("{MAPS}/a"), &json!({"data": {"a": "b"}}))).await.code, 200);
+
+    let file = json!({"fileKeyRef": {"volumeName": "missing", "path": "a", "key": "a"}});
+    let variables = vec![json!({"name": "A", "valueFrom": file}); 9_000];
+    let mut files = pod(vec![json!({"name": "a", "image": "b", "env": variables})]);
+    files["spec"]["volumes"] = (0..10_000).map(|n| json!({"name": format!("v{n}")})).collect();
+    assert_eq!(rest.send("POST", PODS, &files).await.code, 422);
+    assert!(started.elapsed() < Duration::from_secs(120));
 }
