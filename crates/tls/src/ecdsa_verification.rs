@@ -65,17 +65,16 @@ struct EcdsaAlgorithm(EllipticCurve, &'static digest::Algorithm, AlgorithmIdenti
 impl SignatureVerificationAlgorithm for EcdsaAlgorithm {
     fn verify_signature(&self, key: &[u8], message: &[u8], signature: &[u8]) -> Result<(), InvalidSignature> {
         let hash = digest::digest(self.1, message);
-        macro_rules! verify_on {
-            ($curve:ident) => {
-                $curve::ecdsa::VerifyingKey::from_sec1_bytes(key).and_then(|key| {
-                    key.verify_prehash(hash.as_ref(), &$curve::ecdsa::Signature::from_der(signature)?)
-                })
+        macro_rules! verify_with {
+            ($key:ty, $signature:ty) => {
+                <$key>::from_sec1_bytes(key)
+                    .and_then(|key| key.verify_prehash(hash.as_ref(), &<$signature>::from_der(signature)?))
             };
         }
         let verified = match self.0 {
-            EllipticCurve::P256 => verify_on!(p256),
-            EllipticCurve::P384 => verify_on!(p384),
-            EllipticCurve::P521 => verify_on!(p521),
+            EllipticCurve::P256 => verify_with!(p256::ecdsa::VerifyingKey, p256::ecdsa::Signature),
+            EllipticCurve::P384 => verify_with!(p384::ecdsa::VerifyingKey, p384::ecdsa::Signature),
+            EllipticCurve::P521 => verify_with!(p521::ecdsa::VerifyingKey, p521::ecdsa::Signature),
         };
         verified.map_err(|_| InvalidSignature)
     }
