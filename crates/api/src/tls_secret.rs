@@ -1,8 +1,7 @@
 //! Reads the certificate chain and key of a Secret of type `kubernetes.io/tls`.
 //!
-//! The ingress, which serves the certificate, and the controller, which reports errors, share this
-//! code. Only the ingress checks that the key matches the certificate, since the controller has no
-//! cryptography. Errors never contain data of the Secret.
+//! It checks only the form. `xebec-tls` checks that the key is usable and matches the certificate.
+//! Errors never contain data of the Secret.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
