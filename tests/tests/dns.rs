@@ -2,6 +2,7 @@
 //! DNS server or all masters are down. Containers restart during that outage too.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::process::{Command, ExitCode};
 use std::thread;
 use std::time::Duration;
@@ -293,13 +294,13 @@ fn containers_restart_while_all_masters_are_down(demo: &Demo) {
     for host in ["m1", "m2", "m3"] {
         demo.kill_component(host);
     }
-    crash_and_wait_for_restarts(demo);
+    crash_and_wait_for_restarts();
     demo.kill_component("n1");
     let config = demo.dir().join("n1.toml");
     fs::write(&config, include_str!("../../cluster-configs/three-masters/n1.toml"))
         .expect("the file is written");
     demo.start_node("n1", &config);
-    crash_and_wait_for_restarts(demo);
+    crash_and_wait_for_restarts();
     assert!(
         !folder_content::contains(&demo.dir().join("n1/data/volumes"), "sesame"),
         "a Secret is on the disk"
@@ -312,9 +313,9 @@ fn containers_restart_while_all_masters_are_down(demo: &Demo) {
     });
 }
 
-fn crash_and_wait_for_restarts(demo: &Demo) {
-    let network = |pid: i32| fs::read_link(format!("/proc/{pid}/ns/net")).ok();
-    let of_node = network(demo.pid("n1").expect("the agent has run"));
+fn crash_and_wait_for_restarts() {
+    let inode = |path: &str| fs::metadata(path).map(|metadata| metadata.ino()).ok();
+    let (network, of_node) = (|pid: i32| inode(&format!("/proc/{pid}/ns/net")), inode("/run/netns/xeb-n1"));
     let proxies =
         || pids_with_command_line(b"/xebec\0proxy\0").into_iter().filter(|pid| network(*pid) == of_node);
     let find = || (proxies().next(), pids_with_command_line(KEEPER_COMMAND).first().copied());

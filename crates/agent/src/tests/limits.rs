@@ -92,7 +92,10 @@ async fn expansion_is_bounded_in_every_field() {
 async fn service_links_beyond_the_budget_name_their_switch() {
     let cluster = start_cluster().await;
     let spec = json!({"clusterIP": "10.43.0.7", "ports": repeat(12_000, |n| json!({"port": n + 1}))});
-    cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db", "namespace": "default"}, "spec": spec}));
+    cluster.put(
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db", "namespace": "default"},
+        "spec": spec}),
+    );
     cluster.until("the Service", |cluster| !cluster.services.list().is_empty()).await;
     cluster.bind("a", single_container("nginx", "Always"));
     until_refused(&cluster, "a", "set enableServiceLinks to false").await;

@@ -209,7 +209,10 @@ impl TestCluster {
             _ => json!(text),
         };
         let data: Value = entries.iter().map(|(key, text)| (*key, encode(text))).collect();
-        self.put(json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "default"}, "data": data}));
+        self.put(
+            json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name, "namespace": "default"},
+            "data": data}),
+        );
     }
 
     pub(super) fn pod(&self, name: &str) -> Option<Object> {

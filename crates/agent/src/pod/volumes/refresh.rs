@@ -30,7 +30,8 @@ impl VolumeStore {
         let mut parsed: Option<BoundPod> = None;
         let mut last_warning = None;
         // The containers of a pod that an earlier agent has started may have to restart without a master too.
-        let mut lacks_start_inputs = matches!(&*desired.borrow(), DesiredPod::Bound(pod) if pod.get(&["status", "startTime"]).is_some());
+        let mut lacks_start_inputs =
+            desired.borrow().object().is_some_and(|pod| pod.get(&["status", "startTime"]).is_some());
         loop {
             let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
             let unchanged = parsed.take().filter(|bound| Arc::ptr_eq(&bound.object, &object));
