@@ -331,6 +331,10 @@ fn crash_and_wait_for_restarts() {
         ensure!(fs::read_to_string(format!("/proc/{new_keeper}/root/vault/key"))? == "sesame");
         Ok(())
     });
+    eventually("the new proxy to serve the name servers' Service", TIMEOUT, || {
+        ensure!(dig("n1", &["A", "kubernetes.default.svc.cluster.local"])? == "10.43.0.1");
+        Ok(())
+    });
 }
 
 fn check_two_servers_ready(demo: &Demo) -> Result<()> {

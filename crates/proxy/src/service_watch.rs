@@ -1,23 +1,26 @@
-//! The proxy's main loop: watches Services, EndpointSlices and Nodes, compiles them into routes and
-//! applies these to the engine.
+//! The proxy's main loop: compiles Services, EndpointSlices and Nodes into routes and applies these to
+//! the engine.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
-use xebec_dataplane::trimming::{trim_service, trim_slice};
+use xebec_client::{Client, InClusterError};
 use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
 use xebec_netlink::NetworkWatch;
 
 use crate::config::ProxyConfig;
 use crate::engine::{Engine, EngineError};
-use crate::host_networks;
 use crate::metrics::SyncMetrics;
+use crate::route_source::RouteSource;
+use crate::{host_networks, master_list};
 
+/// The copy of the routes' inputs. A pod's shared memory outlives its containers, and only the pod can reach it.
+const COPY_PATH: &str = "/dev/shm/routes.json";
 /// How long to wait after the kernel refused a change.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// File descriptors that are reserved for uses other than connections.
@@ -38,46 +41,47 @@ pub enum ProxyError {
 ///
 /// # Errors
 /// [`ProxyError`], if it cannot start or clean up. Unreachable masters are not an error: the proxy
-/// waits for them at the start, and later serves its last known state.
+/// serves its last known state, or waits for them if it has none.
 pub async fn run(config: ProxyConfig, cancel: CancellationToken) -> Result<(), ProxyError> {
     let client = config.api.connect()?;
+    let copy_path = master_list::is_mounted().then(|| COPY_PATH.into());
     tokio::select! {
-        outcome = watch_and_serve(client.clone(), &config, &cancel) => Ok(outcome?),
-        never = crate::master_list::follow(client) => match never {},
+        outcome = watch_and_serve(client.clone(), &config, copy_path, &cancel) => Ok(outcome?),
+        never = master_list::follow(client) => match never {},
     }
 }
 
-/// Watches the cluster through `client`, and serves once the first lists are complete.
+/// Watches the cluster through `client`, and serves once the first lists are complete. Until then it serves the
+/// copy at `copy_path`, if there is one.
 pub(crate) async fn watch_and_serve(
     client: Client,
     config: &ProxyConfig,
+    copy_path: Option<PathBuf>,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let mut group = CacheGroup::default();
-    let caches = ProxyCaches::start(&mut group, &client);
-    let result = serve(&mut group, &caches, config, cancel).await;
-    group.stop().await;
+    let mut source = RouteSource::start(&client, copy_path);
+    let result = serve(&mut source, config, cancel).await;
+    source.stop().await;
     result
 }
 
 async fn serve(
-    group: &mut CacheGroup,
-    caches: &ProxyCaches,
+    source: &mut RouteSource,
     config: &ProxyConfig,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    // Change nothing before all lists are complete: the rules of an earlier proxy may still serve.
-    if !group.synced(cancel).await {
+    // Change nothing before the inputs are complete: the rules of an earlier proxy may still serve.
+    if !source.ready(cancel).await {
         return Ok(());
     }
     let mut engine = Engine::start(config.service_cidr, config.pod_cidr, connection_limit()).await?;
     tracing::info!(node = %config.node_name, "serving Services");
     let metrics = Arc::new(SyncMetrics::default());
-    let _metrics_server = metrics.clone().serve(config.pod_cidr, caches.nodes.clone());
+    let _metrics_server = metrics.clone().serve(config.pod_cidr, source.nodes.clone());
     let mut host = NetworkWatch::start();
     while !cancel.is_cancelled() {
         if let Err(error) =
-            apply_until_changed(&mut engine, &mut host, group, caches, config, &metrics, cancel).await
+            apply_until_changed(&mut engine, &mut host, source, config, &metrics, cancel).await
         {
             metrics.failures.inc();
             tracing::error!(%error, "cannot update the kernel's tables; retrying");
@@ -92,20 +96,20 @@ async fn serve(
 async fn apply_until_changed(
     engine: &mut Engine,
     host: &mut NetworkWatch,
-    group: &mut CacheGroup,
-    caches: &ProxyCaches,
+    source: &mut RouteSource,
     config: &ProxyConfig,
     metrics: &SyncMetrics,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let (started, node) = (Instant::now(), caches.proxy_node(config));
-    let ports = build_route_table(&caches.services.list(), &caches.slices.list(), &node);
+    let (started, inputs) = (Instant::now(), source.inputs(&config.node_name));
+    let node = proxy_node(config, &inputs.network);
+    let ports = build_route_table(&inputs.services, &inputs.slices, &node);
     engine.apply(&ports, &node).await?;
     metrics.record(started.elapsed());
-    let mut changed = std::pin::pin!(group.changed(cancel));
+    let mut changed = std::pin::pin!(source.changed(cancel));
     loop {
         tokio::select! {
-            _ = &mut changed => return Ok(()),
+            () = &mut changed => return Ok(()),
             () = host.check_due() => engine.restore_kernel_state().await?,
         }
         if own_addresses() != node.own_addresses {
@@ -114,43 +118,15 @@ async fn apply_until_changed(
     }
 }
 
-/// The objects that the routes are built from.
-struct ProxyCaches {
-    services: Arc<Cache>,
-    slices: Arc<Cache>,
-    nodes: Arc<Cache<NodeNetwork>>,
-}
-
-impl ProxyCaches {
-    fn start(group: &mut CacheGroup, client: &Client) -> Self {
-        Self {
-            services: group.start_with(client, CacheSelection::all(("", "services")), trim_service),
-            slices: group.start_with(
-                client,
-                CacheSelection::all(("discovery.k8s.io", "endpointslices")),
-                trim_slice,
-            ),
-            nodes: group
-                .start_with(client, CacheSelection::all(("", "nodes")), |node| NodeNetwork::from_node(&node)),
-        }
-    }
-
-    /// This node and the addresses of the hosts around it.
-    fn proxy_node(&self, config: &ProxyConfig) -> ProxyNode {
-        let own = self.nodes.get("", &config.node_name).unwrap_or_default();
-        ProxyNode {
-            name: config.node_name.clone(),
-            cluster_networks: vec![config.pod_cidr, config.service_cidr],
-            own_addresses: own_addresses(),
-            node_addresses: self
-                .nodes
-                .list()
-                .iter()
-                .flat_map(|node| node.addresses.iter().copied())
-                .collect(),
-            pod_range: own.pod_range,
-            host_ports: own.host_ports.clone(),
-        }
+/// This node and the addresses of the hosts around it.
+fn proxy_node(config: &ProxyConfig, network: &NodeNetwork) -> ProxyNode {
+    ProxyNode {
+        name: config.node_name.clone(),
+        cluster_networks: vec![config.pod_cidr, config.service_cidr],
+        own_addresses: own_addresses(),
+        node_addresses: network.addresses.clone(),
+        pod_range: network.pod_range,
+        host_ports: network.host_ports.clone(),
     }
 }
 

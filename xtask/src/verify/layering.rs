@@ -50,7 +50,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("agent", &["api", "client", "durable", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
-    ("proxy", &["client", "datagram", "dataplane", "metrics", "netlink"]),
+    ("proxy", &["api", "client", "datagram", "dataplane", "durable", "metrics", "netlink"]),
     ("ingress", &["api", "client", "dataplane", "metrics", "tls"]),
     ("dns", &["api", "client", "datagram", "dataplane", "metrics"]),
     ("ctl", &["api", "backup", "client", "durable", "kinds", "rpc", "schema", "why"]),
