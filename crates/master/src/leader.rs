@@ -23,6 +23,7 @@ mod lease_expiry;
 mod metric_fetches;
 mod object_cache;
 mod object_index;
+mod own_threads;
 mod panics;
 mod queue_metrics;
 mod running_plans;
@@ -102,7 +103,7 @@ pub(crate) struct LeaderTerm {
 /// Runs the loops whenever this master leads, until the master stops.
 pub(crate) async fn run(shared: Arc<MasterContext>) {
     let (leadership, stop) = (shared.node.leadership(), shared.stop.clone());
-    lead(Arc::new(LeaderContext::from_master(&shared)), leadership, stop).await;
+    own_threads::run(lead(Arc::new(LeaderContext::from_master(&shared)), leadership, stop)).await;
 }
 
 impl LeaderContext {
