@@ -61,8 +61,9 @@ fn main() -> ExitCode {
             condition_and_taint_end_with_the_pressure,
             resources::pod_over_its_storage_limit_is_evicted,
             resources::node_pins_cpus_and_rotates_logs_as_configured,
-            self_fencing::pod_of_a_cut_off_node_ends_before_its_replacement_exists,
-            node_lock::locked_node_stays_out_until_it_joins_with_a_new_key
+            node_lock::locked_node_stays_out_until_it_joins_with_a_new_key,
+            // Last, because the agent of `n2` ends when this test closes its watchdog.
+            self_fencing::pod_of_a_cut_off_node_ends_before_its_replacement_exists
         ],
     )
 }
