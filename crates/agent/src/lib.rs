@@ -25,6 +25,7 @@ mod join;
 mod kubelet_port;
 mod logs;
 mod metrics;
+mod namespace_slots;
 mod node;
 mod plugins;
 mod pod;

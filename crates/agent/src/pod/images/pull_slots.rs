@@ -1,29 +1,20 @@
 //! Limits the parallel pulls of each namespace, since each pull takes memory and threads. One limit for the node
 //! would let a namespace with a slow registry hold up all others.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use tokio::sync::OwnedSemaphorePermit;
 
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use crate::namespace_slots::NamespaceSlots;
 
 const MAX_PULLS_PER_NAMESPACE: usize = 4;
 
 /// The slots of all namespaces. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct PullSlots {
-    by_namespace: Arc<Mutex<BTreeMap<String, Arc<Semaphore>>>>,
-}
+pub(crate) struct PullSlots(NamespaceSlots<MAX_PULLS_PER_NAMESPACE>);
 
 impl PullSlots {
     /// Waits for a slot, in the order of arrival. Dropping the permit frees it.
     pub(crate) async fn acquire(&self, namespace: &str) -> OwnedSemaphorePermit {
-        let slots = {
-            let mut by_namespace = self.by_namespace.lock().expect("lock is not poisoned");
-            by_namespace.retain(|_, slots| Arc::strong_count(slots) > 1);
-            let create = || Arc::new(Semaphore::new(MAX_PULLS_PER_NAMESPACE));
-            by_namespace.entry(namespace.to_owned()).or_insert_with(create).clone()
-        };
-        slots.acquire_owned().await.expect("the semaphore is never closed")
+        self.0.semaphore(namespace).acquire_owned().await.expect("the semaphore is never closed")
     }
 }
 

@@ -1,20 +1,18 @@
 //! Bounds the open `logs`, `exec` and `attach` streams of each namespace on this node. A stream whose reader
 //! stalls holds its buffer and its files, so without a bound one user could take all of the agent's.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
-
 use futures::StreamExt;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 
 use super::{ResponseStream, bad_request};
+use crate::namespace_slots::NamespaceSlots;
 
 const MAX_STREAMS_PER_NAMESPACE: usize = 256;
 
 /// The free streams of each namespace that has any open. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct StreamQuota(Arc<Mutex<BTreeMap<String, Arc<Semaphore>>>>);
+pub(crate) struct StreamQuota(NamespaceSlots<MAX_STREAMS_PER_NAMESPACE>);
 
 /// The right to one stream.
 pub(super) struct StreamPermit(OwnedSemaphorePermit);
@@ -22,12 +20,7 @@ pub(super) struct StreamPermit(OwnedSemaphorePermit);
 impl StreamQuota {
     /// The refusal is a bad request, which no master repeats.
     pub(super) fn acquire(&self, namespace: &str) -> Result<StreamPermit, Status> {
-        let mut namespaces = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        namespaces.retain(|_, free| free.available_permits() < MAX_STREAMS_PER_NAMESPACE);
-        let free = namespaces
-            .entry(namespace.to_owned())
-            .or_insert_with(|| Semaphore::new(MAX_STREAMS_PER_NAMESPACE).into());
-        free.clone().try_acquire_owned().map(StreamPermit).map_err(|_| {
+        self.0.semaphore(namespace).try_acquire_owned().map(StreamPermit).map_err(|_| {
             bad_request(format!(
                 "namespace {namespace:?} has {MAX_STREAMS_PER_NAMESPACE} open logs, exec and attach streams on this \
                  node: close some"
