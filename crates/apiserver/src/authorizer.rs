@@ -28,7 +28,7 @@ use rbac::{RESOURCES, SubjectGrants};
 use crate::compiled::Compiled;
 use crate::{MASTERS_GROUP, User};
 
-const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
+pub(crate) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
 
 /// The attributes of a request that authorization depends on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -44,6 +44,7 @@ use self::plugins::{
     policy_expressions, pull_secrets, requestor, resize, runtime_class, signer_access, signing_request,
     storage_class,
 };
+use crate::authorizer::RBAC_GROUP;
 use crate::object_rules::metadata;
 use crate::{ApiServer, RequestContext, Target, Verb, long_work};
 
@@ -207,11 +208,7 @@ impl ApiServer {
             Verb::List | Verb::Watch => false,
             Verb::DeleteCollection => true,
             // They are compared with all that the writer may do.
-            Verb::Create | Verb::Update | Verb::Patch
-                if target.row.group() == "rbac.authorization.k8s.io" =>
-            {
-                true
-            }
+            Verb::Create | Verb::Update | Verb::Patch if target.row.group() == RBAC_GROUP => true,
             _ if target.name.is_empty() => false,
             _ => {
                 let state = self.state();

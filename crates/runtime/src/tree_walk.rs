@@ -46,6 +46,7 @@ fn open_path(path: &Path, flags: i32) -> io::Result<File> {
     File::options().read(true).custom_flags(libc::O_PATH | flags).open(path)
 }
 
-fn descriptor_path(file: &File) -> PathBuf {
+/// The path of an open file or folder. It leads there even if the original name was replaced since.
+pub(crate) fn descriptor_path(file: &impl AsRawFd) -> PathBuf {
     format!("/proc/self/fd/{}", file.as_raw_fd()).into()
 }

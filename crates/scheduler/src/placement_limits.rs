@@ -5,6 +5,7 @@
 use std::fmt;
 
 use serde_json::Value;
+use xebec_api::json_size::has_more_values;
 use xebec_api::object::{Object, list};
 
 /// Terms of pod affinity and anti-affinity, and topology spread constraints.
@@ -37,7 +38,7 @@ impl OversizedPod {
             return Some(Self::Terms);
         }
         let fields = RULE_FIELDS.into_iter().filter_map(|field| pod.get(&["spec", field]));
-        (fields.map(count_values).sum::<usize>() > MAX_RULE_VALUES).then_some(Self::RuleValues)
+        has_more_values(fields, MAX_RULE_VALUES).then_some(Self::RuleValues)
     }
 
     pub(crate) fn from_needs(resources: usize, host_ports: usize) -> Option<Self> {
@@ -59,13 +60,5 @@ impl fmt::Display for OversizedPod {
             Self::HostPorts => (MAX_HOST_PORTS, "host ports"),
         };
         write!(f, "the pod has more than {limit} {what}: use fewer")
-    }
-}
-
-fn count_values(value: &Value) -> usize {
-    1 + match value {
-        Value::Array(items) => items.iter().map(count_values).sum(),
-        Value::Object(fields) => fields.values().map(count_values).sum(),
-        _ => 0,
     }
 }

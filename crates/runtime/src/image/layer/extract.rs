@@ -7,7 +7,7 @@
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, BufRead};
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
@@ -19,6 +19,7 @@ use super::layer_dir::{
     LayerDir, LayerSummary, bounded_path, forget_implied, is_whiteout, make_opaque, note_implied, open_folder,
 };
 use super::tar_reader::{EntryKind, TarEntry, TarReader};
+use crate::tree_walk::descriptor_path;
 
 /// The entries and implied folders of one layer.
 pub(super) const MAX_FILES: u64 = 5_000_000;
@@ -210,7 +211,7 @@ fn replace<T>(parent: &OwnedFd, name: &OsStr, create: impl Fn() -> Result<T, Err
 
 fn remove(parent: &OwnedFd, name: &OsStr) -> io::Result<()> {
     match fs::unlinkat(parent, name, AtFlags::empty()) {
-        Err(Errno::ISDIR) => std::fs::remove_dir_all(path_by_descriptor(parent, name)),
+        Err(Errno::ISDIR) => std::fs::remove_dir_all(descriptor_path(parent).join(name)),
         removed => Ok(removed?),
     }
 }
@@ -225,7 +226,7 @@ fn set_attributes(entry: &TarEntry, parent: &OwnedFd, name: &OsStr) -> io::Resul
     fs::chownat(parent, name, uid.map(Uid::from_raw), gid.map(Gid::from_raw), AtFlags::SYMLINK_NOFOLLOW)?;
     for (key, value) in entry.records.xattrs().filter(|(key, _)| !key.starts_with(b"trusted.")) {
         match fs::lsetxattr(
-            path_by_descriptor(parent, name),
+            descriptor_path(parent).join(name),
             OsStr::from_bytes(key),
             value,
             XattrFlags::empty(),
@@ -245,8 +246,4 @@ fn set_attributes(entry: &TarEntry, parent: &OwnedFd, name: &OsStr) -> io::Resul
     let time = if is_valid { entry.mtime } else { Timespec { tv_sec: 0, tv_nsec: 0 } };
     let times = Timestamps { last_access: time, last_modification: time };
     Ok(fs::utimensat(parent, name, &times, AtFlags::SYMLINK_NOFOLLOW)?)
-}
-
-fn path_by_descriptor(parent: &OwnedFd, name: &OsStr) -> PathBuf {
-    Path::new(&format!("/proc/self/fd/{}", parent.as_raw_fd())).join(name)
 }

@@ -7,11 +7,12 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::path::{Component, Path, PathBuf};
 
 use super::own_dev::DEV;
 use crate::image::RootedDir;
+use crate::tree_walk::descriptor_path;
 use crate::{Mount, MountSource};
 
 /// The file systems that libcontainer mounts first.
@@ -142,7 +143,7 @@ impl MountTree {
             (TreeEntry::Missing, Some(name)) => {
                 let (source, below) = self.open_writable(path)?;
                 let parent = source.dir(below.parent().unwrap_or(below))?;
-                Ok(File::create_new(entry_path(&parent, name)).map(drop)?)
+                Ok(File::create_new(descriptor_path(&parent).join(name)).map(drop)?)
             }
             _ => Ok(()),
         }
@@ -166,17 +167,13 @@ impl MountTree {
 }
 
 fn read_entry(parent: &OwnedFd, name: &OsStr) -> io::Result<TreeEntry> {
-    let path = entry_path(parent, name);
+    // A running container may replace the folder.
+    let path = descriptor_path(parent).join(name);
     Ok(match fs::symlink_metadata(&path)? {
         found if found.is_symlink() => TreeEntry::Link(fs::read_link(path)?),
         found if found.is_dir() => TreeEntry::Folder,
         _ => TreeEntry::File,
     })
-}
-
-/// Names an entry through its folder's descriptor, since a running container may replace the folder.
-fn entry_path(parent: &OwnedFd, name: &OsStr) -> PathBuf {
-    Path::new(&format!("/proc/self/fd/{}", parent.as_raw_fd())).join(name)
 }
 
 #[cfg(test)]
