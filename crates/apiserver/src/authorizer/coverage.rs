@@ -42,7 +42,7 @@ const RESOURCE_LISTS: [RuleList; 4] =
 const PATH_LISTS: [RuleList; 2] = [RuleList::Urls, RuleList::Verbs];
 
 impl RuleList {
-    fn of(self, rule: &PolicyRule) -> &RuleValues {
+    fn values_in(self, rule: &PolicyRule) -> &RuleValues {
         match self {
             Self::Groups => &rule.groups,
             Self::Resources => &rule.resources,
@@ -53,7 +53,7 @@ impl RuleList {
     }
 
     fn matches_everything(self, rule: &PolicyRule) -> bool {
-        if self == Self::Names { rule.names.is_empty() } else { self.of(rule).has_wildcard() }
+        if self == Self::Names { rule.names.is_empty() } else { self.values_in(rule).has_wildcard() }
     }
 }
 
@@ -93,7 +93,7 @@ impl<'a> CoverageCheck<'a> {
         let Some((&list, later_lists)) = lists.split_first() else {
             return Ok(candidates.is_empty().then(Vec::new));
         };
-        let mut values: Vec<&str> = list.of(wanted).distinct().collect();
+        let mut values: Vec<&str> = list.values_in(wanted).distinct().collect();
         if list == RuleList::Names && values.is_empty() {
             values.push("");
         }
@@ -125,7 +125,7 @@ impl<'a> CoverageCheck<'a> {
     ) -> Result<Vec<Vec<usize>>, CoverageError> {
         let mut matching = vec![Vec::new(); values.len()];
         for (position, rule) in rules.iter().enumerate() {
-            let held = list.of(rule);
+            let held = list.values_in(rule);
             let has_patterns =
                 list == RuleList::Urls || list == RuleList::Resources && held.has_subresource_pattern();
             // Equal values can be found from either side, so the shorter list is searched in the longer.

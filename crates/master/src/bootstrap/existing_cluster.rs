@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn kubeconfig_indicates_a_cluster_unless_its_creation_was_founding() {
+    async fn kubeconfig_indicates_a_cluster_unless_its_creation_was_interrupted() {
         let dir = tempfile::tempdir().expect("temporary folder");
         let path = dir.path().join("admin.kubeconfig");
         std::fs::write(&path, "{}").expect("written");

@@ -23,7 +23,7 @@ use crate::leader::queue_metrics::QueueRecorder;
 use crate::leader::running_plans::{PlanOutcome, RunningPlans};
 use crate::leader::state_changes::{self, StateChanges};
 use crate::leader::view::StateView;
-use crate::leader::work_queue::{Namespaced, WorkOutcome, WorkQueue};
+use crate::leader::work_queue::{NamespacedKey, WorkOutcome, WorkQueue};
 use crate::leader::{LeaderTerm, panics};
 
 /// The number of keys to reconcile before yielding the thread, and the time.
@@ -38,7 +38,7 @@ const MAX_REST: Duration = Duration::from_secs(10);
 /// A controller's index, and one of its keys.
 pub(super) type WorkItem = (usize, ObjectKey);
 
-impl Namespaced for WorkItem {
+impl NamespacedKey for WorkItem {
     fn namespace(&self) -> &str {
         &self.1.namespace
     }

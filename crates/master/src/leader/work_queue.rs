@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-pub(crate) use self::ready_keys::Namespaced;
+pub(crate) use self::ready_keys::NamespacedKey;
 use self::ready_keys::ReadyKeys;
 
 /// The delay after the first failure. It doubles with every further one.
@@ -50,7 +50,7 @@ pub(crate) struct WorkQueue<K, O = ()> {
     failures: BTreeMap<K, u32>,
 }
 
-impl<K: Clone + Ord + Namespaced, O: QueueObserver<K>> WorkQueue<K, O> {
+impl<K: Clone + Ord + NamespacedKey, O: QueueObserver<K>> WorkQueue<K, O> {
     pub(crate) fn new(observer: O) -> Self {
         Self {
             observer,
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     /// The first letter.
-    impl Namespaced for &str {
+    impl NamespacedKey for &str {
         fn namespace(&self) -> &str {
             &self[..1]
         }

@@ -10,7 +10,7 @@ use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::json_size::{VALUE_BYTES, tree_bytes};
 
-use super::pointer::Location;
+use super::pointer::PointerTarget;
 use crate::object_rules::depth::{self, MAX_LEVELS};
 
 /// The maximum number of operations, as in Kubernetes.
@@ -99,7 +99,7 @@ impl DocumentPatcher<'_> {
             "replace" => {
                 check_depth(path, value)?;
                 let replaced =
-                    Location::find(self.document, path).and_then(|place| place.replace(value.clone()));
+                    PointerTarget::find(self.document, path).and_then(|place| place.replace(value.clone()));
                 replaced.ok_or(OperationError::InvalidPath)
             }
             "move" => {
@@ -123,14 +123,15 @@ impl DocumentPatcher<'_> {
 
     fn add(&mut self, path: &str, value: Value) -> Result<(), OperationError> {
         check_depth(path, &value)?;
-        let shifted = Location::find(self.document, path).and_then(|place| place.add(value));
+        let shifted = PointerTarget::find(self.document, path).and_then(|place| place.add(value));
         let shifted = shifted.ok_or(OperationError::InvalidPath)?;
         Ok(charge(&mut self.moved_bytes, shifted * VALUE_BYTES, MAX_MOVED_BYTES)?)
     }
 
     /// Returns the removed value, if there is one.
     fn remove(&mut self, path: &str) -> Result<Option<Value>, ApiError> {
-        let Some((value, shifted)) = Location::find(self.document, path).and_then(Location::remove) else {
+        let Some((value, shifted)) = PointerTarget::find(self.document, path).and_then(PointerTarget::remove)
+        else {
             return Ok(None);
         };
         charge(&mut self.moved_bytes, shifted * VALUE_BYTES, MAX_MOVED_BYTES)?;
@@ -141,8 +142,8 @@ impl DocumentPatcher<'_> {
 /// The value at a path. A missing field of a map is null.
 fn read<'a>(document: &'a mut Value, path: &str) -> Option<&'a Value> {
     static MISSING: Value = Value::Null;
-    match Location::find(document, path)? {
-        Location::Field(map, name) => Some(map.get(&name).unwrap_or(&MISSING)),
+    match PointerTarget::find(document, path)? {
+        PointerTarget::Field(map, name) => Some(map.get(&name).unwrap_or(&MISSING)),
         other => other.value().map(|value| &*value),
     }
 }

@@ -3,13 +3,13 @@
 use serde_json::{Map, Value};
 
 /// A place in a document, which may be empty.
-pub(super) enum Location<'a> {
+pub(super) enum PointerTarget<'a> {
     Root(&'a mut Value),
     Field(&'a mut Map<String, Value>, String),
     Item(&'a mut Vec<Value>, String),
 }
 
-impl<'a> Location<'a> {
+impl<'a> PointerTarget<'a> {
     /// The place that a pointer names. `None` if its parent does not exist.
     pub(super) fn find(document: &'a mut Value, pointer: &str) -> Option<Self> {
         if pointer.is_empty() {

@@ -7,11 +7,11 @@ use std::time::Duration;
 use xebec_controllers::ObjectKey;
 
 /// A key that belongs to a namespace, or to `""`.
-pub(crate) trait Namespaced {
+pub(crate) trait NamespacedKey {
     fn namespace(&self) -> &str;
 }
 
-impl Namespaced for ObjectKey {
+impl NamespacedKey for ObjectKey {
     fn namespace(&self) -> &str {
         &self.namespace
     }
@@ -36,7 +36,7 @@ struct NamespaceLine<K> {
     turn: Turn,
 }
 
-impl<K: Namespaced> ReadyKeys<K> {
+impl<K: NamespacedKey> ReadyKeys<K> {
     pub(super) fn new() -> Self {
         Self { lines: BTreeMap::new(), turns: BTreeMap::new(), current: Duration::ZERO, arrivals: 0 }
     }
