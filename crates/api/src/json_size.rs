@@ -61,6 +61,36 @@ fn count_down(left: usize, value: &Value) -> Option<usize> {
     }
 }
 
+/// The number of items in lists, at any depth.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct ListItems {
+    /// The items of every type.
+    pub all: usize,
+    /// The items that are maps.
+    pub maps: usize,
+}
+
+impl ListItems {
+    /// Counts the items of all lists in these values.
+    pub fn count<'a>(values: impl IntoIterator<Item = &'a Value>) -> Self {
+        let mut items = Self::default();
+        values.into_iter().for_each(|value| items.add(value));
+        items
+    }
+
+    fn add(&mut self, value: &Value) {
+        match value {
+            Value::Array(items) => {
+                self.all += items.len();
+                self.maps += items.iter().filter(|item| item.is_object()).count();
+                items.iter().for_each(|item| self.add(item));
+            }
+            Value::Object(map) => map.values().for_each(|value| self.add(value)),
+            _ => {}
+        }
+    }
+}
+
 struct ByteCounter(usize);
 
 impl io::Write for ByteCounter {
@@ -86,5 +116,6 @@ mod tests {
         assert_eq!(text_bytes(&value), value.to_string().len());
         assert_eq!(tree_bytes(&value), 4 * VALUE_BYTES + MAP_BYTES + 3);
         assert_eq!([4, 5].map(|count| has_more_values([&value], count)), [true, false]);
+        assert_eq!(ListItems::count([&value]), ListItems { all: 3, maps: 1 });
     }
 }

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
 use serde_json::json;
 use xebec_api::object::Object;
 
+use super::admission::isolation::PodRejection;
 use super::admission::spec_size;
 use super::ephemeral::find_ephemeral;
 
@@ -39,13 +40,15 @@ impl DesiredPod {
 pub(crate) struct BoundPod {
     pub(crate) object: Arc<Object>,
     pub(crate) pod: Arc<Pod>,
+    /// Set if the pod is [too large](spec_size). The typed pod then has an empty spec.
+    pub(crate) size_rejection: Option<PodRejection>,
 }
 
 impl BoundPod {
-    /// Parses a pod from the API. Logs the error and returns `None` if the pod is malformed. A pod that is
-    /// [too large](spec_size) gets an empty spec.
+    /// Parses a pod from the API. Logs the error and returns `None` if the pod is malformed.
     pub(crate) fn parse(object: &Arc<Object>) -> Option<Self> {
-        let typed = match spec_size::find_rejection(object) {
+        let size_rejection = spec_size::find_rejection(object);
+        let typed = match size_rejection {
             None => object.typed(),
             Some(_) => {
                 let (metadata, status) = (object.get(&["metadata"]), object.get(&["status"]));
@@ -56,7 +59,7 @@ impl BoundPod {
             }
         };
         match typed {
-            Ok(pod) => Some(Self { object: object.clone(), pod: Arc::new(pod) }),
+            Ok(pod) => Some(Self { object: object.clone(), pod: Arc::new(pod), size_rejection }),
             Err(error) => {
                 tracing::error!(%error, pod = object.name(), "failed to parse pod");
                 None

@@ -33,7 +33,6 @@ use self::faults::{FaultCause, WorkerFault};
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::without_master::RecordedPod;
-use super::admission::spec_size;
 use super::api_status::has_final_phase;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
@@ -292,7 +291,7 @@ impl PodWorker {
             // The final status is complete.
             return;
         }
-        if spec_size::find_rejection(&bound.object).is_some() {
+        if bound.size_rejection.is_some() {
             // Its containers are not parsed, so it has no status but its rejection.
             if let Some(PodFailure { reason, message, .. }) = &self.history.failure {
                 self.reporter

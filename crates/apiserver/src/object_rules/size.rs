@@ -4,9 +4,8 @@
 //! those run, and the bytes again afterwards. A stored object that exceeds a limit may be changed in
 //! every way that does not enlarge it.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::json_size::text_bytes;
+use xebec_api::json_size::{ListItems, text_bytes};
 use xebec_api::object::Object;
 use xebec_apply::MANAGED_FIELDS;
 
@@ -42,7 +41,8 @@ pub(crate) fn check_sent(
     if old.is_some() && is_component(admission) {
         return Ok(());
     }
-    let (items, stored) = (ListItems::count(new), || old.map(ListItems::count).unwrap_or_default());
+    let count = |object: &Object| ListItems::count(object.as_map().values());
+    let (items, stored) = (count(new), || old.map(count).unwrap_or_default());
     if admission.target.row.custom.is_some() {
         return check_limit("maps in its lists", items.maps, MAX_CUSTOM_MAP_ITEMS, || stored().maps);
     }
@@ -98,31 +98,4 @@ fn check_limit(
 
 fn bytes(object: &Object) -> usize {
     text_bytes(object.as_map())
-}
-
-/// The items of all lists in an object.
-#[derive(Default)]
-struct ListItems {
-    all: usize,
-    maps: usize,
-}
-
-impl ListItems {
-    fn count(object: &Object) -> Self {
-        let mut items = Self::default();
-        object.as_map().values().for_each(|value| items.add(value));
-        items
-    }
-
-    fn add(&mut self, value: &Value) {
-        match value {
-            Value::Array(items) => {
-                self.all += items.len();
-                self.maps += items.iter().filter(|item| item.is_object()).count();
-                items.iter().for_each(|item| self.add(item));
-            }
-            Value::Object(map) => map.values().for_each(|value| self.add(value)),
-            _ => {}
-        }
-    }
 }

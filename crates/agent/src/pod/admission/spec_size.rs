@@ -3,6 +3,7 @@
 //! So the check reads the object, before it is parsed. Pure.
 
 use serde_json::Value;
+use xebec_api::json_size::ListItems;
 use xebec_api::object::{Object, list};
 
 use super::isolation::PodRejection;
@@ -33,7 +34,7 @@ pub(crate) fn find_rejection(pod: &Object) -> Option<PodRejection> {
         ("claims, NFS and CSI volumes and emptyDirs in memory", host_mounts, MAX_HOST_MOUNTS),
         ("projected tokens, certificates and trust bundles", credentials, MAX_CREDENTIALS),
         ("dnsConfig.options", list(pod, &["spec", "dnsConfig", "options"]).count(), MAX_DNS_OPTIONS),
-        ("list items in its spec", pod.get(&["spec"]).map_or(0, count_list_items), MAX_LIST_ITEMS),
+        ("list items in its spec", ListItems::count(pod.get(&["spec"])).all, MAX_LIST_ITEMS),
     ];
     let (parts, count, max) = counts.into_iter().find(|(_, count, max)| count > max)?;
     let message = format!("the pod has {count} {parts}, and a node accepts {max}: use fewer");
@@ -50,14 +51,6 @@ fn is_credential(source: &Value) -> bool {
     ["serviceAccountToken", "podCertificate", "clusterTrustBundle"]
         .iter()
         .any(|kind| source[kind].is_object())
-}
-
-fn count_list_items(value: &Value) -> usize {
-    match value {
-        Value::Array(items) => items.len() + items.iter().map(count_list_items).sum::<usize>(),
-        Value::Object(fields) => fields.values().map(count_list_items).sum(),
-        _ => 0,
-    }
 }
 
 #[cfg(test)]
@@ -79,7 +72,7 @@ mod tests {
     fn spec_beyond_the_limit_is_not_parsed() {
         assert_eq!(find_rejection(&pod(MAX_LIST_ITEMS - 1)), None);
         let (large, meter) = (Arc::new(pod(MAX_LIST_ITEMS)), AllocationMeter::start());
-        assert!(BoundPod::parse(&large).is_some() && find_rejection(&large).is_some());
+        assert!(BoundPod::parse(&large).is_some_and(|bound| bound.size_rejection.is_some()));
         assert!(meter.peak_bytes() < 64 << 10, "{}", meter.peak_bytes());
     }
 

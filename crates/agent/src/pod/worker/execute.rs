@@ -15,7 +15,7 @@ use super::hooks::HookTarget;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
 use crate::pod::admission::isolation::{self, PodRejection};
-use crate::pod::admission::{host_ports, runtime_class, spec_size};
+use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
@@ -109,7 +109,9 @@ impl PodWorker {
         if self.lacks_lists() {
             return Err(RuntimeError::Invalid(EnvError::ServicesNotListed.to_string()));
         }
-        let rejection = spec_size::find_rejection(&bound.object)
+        let rejection = bound
+            .size_rejection
+            .clone()
             .or_else(|| self.sandbox_specs.find_rejection(&bound.pod))
             .or_else(|| host_ports::find_conflict(&bound.object, &self.pods))
             .or_else(|| self.awaits_room.then(|| self.allocator.admit(&bound.object))?);
