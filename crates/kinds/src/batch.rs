@@ -26,20 +26,6 @@ pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
     last_run.or(created).max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
 }
 
-/// Sets [`SCHEDULED_SINCE`] if an update changes the schedule or its time zone, so that the earlier times of
-/// the new schedule are no missed runs. Keeps it through an update that omits it.
-pub fn record_schedule_change(new: &mut Object, old: &Object, now: Timestamp) {
-    let is_changed = |field: &str| new.text(&["spec", field]) != old.text(&["spec", field]);
-    let since = if is_changed("schedule") || is_changed("timeZone") {
-        Some(time::rfc3339(now))
-    } else {
-        old.annotation(SCHEDULED_SINCE).map(str::to_owned)
-    };
-    if let Some(since) = since {
-        new.set(&["metadata", "annotations", SCHEDULED_SINCE], since);
-    }
-}
-
 /// Whether a condition of a Job is true.
 #[must_use]
 pub fn has_condition(job: &Object, kind: &str) -> bool {

@@ -3,6 +3,7 @@
 //! All generic code (discovery, both APIs, defaults, validation, printer columns) reads these rows
 //! only.
 
+use jiff::Timestamp;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
@@ -252,6 +253,10 @@ pub trait Strategy: Send + Sync {
     /// Restores fields that an update may omit but not remove, such as a Service's clusterIP. Called
     /// before defaulting.
     fn prepare_update(&self, _new: &mut Object, _old: &Object) {}
+
+    /// Notes in the object when a field changed, if its controller must know. Called after
+    /// [`Strategy::prepare_update`]. No client owns what it sets.
+    fn record_change_time(&self, _new: &mut Object, _old: &Object, _now: Timestamp) {}
 
     /// The path of a field with a default that the object may not have because of the choice in another
     /// field. Server-side apply removes it, unless an applier asks for it.

@@ -15,13 +15,13 @@ pub(crate) fn run(
     let row = &admission.target.row;
     match old {
         None => row.strategy.prepare_create(new),
-        Some(old) => row.strategy.prepare_update(new, old),
+        Some(old) => {
+            row.strategy.prepare_update(new, old);
+            row.strategy.record_change_time(new, old, admission.now);
+        }
     }
     if row.storage_name() == "secrets" {
         account_token::add(admission, new)?;
-    }
-    if let Some(old) = old.filter(|_| row.storage_name() == "batch/cronjobs") {
-        xebec_kinds::batch::record_schedule_change(new, old, admission.now);
     }
     if row.storage_name() == "pods" {
         memory_toleration::add(new, old);

@@ -1,5 +1,6 @@
 //! CronJobs.
 
+use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
@@ -9,7 +10,7 @@ use super::cell_format::or_none;
 use super::defaults::{ensure_map, map_mut, set_default, set_empty_status, spec};
 use super::job::{self, job_spec};
 use super::pod_template;
-use crate::batch::{CronSchedule, find_time_zone};
+use crate::batch::{CronSchedule, SCHEDULED_SINCE, find_time_zone};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -23,6 +24,20 @@ impl Strategy for CronJob {
     /// The controller relies on the status: a CronJob without one is from a release that ran none.
     fn prepare_create(&self, object: &mut Object) {
         set_empty_status(object);
+    }
+
+    /// Sets [`SCHEDULED_SINCE`] if the schedule or its time zone changes, so that the earlier times of the new
+    /// schedule are no missed runs. Keeps it through an update that omits it.
+    fn record_change_time(&self, new: &mut Object, old: &Object, now: Timestamp) {
+        let is_changed = |field: &str| new.text(&["spec", field]) != old.text(&["spec", field]);
+        let since = if is_changed("schedule") || is_changed("timeZone") {
+            Some(time::rfc3339(now))
+        } else {
+            old.annotation(SCHEDULED_SINCE).map(str::to_owned)
+        };
+        if let Some(since) = since {
+            new.set(&["metadata", "annotations", SCHEDULED_SINCE], since);
+        }
     }
 
     fn default_fields(&self, object: &mut Object) {

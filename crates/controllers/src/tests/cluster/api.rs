@@ -114,9 +114,7 @@ impl TestCluster {
         let mut new = object.clone();
         let row = self.row(object);
         row.strategy.prepare_update(&mut new, old);
-        if new.kind() == "CronJob" {
-            xebec_kinds::batch::record_schedule_change(&mut new, old, self.now);
-        }
+        row.strategy.record_change_time(&mut new, old, self.now);
         row.strategy.default_fields(&mut new);
         let _ = new.remove(&["status"]);
         if let Some(status) = old.get(&["status"]) {
