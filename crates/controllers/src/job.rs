@@ -111,7 +111,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, job: &Object, now: Timestamp, p
     if surplus.is_empty() && parallelism::count_missing(&progress) > 0 {
         let allowed = pod_creation::allowed_count(view, key, COMPONENT, job, &owned, plan);
         let missing = parallelism::missing_pods(&progress, allowed, now, plan);
-        create_pods(job, &missing, view.last_rejection(key), plan);
+        create_pods(job, missing, view.last_rejection(key), plan);
     }
 }
 
@@ -126,11 +126,12 @@ fn claim_pods(view: &dyn ClusterView, job: &Object, plan: &mut Plan) -> Vec<Obje
     found
 }
 
-fn create_pods(job: &Object, pods: &[Object], rejection: Option<String>, plan: &mut Plan) {
-    if let Some(error) = rejection.filter(|_| !pods.is_empty()) {
+fn create_pods(job: &Object, pods: impl Iterator<Item = Object>, rejection: Option<String>, plan: &mut Plan) {
+    let mut pods = pods.peekable();
+    if let Some(error) = rejection.filter(|_| pods.peek().is_some()) {
         plan.warn(COMPONENT, job, "FailedCreate", format!("Error creating: {error}"));
     }
-    for pod in plan.create_while_room(pods.iter().map(tracking::with_finalizer)) {
+    for pod in plan.create_while_room(pods.map(|pod| tracking::with_finalizer(&pod))) {
         plan.record(COMPONENT, job, "SuccessfulCreate", format!("Created pod: {}", pod.name()));
     }
 }

@@ -11,7 +11,7 @@ use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
 use super::{MAX_PODS_PER_PLAN, backoff, count};
 use crate::fields::{job, object, pod};
-use crate::plan::{Plan, take_for_one_plan};
+use crate::plan::Plan;
 use crate::pods;
 
 fn desired_active(progress: &JobProgress<'_>) -> usize {
@@ -51,13 +51,13 @@ pub(super) fn count_missing(progress: &JobProgress<'_>) -> usize {
     desired_active(progress).saturating_sub(present(progress).count())
 }
 
-/// The pods to create now, at most `allowed`. Requeues the Job for those that back off.
-pub(super) fn missing_pods(
-    progress: &JobProgress<'_>,
+/// The pods to create now, at most `allowed`, each built on demand. Requeues the Job for those that back off.
+pub(super) fn missing_pods<'a>(
+    progress: &JobProgress<'a>,
     allowed: usize,
     now: Timestamp,
     plan: &mut Plan,
-) -> Vec<Object> {
+) -> Box<dyn Iterator<Item = Object> + 'a> {
     let job = progress.job;
     let missing = count_missing(progress).min(MAX_PODS_PER_PLAN);
     let mut must_wait = |retry_time: Option<Timestamp>| {
@@ -65,19 +65,19 @@ pub(super) fn missing_pods(
     };
     let backs_off_by_index = is_indexed(job) && job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some();
     if !backs_off_by_index && must_wait(backoff::job_retry_time(progress.pods)) {
-        return Vec::new();
+        return Box::new(std::iter::empty());
     }
     if !is_indexed(job) {
-        return take_for_one_plan((0..missing.min(allowed)).map(|salt| pods::from_template(job, now, salt)));
+        return Box::new((0..missing.min(allowed)).map(move |salt| pods::from_template(job, now, salt)));
     }
     let finished = progress.completed_indexes.union(&progress.failed_indexes);
     let taken = finished.union(&present(progress).filter_map(|pod| pod.index).collect());
-    let build_if_due = |index| {
+    let if_due = |index| {
         let latest = progress.latest_attempts.get(&index).copied();
         let failures = latest.map(IndexFailures::from_pod).unwrap_or_default();
-        (!must_wait(latest.and_then(backoff::index_retry_time)))
-            .then(|| indexed_pods::build(job, index, failures, now))
+        (!must_wait(latest.and_then(backoff::index_retry_time))).then_some((index, failures))
     };
-    let due = taken.missing(job::COMPLETIONS.get(job)).take(missing).filter_map(build_if_due);
-    take_for_one_plan(due.take(allowed))
+    let due = taken.missing(job::COMPLETIONS.get(job)).take(missing).filter_map(if_due);
+    let due: Vec<_> = due.take(allowed).collect();
+    Box::new(due.into_iter().map(move |(index, failures)| indexed_pods::build(job, index, failures, now)))
 }
