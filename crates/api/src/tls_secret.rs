@@ -10,6 +10,9 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use crate::object::Object;
 use crate::pem::{self, PemError};
 
+/// The `type` of such a Secret.
+pub const TLS_SECRET_TYPE: &str = "kubernetes.io/tls";
+
 /// The certificate chain, and the key of its first certificate.
 pub type CertificateAndKey = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 

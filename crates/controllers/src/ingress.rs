@@ -4,17 +4,18 @@
 //! routes (`xebec_dataplane::ingress`), and write nothing. Rules of different Ingresses can
 //! conflict, so a single key stands for all of them.
 
+pub(crate) mod certificates;
 mod entry_points;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_api::tls_secret::TLS_SECRET_TYPE;
 use xebec_dataplane::ingress::{
     IngressProblem, IngressSources, build_ingress_table, has_status_from, is_served,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
-use xebec_tls::key_pair_of_secret;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::edge_nodes::is_edge_change;
@@ -27,10 +28,6 @@ use crate::view::ClusterView;
 use entry_points::EntryPoints;
 
 const COMPONENT: &str = "ingress-controller";
-/// The type of Secrets that hold a certificate.
-const TLS_SECRET: &str = "kubernetes.io/tls";
-/// How many unusable Secrets of one Ingress are reported.
-const MAX_CERTIFICATE_PROBLEMS: usize = 16;
 
 /// The Ingress controller.
 pub(crate) struct Ingress;
@@ -108,40 +105,21 @@ fn problems(
     classes: &[Object],
     services: &[Object],
 ) -> Vec<IngressProblem> {
-    let served = || ingresses.iter().filter(|ingress| is_served(ingress, classes));
-    // Each Secret is read and checked once, however many Ingresses name it.
-    let names: BTreeSet<(&str, &str)> = served().flat_map(secret_names).collect();
-    let errors: BTreeMap<_, _> = names
+    let served = ingresses.iter().filter(|ingress| is_served(ingress, classes));
+    // Each Secret is read once, however many Ingresses name it.
+    let names: BTreeSet<(&str, &str)> = served.flat_map(secret_names).collect();
+    let secrets: Vec<_> = names
         .into_iter()
-        .filter_map(|(namespace, name)| {
-            let secret = view.get(SECRETS, namespace, name).filter(is_tls_secret)?;
-            Some(((namespace, name), key_pair_of_secret(&secret).err()))
-        })
+        .filter(|(namespace, name)| view.get(SECRETS, namespace, name).is_some_and(|it| is_tls_secret(&it)))
+        .map(|(namespace, name)| (namespace.to_owned(), name.to_owned()))
         .collect();
-    let secrets: Vec<_> =
-        errors.keys().map(|&(namespace, name)| (namespace.to_owned(), name.to_owned())).collect();
     // Problems do not depend on ready endpoints.
     let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets };
-    let mut problems = build_ingress_table(&sources).problems;
-    for ingress in served() {
-        let unusable =
-            secret_names(ingress).into_iter().filter_map(|key| Some((key.1, errors.get(&key)?.as_ref()?)));
-        problems.extend(unusable.take(MAX_CERTIFICATE_PROBLEMS).map(|(name, error)| IngressProblem {
-            namespace: ingress.namespace().to_owned(),
-            ingress: ingress.name().to_owned(),
-            reason: "InvalidCertificate",
-            message: format!(
-                "tls: secret {name:?} has no usable certificate: {error}; its hosts get the default \
-                 certificate: {}",
-                error.cure()
-            ),
-        }));
-    }
-    problems
+    build_ingress_table(&sources).problems
 }
 
 fn is_tls_secret(secret: &Object) -> bool {
-    secret::TYPE.get(secret) == TLS_SECRET
+    secret::TYPE.get(secret) == TLS_SECRET_TYPE
 }
 
 /// The Secrets that an Ingress refers to, by namespace and name.

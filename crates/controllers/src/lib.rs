@@ -108,6 +108,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(endpoint_slice::mirroring::EndpointSliceMirroring),
         Box::new(endpoints::Endpoints),
         Box::new(ingress::Ingress),
+        Box::new(ingress::certificates::IngressCertificates),
         Box::new(load_balancer::LoadBalancer),
         Box::new(route_budget::RouteBudget),
         Box::new(host_ports::HostPorts),

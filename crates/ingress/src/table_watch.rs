@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
+use xebec_api::tls_secret::TLS_SECRET_TYPE;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
@@ -88,7 +89,7 @@ struct IngressCaches {
 
 impl IngressCaches {
     fn start(group: &mut CacheGroup, client: &Client) -> Self {
-        let field_selector = "type=kubernetes.io/tls".to_owned();
+        let field_selector = format!("type={TLS_SECRET_TYPE}");
         let secrets = CacheSelection { field_selector, ..CacheSelection::all(("", "secrets")) };
         let mut watch = |resource: (&'static str, &'static str), trim: fn(Object) -> Object| {
             group.start_with(client, CacheSelection::all(resource), trim)

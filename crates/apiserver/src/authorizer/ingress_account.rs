@@ -4,11 +4,12 @@
 //! allows only requests with the field selector `type=kubernetes.io/tls`, which is the only one
 //! that the ingress sends.
 
+use xebec_api::tls_secret::TLS_SECRET_TYPE;
+
 use super::AccessRequest;
 use crate::User;
 
 const ACCOUNT: &str = "system:serviceaccount:kube-system:ingress";
-const TLS: &str = "kubernetes.io/tls";
 
 /// Whether this rule allows the request: it comes from another user, is not about Secrets, or selects
 /// only certificates.
@@ -16,5 +17,6 @@ pub(super) fn allows_request(user: &User, request: &AccessRequest<'_>) -> bool {
     if user.name != ACCOUNT || !request.group.is_empty() || request.resource != "secrets" {
         return true;
     }
-    matches!(request.verb, "list" | "watch") && request.required_field("type").as_deref() == Some(TLS)
+    matches!(request.verb, "list" | "watch")
+        && request.required_field("type").as_deref() == Some(TLS_SECRET_TYPE)
 }

@@ -4,6 +4,7 @@ use expect_test::expect;
 use serde_json::{Value, json};
 use xebec_tls::fake;
 
+use super::certificates::IngressCertificates;
 use super::*;
 use crate::tests::TestCluster;
 
@@ -151,10 +152,14 @@ fn invalid_certificate_is_reported_once_and_rules_still_apply() {
     }
     expect![[r#"
         SecretNotFound: tls: there is no Secret "gone" of type kubernetes.io/tls in namespace "default"; its hosts get the default certificate
+    "#]].assert_eq(&events(&reconcile(&mut cluster)));
+    let keys = IngressCertificates.initial_keys(&cluster);
+    assert_eq!(keys, [ObjectKey::new("namespaces", "", "default")]);
+    expect![[r#"
         InvalidCertificate: tls: secret "bad" has no usable certificate: tls.key has no PEM block "PRIVATE KEY"; its hosts get the default certificate: store a PEM certificate chain in tls.crt and its PEM key in tls.key
         InvalidCertificate: tls: secret "mixed" has no usable certificate: the key does not match the certificate; its hosts get the default certificate: use the matching key, and put its certificate first in the chain
         InvalidCertificate: tls: secret "short" has no usable certificate: an RSA key of 1024 bits is not supported; its hosts get the default certificate: issue the certificate for a new key: ECDSA P-256, or RSA of 2048, 3072 or 4096 bits
-    "#]].assert_eq(&events(&reconcile(&mut cluster)));
+    "#]].assert_eq(&events(&cluster.reconcile(&IngressCertificates, &keys[0])));
 }
 
 #[test]
@@ -166,7 +171,7 @@ fn only_relevant_changes_trigger_a_reconcile() {
     assert!(
         triggers(SERVICES, json!({}))
             && triggers(INGRESS_CLASSES, json!({}))
-            && triggers(SECRETS, json!({"type": TLS_SECRET}))
+            && triggers(SECRETS, json!({"type": TLS_SECRET_TYPE}))
     );
     assert!(!triggers(SECRETS, json!({"type": "Opaque"})) && !triggers("pods", json!({})));
     assert_eq!(reconcile(&mut TestCluster::new()), Plan::empty());

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_api::tls_secret::TLS_SECRET_TYPE;
 
 use super::config_data::{count, decoded_len, validate, validate_update};
 use super::defaults::{ensure_map, set_default};
@@ -60,7 +61,7 @@ fn encoded((key, value): (String, Value)) -> (String, Value) {
 /// Checks the keys that the Secret's type requires.
 fn validate_required_keys(object: &Object, data: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let needed: &[&str] = match object.text(&["type"]) {
-        "kubernetes.io/tls" => &["tls.crt", "tls.key"],
+        TLS_SECRET_TYPE => &["tls.crt", "tls.key"],
         "kubernetes.io/dockerconfigjson" => &[".dockerconfigjson"],
         "kubernetes.io/dockercfg" => &[".dockercfg"],
         "kubernetes.io/ssh-auth" => &["ssh-privatekey"],

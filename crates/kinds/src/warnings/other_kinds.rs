@@ -19,7 +19,7 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         "Ingress" if is_new && !spec.key("ingressClassName").is_set() => {
             check_annotation(object, INGRESS_CLASS, "use spec.ingressClassName", warnings);
         }
-        "Secret" if object.text(&["type"]) == "kubernetes.io/tls" => {
+        "Secret" if object.text(&["type"]) == tls_secret::TLS_SECRET_TYPE => {
             warnings.extend(tls_secret::read(object).err().map(|error| format!("data: {error}")));
         }
         "ServiceAccount" => {

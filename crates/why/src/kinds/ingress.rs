@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_api::tls_secret::TLS_SECRET_TYPE;
 use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_dataplane::ingress::{
     CONFLICT, IngressSources, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, build_ingress_table, is_served,
@@ -16,8 +17,6 @@ use crate::evidence::json_fields::{items, object_items, text};
 use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{alternatives, count, inline_message, kind_and_name, list, singular_or_plural};
-
-const TLS_SECRET: &str = "kubernetes.io/tls";
 
 /// Explains the state of an Ingress. Lists all problems, since the rules are independent.
 pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
@@ -305,10 +304,10 @@ fn certificate_problem(
     if !is_ours {
         return None;
     }
-    let (cause, cure) = if secret.text(&["type"]) == TLS_SECRET {
+    let (cause, cure) = if secret.text(&["type"]) == TLS_SECRET_TYPE {
         key_pair_of_secret(secret).err().map(|error| (error.to_string(), error.cure()))?
     } else {
-        (format!("its type is not {TLS_SECRET}"), "delete it and create it with that type")
+        (format!("its type is not {TLS_SECRET_TYPE}"), "delete it and create it with that type")
     };
     let explanation = Explanation::unhealthy(ingress, format!("{opening} is unusable, as {cause}."));
     Some(explanation.fix(format!("To replace it, {cure}.")))

@@ -13,6 +13,7 @@ use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_api::pem::{self, PemError};
 use xebec_api::text_file;
+use xebec_api::tls_secret::TLS_SECRET_TYPE;
 
 use super::data::{DataArgs, read_entries};
 use super::new_object;
@@ -98,7 +99,7 @@ fn build_tls_secret(args: &TlsArgs) -> Result<Object> {
     let key_context = || format!("--key {}", args.key.display());
     parse_key(&key).and_then(|key| check_key_matches(chain, key)).with_context(key_context)?;
     let data = vec![("tls.crt".to_owned(), certificate), ("tls.key".to_owned(), key)];
-    Ok(new_secret(&args.name, "kubernetes.io/tls", data))
+    Ok(new_secret(&args.name, TLS_SECRET_TYPE, data))
 }
 
 fn read_pem_file(flag: &str, path: &Path) -> Result<Vec<u8>> {
