@@ -78,6 +78,11 @@ async fn expansion_is_bounded_in_every_field() {
             json!([{"name": "v", "mountPath": "/v", "subPathExpr": references}]),
             "subPathExpr: ",
         ),
+        (
+            "volumeMounts",
+            json!([{"name": "v", "mountPath": "/v", "subPathExpr": "$(POD_NAME)"}]),
+            "subPathExpr: missing value for POD_NAME",
+        ),
         ("env", repeat(1025, |_| json!({"name": "F", "valueFrom": file})), "more than 1024 fileKeyRef"),
         ("envFrom", repeat(1025, absent), "more than 1024 ConfigMaps and Secrets"),
     ] {

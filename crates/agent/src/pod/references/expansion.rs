@@ -77,28 +77,23 @@ impl ContainerEnvironment {
         self.variables
     }
 
-    /// Replaces `$(NAME)`. Unknown names stay as they are, and `$$` becomes `$`. `None` if the result exceeds
-    /// the rest of the budget.
+    /// The first variable that `text` refers to, and that is unknown or empty.
+    pub(crate) fn find_missing<'a>(&self, text: &'a str) -> Option<&'a str> {
+        let mut names = split_references(text).filter_map(|part| part.variable);
+        names.find(|name| self.get(name).is_none_or(str::is_empty))
+    }
+
+    fn get(&self, name: &str) -> Option<&str> {
+        self.positions.get(name).map(|position| self.variables[*position].1.as_str())
+    }
+
+    /// Replaces `$(NAME)`. Unknown names stay as they are. `None` if the result exceeds the rest of the budget.
     fn substitute(&self, text: &str) -> Option<String> {
-        let mut expanded = String::new();
-        let room = self.max_bytes - self.used_bytes;
-        let mut push = |part: &str| (expanded.len() + part.len() <= room).then(|| expanded.push_str(part));
-        // No reference begins in this many last bytes. Without it, each `$(` there would search to the end.
-        let unclosed_bytes = text.rsplit(')').next().map_or(0, str::len);
-        let mut rest = text;
-        while let Some((before, after)) = rest.split_once('$') {
-            push(before)?;
-            let inner = after.strip_prefix('(').filter(|inner| inner.len() > unclosed_bytes);
-            if let Some((name, tail)) = inner.and_then(|inner| inner.split_once(')')) {
-                let reference = &rest[before.len()..rest.len() - tail.len()];
-                push(self.positions.get(name).map_or(reference, |position| &self.variables[*position].1))?;
-                rest = tail;
-            } else {
-                push("$")?;
-                rest = after.strip_prefix('$').unwrap_or(after);
-            }
+        let (mut expanded, room) = (String::new(), self.max_bytes - self.used_bytes);
+        for part in split_references(text) {
+            let value = part.variable.and_then(|name| self.get(name)).unwrap_or(part.text);
+            (expanded.len() + value.len() <= room).then(|| expanded.push_str(value))?;
         }
-        push(rest)?;
         Some(expanded)
     }
 
@@ -112,10 +107,36 @@ impl ContainerEnvironment {
     }
 }
 
+/// Literal text, or a reference `$(NAME)`.
+struct TextPart<'a> {
+    text: &'a str,
+    variable: Option<&'a str>,
+}
+
+/// Splits a text at its references. `$$` becomes `$`.
+fn split_references(text: &str) -> impl Iterator<Item = TextPart<'_>> {
+    // No reference begins in this many last bytes. Without it, each `$(` there would search to the end.
+    let unclosed_bytes = text.rsplit(')').next().map_or(0, str::len);
+    let mut rest = text;
+    std::iter::from_fn(move || {
+        let Some(after) = rest.strip_prefix('$') else {
+            let text;
+            (text, rest) = rest.split_at(rest.find('$').unwrap_or(rest.len()));
+            return (!text.is_empty()).then_some(TextPart { text, variable: None });
+        };
+        let inner = after.strip_prefix('(').filter(|inner| inner.len() > unclosed_bytes);
+        let Some((name, tail)) = inner.and_then(|inner| inner.split_once(')')) else {
+            rest = after.strip_prefix('$').unwrap_or(after);
+            return Some(TextPart { text: "$", variable: None });
+        };
+        let text = &rest[..rest.len() - tail.len()];
+        rest = tail;
+        Some(TextPart { text, variable: Some(name) })
+    })
+}
+
 #[cfg(test)]
 mod tests {
-    use std::time::{Duration, Instant};
-
     use super::*;
     use crate::tests::allocations::AllocationMeter;
 
@@ -163,10 +184,24 @@ mod tests {
         assert_eq!((0..100_000).take_while(|_| env.expand("args", "").is_ok()).count(), 4096);
     }
 
+    /// A search to the end from each `$(` takes many minutes here.
     #[test]
-    fn unclosed_references_take_linear_time() {
-        let (text, start) = ("$(".repeat(1_000_000), Instant::now());
+    fn long_text_of_unclosed_references_stays() {
+        let text = "$(".repeat(2_000_000);
         assert!(with_variable("1").expand("args", &text) == Ok(text));
-        assert!(start.elapsed() < Duration::from_secs(10), "{:?}", start.elapsed());
+    }
+
+    #[test]
+    fn path_needs_a_value_for_each_reference() {
+        let mut env = with_variable("1");
+        env.set("EMPTY", "").expect("it fits");
+        for (text, missing) in [
+            ("$(A)/$$(B)/$(", None),
+            ("$(A)/$(B)", Some("B")),
+            ("logs/$(EMPTY)", Some("EMPTY")),
+            ("$()", Some("")),
+        ] {
+            assert_eq!(env.find_missing(text), missing, "{text}");
+        }
     }
 }

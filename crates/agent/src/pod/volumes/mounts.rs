@@ -12,6 +12,18 @@ use crate::data_dir::DataDir;
 use crate::pod::model::{BoundPod, regular_containers};
 use crate::pod::references::expansion::{ContainerEnvironment, ExpansionTooLarge};
 
+/// Why a `subPathExpr` has no value.
+#[derive(Debug, thiserror::Error)]
+enum SubPathError {
+    /// Without the value, pods would share a folder that is meant to be their own.
+    #[error(
+        "subPathExpr: missing value for {0}: give the container a variable of this name that is not empty"
+    )]
+    MissingValue(String),
+    #[error(transparent)]
+    TooLarge(#[from] ExpansionTooLarge),
+}
+
 /// The volumes of one container.
 pub(super) struct ContainerVolumes<'a> {
     pub(super) data_dir: &'a DataDir,
@@ -149,9 +161,12 @@ fn has_api_contents(volume: &Volume) -> bool {
 fn sub_path(
     mount: &VolumeMount,
     env: &mut ContainerEnvironment,
-) -> Result<Option<(PathBuf, String)>, ExpansionTooLarge> {
+) -> Result<Option<(PathBuf, String)>, SubPathError> {
     let (path, written) = match (&mount.sub_path_expr, &mount.sub_path) {
-        (Some(text), _) => (env.expand("subPathExpr", text)?, text),
+        (Some(text), _) => match env.find_missing(text) {
+            Some(name) => return Err(SubPathError::MissingValue(name.to_owned())),
+            None => (env.expand("subPathExpr", text)?, text),
+        },
         (None, Some(path)) => (path.clone(), path),
         (None, None) => return Ok(None),
     };
