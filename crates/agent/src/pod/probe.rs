@@ -7,7 +7,9 @@ mod schedule;
 mod tls;
 
 use std::collections::BTreeMap;
+use std::panic::AssertUnwindSafe;
 
+use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Container;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
@@ -29,7 +31,8 @@ impl ProbeTasks {
         messages: mpsc::Sender<WorkerMessage>,
     ) {
         let run = target.run.clone();
-        let task = tokio::spawn(schedule::run_probes(target, container.clone(), initial, messages));
+        let probes = schedule::run_probes(target, container.clone(), initial, messages.clone());
+        let task = tokio::spawn(report_panic(probes, run.clone(), messages));
         self.0.insert(run, task);
     }
 
@@ -51,6 +54,17 @@ impl ProbeTasks {
             let _ = task.await;
         }
     }
+}
+
+/// After a panic nothing probes the run any more, so it must not stay ready.
+async fn report_panic(probes: impl Future<Output = ()>, run: String, messages: mpsc::Sender<WorkerMessage>) {
+    if AssertUnwindSafe(probes).catch_unwind().await.is_ok() {
+        return;
+    }
+    let message = "The agent failed to probe the container: report the panic in its log as a bug".to_owned();
+    // The worker may have ended.
+    let _ = messages.send(WorkerMessage::ProbeFailed { run: run.clone(), message }).await;
+    let _ = messages.send(WorkerMessage::ReadinessChanged { run, ready: false }).await;
 }
 
 #[cfg(test)]

@@ -197,7 +197,9 @@ impl PodWorker {
             Ok(()) = self.drain_orders.changed() => {}
             Ok(()) = self.permits.changed(), if self.history.is_on_hold => {}
             () = tokio::time::sleep(wait) => {}
-            Some(_) = self.hooks.join_next() => {}
+            Some(ended) = self.hooks.join_next() => if ended.is_err_and(|error| error.is_panic()) {
+                return Err(FaultCause::Panic);
+            },
             Some((container, outcome)) = self.pulls.next_outcome() => {
                 self.history.record_pull_outcome(&container, outcome, self.clock.now());
             }

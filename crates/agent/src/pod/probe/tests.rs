@@ -13,6 +13,7 @@ use xebec_runtime::{ContainerSpec, Runtime, SandboxSpec};
 
 use super::ProbeTarget;
 use super::attempt::try_once;
+use crate::pod::model::WorkerMessage;
 
 fn target(runtime: Arc<FakeRuntime>) -> ProbeTarget {
     let ip = Some(IpAddr::V4(Ipv4Addr::LOCALHOST));
@@ -178,4 +179,17 @@ async fn exec_probe_checks_the_exit_code() {
         let probe: Probe = serde_json::from_value(json!({"exec": {"command": command}})).expect("a probe");
         assert_eq!(try_once(&target, &Container::default(), &probe).await, expected);
     }
+}
+
+#[tokio::test]
+async fn panic_is_reported_and_makes_the_run_unready() {
+    let (messages, mut inbox) = tokio::sync::mpsc::channel(2);
+    super::report_panic(async { panic!("a bug") }, "web.0".into(), messages).await;
+    assert!(
+        matches!(inbox.recv().await, Some(WorkerMessage::ProbeFailed { message, .. }) if message.contains("panic"))
+    );
+    assert_eq!(
+        inbox.recv().await,
+        Some(WorkerMessage::ReadinessChanged { run: "web.0".into(), ready: false })
+    );
 }
