@@ -15,10 +15,12 @@ use xebec_rpc::v1::port_forward_request::{Message as Incoming, Start};
 use xebec_rpc::v1::port_forward_response::Message as Outgoing;
 use xebec_rpc::v1::{PortForwardRequest, PortForwardResponse};
 
-use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, bad_request, runtime_status};
+use super::{NodeService, PodRef, ResponseStream, bad_request, runtime_status};
 
 /// The size of a read from the pod.
 const CHUNK_BYTES: usize = 64 << 10;
+/// Few, because a namespace can have many connections whose readers stall.
+const BUFFERED_CHUNKS: usize = 2;
 
 type ForwardResult = Result<PortForwardResponse, Status>;
 
@@ -31,12 +33,13 @@ impl NodeService {
         let Some(Incoming::Start(start)) = first else {
             return Err(bad_request("the first port-forward message must be `start`".to_owned()));
         };
+        let permit = self.quota.acquire_connection(&start.namespace)?;
         let (reader, writer) = self.connect(&start).await?.into_split();
-        let (responses, receiver) = mpsc::channel(STREAM_BUFFER);
+        let (responses, receiver) = mpsc::channel(BUFFERED_CHUNKS);
         responses.try_send(Ok(response(Outgoing::Connected(true)))).expect("the channel is empty");
         tokio::spawn(copy_from_pod(reader, responses.clone()));
         tokio::spawn(copy_to_pod(requests, writer, responses));
-        Ok(ReceiverStream::new(receiver).boxed())
+        Ok(permit.attach_to(ReceiverStream::new(receiver).boxed()))
     }
 
     async fn connect(&self, start: &Start) -> Result<TcpStream, Status> {
