@@ -17,6 +17,8 @@ use crate::pod::status;
 
 /// The pause between two attempts while no master accepts the status.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The same after a master has refused the status itself, for example for its size.
+const REFUSAL_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// The number of write conflicts in a row that count as a failure.
 const MAX_CONFLICTS: usize = 5;
 /// How long the last write may take.
@@ -72,8 +74,10 @@ async fn write_reports(client: Client, clock: Clock, mut reports: watch::Receive
             let Some(report) = report else { break };
             let Err(error) = write(&client, &clock, &mut stored, &report).await else { break };
             tracing::warn!(%error, pod = report.object.name(), "failed to update pod status");
+            let is_refused = matches!(error.reason, Reason::BadRequest | Reason::Invalid);
+            let pause = if is_refused { REFUSAL_RETRY_INTERVAL } else { RETRY_INTERVAL };
             tokio::select! {
-                () = tokio::time::sleep(RETRY_INTERVAL) => {}
+                () = tokio::time::sleep(pause) => {}
                 changed = reports.changed() => if changed.is_err() { return },
             }
         }
