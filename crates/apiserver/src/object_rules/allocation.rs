@@ -6,7 +6,7 @@
 
 mod service_ranges;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use serde_json::{Value, json};
@@ -93,17 +93,18 @@ fn protocol(port: &Value) -> &str {
     port.get("protocol").and_then(Value::as_str).unwrap_or("TCP")
 }
 
-/// Whether two ports are the same port of a Service, before and after an update.
-fn is_same_port(one: &Value, other: &Value) -> bool {
-    one.get("port") == other.get("port") && protocol(one) == protocol(other)
+/// What identifies a port of a Service, before and after an update.
+fn port_identity(port: &Value) -> (Option<u64>, String) {
+    (port.get("port").and_then(Value::as_u64), protocol(port).to_owned())
 }
 
 /// The node ports that a Service's ports already have.
 #[derive(Default)]
 struct NodePorts {
-    taken: BTreeSet<u64>,
-    /// Port, protocol and node port.
-    list: Vec<(Option<u64>, String, u64)>,
+    /// The protocols of each node port.
+    taken: BTreeMap<u64, BTreeSet<String>>,
+    /// The first node port of each port of the Service.
+    by_service_port: BTreeMap<Option<u64>, u64>,
 }
 
 impl NodePorts {
@@ -115,19 +116,21 @@ impl NodePorts {
 
     fn add(&mut self, port: &Value) {
         if let Some(number) = node_port(port) {
-            self.taken.insert(number);
-            let service_port = port.get("port").and_then(Value::as_u64);
-            self.list.push((service_port, protocol(port).to_owned(), number));
+            let (service_port, protocol) = port_identity(port);
+            self.taken.entry(number).or_default().insert(protocol);
+            self.by_service_port.entry(service_port).or_insert(number);
         }
+    }
+
+    fn has(&self, number: u64) -> bool {
+        self.taken.contains_key(&number)
     }
 
     /// The node port of the same port in another protocol. DNS over TCP and UDP gets one node port.
     fn shared(&self, port: &Value) -> Option<u64> {
-        let service_port = port.get("port").and_then(Value::as_u64);
-        let (_, _, number) = self.list.iter().find(|(other, _, _)| *other == service_port)?;
-        let clashes =
-            |(_, other, taken): &(Option<u64>, String, u64)| taken == number && other == protocol(port);
-        (!self.list.iter().any(clashes)).then_some(*number)
+        let (service_port, protocol) = port_identity(port);
+        let number = *self.by_service_port.get(&service_port)?;
+        (!self.taken[&number].contains(&protocol)).then_some(number)
     }
 }
 
@@ -233,7 +236,12 @@ impl AllocationPlanner<'_> {
 
     fn node_ports(&mut self, new: &mut Object, old: Option<&Object>) {
         let with_ports = matches!(new.text(&["spec", "type"]), "NodePort" | "LoadBalancer");
-        let before: Vec<Value> = old.into_iter().flat_map(ports).cloned().collect();
+        let before: BTreeMap<_, _> = old
+            .into_iter()
+            .flat_map(ports)
+            .filter_map(|port| Some((port_identity(port), node_port(port)?)))
+            .collect();
+        let mut candidates = self.port_candidates();
         let mut list: Vec<Value> = ports(new).cloned().collect();
         let mut assigned = NodePorts::from_ports(&list);
         for (index, port) in list.iter_mut().enumerate() {
@@ -242,11 +250,10 @@ impl AllocationPlanner<'_> {
                 port.as_object_mut().and_then(|fields| fields.remove("nodePort"));
                 continue;
             }
-            let kept = before.iter().find(|old| is_same_port(old, port)).and_then(node_port);
-            let kept = kept.filter(|kept| !assigned.taken.contains(kept));
+            let kept = before.get(&port_identity(port)).copied().filter(|kept| !assigned.has(*kept));
             let number = node_port(port).or(kept).or_else(|| assigned.shared(port));
             let path = format!("spec.ports[{index}].nodePort");
-            match number.or_else(|| self.free_port(&assigned.taken)) {
+            match number.or_else(|| self.free_port(&mut candidates, &assigned)) {
                 Some(number) => {
                     if let Some(detail) = self.port_violation(number) {
                         self.refuse(&path, detail);
@@ -254,7 +261,6 @@ impl AllocationPlanner<'_> {
                     port["nodePort"] = number.into();
                     assigned.add(port);
                 }
-                // Each further port would search the whole range again.
                 None => return self.refuse(&path, "the node port range has no free port".into()),
             }
         }
@@ -275,12 +281,14 @@ impl AllocationPlanner<'_> {
             .then(|| format!("Invalid value: {port}: provided port is already allocated"))
     }
 
-    fn free_port(&self, taken: &BTreeSet<u64>) -> Option<u64> {
-        let (first, last) =
-            (u64::from(*self.settings.node_ports.start()), u64::from(*self.settings.node_ports.end()));
-        let count = last.checked_sub(first)? + 1;
-        (0..count)
-            .map(|step| first + (self.seed + step) % count)
-            .find(|port| !taken.contains(port) && self.is_free(&port_key(*port)))
+    /// The whole range, from a random port on.
+    fn port_candidates(&self) -> impl Iterator<Item = u64> + use<> {
+        let (range, seed) = (&self.settings.node_ports, self.seed);
+        let (first, count) = (u64::from(*range.start()), range.len() as u64);
+        (0..count).map(move |step| first + (seed + step) % count)
+    }
+
+    fn free_port(&self, candidates: &mut impl Iterator<Item = u64>, assigned: &NodePorts) -> Option<u64> {
+        candidates.find(|port| !assigned.has(*port) && self.is_free(&port_key(*port)))
     }
 }

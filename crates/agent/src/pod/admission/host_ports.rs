@@ -9,7 +9,7 @@ use super::isolation::PodRejection;
 
 /// Finds a port that a running pod of this node keeps. A pod that ran before a reboot is not checked again.
 pub(crate) fn find_conflict(pod: &Object, node_pods: &Cache) -> Option<PodRejection> {
-    let wanted = host_ports(pod);
+    let mut wanted = host_ports(pod);
     if wanted.is_empty() || phase(pod) == "Running" {
         return None;
     }
@@ -18,7 +18,14 @@ pub(crate) fn find_conflict(pod: &Object, node_pods: &Cache) -> Option<PodReject
     let is_same = |other: &Object| (other.namespace(), other.name()) == (pod.namespace(), pod.name());
     holders.retain(|other| !is_same(other) && phase(other) == "Running" && !other.is_terminating());
     let mut taken = holders.iter().flat_map(|holder| host_ports(holder));
-    let port = taken.find(|port| wanted.iter().any(|wanted| wanted.conflicts_with(port)))?;
+    wanted.sort_by_key(|wanted| wanted.port);
+    let port = taken.find(|port| {
+        let from_port = &wanted[wanted.partition_point(|wanted| wanted.port < port.port)..];
+        from_port
+            .iter()
+            .take_while(|wanted| wanted.port == port.port)
+            .any(|wanted| wanted.conflicts_with(port))
+    })?;
     let message = format!("another pod of this node uses the host port {}/{}", port.port, port.protocol);
     Some(PodRejection { reason: "NodePorts", message })
 }

@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 
 use serde_json::{Map, Value};
 use xebec_api::error::ApiError;
-use xebec_api::object::Object;
+use xebec_api::object::{Object, list};
 use xebec_api::quantity::Quantity;
 use xebec_state::Key;
 
@@ -100,23 +100,19 @@ fn merged_node_selector(pod: &Object, class: &Object) -> Result<Option<Map<Strin
     Ok((!merged.is_empty()).then_some(merged))
 }
 
-/// Merges the tolerations of the pod and the class, without redundant ones. `None` if the class has
-/// none.
+/// Merges the tolerations of the pod and the class, without those that the other has made redundant. `None` if
+/// the class has none. A pod's own are not compared with each other, because it can have thousands.
 fn merged_tolerations(pod: &Object, class: &Object) -> Option<Vec<Value>> {
-    let list = |object: &Object, path: &[&str]| {
-        object.get(path).and_then(Value::as_array).cloned().unwrap_or_default()
-    };
-    let needed = list(class, &["scheduling", "tolerations"]);
+    let needed: Vec<&Value> = list(class, &["scheduling", "tolerations"]).collect();
     if needed.is_empty() {
         return None;
     }
-    let all = [list(pod, &["spec", "tolerations"]), needed].concat();
-    let mut merged: Vec<Value> = Vec::new();
-    for (index, toleration) in all.iter().enumerate() {
-        let is_needless = merged.iter().any(|other| covers(other, toleration))
-            || all[index + 1..].iter().any(|other| other != toleration && covers(other, toleration));
-        if !is_needless {
-            merged.push(toleration.clone());
+    let is_widened = |own: &Value| needed.iter().any(|other| *other != own && covers(other, own));
+    let mut merged: Vec<Value> =
+        list(pod, &["spec", "tolerations"]).filter(|own| !is_widened(own)).cloned().collect();
+    for toleration in &needed {
+        if !is_widened(toleration) && !merged.iter().any(|other| covers(other, toleration)) {
+            merged.push((*toleration).clone());
         }
     }
     Some(merged)
