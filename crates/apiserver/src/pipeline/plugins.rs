@@ -15,6 +15,7 @@ pub(super) mod priority;
 pub(super) mod pull_secrets;
 pub(super) mod requestor;
 pub(super) mod resize;
+pub(super) mod routing_size;
 pub(super) mod runtime_class;
 pub(super) mod signer_access;
 pub(super) mod signing_request;

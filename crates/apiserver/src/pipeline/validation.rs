@@ -12,7 +12,7 @@ use xebec_kinds::metadata;
 use xebec_kinds::object_part::ObjectPart;
 
 use super::AdmissionContext;
-use super::plugins::{signer_access, signing_request};
+use super::plugins::{routing_size, signer_access, signing_request};
 use crate::RequestContext;
 use crate::authorizer::{escalation, namespace_limits};
 use crate::custom_kinds::schema_rules;
@@ -96,6 +96,7 @@ pub(crate) fn run(
     }
     signing_request::check(admission, new, old)?;
     signer_access::check(admission, new, old)?;
+    routing_size::check(admission, new, old)?;
     namespace_limits::check(admission, new, old)?;
     escalation::check(admission, new, old)
 }

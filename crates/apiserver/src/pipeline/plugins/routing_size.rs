@@ -1,0 +1,50 @@
+//! Bounds the large Services and Ingresses of a namespace. The system pods of every node keep them decoded,
+//! where an item of a list takes many times its JSON.
+//!
+//! Small objects are not counted, so their writes read no others. Only growth is refused.
+
+use xebec_api::error::ApiError;
+use xebec_api::json_size::ListItems;
+use xebec_api::object::Object;
+
+use crate::pipeline::{AdmissionContext, forbidden};
+use crate::store::codec;
+
+const ROUTED_RESOURCES: [&str; 2] = ["services", "networking.k8s.io/ingresses"];
+/// An object with more list items in its spec is large.
+const MAX_SMALL_ITEMS: usize = 100;
+/// The limit for the items of all large objects of one resource.
+const MAX_ITEMS_PER_NAMESPACE: usize = 50_000;
+
+pub(crate) fn check(
+    admission: &AdmissionContext<'_>,
+    new: &Object,
+    old: Option<&Object>,
+) -> Result<(), ApiError> {
+    let (row, namespace) = (&admission.target.row, new.namespace());
+    if !ROUTED_RESOURCES.iter().any(|resource| row.storage_name() == *resource) {
+        return Ok(());
+    }
+    let growth = counted_items(new).saturating_sub(old.map_or(0, counted_items));
+    if growth == 0 {
+        return Ok(());
+    }
+    let stored = admission.state.list(&row.storage_name(), Some(namespace));
+    let used: usize =
+        stored.filter_map(|(.., entry)| codec::decode(entry).ok()).map(|it| counted_items(&it)).sum();
+    if used + growth <= MAX_ITEMS_PER_NAMESPACE {
+        return Ok(());
+    }
+    let detail = format!(
+        "the large {} of namespace {namespace:?} would have {} list items, such as ports or paths, and the limit is \
+         {MAX_ITEMS_PER_NAMESPACE}: remove unused ones, or use another namespace",
+        row.plural(),
+        used + growth
+    );
+    Err(forbidden(row, new.name(), &detail))
+}
+
+fn counted_items(object: &Object) -> usize {
+    let items = ListItems::count(object.get(&["spec"])).all;
+    if items > MAX_SMALL_ITEMS { items } else { 0 }
+}
