@@ -200,6 +200,7 @@ async fn start(
     tasks.spawn(until_stopped(&stop, address_publisher::publish_changes(shared.clone())));
     tasks.spawn(until_stopped(&stop, address_publisher::warn_if_unrecorded(shared.clone())));
     tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
+    tasks.spawn(until_stopped(&stop, shared.api.clone().record_webhook_failures()));
     tasks.spawn(heartbeat_reports::run(shared.clone()));
     tasks.spawn(leader::run(shared.clone()));
     tracing::info!(name = shared.config.name, address = shared.config.client_address, "ready");

@@ -11,6 +11,7 @@
 
 mod attributes;
 mod configuration;
+mod failure_events;
 mod mutating_phase;
 mod params;
 mod request_objects;
@@ -35,6 +36,7 @@ use xebec_state::Key;
 pub(crate) use response_cache::ResponseCache;
 
 use self::configuration::AdmissionConfiguration;
+use self::failure_events::FailureQueue;
 use self::request_objects::RequestObjects;
 use self::stalled_calls::StallCounter;
 use super::{AdmissionContext, forbidden};
@@ -53,6 +55,7 @@ pub(super) const CONFIGURATION_GROUP: &str = "admissionregistration.k8s.io";
 pub(crate) struct AdmissionRegistry {
     configuration: Compiled<AdmissionConfiguration>,
     stalled: StallCounter,
+    failures: FailureQueue,
 }
 
 /// The webhooks and policies for one attempt of a request.

@@ -100,6 +100,9 @@ fn hint_for(error: &ApiError) -> Option<String> {
             Some("check that a majority of the masters is running, then try again".to_owned())
         }
         Reason::TooManyRequests => Some("try again in a moment".to_owned()),
+        Reason::InternalError if error.message.contains("failed calling webhook") => {
+            Some("repair the webhook's server, or remove the webhook from its configuration".to_owned())
+        }
         Reason::InternalError => Some("this is a bug in the server: check its log".to_owned()),
         _ => None,
     }

@@ -9,6 +9,7 @@ use xebec_admission::{Policy, PolicyBinding, Webhook};
 use xebec_api::object::Object;
 use xebec_state::State;
 
+use super::failure_events::FailureSubject;
 use super::stalled_calls::StallCounter;
 use crate::ApiServer;
 use crate::outbound::WebhookClient;
@@ -49,6 +50,7 @@ pub(super) struct WebhookEndpoint {
     pub(super) webhook: Webhook,
     pub(super) client: WebhookClient,
     pub(super) stalled: StallCounter,
+    pub(super) failures: FailureSubject,
 }
 
 impl ApiServer {
@@ -129,6 +131,7 @@ fn compile_endpoints(configuration: &Object) -> Vec<WebhookEndpoint> {
         id: format!("{}@{}[{}]", configuration.name(), configuration.resource_version(), webhook.index),
         client: WebhookClient::from_client_config(&webhook.client_config),
         stalled: StallCounter::default(),
+        failures: FailureSubject::new(configuration),
         webhook,
     });
     endpoints.collect()

@@ -101,6 +101,9 @@ impl DynamicAdmission<'_> {
             Some(_) => server.count_if_stalled(call.endpoint, sending).await?,
             None => sending.await,
         };
+        if let Err(error) = &result {
+            server.report_failed_call(call.endpoint, error);
+        }
         responses.insert(key, call.view.clone(), result.clone());
         Ok(result)
     }
