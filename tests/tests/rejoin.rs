@@ -21,6 +21,7 @@ fn main() -> ExitCode {
             master_with_an_empty_log_rejoins,
             master_with_a_damaged_log_rejoins,
             master_with_a_damaged_identity_rejoins,
+            master_refuses_the_identity_of_another,
             master_with_an_empty_data_dir_rejoins,
             bootstrap_master_rejoins_without_creating_a_second_cluster,
             removed_follower_exits_and_rejoins,
@@ -67,6 +68,17 @@ fn master_with_a_damaged_log_rejoins(masters: &mut Masters) {
 
 fn master_with_a_damaged_identity_rejoins(masters: &mut Masters) {
     damage_and_rejoin(masters, "damaged-identity", damage_the_identity);
+}
+
+fn master_refuses_the_identity_of_another(masters: &mut Masters) {
+    let [own, other] = ["m2", "m3"].map(|name| masters.master_dir(name).join("data/meta.json"));
+    let intact = fs::read(&own).expect("the file is read");
+    masters.kill("m2");
+    fs::copy(other, &own).expect("the file is copied");
+    let message = startup_error(masters, "m2");
+    assert!(message.contains("meta.json: raft_id is that of master m3"), "{message}");
+    fs::write(own, intact).expect("the file is written");
+    start_and_wait_for_rejoin(masters, "m2", &[]);
 }
 
 /// Damages the data directory of `m2` and follows the advice in its error.

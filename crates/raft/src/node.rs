@@ -193,6 +193,13 @@ impl RaftNode {
         self.leadership.clone()
     }
 
+    /// Like [`RaftNode::members`], but right after the start it waits until Raft has read those in the log.
+    pub async fn logged_members(&self) -> Vec<MemberStatus> {
+        // Any answer of Raft's task proves that. After an error, the applied members are the best known.
+        let _ = self.handle.raft.is_initialized().await;
+        self.members()
+    }
+
     /// All members of the cluster.
     #[must_use]
     pub fn members(&self) -> Vec<MemberStatus> {

@@ -3,7 +3,8 @@
 
 use std::io;
 
-use xebec_raft::{RaftNode, identity};
+use xebec_raft::RaftNode;
+use xebec_raft::identity::{self, Identity};
 
 use super::BootstrappedMaster;
 use crate::config::MasterConfig;
@@ -38,6 +39,26 @@ impl SharedFile {
     }
 }
 
+/// Checks that the Raft id is not that of another master, whose log and vote this one lacks. It must pass before
+/// Raft is served, when the known members may still be out of date.
+///
+/// # Errors
+/// [`MasterError::Damaged`].
+pub(crate) async fn check_raft_id(
+    config: &MasterConfig,
+    own: &Identity,
+    node: &RaftNode,
+) -> Result<(), MasterError> {
+    let members = node.logged_members().await;
+    let other = members.iter().find(|known| known.raft_id == own.raft_id && known.member.name != config.name);
+    match other.filter(|_| members.iter().any(|known| known.member.name == config.name)) {
+        Some(other) => {
+            Err(wrong_identity(config, &format!("raft_id is that of master {}", other.member.name)))
+        }
+        None => Ok(()),
+    }
+}
+
 /// Checks that the identity and the CA's certificate belong to the cluster in the store.
 ///
 /// # Errors
@@ -50,12 +71,8 @@ pub(crate) fn check_against_store(
     keys: &ClusterKeys,
 ) -> Result<(), MasterError> {
     let own = &membership.identity;
-    let wrong_identity = |why: &str| {
-        let cure = "put back this master's own file, never that of another";
-        Err(damaged_file(config, identity::FILE, why.to_owned(), cure))
-    };
     if stored_cluster_id(&node.state()).is_some_and(|id| id != own.cluster_id) {
-        return wrong_identity("cluster_id is not that of the cluster in the databases");
+        return Err(wrong_identity(config, "cluster_id is not that of the cluster in the databases"));
     }
     // A joining master replays memberships from before its time, perhaps with a predecessor of its name.
     if matches!(membership.origin, super::MembershipOrigin::Member) {
@@ -63,7 +80,10 @@ pub(crate) fn check_against_store(
         if members.iter().all(|known| known.raft_id != own.raft_id)
             && members.iter().any(|known| known.member.name == config.name)
         {
-            return wrong_identity("raft_id is not the one that the databases have for this master");
+            return Err(wrong_identity(
+                config,
+                "raft_id is not the one that the databases have for this master",
+            ));
         }
     }
     if certificate_der(keys.authority.certificate())? != ca_der {
@@ -71,6 +91,15 @@ pub(crate) fn check_against_store(
         return Err(SharedFile::CaCertificate.damaged(config, error));
     }
     Ok(())
+}
+
+fn wrong_identity(config: &MasterConfig, why: &str) -> MasterError {
+    damaged_file(
+        config,
+        identity::FILE,
+        why.to_owned(),
+        "put back this master's own file, never that of another",
+    )
 }
 
 fn damaged_file(config: &MasterConfig, file: &'static str, why: String, cure: &'static str) -> MasterError {

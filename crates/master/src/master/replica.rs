@@ -10,7 +10,7 @@ use xebec_raft::{RaftNode, RecordCipher};
 
 use super::certificate_renewal::renew_port_certificate;
 use super::{MasterContext, obtain_cluster_keys, until_stopped};
-use crate::bootstrap::file_check::{SharedFile, check_against_store};
+use crate::bootstrap::file_check::{SharedFile, check_against_store, check_raft_id};
 use crate::bootstrap::{self, BootstrappedMaster};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
@@ -41,6 +41,7 @@ pub(super) async fn start_replica(
     let certificate = last_peer_certificate(&membership.files, &ca);
     let peer_tls = listen::peer_connector(certificate.clone(), &ca_der).map_err(damaged)?;
     let node = Arc::new(bootstrap::start_node(config, membership, cipher, peer_tls).await?);
+    check_raft_id(config, &membership.identity, &node).await?;
 
     // Serve Raft at once: a joining master receives the cluster's keys through it.
     let peer_port = ("peer", certificate.clone());
