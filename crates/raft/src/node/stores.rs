@@ -47,6 +47,12 @@ impl OpenStores {
         });
         let (store, LoadedState { applied, durable_position }) = state.map_err(damaged)?;
         log.summary().check_against_state(applied.last, durable_position).map_err(damaged)?;
+        if applied.last.is_none()
+            && expect_log
+            && let Some(last) = log.summary().last
+        {
+            tracing::warn!(entries = last.index, "the state is empty: rebuilding it from the log");
+        }
         Ok(Self { log, log_closed, store, applied })
     }
 }
