@@ -77,6 +77,8 @@ impl OverlayRoot {
         }
         overlay.set("upperdir", self.upper.as_os_str())?;
         overlay.set("workdir", self.work.as_os_str())?;
+        // Without it, a folder of the image cannot be renamed, not even in a `VOLUME`.
+        overlay.set("redirect_dir", "on".as_ref())?;
         if let Some(label) = &self.label {
             overlay.set("context", label.as_ref())?;
         }
@@ -93,7 +95,11 @@ impl OverlayRoot {
         let (upper, work) = (File::open(&self.upper)?, File::open(&self.work)?);
         let name = |dir: &File| dir.as_raw_fd().to_string();
         let lower_names = lower.iter().map(name).collect::<Vec<_>>().join(":");
-        let mut options = format!("lowerdir={lower_names},upperdir={},workdir={}", name(&upper), name(&work));
+        let mut options = format!(
+            "lowerdir={lower_names},upperdir={},workdir={},redirect_dir=on",
+            name(&upper),
+            name(&work)
+        );
         options.extend(self.label.iter().map(|label| format!(",context=\"{label}\"")));
         let flags = if has_devices { MsFlags::empty() } else { MsFlags::MS_NODEV };
         let mount = |options: &str| {

@@ -22,11 +22,16 @@ pub(super) async fn declared_volumes_are_writable_and_end_with_the_container() {
     let process =
         with_volumes(&["/data", "/data/inner", "empty/", "/missing", "/", "/proc", "/sys/fs/cgroup"]);
     node.add_image("db", process, |root| {
-        ["data", "empty"].iter().try_for_each(|name| fs::create_dir(root.join(name))).expect("creates");
+        ["data", "data/db", "empty"]
+            .iter()
+            .try_for_each(|name| fs::create_dir(root.join(name)))
+            .expect("creates");
         fs::set_permissions(root.join("empty"), fs::Permissions::from_mode(0o1777)).expect("sets");
         fs::write(root.join("data/seed"), "seed\n").expect("writes");
     });
     let script = "exec 2>&1; echo more >> /data/seed; cat /data/seed
+        inode() { busybox stat -c %i $1; }; old=$(inode /data/db); busybox mv /data/db /data/moved
+        [ $old = $(inode /data/moved) ] && echo renamed
         for dir in /data /data/inner /empty /missing; do head -c 1000000 /dev/urandom > $dir/new; done
         busybox stat -c '%n %a %u' /empty /missing; grep -c ' /empty overlay' /proc/mounts;
         grep -c ' /data overlay [^ ]*nodev' /proc/mounts; echo > /new";
@@ -38,6 +43,7 @@ pub(super) async fn declared_volumes_are_writable_and_end_with_the_container() {
             expect![[r#"
                 seed
                 more
+                renamed
                 /empty 1777 0
                 /missing 755 0
                 0
