@@ -22,6 +22,13 @@ const PREFIXES: &[&str] = &[
     "konghq.com/",
     "k8s.apisix.apache.org/",
     "alb.ingress.kubernetes.io/",
+    "appgw.ingress.kubernetes.io/",
+    "mse.ingress.kubernetes.io/",
+    "caddy.ingress.kubernetes.io/",
+    "haproxy.router.openshift.io/",
+    "higress.io/",
+    "ingress.pomerium.io/",
+    "zalando.org/",
 ];
 
 /// Whether a value restricts nothing.
@@ -33,23 +40,30 @@ const RESTRICTIONS: &[(&str, RestrictionScope, IsHarmless)] = &[
     // Client addresses
     ("whitelist-source-range allowlist-source-range", Paths, allows_every_address),
     ("whitelist allow-list inbound-cidrs frontend.whitelist*", Paths, allows_every_address),
-    ("denylist-source-range blocklist-source-range blacklist deny-list", Paths, str::is_empty),
+    ("ip_whitelist ip_allowlist", Paths, allows_every_address),
+    ("denylist-source-range blocklist-source-range blacklist* deny-list", Paths, str::is_empty),
+    ("security-groups security-group-prefix-lists", Paths, str::is_empty),
+    // Methods
+    ("http-allow-methods http-block-methods", Paths, str::is_empty),
     // Client certificates, which are checked before a path is known
     ("auth-tls-verify-client", Hosts, is_off),
     ("auth-tls-* router.tls.options mutual-authentication", Hosts, str::is_empty),
     // Passwords, tokens and external authentication
     ("auth-* basic-auth-* jwt-* oauth frontend.auth.*", Paths, str::is_empty),
+    ("allowed_* allow_any_authenticated_user policy", Paths, is_off),
     ("enable-global-auth", Paths, is_off),
     // Configuration that may deny anything
     ("server-snippet server-snippets", Hosts, str::is_empty),
     ("configuration-snippet location-snippets stream-snippet", Paths, str::is_empty),
     ("backend-config-snippet config-backend", Paths, str::is_empty),
     ("router.middlewares plugins plugin-config-name policies allowed-hosts", Paths, str::is_empty),
+    ("skipper-filter skipper-predicate skipper-routes", Paths, str::is_empty),
     // Web application firewalls
     ("enable-modsecurity enable-owasp-core-rules lua-resty-waf waf", Paths, is_off),
-    ("modsecurity-snippet", Paths, str::is_empty),
+    ("modsecurity-snippet waf-policy-for-path waf-acl-id wafv2-acl-*", Paths, str::is_empty),
     // The network that an Ingress is published on
     ("router.entrypoints frontend-entry-points frontend.entrypoints", Paths, has_only_public_entry_points),
+    ("use-private-ip", Paths, is_off),
     ("scheme", Paths, |scheme| scheme != "internal"),
 ];
 

@@ -75,6 +75,13 @@ fn restrictions_are_refused_under_every_prefix() {
         ("traefik.frontend.whiteList.sourceRange", "10.0.0.0/8"),
         ("haproxy.org/allow-list", "10.0.0.0/8"),
         ("alb.ingress.kubernetes.io/scheme", "internal"),
+        ("alb.ingress.kubernetes.io/security-groups", "sg-1"),
+        ("appgw.ingress.kubernetes.io/waf-policy-for-path", "/policies/a"),
+        ("k8s.apisix.apache.org/http-block-methods", "GET"),
+        ("haproxy.router.openshift.io/ip_whitelist", "10.0.0.0/8"),
+        ("higress.io/whitelist-source-range", "10.0.0.0/8"),
+        ("ingress.pomerium.io/allowed_users", "[a]"),
+        ("zalando.org/skipper-filter", "basicAuth(x)"),
         ("nginx.ingress.kubernetes.io/whitelist-source-range", ""),
     ] {
         assert_eq!(answer_with(key, value), "403", "{key}");
