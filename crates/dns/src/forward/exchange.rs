@@ -17,7 +17,6 @@ use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout};
 
 use super::{UpstreamQuery, UpstreamResponse};
-use crate::query::HEADER_BYTES;
 use crate::response::MAX_UDP_BYTES;
 
 /// How long to wait for one resolver, over UDP and TCP each.
@@ -129,8 +128,8 @@ fn parse_datagram(bytes: &[u8], query: &Message) -> Option<Message> {
         let Header { metadata, counts } = Header::read(&mut decoder).ok()?;
         let has_our_question = match Query::read(&mut decoder) {
             Ok(question) => counts.queries == 1 && query.queries == [question],
-            // Some resolvers send only the header.
-            Err(_) => metadata.truncation && bytes.len() == HEADER_BYTES,
+            // Some resolvers send only the header, or cut the question.
+            Err(_) => metadata.truncation,
         };
         if !has_our_question
             || metadata.id != query.metadata.id

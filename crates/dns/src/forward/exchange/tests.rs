@@ -9,6 +9,7 @@ use xebec_dataplane::dns;
 
 use super::*;
 use crate::query;
+use crate::query::HEADER_BYTES;
 
 /// `www.example.com`, its type and its class.
 const QUESTION: &[u8] = b"\x03www\x07example\x03com\0\0\x01\0\x01";
@@ -97,6 +98,17 @@ fn a_datagram_that_ends_inside_a_record_keeps_its_whole_records() {
                 forged[forged_byte] ^= 1;
                 assert_eq!(parse_datagram(&forged, &query_message()), None, "another id or name");
             }
+        }
+    }
+}
+
+#[test]
+fn a_datagram_that_ends_inside_the_question_needs_the_truncation_flag() {
+    for length in HEADER_BYTES..HEADER_BYTES + QUESTION.len() {
+        let mut cut = valid_response(0)[..length].to_vec();
+        for (flags, is_recognized) in [(0x81, false), (0x83, true)] {
+            cut[2] = flags;
+            assert_eq!(parse_datagram(&cut, &query_message()).is_some(), is_recognized, "{length}");
         }
     }
 }
