@@ -22,6 +22,8 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
             let fix = if message.contains("runAsNonRoot") || message.contains("non-root") {
                 "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root \
                  user."
+            } else if message.contains("the image's USER") {
+                "Set securityContext.runAsUser and runAsGroup, or build the image with another USER."
             } else {
                 "Correct the pod's manifest."
             };
