@@ -17,9 +17,11 @@ HOST_CASES=(
     second_master_joins_and_leaves
     removal_keeps_only_the_data
     purge_leaves_nothing
-    archive_upgrades_the_released_binary
+    archive_upgrades_release_0_1
     stored_workloads_come_to_life
     archive_purge_leaves_nothing
+    archive_upgrades_release_0_2
+    old_pod_restarts_its_container
 )
 
 serves_port_80() { [ "$(curl -sS --max-time 10 "http://10.0.2.1$1")" = welcome ]; }
@@ -194,7 +196,7 @@ purge_leaves_nothing() {
     done
 }
 
-# The release stores these without acting on them. It refuses the mount of a claim template.
+# Release 0.1.0 stores these without acting on them. It refuses the mount of a claim template.
 stored_workloads() {
     local container='name: app, image: nginx, imagePullPolicy: Never'
     local job="{template: {spec: {restartPolicy: Never, containers: [{$container, command: [sh, -c, exit]}]}}}"
@@ -222,22 +224,45 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 EOF
 }
 
-archive_upgrades_the_released_binary() {
-    zstd -dc "$SHARED/released/2ec7fc9-xebec.zst" | on 2 install /dev/stdin /usr/local/bin/xebec
-    on 2 install -D /dev/stdin images/nginx.tar <"$WORK/nginx.tar"
-    on 2 'cat >/etc/systemd/system/xebec.service; iptables -P FORWARD ACCEPT; systemctl start xebec' \
-        <<<$'[Service]\nExecStart=/usr/local/bin/xebec up --images /root/images'
-    local before old_xctl='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
-    await "the release answers" on 2 "$old_xctl create deployment nginx --image=nginx"
-    await "its pod runs" on 2 "$old_xctl rollout status deployment/nginx"
-    before=$(web_server_pids 2)
-    stored_workloads | on 2 "$old_xctl apply -f -"
+OLD_XCTL='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
 
+# start_release COMMIT: runs its binary on guest 2, with a Deployment.
+start_release() {
+    zstd -dc "$SHARED/released/$1-xebec.zst" | on 2 install /dev/stdin /usr/local/bin/xebec
+    on 2 install -D /dev/stdin images/nginx.tar <"$WORK/nginx.tar"
+    on 2 'cat >/etc/systemd/system/xebec.service; iptables -P FORWARD ACCEPT; systemctl daemon-reload; systemctl start xebec' \
+        <<<$'[Service]\nExecStart=/usr/local/bin/xebec up --images /root/images'
+    await "the release answers" on 2 "$OLD_XCTL create deployment nginx --image=nginx"
+    await "its pod runs" on 2 "$OLD_XCTL rollout status deployment/nginx"
+}
+
+upgrade_keeps_the_pod() {
+    local before
+    before=$(web_server_pids 2)
     on 2 'rm /etc/systemd/system/xebec.service; archive/install.sh; systemctl enable xebec'
     on 2 xctl expose deployment nginx --port=80 --type=LoadBalancer
     await "port 80 answers" serves_port_80 2
     await "the old pod reaches its Service" on 2 xctl exec deployment/nginx -- wget -qO- nginx
     [ "$(web_server_pids 2)" = "$before" ] || die "the container was restarted"
+}
+
+archive_upgrades_release_0_1() {
+    start_release 2ec7fc9
+    stored_workloads | on 2 "$OLD_XCTL apply -f -"
+    upgrade_keeps_the_pod
+}
+
+archive_upgrades_release_0_2() {
+    start_release 2b98a48
+    upgrade_keeps_the_pod
+}
+
+# The new agent has the release's shim start a container.
+old_pod_restarts_its_container() {
+    on 2 "kill $(web_server_pids 2)"
+    await "the container runs again" on 2 \
+        "xctl get pods -l app=nginx -o json | jq -e '.items[0].status.containerStatuses[0] | .restartCount == 1 and .ready'"
+    await "port 80 answers" serves_port_80 2
 }
 
 stored_workloads_come_to_life() {
