@@ -286,8 +286,8 @@ fn names_resolve_while_all_masters_are_down(demo: &Demo) {
     });
 }
 
-/// Kills the proxy of `n1` and a pod with a ConfigMap and a Secret, once under the agent that started them and
-/// once under one that has never reached a master.
+/// Kills the proxy of `n1`, the name servers and a pod with a ConfigMap and a Secret, once under the agent that
+/// started them and once under one that has never reached a master.
 fn containers_restart_while_all_masters_are_down(demo: &Demo) {
     demo.apply(KEEPER);
     demo.wait_for_all_pods();
@@ -320,7 +320,9 @@ fn crash_and_wait_for_restarts() {
         || pids_with_command_line(b"/xebec\0proxy\0").into_iter().filter(|pid| network(*pid) == of_node);
     let find = || (proxies().next(), pids_with_command_line(KEEPER_COMMAND).first().copied());
     let (Some(proxy), Some(keeper)) = find() else { panic!("the proxy and the pod run") };
-    for pid in [proxy, keeper] {
+    let name_servers = pids_with_command_line(b"/xebec\0dns\0");
+    assert!(!name_servers.is_empty());
+    for pid in [proxy, keeper].into_iter().chain(name_servers) {
         kill(Pid::from_raw(pid), Signal::SIGKILL).expect("the process is killed");
     }
     eventually("both containers to restart", 2 * TIMEOUT, || {
@@ -331,7 +333,7 @@ fn crash_and_wait_for_restarts() {
         ensure!(fs::read_to_string(format!("/proc/{new_keeper}/root/vault/key"))? == "sesame");
         Ok(())
     });
-    eventually("the new proxy to serve the name servers' Service", TIMEOUT, || {
+    eventually("the new proxy and name servers to answer", 2 * TIMEOUT, || {
         ensure!(dig("n1", &["A", "kubernetes.default.svc.cluster.local"])? == "10.43.0.1");
         Ok(())
     });

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
 /// The maximum size of all annotation keys and values together, in bytes.
@@ -13,7 +13,8 @@ pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration
 
 /// A Kubernetes object, with cheap accessors for `metadata`. Use [`Object::typed`] for the other fields
 /// of a kind. Clones share the map until one of them changes it.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(transparent)]
 pub struct Object(Arc<Map<String, Value>>);
 
 /// Why decoding an object failed.

@@ -6,6 +6,7 @@
 
 mod group;
 mod list_watch;
+mod saved_copy;
 
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
@@ -107,17 +108,17 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
         selection: CacheSelection,
         extract: fn(Object) -> T,
     ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
-        Self::spawn(client, selection, extract, None)
+        Self::spawn(client, selection, extract, Vec::new())
     }
 
     fn spawn(
         client: Client,
         selection: CacheSelection,
         extract: fn(Object) -> T,
-        group_signal: Option<watch::Sender<()>>,
+        signals: Vec<watch::Sender<()>>,
     ) -> (Arc<Self>, broadcast::Receiver<Change<T>>) {
         let (changes, receiver) = broadcast::channel(CHANGE_CAPACITY);
-        let (synced_sender, synced) = watch::channel(false);
+        let synced = watch::Sender::new(false);
         let (list_state_sender, list_state) = watch::channel(ListState::Pending);
         let objects = Arc::new(RwLock::new(CachedObjects::new()));
         let cancel = CancellationToken::new();
@@ -127,13 +128,14 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
             extract,
             objects: Arc::clone(&objects),
             changes: changes.clone(),
-            synced: synced_sender,
+            synced: synced.clone(),
             list_state: list_state_sender,
-            group_signal,
+            signals,
             stream: None,
         };
         let token = cancel.clone();
         let handle = tokio::spawn(async move {
+            let _ended = token.drop_guard_ref();
             let _ = token.run_until_cancelled(driver.run()).await;
         });
         let task = Arc::new(CacheTask { synced, cancel, handle: Some(handle).into() });
@@ -187,14 +189,17 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
 
 /// The task that updates a cache. It is canceled on drop.
 struct CacheTask {
-    synced: watch::Receiver<bool>,
+    synced: watch::Sender<bool>,
+    /// Also fires when the task ends.
     cancel: CancellationToken,
     handle: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl CacheTask {
     async fn synced(&self) -> bool {
-        self.synced.clone().wait_for(|synced| *synced).await.is_ok()
+        let mut synced = self.synced.subscribe();
+        self.cancel.run_until_cancelled(synced.wait_for(|synced| *synced)).await;
+        *self.synced.borrow()
     }
 
     async fn stop(&self) {
@@ -221,8 +226,8 @@ struct CacheDriver<T> {
     changes: broadcast::Sender<Change<T>>,
     synced: watch::Sender<bool>,
     list_state: watch::Sender<ListState>,
-    /// Notifies the [`CacheGroup`] of each change, if the cache is in one.
-    group_signal: Option<watch::Sender<()>>,
+    /// Notify the [`CacheGroup`] and the saved copy of each change.
+    signals: Vec<watch::Sender<()>>,
     stream: Option<WatchStream>,
 }
 
@@ -240,16 +245,13 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
                 self.list_state.send_replace(ListState::Failed(error.clone()));
             }
             let listed = matches!(input, WatchResult::Listed(Ok(_)));
-            {
-                let mut objects = self.objects.write().unwrap_or_else(PoisonError::into_inner);
-                for change in machine.step(&mut objects, input) {
-                    // An error means that there are no subscribers.
-                    let _ = self.changes.send(change);
-                    if let Some(signal) = &self.group_signal {
-                        signal.send_replace(());
-                    }
-                }
+            let mut objects = self.objects.write().unwrap_or_else(PoisonError::into_inner);
+            for change in machine.step(&mut objects, input) {
+                // An error means that there are no subscribers.
+                let _ = self.changes.send(change);
+                self.signals.iter().for_each(|signal| signal.send_replace(()));
             }
+            // Under the lock, so that a saved copy never replaces a list.
             if listed {
                 self.synced.send_replace(true);
                 self.list_state.send_replace(ListState::Listed);

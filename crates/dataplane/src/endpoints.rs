@@ -8,6 +8,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
@@ -15,7 +16,7 @@ use xebec_api::well_known::SERVICE_NAME;
 use crate::json_fields::{list, number, text};
 
 /// The protocol of a port.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Protocol {
     /// TCP.
     #[default]

@@ -6,6 +6,7 @@
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use serde::{Deserialize, Serialize};
 use xebec_api::host_port::{HostPort, host_ports};
 use xebec_api::object::Object;
 use xebec_api::pod::{is_host_network, is_terminal};
@@ -16,7 +17,7 @@ use crate::endpoints::Protocol;
 pub const HOST_PORTS: &str = "xebec.io/host-ports";
 
 /// A port of a node that leads to one of its pods.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HostPortRoute {
     /// The protocol.
     pub protocol: Protocol,

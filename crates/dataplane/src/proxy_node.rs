@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 
 use crate::host_port_routes::HostPortRoute;
@@ -35,7 +36,7 @@ impl ProxyNode {
 }
 
 /// The parts of a Node that proxies use.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeNetwork {
     /// The IPv4 addresses in its status.
     pub addresses: BTreeSet<Ipv4Addr>,

@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use xebec_client::kubeconfig::KubeconfigError;
-use xebec_client::{Client, InClusterError};
+use xebec_client::{CacheGroup, Client, InClusterError};
 
 use crate::config::{ApiAccess, DnsConfig};
 use crate::forward::{self, Forwarder};
@@ -50,8 +50,8 @@ pub enum DnsError {
 /// Serves until `stop`.
 ///
 /// # Errors
-/// [`DnsError`], if it cannot start. Unreachable masters are not an error: the server waits for them at
-/// the start, and later serves its last known state.
+/// [`DnsError`], if it cannot start. Unreachable masters are not an error: the server serves its last
+/// known state, or waits for them if it has none.
 pub async fn run(config: DnsConfig, stop: CancellationToken) -> Result<(), DnsError> {
     let client = connect(&config)?;
     serve(client, config, stop).await
@@ -114,7 +114,11 @@ async fn serve_queries(
     health: &HealthState,
     stop: &CancellationToken,
 ) -> Result<(), DnsError> {
-    let mut watcher = ZoneWatcher::start(client, config.zone.clone());
+    let caches = match &config.api {
+        ApiAccess::Pod(api) => CacheGroup::new(api.copy_folder()),
+        ApiAccess::Kubeconfig(_) => CacheGroup::default(),
+    };
+    let mut watcher = ZoneWatcher::start(client, caches, config.zone.clone());
     let Some(table) = watcher.first_table(stop).await else { return Ok(()) };
     let resolv_conf = std::fs::read_to_string(&config.resolv_conf).unwrap_or_default();
     let upstreams = forward::read_upstreams(&resolv_conf, &config.own_addresses);

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::SystemTime;
 
+use serde::{Deserialize, Serialize};
 use tokio::sync::broadcast::{Receiver, error::TryRecvError};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
@@ -13,14 +14,14 @@ use xebec_dataplane::dns::{ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSett
 use crate::resolver::Resolver;
 
 /// The part of an object that is kept in memory, typically 1% of its size.
-#[derive(Debug, PartialEq)]
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct WatchedObject {
     namespace: Box<str>,
     name: Box<str>,
     part: ObjectData,
 }
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 enum ObjectData {
     Namespace,
     Service(Arc<DnsService>),
@@ -61,8 +62,7 @@ pub(crate) struct ZoneWatcher {
 
 impl ZoneWatcher {
     /// Starts the watches.
-    pub(crate) fn start(client: &Client, settings: ZoneSettings) -> Self {
-        let mut caches = CacheGroup::default();
+    pub(crate) fn start(client: &Client, mut caches: CacheGroup, settings: ZoneSettings) -> Self {
         let watches = WATCHED_RESOURCES.map(|(group, plural, extract)| {
             let selection = CacheSelection::all((group, plural));
             let cache = caches.start_with(client, selection, extract);

@@ -33,28 +33,20 @@ pub enum IngressError {
 /// Serves the Ingresses of its classes until `cancel`, then lets requests finish.
 ///
 /// # Errors
-/// [`IngressError`], if it cannot start. Unreachable masters are not an error: the ingress waits for
-/// them at the start, and later serves its last known state.
+/// [`IngressError`], if it cannot start. Unreachable masters are not an error: the ingress serves its
+/// last known state, or waits for them if it has none.
 pub async fn run(config: IngressConfig, cancel: CancellationToken) -> Result<(), IngressError> {
     let client = config.api.connect()?;
     let settings =
         ServerSettings { http: config.http, https: config.https, max_connections: connection_limit() };
-    watch_and_serve(client, &settings, &cancel).await
-}
-
-/// Starts to listen when all lists are complete, so that a ready pod knows its rules.
-async fn watch_and_serve(
-    client: Client,
-    settings: &ServerSettings,
-    cancel: &CancellationToken,
-) -> Result<(), IngressError> {
-    let mut group = CacheGroup::default();
+    let mut group = CacheGroup::new(config.api.copy_folder());
     let caches = IngressCaches::start(&mut group, &client);
-    let result = serve(&mut group, &caches, settings, cancel).await;
+    let result = serve(&mut group, &caches, &settings, &cancel).await;
     group.stop().await;
     result
 }
 
+/// Starts to listen when all caches are synced, so that a ready pod knows its rules.
 async fn serve(
     group: &mut CacheGroup,
     caches: &IngressCaches,

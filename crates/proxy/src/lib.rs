@@ -18,7 +18,6 @@ mod metrics;
 mod nft;
 mod pipe_pool;
 mod relay;
-mod route_inputs;
 mod route_source;
 mod routes;
 mod service_watch;

@@ -11,11 +11,6 @@ const MASTERS_PATH: &str = "/run/xebec/masters/servers";
 /// How often to read the file.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Whether the file exists, as it does in the proxy's pod.
-pub(crate) fn is_mounted() -> bool {
-    std::fs::exists(MASTERS_PATH).unwrap_or(false)
-}
-
 /// Keeps the client's masters equal to those in the file. A missing or invalid file changes nothing.
 pub(crate) async fn follow(client: Client) -> Infallible {
     loop {

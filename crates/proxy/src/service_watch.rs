@@ -3,13 +3,12 @@
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use xebec_client::{Client, InClusterError};
+use xebec_client::{CacheGroup, Client, InClusterError};
 use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
 use xebec_netlink::NetworkWatch;
 
@@ -19,8 +18,6 @@ use crate::metrics::SyncMetrics;
 use crate::route_source::RouteSource;
 use crate::{host_networks, master_list};
 
-/// The copy of the routes' inputs. A pod's shared memory outlives its containers, and only the pod can reach it.
-const COPY_PATH: &str = "/dev/shm/routes.json";
 /// How long to wait after the kernel refused a change.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// File descriptors that are reserved for uses other than connections.
@@ -44,24 +41,23 @@ pub enum ProxyError {
 /// serves its last known state, or waits for them if it has none.
 pub async fn run(config: ProxyConfig, cancel: CancellationToken) -> Result<(), ProxyError> {
     let client = config.api.connect()?;
-    let copy_path = master_list::is_mounted().then(|| COPY_PATH.into());
+    let group = CacheGroup::new(config.api.copy_folder());
     tokio::select! {
-        outcome = watch_and_serve(client.clone(), &config, copy_path, &cancel) => Ok(outcome?),
+        outcome = watch_and_serve(client.clone(), &config, group, &cancel) => Ok(outcome?),
         never = master_list::follow(client) => match never {},
     }
 }
 
-/// Watches the cluster through `client`, and serves once the first lists are complete. Until then it serves the
-/// copy at `copy_path`, if there is one.
+/// Watches the cluster through `client`, and serves once the caches of `group` are synced.
 pub(crate) async fn watch_and_serve(
     client: Client,
     config: &ProxyConfig,
-    copy_path: Option<PathBuf>,
+    group: CacheGroup,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let mut source = RouteSource::start(&client, copy_path);
+    let mut source = RouteSource::start(&client, group);
     let result = serve(&mut source, config, cancel).await;
-    source.stop().await;
+    source.group.stop().await;
     result
 }
 
@@ -71,7 +67,7 @@ async fn serve(
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     // Change nothing before the inputs are complete: the rules of an earlier proxy may still serve.
-    if !source.ready(cancel).await {
+    if !source.group.synced(cancel).await {
         return Ok(());
     }
     let mut engine = Engine::start(config.service_cidr, config.pod_cidr, connection_limit()).await?;
@@ -101,15 +97,15 @@ async fn apply_until_changed(
     metrics: &SyncMetrics,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let (started, inputs) = (Instant::now(), source.inputs(&config.node_name));
-    let node = proxy_node(config, &inputs.network);
-    let ports = build_route_table(&inputs.services, &inputs.slices, &node);
+    let started = Instant::now();
+    let node = proxy_node(config, source.network(&config.node_name));
+    let ports = build_route_table(&source.services.list(), &source.slices.list(), &node);
     engine.apply(&ports, &node).await?;
     metrics.record(started.elapsed());
-    let mut changed = std::pin::pin!(source.changed(cancel));
+    let mut changed = std::pin::pin!(source.group.changed(cancel));
     loop {
         tokio::select! {
-            () = &mut changed => return Ok(()),
+            _ = &mut changed => return Ok(()),
             () = host.check_due() => engine.restore_kernel_state().await?,
         }
         if own_addresses() != node.own_addresses {
@@ -119,14 +115,14 @@ async fn apply_until_changed(
 }
 
 /// This node and the addresses of the hosts around it.
-fn proxy_node(config: &ProxyConfig, network: &NodeNetwork) -> ProxyNode {
+fn proxy_node(config: &ProxyConfig, network: NodeNetwork) -> ProxyNode {
     ProxyNode {
         name: config.node_name.clone(),
         cluster_networks: vec![config.pod_cidr, config.service_cidr],
         own_addresses: own_addresses(),
-        node_addresses: network.addresses.clone(),
+        node_addresses: network.addresses,
         pod_range: network.pod_range,
-        host_ports: network.host_ports.clone(),
+        host_ports: network.host_ports,
     }
 }
 

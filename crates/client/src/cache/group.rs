@@ -3,14 +3,18 @@
 //! The owner builds its table after [`CacheGroup::synced`], and again after each
 //! [`CacheGroup::changed`]. No change is lost: one that arrives during a rebuild causes another.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 
+use super::saved_copy::SavedCopy;
 use super::{Cache, CacheSelection, CacheTask};
 use crate::client::Client;
 
@@ -24,29 +28,44 @@ pub struct CacheGroup {
     signal: watch::Sender<()>,
     /// Marked as changed while the owner's table is out of date.
     pending: watch::Receiver<()>,
+    copy_folder: Option<PathBuf>,
 }
 
 impl Default for CacheGroup {
     fn default() -> Self {
-        let (signal, pending) = watch::channel(());
-        Self { tasks: Vec::new(), signal, pending }
+        Self::new(None)
     }
 }
 
 impl CacheGroup {
+    /// With a `copy_folder`, each cache keeps a copy there, named after its resource. If no master answers at the
+    /// start, the cache counts as synced with that copy.
+    #[must_use]
+    pub fn new(copy_folder: Option<PathBuf>) -> Self {
+        let (signal, pending) = watch::channel(());
+        Self { tasks: Vec::new(), signal, pending, copy_folder }
+    }
+
     /// Starts a cache of whole objects in this group.
     pub fn start(&mut self, client: &Client, selection: CacheSelection) -> Arc<Cache> {
         self.start_with(client, selection, |object| object)
     }
 
     /// Starts a cache of extracts in this group. See [`Cache::start_with`].
-    pub fn start_with<T: PartialEq + Send + Sync + 'static>(
+    pub fn start_with<T: PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static>(
         &mut self,
         client: &Client,
         selection: CacheSelection,
         extract: fn(Object) -> T,
     ) -> Arc<Cache<T>> {
-        let (cache, _) = Cache::spawn(client.clone(), selection, extract, Some(self.signal.clone()));
+        let file_name = format!("{}.json", selection.resource.plural);
+        let (copy_signal, changed) = watch::channel(());
+        let (cache, _) =
+            Cache::spawn(client.clone(), selection, extract, vec![self.signal.clone(), copy_signal]);
+        if let Some(folder) = &self.copy_folder {
+            let copy = SavedCopy::new(folder.join(file_name), &cache);
+            tokio::spawn(cache.task.cancel.clone().run_until_cancelled_owned(copy.run(changed)));
+        }
         self.tasks.push(Arc::clone(&cache.task));
         cache
     }

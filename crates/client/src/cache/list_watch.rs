@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 
@@ -35,10 +36,16 @@ pub(crate) type CachedObjects<T> = BTreeMap<ObjectKey, CachedObject<T>>;
 pub(crate) type CacheEntry<T> = (ObjectKey, CachedObject<T>);
 
 /// The cached extract of an object, with the uid that identifies it.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct CachedObject<T> {
     pub(crate) object: Arc<T>,
     uid: Box<str>,
+}
+
+impl<T> Clone for CachedObject<T> {
+    fn clone(&self) -> Self {
+        Self { object: Arc::clone(&self.object), uid: self.uid.clone() }
+    }
 }
 
 /// Extracts what is cached of an object.

@@ -10,12 +10,15 @@ use crate::server::{Server, ServerError};
 
 /// The folder with the files of a pod's ServiceAccount.
 const SERVICE_ACCOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+/// A pod's shared memory outlives its containers, and only the pod can reach it.
+const SHARED_MEMORY_PATH: &str = "/dev/shm";
 
 /// The servers and credentials of a pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InClusterConfig {
     servers: Vec<Server>,
     credentials: PathBuf,
+    is_in_pod: bool,
 }
 
 /// Why a pod cannot reach the API.
@@ -52,19 +55,26 @@ impl InClusterConfig {
     /// There is no server, or an address is invalid.
     pub fn from_environment(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InClusterError> {
         let mut servers = listed_masters(&lookup);
-        if let Some(host) = lookup("KUBERNETES_SERVICE_HOST").filter(|host| !host.is_empty()) {
+        let service_host = lookup("KUBERNETES_SERVICE_HOST").filter(|host| !host.is_empty());
+        if let Some(host) = &service_host {
             let port = lookup("KUBERNETES_SERVICE_PORT").unwrap_or_else(|| "443".to_owned());
             servers.push(format!("{host}:{port}"));
         }
-        Self::from_servers(servers)
-    }
-
-    fn from_servers(servers: Vec<String>) -> Result<Self, InClusterError> {
         if servers.is_empty() {
             return Err(InClusterError::NoServers);
         }
         let servers = servers.iter().map(|server| server.parse()).collect::<Result<_, ServerError>>()?;
-        Ok(Self { servers, credentials: PathBuf::from(SERVICE_ACCOUNT_PATH) })
+        Ok(Self {
+            servers,
+            credentials: PathBuf::from(SERVICE_ACCOUNT_PATH),
+            is_in_pod: service_host.is_some(),
+        })
+    }
+
+    /// The folder for the copies of a [`CacheGroup`](crate::CacheGroup), if this process runs in a pod.
+    #[must_use]
+    pub fn copy_folder(&self) -> Option<PathBuf> {
+        self.is_in_pod.then(|| SHARED_MEMORY_PATH.into())
     }
 
     /// The servers, in the order in which they are tried.
@@ -141,7 +151,7 @@ mod tests {
     fn the_service_accounts_files_are_used() {
         let folder = tempfile::tempdir().expect("a folder");
         let servers = vec!["a:1".parse().expect("a server")];
-        let pod = InClusterConfig { servers, credentials: folder.path().to_owned() };
+        let pod = InClusterConfig { servers, credentials: folder.path().to_owned(), is_in_pod: true };
         let missing = pod.connect().map(drop).expect_err("ca.crt is missing").to_string();
         assert!(
             missing.starts_with(&format!("cannot read {}/ca.crt: ", folder.path().display())),

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::fake::{FakeMaster, client_for};
-use crate::{Cache, CacheGroup, CacheSelection, Change};
+use crate::{Cache, CacheGroup, CacheSelection, Change, Client};
 
 async fn next(changes: &mut Receiver<Change>) -> String {
     let change =
@@ -94,4 +94,43 @@ async fn a_group_syncs_all_caches_and_reports_a_change_of_any() {
     assert_eq!(timeout(Duration::from_secs(5), group.changed(&cancel)).await, Ok(true));
     assert_eq!(names.list().len(), 2);
     group.stop().await;
+}
+
+#[tokio::test]
+async fn a_group_starts_from_its_copy_until_a_master_answers() {
+    let (mut first, folder) = (FakeMaster::start().await, tempfile::tempdir().expect("a folder"));
+    let (store, cancel) = (Arc::clone(&first.store), CancellationToken::new());
+    let start = |client: &Client| {
+        let mut group = CacheGroup::new(Some(folder.path().to_owned()));
+        (group.start(client, CacheSelection::all(config_maps())), group)
+    };
+    let names =
+        |cache: &Cache| cache.list().iter().map(|object| object.name().to_owned()).collect::<Vec<_>>();
+    store.put(config_map("a", "1"));
+    let client = client_for(&[&first]);
+    let (_, mut group) = start(&client);
+    assert!(group.synced(&cancel).await);
+    store.put(config_map("b", "1"));
+    let is_saved = || {
+        std::fs::read_to_string(folder.path().join("configmaps.json"))
+            .is_ok_and(|text| text.contains("\"b\""))
+    };
+    let mut polls = tokio::time::interval(Duration::from_millis(10));
+    let saved = async {
+        while !is_saved() {
+            polls.tick().await;
+        }
+    };
+    timeout(Duration::from_secs(30), saved).await.expect("the change is saved");
+    group.stop().await;
+    first.stop().await;
+
+    let (cache, mut group) = start(&client);
+    assert_eq!(timeout(Duration::from_secs(30), group.synced(&cancel)).await, Ok(true));
+    assert_eq!(names(&cache), ["a", "b"]);
+    let _ = store.remove("configmaps", "default", "a");
+    let second = FakeMaster::with_store(store).await;
+    client.set_servers(vec![second.server()]);
+    assert_eq!(timeout(Duration::from_secs(30), group.changed(&cancel)).await, Ok(true));
+    assert_eq!(names(&cache), ["b"]);
 }

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 /// The longest name in bytes, including length bytes and the root.
 pub const MAX_NAME_BYTES: usize = 255;
 const MAX_LABEL_BYTES: usize = 63;
@@ -10,7 +12,7 @@ const MAX_LABEL_BYTES: usize = 63;
 const MAX_LABELS: usize = MAX_NAME_BYTES / 2;
 
 /// A fully qualified name.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Name(Box<[u8]>);
 
 impl Name {

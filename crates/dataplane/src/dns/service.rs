@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xebec_api::object::Object;
 
@@ -9,7 +10,7 @@ use super::name::Name;
 use super::records::Protocol;
 
 /// A Service as DNS sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum DnsService {
     /// It has ClusterIPs.
     Cluster {
@@ -30,7 +31,7 @@ pub enum DnsService {
 }
 
 /// A named port.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsPort {
     /// The name in lower case.
     pub(super) name: Box<str>,

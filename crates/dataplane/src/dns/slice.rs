@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::well_known::SERVICE_NAME;
@@ -10,7 +11,7 @@ use super::service::DnsPort;
 use crate::route_budget::slice_routes;
 
 /// An EndpointSlice as DNS sees it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsSlice {
     /// The Service's name.
     pub(super) service: Box<str>,
@@ -21,7 +22,7 @@ pub struct DnsSlice {
 }
 
 /// One endpoint.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct DnsEndpoint {
     pub(super) addresses: Box<[IpAddr]>,
     /// The hostname in lower case; `None` if the address serves as the name.

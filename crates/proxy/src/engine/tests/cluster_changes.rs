@@ -36,9 +36,14 @@ fn changes_of_services_and_endpoints_take_effect() {
         let mut master = FakeMaster::with_store(master_store).await;
         let config =
             ProxyConfig::from_environment(|key| (key == "XEBEC_SERVERS").then(|| "unused".to_owned()));
-        watch_and_serve(client_for(&[&master]), &config.expect("a valid configuration"), None, &stop)
-            .await
-            .expect("served");
+        watch_and_serve(
+            client_for(&[&master]),
+            &config.expect("a valid configuration"),
+            Default::default(),
+            &stop,
+        )
+        .await
+        .expect("served");
         master.stop().await;
     });
     put(
