@@ -341,6 +341,16 @@ impl Masters {
         self.hosts.as_ref().expect("these masters are on hosts")
     }
 
+    /// Asserts that a master has not panicked, and that the cluster answers.
+    ///
+    /// # Panics
+    /// If not.
+    pub fn assert_healthy(&self, name: &str) {
+        let log = self.log(name);
+        assert!(!log.contains("panicked"), "{log}");
+        self.xctl().run(&["cluster", "status"]).expect("the master still responds");
+    }
+
     /// Like [`eventually`], but prints every master's log on a timeout.
     pub fn eventually<T>(&self, description: &str, probe: impl FnMut() -> Result<T>) -> T {
         let guard = LogsOnPanic(self);

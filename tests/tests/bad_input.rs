@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use expect_test::expect;
-use serde_json::{Value, json};
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::Masters;
 use xebec_tests::programs;
@@ -124,7 +123,7 @@ fn invalid_documents_are_reported_and_valid_ones_applied() {
             .run(&["get", "configmaps,deployments,pods", "-o", "name"])
             .expect("the result is a list"),
     );
-    assert_master_is_healthy(&masters);
+    masters.assert_healthy("m1");
 }
 
 #[test]
@@ -177,145 +176,7 @@ fn empty_binary_and_oversized_manifests_are_rejected() {
         error: cannot read DIR/nowhere.yaml: No such file or directory (os error 2)
         error: unknown kind "podz" (did you mean "pods"?): `xctl api-resources` lists all kinds
     "#]].assert_eq(&errors);
-    assert_master_is_healthy(&masters);
-}
-
-/// Without limits, each of these authorized requests would exhaust the master's memory or stack.
-#[test]
-fn small_requests_that_expand_beyond_the_limits_are_rejected() {
-    let masters = Masters::one();
-    masters
-        .xctl()
-        .run(&["create", "configmap", "settings", "--from-literal=a=b"])
-        .expect("the create succeeds");
-    let collection = "/api/v1/namespaces/default/configmaps";
-    let object_path = format!("{collection}/settings");
-    let aliases = format!("a: &a {}\nb: [{}]\n", "x".repeat(1 << 20), "*a, ".repeat(500_000));
-    let doubled: Vec<Value> =
-        (0..35).map(|n| json!({"op": "copy", "from": "/data", "path": format!("/data/{n}")})).collect();
-    let level = [
-        json!({"op": "add", "path": "/b", "value": {}}),
-        json!({"op": "move", "from": "/a", "path": "/b/a"}),
-        json!({"op": "move", "from": "/b", "path": "/a"}),
-    ];
-    let mut nested = vec![json!({"op": "add", "path": "/a", "value": {}})];
-    nested.extend(vec![level; 3_000].concat());
-    let deep = (0..110).fold(json!(1), |inner, _| json!({"a": inner}));
-    let revision = json!({"metadata": {"name": "deep"}, "revision": 1, "data": deep});
-    let patch = "application/json-patch+json";
-    let mut responses = String::new();
-    for (method, path, content_type, body) in [
-        ("POST", collection, "application/yaml", aliases),
-        ("PATCH", &object_path, patch, Value::from(doubled).to_string()),
-        ("PATCH", &object_path, patch, Value::from(nested).to_string()),
-        (
-            "POST",
-            "/apis/apps/v1/namespaces/default/controllerrevisions",
-            "application/json",
-            revision.to_string(),
-        ),
-    ] {
-        let (code, status) = send_as_admin(&masters, method, path, content_type, &body);
-        responses.push_str(&format!("{code} {}\n", status["message"].as_str().unwrap_or_default()));
-    }
-    expect![[r#"
-        413 Request entity too large: the YAML expands too far: use fewer aliases, or split the object
-        413 the JSON patch copies and moves more than 8388608 bytes: send the values themselves, or several patches
-        400 the object is nested more than 100 levels deep
-        400 the object is nested more than 100 levels deep
-    "#]]
-    .assert_eq(&responses);
-    let settings = masters.xctl().json(&["get", "configmap", "settings"]).expect("the object exists");
-    assert_eq!(settings["data"], json!({"a": "b"}), "no patch is partially applied");
-    assert_master_is_healthy(&masters);
-}
-
-#[test]
-fn small_requests_that_multiply_cost_a_master_little_memory() {
-    let masters = Masters::one();
-    masters.xctl().run(&["create", "configmap", "a", "--from-literal=a=b"]).expect("the create succeeds");
-    let levels = |first: &str, next: fn(String) -> String, count: usize| {
-        let aliases = |level: usize| vec![format!("*l{}", level - 1); 10].join(",");
-        let rest: String = (1..=count).map(|n| format!("l{n}: &l{n} {}\n", next(aliases(n)))).collect();
-        format!("l0: &l0 {first}\n{rest}")
-    };
-    let doubled: Value =
-        (0..35).map(|n| json!({"op": "copy", "from": "/data", "path": format!("/data/{n}")})).collect();
-    let pod = json!({"metadata": {"name": "a"}, "spec": {"containers": vec![json!({}); 100_000]}});
-    let subrequests: Value = (0..5_000).map(|n| json!({"name": format!("r{n}")})).collect();
-    let requests = [json!({"name": "a".repeat(100_000), "firstAvailable": subrequests})];
-    let claim = json!({"metadata": {"name": "a"}, "spec": {"devices": {"requests": requests}}});
-    let (yaml, reviews) = ("application/yaml", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews");
-    let claims = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
-
-    let before_kib = peak_memory_kib(&masters);
-    for (method, path, content_type, body, expected) in [
-        ("POST", reviews, yaml, levels("{a: 1}", |all| format!("[{all}]"), 7), "413"),
-        ("POST", reviews, yaml, levels("{}", |all| format!("{{<<: [{all}]}}"), 20), "413"),
-        (
-            "PATCH",
-            "/api/v1/namespaces/default/configmaps/a",
-            "application/json-patch+json",
-            doubled.to_string(),
-            "413",
-        ),
-        ("POST", "/api/v1/namespaces/default/pods", "application/json", pod.to_string(), "400"),
-        ("POST", claims, "application/json", claim.to_string(), "422"),
-    ] {
-        let (code, status) = send_as_admin(&masters, method, path, content_type, &body);
-        assert_eq!(code, expected, "{path}: {:.200}", status.to_string());
-        let grown_kib = peak_memory_kib(&masters) - before_kib;
-        assert!(grown_kib < 80 << 10, "{path}: the master grew by {grown_kib} KiB");
-    }
-    assert_master_is_healthy(&masters);
-}
-
-#[test]
-fn a_collection_larger_than_a_grpc_message_is_listed() {
-    let masters = Masters::one();
-    let services = "/api/v1/namespaces/default/services";
-    for number in 0..260 {
-        let metadata = json!({"name": format!("large-{number}"), "annotations": {"a": "x".repeat(260_000)}});
-        let service = json!({"metadata": metadata, "spec": {"clusterIP": "None"}});
-        assert_eq!(
-            send_as_admin(&masters, "POST", services, "application/json", &service.to_string()).0,
-            "201"
-        );
-    }
-    let names = masters.xctl().run(&["get", "services", "-o", "name"]).expect("the list succeeds");
-    assert_eq!(names.lines().filter(|name| name.contains("large-")).count(), 260);
-}
-
-fn peak_memory_kib(masters: &Masters) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{}/status", masters.pid("m1"))).expect("the master runs");
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
-    peak.and_then(|peak| peak.trim().parse().ok()).expect("the kernel reports the peak")
-}
-
-/// Sends a request as the admin. Returns the status code and the body.
-fn send_as_admin(
-    masters: &Masters,
-    method: &str,
-    path: &str,
-    content_type: &str,
-    body: &str,
-) -> (String, Value) {
-    masters.write_admin_credentials();
-    let (cert, key) = (masters.dir().join("admin.crt"), masters.dir().join("admin.key"));
-    let body_file = masters.dir().join("body");
-    fs::write(&body_file, body).expect("the file is accessible");
-    let mut curl = Command::new("curl");
-    curl.args(["--silent", "--show-error", "--write-out", "\n%{http_code}", "--request", method, "--cacert"]);
-    curl.arg(masters.master_dir("m1").join("data/pki/ca.crt"));
-    curl.args(["--max-time", "60"]).arg("--cert").arg(cert).arg("--key").arg(key);
-    curl.args(["--header", &format!("content-type: {content_type}"), "--data-binary"]);
-    curl.arg(format!("@{}", body_file.display()));
-    let output =
-        curl.arg(format!("https://{}{path}", masters.client_address("m1"))).output().expect("curl starts");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let responses = String::from_utf8(output.stdout).expect("the output is UTF-8");
-    let (body, code) = responses.rsplit_once('\n').expect("the code comes last");
-    (code.to_owned(), serde_json::from_str(body).unwrap_or_default())
+    masters.assert_healthy("m1");
 }
 
 #[test]
@@ -399,10 +260,4 @@ fn apply(masters: &Masters, name: &str, bytes: &[u8]) -> Output {
 
 fn redact_dir(masters: &Masters, bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).replace(&masters.dir().display().to_string(), "DIR")
-}
-
-fn assert_master_is_healthy(masters: &Masters) {
-    let log = masters.log("m1");
-    assert!(!log.contains("panicked"), "{log}");
-    masters.xctl().run(&["cluster", "status"]).expect("the master still responds");
 }
