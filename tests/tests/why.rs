@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use serde_json::json;
 use xebec_tests::demo::Demo;
 use xebec_tests::waiting::eventually;
 use xebec_tests::{suite, test_cases};
@@ -25,6 +26,7 @@ fn main() -> ExitCode {
             excessive_requests_are_explained,
             wrong_selector_is_explained,
             failing_probe_is_explained,
+            failing_webhook_is_explained,
             healthy_objects_are_reported_as_healthy,
             misspelled_name_gets_a_suggestion,
             json_output_has_reasons_and_fixes
@@ -61,6 +63,25 @@ fn wrong_selector_is_explained(demo: &Demo) {
 
 fn failing_probe_is_explained(demo: &Demo) {
     assert_explained(demo, "5-probe.yaml");
+}
+
+fn failing_webhook_is_explained(demo: &Demo) {
+    let rule =
+        json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["secrets"]});
+    let webhook = json!({"name": "gone.example.com", "rules": [rule], "failurePolicy": "Ignore",
+        "clientConfig": {"service": {"namespace": "default", "name": "gone"}},
+        "sideEffects": "None", "admissionReviewVersions": ["v1"]});
+    demo.apply(
+        &json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
+        "metadata": {"name": "gone"}, "webhooks": [webhook]})
+        .to_string(),
+    );
+    demo.xctl(&["create", "secret", "generic", "unchecked"]).expect("the failure is ignored");
+    eventually("the failed call", TIMEOUT, || {
+        let actual = demo.xctl(&["why", "validatingwebhookconfiguration/gone"])?;
+        ensure!(actual.contains("failed calling webhook \"gone.example.com\""), "{actual}");
+        Ok(())
+    });
 }
 
 /// Waits until the command in an example's header prints the explanation that follows it there.

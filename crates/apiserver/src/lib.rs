@@ -46,6 +46,7 @@ pub use aggregation::FrontProxy;
 pub use authentication::request_identity::IdentityObserver;
 pub use authentication::{node_key, node_lock, service_account};
 pub use authorizer::{AccessRequest, Authorizer};
+pub use pipeline::WebhookFailure;
 pub use request::context::{
     AUTHENTICATED_GROUP, DEFAULT_TIMEOUT, FieldValidation, MASTERS_GROUP, NODE_USER_PREFIX, NODES_GROUP,
     RequestContext, User, Warnings,

@@ -33,6 +33,7 @@ use xebec_kinds::resource_table;
 use xebec_kinds::warnings::deprecated_version;
 
 pub(crate) use authorization::{Selectors, refused};
+pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use flow_control::FlowControl;
 pub(crate) use propose::WriteDecision;

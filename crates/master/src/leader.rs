@@ -14,9 +14,7 @@ mod api_services;
 mod certificate_signer;
 mod csi_calls;
 mod driver;
-mod event_aggregator;
 mod event_expiry;
-mod events;
 mod execute;
 mod hash_check;
 mod lease_expiry;
@@ -29,7 +27,7 @@ mod queue_metrics;
 mod running_plans;
 mod scheduler_metrics;
 mod scheduling;
-mod state_changes;
+pub(crate) mod state_changes;
 mod view;
 mod work_queue;
 
@@ -47,7 +45,7 @@ use xebec_controllers::ClusterSettings;
 use xebec_raft::Leadership;
 
 use crate::agents::returned_nodes::ReturnedNodes;
-use crate::leader::event_aggregator::EventAggregator;
+use crate::events::EventRecorder;
 use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
@@ -94,7 +92,7 @@ pub(crate) struct LeaderTerm {
     pub(crate) since: Instant,
     pub(crate) context: Arc<LeaderContext>,
     pub(crate) objects: Arc<ObjectCache>,
-    pub(crate) event_aggregator: Arc<EventAggregator>,
+    pub(crate) events: Arc<EventRecorder>,
     pub(crate) queue_metrics: QueueMetrics,
     pub(crate) scheduler_metrics: Arc<SchedulerMetrics>,
     pub(crate) cancellation: CancellationToken,
@@ -172,7 +170,7 @@ pub(crate) async fn lead(
             since: Instant::now(),
             context: context.clone(),
             objects: Arc::default(),
-            event_aggregator: Arc::default(),
+            events: Arc::new(EventRecorder::new(context.api.clone(), context.clock.clone())),
             queue_metrics: queue_metrics.clone(),
             scheduler_metrics: scheduler_metrics.clone(),
             cancellation: cancellation.clone(),

@@ -12,6 +12,7 @@ mod bootstrap;
 mod cluster_settings;
 pub mod config;
 mod error;
+mod events;
 mod leader;
 mod master;
 mod pki;

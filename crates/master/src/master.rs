@@ -37,6 +37,7 @@ use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
 use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
+use crate::events::webhook_failures;
 use crate::leader;
 use crate::master::certificate_renewal::{renew_port_certificate, renew_port_certificates_daily};
 use crate::master::replica::{RunningReplica, start_replica};
@@ -200,7 +201,7 @@ async fn start(
     tasks.spawn(until_stopped(&stop, address_publisher::publish_changes(shared.clone())));
     tasks.spawn(until_stopped(&stop, address_publisher::warn_if_unrecorded(shared.clone())));
     tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
-    tasks.spawn(until_stopped(&stop, shared.api.clone().record_webhook_failures()));
+    tasks.spawn(until_stopped(&stop, webhook_failures::record(shared.api.clone())));
     tasks.spawn(heartbeat_reports::run(shared.clone()));
     tasks.spawn(leader::run(shared.clone()));
     tracing::info!(name = shared.config.name, address = shared.config.client_address, "ready");

@@ -11,7 +11,7 @@
 
 mod attributes;
 mod configuration;
-mod failure_events;
+mod failure_reports;
 mod mutating_phase;
 mod params;
 mod request_objects;
@@ -33,10 +33,11 @@ use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_state::Key;
 
+pub use failure_reports::WebhookFailure;
 pub(crate) use response_cache::ResponseCache;
 
 use self::configuration::AdmissionConfiguration;
-use self::failure_events::FailureQueue;
+use self::failure_reports::FailureQueue;
 use self::request_objects::RequestObjects;
 use self::stalled_calls::StallCounter;
 use super::{AdmissionContext, forbidden};

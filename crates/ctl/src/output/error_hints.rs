@@ -180,6 +180,12 @@ mod tests {
     }
 
     #[test]
+    fn a_failed_webhook_is_not_called_a_bug() {
+        let error = ApiError::new(Reason::InternalError, "failed calling webhook \"a.example.com\": refused");
+        assert!(format_api_error(&error).ends_with("remove the webhook from its configuration"));
+    }
+
+    #[test]
     fn only_missing_permissions_suggest_a_role_binding() {
         let render = |message: &str| hint_for(&ApiError::new(Reason::Forbidden, message));
         let role = "ask the cluster administrator for a role binding, or use another user's --kubeconfig";

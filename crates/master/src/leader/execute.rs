@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_apiserver::{ApiServer, DeleteOptions, Propagation, RequestContext, Target};
 use xebec_controllers::Action;
 
-use crate::leader::{LeaderTerm, events};
+use crate::leader::LeaderTerm;
 
 /// The number of concurrent creates. Consecutive creates of a plan are independent.
 const MAX_CONCURRENT_CREATES: usize = 32;
@@ -93,7 +93,7 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
             }
         }
         Action::Record(event) => {
-            events::record(term, context, &event).await;
+            term.events.record(context, &event).await;
             Ok(())
         }
     }

@@ -20,6 +20,8 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use xebec_api::error::Reason;
+
+use crate::events::EventRecorder;
 use xebec_api::object::Object;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::fake::{MemoryStore, ProposalFault};
@@ -44,13 +46,13 @@ fn leading(term: Option<u64>) -> Leadership {
 }
 
 fn term(api: &Arc<ApiServer>) -> LeaderTerm {
-    let cancellation = CancellationToken::new();
+    let (context, cancellation) = (leader_context(api), CancellationToken::new());
     LeaderTerm {
         number: 1,
         since: Instant::now(),
-        context: leader_context(api),
+        events: Arc::new(EventRecorder::new(context.api.clone(), context.clock.clone())),
+        context,
         objects: Arc::default(),
-        event_aggregator: Arc::default(),
         queue_metrics: QueueMetrics::new(&mut Registry::default()),
         scheduler_metrics: Arc::new(SchedulerMetrics::new(&mut Registry::default())),
         cancellation,

@@ -9,7 +9,7 @@ use xebec_admission::{Policy, PolicyBinding, Webhook};
 use xebec_api::object::Object;
 use xebec_state::State;
 
-use super::failure_events::FailureSubject;
+use super::failure_reports::FailureSubject;
 use super::stalled_calls::StallCounter;
 use crate::ApiServer;
 use crate::outbound::WebhookClient;

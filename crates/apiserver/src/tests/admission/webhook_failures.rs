@@ -2,7 +2,6 @@
 
 use axum::Router;
 use serde_json::json;
-use tokio_util::task::AbortOnDropHandle;
 use xebec_api::error::Reason;
 use xebec_state::Transaction;
 
@@ -32,31 +31,21 @@ async fn the_failure_policy_decides_after_the_timeout() {
 }
 
 #[tokio::test]
-async fn failed_calls_become_one_event_of_the_configuration() {
+async fn failed_calls_are_reported_once_for_their_configuration() {
     let api = api().await;
-    let _recorder = AbortOnDropHandle::new(tokio::spawn(api.0.clone().record_webhook_failures()));
+    let mut failures = api.0.webhook_failures();
     let broken = TlsServer::start(Router::new()).await;
     let mut entry = webhook_entry("a", "*", &broken.client_config("/gone"));
     entry["failurePolicy"] = "Ignore".into();
     configure(&api, VALIDATING, &[entry]).await;
-    let mut revisions = api.0.store().revisions();
     for name in ["a", "b", "c"] {
         api.create("configmaps", config_map(name, "x")).await;
     }
-    let events = || {
-        api.0
-            .state()
-            .list("events", None)
-            .map(|(.., entry)| codec::decode(entry).expect("decodes"))
-            .collect::<Vec<_>>()
-    };
-    while events().is_empty() {
-        revisions.changed().await.expect("the store runs");
-    }
-    let [event] = &events()[..] else { panic!("one event") };
-    assert_eq!(event.text(&["involvedObject", "kind"]), "ValidatingWebhookConfiguration");
-    assert_eq!(event.text(&["involvedObject", "name"]), "hooks");
-    assert!(event.text(&["message"]).starts_with("failed calling webhook \"a.example.com\": "), "{event:?}");
+    let failure = failures.try_recv().expect("a report");
+    assert!(failures.is_empty());
+    assert_eq!(failure.configuration.kind(), "ValidatingWebhookConfiguration");
+    assert_eq!(failure.configuration.name(), "hooks");
+    assert!(failure.message.starts_with("failed calling webhook \"a.example.com\": "), "{failure:?}");
 }
 
 #[tokio::test]

@@ -16,8 +16,8 @@ use xebec_state::{Key, State};
 
 use super::pod_status::PendingStatus;
 use super::{COMPONENT, read};
+use crate::leader::LeaderTerm;
 use crate::leader::driver::is_refusal;
-use crate::leader::{LeaderTerm, events};
 
 /// The writer of one pass.
 pub(super) struct DecisionWriter {
@@ -153,7 +153,7 @@ impl DecisionWriter {
 
     pub(super) async fn record_failure(&self, pod: &Object, message: String) {
         let failed = event(pod, EventType::Warning, "FailedScheduling", message);
-        events::record(&self.term, &self.context, &failed).await;
+        self.term.events.record(&self.context, &failed).await;
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::task::JoinSet;
 use xebec_controllers::EventRecord;
 
 use super::request_context;
-use crate::leader::{LeaderTerm, events};
+use crate::leader::LeaderTerm;
 
 const MAX_QUEUED_EVENTS: usize = 2048;
 const MAX_CONCURRENT_EVENTS: usize = 32;
@@ -33,7 +33,7 @@ impl EventQueue {
 
 async fn record_all(term: LeaderTerm, mut receiver: mpsc::Receiver<EventRecord>) {
     let (term, context) = (&term, &request_context(&term));
-    let record = |event: EventRecord| async move { events::record(term, context, &event).await };
+    let record = |event: EventRecord| async move { term.events.record(context, &event).await };
     let queued = futures::stream::poll_fn(move |task| receiver.poll_recv(task));
     queued.for_each_concurrent(MAX_CONCURRENT_EVENTS, record).await;
 }

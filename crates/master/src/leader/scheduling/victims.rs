@@ -14,7 +14,6 @@ use xebec_state::Key;
 
 use super::decision_writer::{DecisionWriter, event, pod_target};
 use super::{COMPONENT, read};
-use crate::leader::events;
 
 const REASON: &str = "PreemptionByScheduler";
 /// The number of one pod's victims that are deleted concurrently.
@@ -46,7 +45,7 @@ impl DecisionWriter {
         let options = DeleteOptions { uid: Some(victim.uid.clone()), ..DeleteOptions::default() };
         Box::pin(api.delete(&self.context, &pod_target(&pod), &options)).await?;
         let preempted = event(&pod, EventType::Normal, "Preempted", message.to_owned());
-        events::record(&self.term, &self.context, &preempted).await;
+        self.term.events.record(&self.context, &preempted).await;
         Ok(())
     }
 

@@ -1,63 +1,82 @@
-//! Records Kubernetes Events for the leader's loops. A repeated Event increases its count. Many that
+//! Records Kubernetes Events for a master. A repeated Event increases its count. Many that
 //! differ only in their message are combined ([`EventAggregator`]). Events are best effort: a failed
 //! write is not repeated.
 
+mod aggregator;
+pub(crate) mod webhook_failures;
+
 use std::borrow::Cow;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::{parse, rfc3339};
-use xebec_apiserver::{RequestContext, Target};
+use xebec_apiserver::clock::Clock;
+use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::EventRecord;
 use xebec_controllers::message::shorten;
 use xebec_kinds::resource_table;
 use xebec_state::Key;
 
-use crate::leader::event_aggregator::{COMBINED_PREFIX, EventAggregator, digest};
-use crate::leader::{LeaderTerm, state_changes};
+use self::aggregator::{COMBINED_PREFIX, EventAggregator, digest};
+use crate::leader::state_changes;
 
 /// How much of the involved object's name is part of the Event's name.
 const MAX_STEM_CHARS: usize = 230;
 /// The minimum interval between two writes of the same Event.
 const MIN_WRITE_INTERVAL_SECONDS: i64 = 1;
 
-/// Records an Event, or increases its count.
-pub(crate) async fn record(term: &LeaderTerm, context: &RequestContext, event: &EventRecord) {
-    if let Err(error) = Box::pin(write(term, context, event)).await {
-        tracing::debug!(reason = event.reason, "failed to record an event: {error}");
-    }
+/// Writes Events through the API.
+pub(crate) struct EventRecorder {
+    api: Arc<ApiServer>,
+    clock: Arc<dyn Clock>,
+    aggregator: EventAggregator,
 }
 
-async fn write(term: &LeaderTerm, context: &RequestContext, event: &EventRecord) -> Result<(), ApiError> {
-    let (api, now) = (&term.context.api, term.context.clock.now());
-    let row = resource_table::find("", "events").expect("events are in the table");
-    let namespace = if event.involved.namespace.is_empty() { "default" } else { &event.involved.namespace };
-    let event = combine_if_frequent(&term.event_aggregator, event, now);
-    let name = name(&event);
-    let target = Target::object(row, namespace, &name);
-    let stored = api
-        .store()
-        .state()
-        .get(&Key::new("events", namespace, &name))
-        .and_then(state_changes::object_from_entry);
-    let Some(mut stored) = stored else {
-        let new = object(&event, namespace, &name, &rfc3339(now));
-        return match api.create(context, &target, new).await {
-            Err(error) if error.reason != Reason::AlreadyExists => Err(error),
-            _ => Ok(()),
-        };
-    };
-    let last = parse(stored.text(&["lastTimestamp"])).unwrap_or_default();
-    if now.as_second() - last.as_second() < MIN_WRITE_INTERVAL_SECONDS {
-        return Ok(());
+impl EventRecorder {
+    pub(crate) fn new(api: Arc<ApiServer>, clock: Arc<dyn Clock>) -> Self {
+        Self { api, clock, aggregator: EventAggregator::default() }
     }
-    let count = stored.get(&["count"]).and_then(Value::as_i64).unwrap_or(1);
-    stored.set(&["count"], count + 1);
-    stored.set(&["message"], shorten(&event.message));
-    stored.set(&["lastTimestamp"], rfc3339(now));
-    api.update(context, &target, stored).await.map(drop)
+
+    /// Records an Event, or increases its count.
+    pub(crate) async fn record(&self, context: &RequestContext, event: &EventRecord) {
+        if let Err(error) = Box::pin(self.write(context, event)).await {
+            tracing::debug!(reason = event.reason, "failed to record an event: {error}");
+        }
+    }
+
+    async fn write(&self, context: &RequestContext, event: &EventRecord) -> Result<(), ApiError> {
+        let (api, now) = (&self.api, self.clock.now());
+        let row = resource_table::find("", "events").expect("events are in the table");
+        let namespace =
+            if event.involved.namespace.is_empty() { "default" } else { &event.involved.namespace };
+        let event = combine_if_frequent(&self.aggregator, event, now);
+        let name = name(&event);
+        let target = Target::object(row, namespace, &name);
+        let stored = api
+            .store()
+            .state()
+            .get(&Key::new("events", namespace, &name))
+            .and_then(state_changes::object_from_entry);
+        let Some(mut stored) = stored else {
+            let new = object(&event, namespace, &name, &rfc3339(now));
+            return match api.create(context, &target, new).await {
+                Err(error) if error.reason != Reason::AlreadyExists => Err(error),
+                _ => Ok(()),
+            };
+        };
+        let last = parse(stored.text(&["lastTimestamp"])).unwrap_or_default();
+        if now.as_second() - last.as_second() < MIN_WRITE_INTERVAL_SECONDS {
+            return Ok(());
+        }
+        let count = stored.get(&["count"]).and_then(Value::as_i64).unwrap_or(1);
+        stored.set(&["count"], count + 1);
+        stored.set(&["message"], shorten(&event.message));
+        stored.set(&["lastTimestamp"], rfc3339(now));
+        api.update(context, &target, stored).await.map(drop)
+    }
 }
 
 /// The Event to write: the original, or one that stands for many similar ones.

@@ -22,7 +22,7 @@ const MAX_GROUPS: usize = 4096;
 /// A short hash of one or several texts.
 type ShortHash = [u8; 8];
 
-/// The Events of one term, grouped by everything except their message.
+/// The Events of one recorder, grouped by everything except their message.
 #[derive(Default)]
 pub(crate) struct EventAggregator {
     groups: Mutex<BTreeMap<ShortHash, EventGroup>>,

@@ -1,0 +1,38 @@
+//! Records the failed webhook calls of this master as Events of their configuration.
+
+use std::sync::Arc;
+
+use tokio::sync::broadcast::error::RecvError;
+use xebec_apiserver::clock::SystemClock;
+use xebec_apiserver::{ApiServer, RequestContext, WebhookFailure};
+use xebec_controllers::{EventRecord, EventType, InvolvedObject};
+
+use super::EventRecorder;
+
+const COMPONENT: &str = "apiserver";
+
+/// Records the calls that fail from now on. Runs until it is dropped.
+pub(crate) fn record(api: Arc<ApiServer>) -> impl Future<Output = ()> {
+    let mut failures = api.webhook_failures();
+    let (recorder, context) =
+        (EventRecorder::new(api, Arc::new(SystemClock)), RequestContext::internal(COMPONENT));
+    async move {
+        loop {
+            match failures.recv().await {
+                Ok(failure) => recorder.record(&context, &event_for(failure)).await,
+                Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return,
+            }
+        }
+    }
+}
+
+fn event_for(failure: WebhookFailure) -> EventRecord {
+    EventRecord {
+        involved: InvolvedObject::from_object(&failure.configuration),
+        reason: "FailedCallingWebhook".to_owned(),
+        message: failure.message,
+        kind: EventType::Warning,
+        component: COMPONENT,
+    }
+}
