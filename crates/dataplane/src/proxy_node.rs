@@ -58,3 +58,27 @@ impl NodeNetwork {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Protocol;
+
+    /// A proxy that restarts without masters reads it from its saved copy.
+    #[test]
+    fn node_network_survives_saving() {
+        let address = |text: &str| text.parse().expect("an address");
+        let route = HostPortRoute {
+            protocol: Protocol::Udp,
+            host: address("0.0.0.0:53"),
+            pod: address("10.42.1.2:5353"),
+        };
+        let network = NodeNetwork {
+            addresses: [Ipv4Addr::new(192, 0, 2, 1)].into(),
+            pod_range: "10.42.1.0/24".parse().ok(),
+            host_ports: vec![route],
+        };
+        let saved = serde_json::to_string(&network).expect("it is saved");
+        assert_eq!(serde_json::from_str::<NodeNetwork>(&saved).expect("it is read"), network);
+    }
+}

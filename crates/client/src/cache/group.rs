@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 
-use super::saved_copy::SavedCopy;
+use super::saved_copy::{CopyFolder, SavedCopy};
 use super::{Cache, CacheSelection, CacheTask};
 use crate::client::Client;
 
@@ -28,7 +28,7 @@ pub struct CacheGroup {
     signal: watch::Sender<()>,
     /// Marked as changed while the owner's table is out of date.
     pending: watch::Receiver<()>,
-    copy_folder: Option<PathBuf>,
+    copy_folder: Option<CopyFolder>,
 }
 
 impl Default for CacheGroup {
@@ -43,7 +43,7 @@ impl CacheGroup {
     #[must_use]
     pub fn new(copy_folder: Option<PathBuf>) -> Self {
         let (signal, pending) = watch::channel(());
-        Self { tasks: Vec::new(), signal, pending, copy_folder }
+        Self { tasks: Vec::new(), signal, pending, copy_folder: copy_folder.map(CopyFolder::new) }
     }
 
     /// Starts a cache of whole objects in this group.
@@ -59,12 +59,12 @@ impl CacheGroup {
         extract: fn(Object) -> T,
     ) -> Arc<Cache<T>> {
         let file_name = format!("{}.json", selection.resource.plural);
-        let (copy_signal, changed) = watch::channel(());
-        let (cache, _) =
-            Cache::spawn(client.clone(), selection, extract, vec![self.signal.clone(), copy_signal]);
-        if let Some(folder) = &self.copy_folder {
-            let copy = SavedCopy::new(folder.join(file_name), &cache);
-            tokio::spawn(cache.task.cancel.clone().run_until_cancelled_owned(copy.run(changed)));
+        let saving = self.copy_folder.as_ref().map(|folder| (folder, watch::Sender::new(())));
+        let signals = saving.iter().map(|(_, signal)| signal).chain([&self.signal]).cloned().collect();
+        let (cache, _) = Cache::spawn(client.clone(), selection, extract, signals);
+        if let Some((folder, signal)) = saving {
+            let copy = SavedCopy::new(folder, &file_name, &cache).run(signal.subscribe());
+            tokio::spawn(cache.task.cancel.clone().run_until_cancelled_owned(copy));
         }
         self.tasks.push(Arc::clone(&cache.task));
         cache
