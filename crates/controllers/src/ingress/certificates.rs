@@ -28,7 +28,7 @@ impl Controller for IngressCertificates {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             INGRESS_CLASSES => self.initial_keys(view),
-            INGRESSES => vec![namespace_key(object.namespace())],
+            INGRESSES if !is_status_write(view, object) => vec![namespace_key(object.namespace())],
             SECRETS if is_tls_secret(object) => vec![namespace_key(object.namespace())],
             _ => Vec::new(),
         }
@@ -58,6 +58,13 @@ impl Controller for IngressCertificates {
 
 fn namespace_key(namespace: &str) -> ObjectKey {
     ObjectKey::new(NAMESPACES, "", namespace)
+}
+
+fn is_status_write(view: &dyn ClusterView, ingress: &Object) -> bool {
+    view.previous(INGRESSES, ingress.namespace(), ingress.name()).is_some_and(|previous| {
+        (previous.uid(), previous.generation()) == (ingress.uid(), ingress.generation())
+            && previous.annotations().eq(ingress.annotations())
+    })
 }
 
 fn find_problem(view: &dyn ClusterView, namespace: &str, name: &str) -> Option<String> {

@@ -163,6 +163,18 @@ fn invalid_certificate_is_reported_once_and_rules_still_apply() {
 }
 
 #[test]
+fn status_write_loads_no_keys_again() {
+    let mut cluster = cluster();
+    put(&mut cluster, "site", "xebec", "web");
+    let controllers: [Box<dyn Controller>; 1] = [Box::new(IngressCertificates)];
+    assert_eq!(cluster.take_triggered_keys(&controllers).len(), 1);
+    for (path, is_loaded) in [(["status", "observed"], false), (["metadata", "generation"], true)] {
+        cluster.edit_unchecked(INGRESSES, "default", "site", |ingress| ingress.set(&path, 7));
+        assert_eq!(!cluster.take_triggered_keys(&controllers).is_empty(), is_loaded, "{path:?}");
+    }
+}
+
+#[test]
 fn only_relevant_changes_trigger_a_reconcile() {
     let cluster = cluster();
     let triggers = |resource: &str, value: Value| {
