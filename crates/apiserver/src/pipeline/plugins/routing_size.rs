@@ -7,6 +7,7 @@ use xebec_api::error::ApiError;
 use xebec_api::json_size::ListItems;
 use xebec_api::object::Object;
 
+use crate::long_work;
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::codec;
 
@@ -30,8 +31,10 @@ pub(crate) fn check(
         return Ok(());
     }
     let stored = admission.state.list(&row.storage_name(), Some(namespace));
-    let used: usize =
-        stored.filter_map(|(.., entry)| codec::decode(entry).ok()).map(|it| counted_items(&it)).sum();
+    // A small request can get here, and the namespace can be large.
+    let used: usize = long_work::run(true, || {
+        stored.filter_map(|(.., entry)| codec::decode(entry).ok()).map(|it| counted_items(&it)).sum()
+    });
     if used + growth <= MAX_ITEMS_PER_NAMESPACE {
         return Ok(());
     }
