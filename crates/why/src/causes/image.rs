@@ -86,12 +86,8 @@ fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, cause: &str) -> Opt
         "invalid name" => NAME_FIX.to_owned(),
         "not found" => format!("Correct the name or the tag, or push the image to {registry}."),
         "access denied" => credentials_fix(facts, pod, registry),
-        // The cause has the cure.
-        "certificate error" if cause.contains(" it again with ") => {
-            format!("Give {registry} a new certificate.")
-        }
         "certificate error" => format!(
-            "Check that the registry's certificate is current and names its host. If a private CA signed it, \
+            "Correct what the error names in the certificate of {registry}. If a private CA signed it, \
              set configs.\"{registry}\".tls.ca_file {settings}."
         ),
         "network error" => format!(

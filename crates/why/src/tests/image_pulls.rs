@@ -35,7 +35,7 @@ fn each_kind_of_failure_has_its_fix() {
         invalid name: Write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case.
         not found: Correct the name or the tag, or push the image to example.com.
         access denied: Correct the name if it is misspelled, or run `xctl create secret docker-registry NAME --docker-server example.com --docker-username USER --docker-password PASSWORD` and list NAME in the pod's imagePullSecrets.
-        certificate error: Check that the registry's certificate is current and names its host. If a private CA signed it, set configs."example.com".tls.ca_file in /etc/xebec/registries.yaml on n1 and restart its agent.
+        certificate error: Correct what the error names in the certificate of example.com. If a private CA signed it, set configs."example.com".tls.ca_file in /etc/xebec/registries.yaml on n1 and restart its agent.
         network error: Check that n1 can resolve and reach example.com. Behind a proxy, set HTTPS_PROXY for the agent. For a mirror or plain HTTP, set mirrors."example.com".endpoint in /etc/xebec/registries.yaml on n1 and restart its agent. Without a network, use `xebec image import`.
         rate limited: Wait for the next attempt, log in with imagePullSecrets, or set a mirror in /etc/xebec/registries.yaml on n1 and restart its agent.
         unsupported platform: Use an image that is built for the node's architecture.
