@@ -50,9 +50,7 @@ fn build_programs() -> PathBuf {
     let target_dir = dir.ancestors().nth(2).expect("a profile's directory is TARGET/TRIPLE/PROFILE");
     let mut cargo = Command::new(env!("CARGO"));
     cargo.current_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(".."));
-    cargo.args(["build", "--quiet", "--locked", "--bin=xebec", "--bin=xctl", "--bin=guestbook"]);
-    // These select the features of `cargo test --workspace`, so that nothing is compiled twice.
-    cargo.args(["--workspace", "--examples"]);
+    cargo.args(["build-test-programs", "--quiet"]);
     cargo.arg("--profile").arg(profile).arg("--target-dir").arg(target_dir);
     // Cargo describes the test's package in the environment. Build scripts would take that for a change.
     for (name, _) in env::vars_os() {
