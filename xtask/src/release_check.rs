@@ -30,6 +30,8 @@ enum CheckPart {
     Binary,
     /// Open the data of every release.
     ReleasedData,
+    /// Run many rounds of power losses, and of killed and frozen masters.
+    Faults,
     /// Run Kubernetes' conformance suite.
     Conformance,
     /// Install, upgrade, reboot and remove the packages on two virtual hosts.
@@ -53,6 +55,7 @@ pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
         checklist.run(value.get_name(), || match part {
             CheckPart::Binary => test_binary(&binary),
             CheckPart::ReleasedData => released_data::check(&dirs.shared().join("released"), &binary),
+            CheckPart::Faults => test_faults(&binary),
             CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
             CheckPart::HostTest => package::test_on_hosts(package::PackageArgs::with_binary(&binary)),
         });
@@ -63,7 +66,17 @@ pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
 fn test_binary(binary: &Path) -> Result<()> {
     let size_bytes = fs::metadata(binary).with_context(|| binary.display().to_string())?.len();
     println!("{} has {:.1} MB", binary.display(), size_bytes as f64 / 1e6);
+    run_checked(cargo_test(binary).arg("--test=binary"))
+}
+
+fn test_faults(binary: &Path) -> Result<()> {
+    let rounds = [("XEBEC_HISTORY_ROUNDS", "30"), ("XEBEC_POWER_LOSS_RUNS", "36")];
+    run_checked(cargo_test(binary).args(["--test=history", "--test=durability"]).envs(rounds))
+}
+
+fn cargo_test(binary: &Path) -> Command {
     let mut cargo = Command::new("cargo");
-    cargo.args(["test", "--workspace", "--locked", "--test", "binary"]);
-    run_checked(cargo.env("XEBEC_TEST_BINARY", binary).env("XEBEC_TEST_NO_SKIPS", "1"))
+    cargo.args(["test", "--workspace", "--locked"]);
+    cargo.env("XEBEC_TEST_BINARY", binary).env("XEBEC_TEST_NO_SKIPS", "1");
+    cargo
 }

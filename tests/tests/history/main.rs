@@ -30,8 +30,8 @@ use linearizability::LinearizabilityChecker;
 use master_connection::{MasterConnection, client};
 use operation::{Operation, OperationKind, OperationResult};
 
-/// Three rounds per fault.
-const ROUNDS: u64 = 9;
+/// One round per fault. `cargo xtask release-check faults` runs more.
+const ROUNDS: u64 = 3;
 const SEED: u64 = 20_261_218;
 /// The watchers start at the revision of this ConfigMap.
 const START_MARKER: &str = "the-start";

@@ -18,7 +18,8 @@ use crate::{child_process, single_node};
 /// The size and revision of each object's last acknowledged write.
 type AcknowledgedWrites = BTreeMap<String, (usize, u64)>;
 
-const RUNS: u64 = 20;
+/// One for each combination of faults. `XEBEC_POWER_LOSS_RUNS` sets another number.
+const RUNS: u64 = 6;
 const WRITERS: u64 = 32;
 const IGNORE_SYNC_VARIABLE: &str = "XEBEC_TEST_DISK_IGNORES_SYNC";
 
@@ -105,7 +106,8 @@ fn lost_writes(dir: &Path, acknowledged: &AcknowledgedWrites) -> Vec<String> {
 
 #[test]
 fn power_loss_loses_no_acknowledged_write() {
-    for seed in 0..RUNS {
+    let runs = std::env::var("XEBEC_POWER_LOSS_RUNS").map_or(RUNS, |text| text.parse().expect("a number"));
+    for seed in 0..runs {
         let dir = tempfile::tempdir().expect("temporary folder");
         let mut random = SeededRandom::new(seed);
         let mut acknowledged = BTreeMap::new();
