@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Tries the packages on two stock Debian hosts with systemd, as docs/install.md describes.
+# Tries the packages on two stock Debian hosts with systemd, as docs/start/install.md describes.
 # `cargo xtask host-test` builds the packages and runs this script.
 #
 #   host-test.sh DEB ARCHIVE

@@ -1,4 +1,4 @@
-//! The results, as Markdown tables for `docs/benchmarks.md`.
+//! The results, as Markdown tables for `docs/reference/benchmarks.md`.
 
 use comfy_table::Table;
 use comfy_table::presets::ASCII_MARKDOWN;

@@ -1,4 +1,4 @@
-//! Runs the grpcurl commands of `docs/api.md`, word for word, on three masters.
+//! Runs the grpcurl commands of `docs/reference/api.md`, word for word, on three masters.
 
 use std::process::{Command, ExitCode};
 
@@ -44,7 +44,7 @@ fn integers_stay_integers(masters: &Masters) {
 
 /// The block of commands under "With grpcurl".
 fn documented_commands() -> String {
-    let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/api.md");
+    let manual = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/api.md");
     let manual = std::fs::read_to_string(manual).expect("the file is readable");
     let (_, section) = manual.split_once("\n## With grpcurl\n").expect("the manual has a section on grpcurl");
     let (_, block) = section.split_once("```sh\n").expect("the section has a shell block");

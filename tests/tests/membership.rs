@@ -1,4 +1,4 @@
-//! Masters that move, join and leave by the commands of docs/masters.md, in a cluster whose settings
+//! Masters that move, join and leave by the commands of docs/operate/masters.md, in a cluster whose settings
 //! only its first master was given.
 
 use std::fs;

@@ -56,6 +56,6 @@ mod tests {
     fn the_manual_counts_every_expected_failure() {
         const SUITE_SIZE: usize = 462;
         let claim = format!("{} of {SUITE_SIZE}", SUITE_SIZE - entries(EXPECTED_FAILURES).count());
-        assert!(include_str!("../../../docs/compatibility.md").contains(&claim), "{claim}");
+        assert!(include_str!("../../../docs/reference/compatibility.md").contains(&claim), "{claim}");
     }
 }

@@ -36,7 +36,10 @@ fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
 pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
     let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
     let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
-    Some(Explanation::unhealthy(object, summary).fix("See docs/compatibility.md for the supported features."))
+    Some(
+        Explanation::unhealthy(object, summary)
+            .fix("See docs/reference/compatibility.md for the supported features."),
+    )
 }
 
 /// Explains the state of an object.

@@ -154,5 +154,5 @@ fn job_refers_to_its_pod() {
 fn unsupported_kinds_are_not_healthy() {
     let policy =
         json!({"kind": "NetworkPolicy", "metadata": {"name": "closed", "namespace": "default"}, "spec": {}});
-    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: it is not enforced, so all traffic is allowed; see docs/compatibility.md for the supported features."]);
+    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: it is not enforced, so all traffic is allowed; see docs/reference/compatibility.md for the supported features."]);
 }
