@@ -162,3 +162,6 @@ fn clean_up_proxy() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     Ok(runtime.block_on(xebec_runtime::remove_firewall_rules())?)
 }
+
+#[cfg(test)]
+mod tests;

@@ -27,6 +27,7 @@ pub(crate) struct ExposeArgs {
     /// The container port's number or name (default: the Service's port)
     #[arg(long)]
     pub(crate) target_port: Option<String>,
+    /// The protocol of the port
     #[arg(long, default_value = "TCP")]
     pub(crate) protocol: String,
     /// The pod selector, such as app=web (default: the object's selector)

@@ -29,7 +29,10 @@ const KUBECTL_ALTERNATIVES: &[(&str, &str)] = &[
     ),
     ("argument '--server-side'", "only `xctl apply` supports it"),
     ("argument '--template'", "only `xctl get` supports it; try -o go-template=…"),
-    ("argument '--raw'", "use curl with the kubeconfig's certificate: see `With curl` in docs/reference/api.md"),
+    (
+        "argument '--raw'",
+        "use curl with the kubeconfig's certificate: see `With curl` in docs/reference/api.md",
+    ),
     ("argument '--validate'", "omit it: the server always validates objects"),
     (
         "subcommand 'debug'",

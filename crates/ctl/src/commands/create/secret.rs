@@ -62,10 +62,13 @@ pub(crate) struct RegistryArgs {
     /// The registry's address
     #[arg(long, value_name = "ADDRESS", default_value = "https://index.docker.io/v1/")]
     pub(crate) docker_server: String,
+    /// The user at the registry
     #[arg(long, value_name = "NAME")]
     pub(crate) docker_username: String,
+    /// That user's password or token
     #[arg(long, value_name = "PASSWORD")]
     pub(crate) docker_password: String,
+    /// That user's email address
     #[arg(long, value_name = "ADDRESS")]
     pub(crate) docker_email: Option<String>,
     #[command(flatten)]

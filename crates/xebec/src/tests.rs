@@ -1,0 +1,3 @@
+//! Tests of the whole binary.
+
+mod command_reference;
