@@ -31,7 +31,7 @@ build() {
         local quiet=--quiet
         [ ! -t 2 ] || quiet=
         cargo build ${quiet:+"$quiet"} --profile "$PROFILE" --locked --package xebec --package guestbook
-        # Aliases and scripts expect xctl at this path, whichever profile is built.
+        # Scripts for earlier releases expect xctl at this path, whichever profile is built.
         mkdir -p "$TARGET_DIR/release"
         ln -sf "../$PROFILE/xebec" "$TARGET_DIR/release/xctl"
     fi
