@@ -22,7 +22,6 @@ const CHECKS: &[(&str, Check)] = &[
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
     ("licenses", licenses::check),
-    ("cargo-deny", |_| cargo_deny()),
     ("clippy", |_| {
         cargo(&["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"], &[])
     }),
@@ -38,6 +37,12 @@ pub(crate) fn run() -> Result<()> {
     let mut checklist = Checklist::new("verify");
     for (name, check) in CHECKS {
         checklist.run(name, || check(&metadata));
+    }
+    // It is slow to install, and `licenses` covers its most important check.
+    if Command::new("cargo").args(["deny", "--version"]).output()?.status.success() {
+        checklist.run("cargo-deny", || cargo(&["deny", "check", "licenses", "bans", "sources"], &[]));
+    } else {
+        println!("verify: cargo-deny: NOT RUN; install it with `cargo install cargo-deny`");
     }
     checklist.finish()
 }
@@ -57,14 +62,4 @@ fn cargo(args: &[&str], env: &[(&str, &str)]) -> Result<()> {
         bail!("cargo {} failed", args.join(" "));
     }
     Ok(())
-}
-
-/// cargo-deny needs its advisory database from the network, so it is optional.
-fn cargo_deny() -> Result<()> {
-    let present = Command::new("cargo").args(["deny", "--version"]).output()?.status.success();
-    if !present {
-        println!("verify: cargo-deny is not installed; skipping it");
-        return Ok(());
-    }
-    cargo(&["deny", "check", "licenses", "bans", "sources"], &[])
 }

@@ -1,4 +1,6 @@
-//! Checks that every dependency declares an accepted license. Works offline.
+//! Checks that every dependency declares a license that `deny.toml` accepts. Works offline.
+
+use std::sync::LazyLock;
 
 use anyhow::Result;
 use cargo_metadata::Metadata;
@@ -6,23 +8,11 @@ use spdx::{Expression, LicenseReq, ParseMode};
 
 use super::fail_if_any;
 
-/// SPDX identifiers. MPL-2.0 is the only copyleft license.
-const ACCEPTED: &[&str] = &[
-    "0BSD",
-    "Apache-2.0",
-    "BSD-2-Clause",
-    "BSD-3-Clause",
-    "BSL-1.0",
-    "CC0-1.0",
-    "CDLA-Permissive-2.0",
-    "ISC",
-    "MIT",
-    "MIT-0",
-    "MPL-2.0",
-    "Unicode-3.0",
-    "Unlicense",
-    "Zlib",
-];
+/// SPDX identifiers.
+static ACCEPTED: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let settings: toml::Table = include_str!("../../../deny.toml").parse().expect("deny.toml is TOML");
+    settings["licenses"]["allow"].clone().try_into().expect("licenses.allow is a list of names")
+});
 
 /// Checks every package of the build graph.
 ///
@@ -51,7 +41,7 @@ fn check_expression(text: &str) -> Result<(), String> {
 
 fn is_accepted(requirement: &LicenseReq) -> bool {
     let id = requirement.license.id();
-    id.is_some_and(|id| ACCEPTED.contains(&id.name))
+    id.is_some_and(|id| ACCEPTED.iter().any(|name| name == id.name))
 }
 
 #[cfg(test)]
