@@ -2,7 +2,7 @@
 //!
 //! States of a master:
 //!
-//! - Starting: both ports are bound. The peer port serves Raft, and answers UNAVAILABLE foreverything
+//! - Starting: both ports are bound. The peer port serves Raft, and answers UNAVAILABLE for everything
 //!   that needs the API server.
 //! - Joining: the master waits for the cluster's keys, and for its vote if it is new.
 //! - Ready: both ports serve.

@@ -337,7 +337,7 @@ impl RaftNode {
     /// Accepts only messages of this cluster that are addressed to this master.
     ///
     /// # Errors
-    /// FAILED_PRECONDITION forevery other message.
+    /// FAILED_PRECONDITION for every other message.
     pub fn admit(&self, envelope: Option<&v1::Envelope>) -> Result<(), Status> {
         self.handle.admit(envelope)
     }
