@@ -4,6 +4,7 @@
 mod folder_scheme;
 mod layering;
 mod licenses;
+mod links;
 mod source_files;
 mod unused_dependencies;
 
@@ -22,6 +23,7 @@ const CHECKS: &[(&str, Check)] = &[
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
     ("licenses", licenses::check),
+    ("links", links::check),
     ("clippy", |_| {
         cargo(&["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"], &[])
     }),
