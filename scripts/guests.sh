@@ -2,28 +2,41 @@
 # Two stock Debian hosts under QEMU, for scripts/host-test.sh. Guest N is 10.0.2.1N, on a bridge
 # where this side is 10.0.2.1.
 
-SHARED=${XEBEC_SHARED:-$ROOT/../shared}
 GUEST_IMAGE=${XEBEC_GUEST_IMAGE:-${XDG_CACHE_HOME:-$HOME/.cache}/xebec-guest}
+# The guests reach no mirror, so the image has everything that the cases use.
+GUEST_PACKAGES=(
+    linux-image-cloud-amd64 systemd-sysv udev kmod dbus apparmor ca-certificates
+    ifupdown isc-dhcp-client iproute2 iputils-ping iptables nftables openssh-server nfs-kernel-server
+    busybox-static curl jq procps
+)
 
+# Makes the disk, the kernel and the ssh key of the guests, once for each user.
 make_guest_image() {
-    [ -e "$GUEST_IMAGE/initrd" ] || "$SHARED/guest/guest.sh" make "$GUEST_IMAGE"
-    [ -e "$GUEST_IMAGE/has-nfs" ] || add_guest_packages
+    local root=$GUEST_IMAGE/root
+    [ ! -e "$GUEST_IMAGE/complete" ] || return 0
+    echo "making the guests' disk: this takes some minutes"
+    mkdir -p "$GUEST_IMAGE"
+    rm -rf --one-file-system "$root" "$GUEST_IMAGE"/{key,disk.img}
+    # With mounts of its own, an interrupted run leaves none behind.
+    unshare --mount debootstrap --variant=minbase --include="$(IFS=, && echo "${GUEST_PACKAGES[*]}")" \
+        bookworm "$root" >"$GUEST_IMAGE/log" || die "debootstrap has failed: see $GUEST_IMAGE/log"
+    configure_guest "$root"
+    cp --dereference "$root/vmlinuz" "$GUEST_IMAGE/vmlinuz"
+    cp --dereference "$root/initrd.img" "$GUEST_IMAGE/initrd"
+    mkfs.ext4 -q -d "$root" "$GUEST_IMAGE/disk.img" 20G
+    rm -rf --one-file-system "$root"
+    touch "$GUEST_IMAGE/complete"
 }
 
-# The guests reach no mirror. The NFS server runs only when a case starts it.
-add_guest_packages() {
-    unshare --mount bash -eus "$GUEST_IMAGE" <<'EOF'
-mount -o loop "$1/disk.img" /mnt
-mount -t proc proc /mnt/proc
-for path in /dev /etc/resolv.conf; do mount --bind $path /mnt$path; done
-install /dev/stdin /mnt/usr/sbin/policy-rc.d <<<$'#!/bin/sh\nexit 101'
-chroot /mnt apt-get update -qq
-DEBIAN_FRONTEND=noninteractive chroot /mnt apt-get install -y -qq --no-install-recommends apparmor nfs-kernel-server </dev/null
-chroot /mnt systemctl disable nfs-server rpcbind rpcbind.socket nfs-client.target nfs-blkmap
-rm /mnt/usr/sbin/policy-rc.d
-umount --recursive /mnt
-touch "$1/has-nfs"
-EOF
+# configure_guest ROOT
+configure_guest() {
+    ssh-keygen -q -t ed25519 -N '' -f "$GUEST_IMAGE/key"
+    install -D -m 600 "$GUEST_IMAGE/key.pub" "$1/root/.ssh/authorized_keys"
+    echo guest >"$1/etc/hostname"
+    echo '/dev/vda / ext4 defaults 0 1' >"$1/etc/fstab"
+    printf '%s\n' 'auto lo eth0' 'iface lo inet loopback' 'iface eth0 inet dhcp' >"$1/etc/network/interfaces"
+    # The NFS server runs only when a case starts it.
+    chroot "$1" systemctl --quiet disable nfs-server rpcbind rpcbind.socket nfs-client.target nfs-blkmap
 }
 
 # on GUEST COMMAND…: runs a command line there. Standard input is passed on.

@@ -224,11 +224,12 @@ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
 EOF
 }
 
+RELEASE_0_1=2ec7fc9 RELEASE_0_2=2b98a48
 OLD_XCTL='xebec ctl --kubeconfig /var/lib/xebec/admin.kubeconfig'
 
 # start_release COMMIT: runs its binary on guest 2, with a Deployment.
 start_release() {
-    zstd -dc "$SHARED/released/$1-xebec.zst" | on 2 install /dev/stdin /usr/local/bin/xebec
+    on 2 install /dev/stdin /usr/local/bin/xebec <"$("$ROOT/scripts/released-binary.sh" "$1")"
     on 2 install -D /dev/stdin images/nginx.tar <"$WORK/nginx.tar"
     on 2 'cat >/etc/systemd/system/xebec.service; iptables -P FORWARD ACCEPT; systemctl daemon-reload; systemctl start xebec' \
         <<<$'[Service]\nExecStart=/usr/local/bin/xebec up --images /root/images'
@@ -247,13 +248,13 @@ upgrade_keeps_the_pod() {
 }
 
 archive_upgrades_release_0_1() {
-    start_release 2ec7fc9
+    start_release $RELEASE_0_1
     stored_workloads | on 2 "$OLD_XCTL apply -f -"
     upgrade_keeps_the_pod
 }
 
 archive_upgrades_release_0_2() {
-    start_release 2b98a48
+    start_release $RELEASE_0_2
     upgrade_keeps_the_pod
 }
 

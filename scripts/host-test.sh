@@ -16,7 +16,6 @@ source "$ROOT/scripts/host-cases.sh"
 [ $# = 2 ] || { usage && exit 2; }
 DEB=$1 ARCHIVE=$2
 need_root
-[ -d "$SHARED/released" ] || die "$SHARED/released is missing: set XEBEC_SHARED"
 
 # The test runs in namespaces of its own: its ports are free, the guests reach nothing else, and
 # every process ends with it.
@@ -24,6 +23,8 @@ if [ $$ != 1 ]; then
     install_packages qemu-system-x86:qemu-system-x86_64 debootstrap:debootstrap openssh-client:ssh \
         e2fsprogs:mkfs.ext4 zstd:zstd "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
     make_guest_image
+    # A build needs the network.
+    for commit in $RELEASE_0_1 $RELEASE_0_2; do "$ROOT/scripts/released-binary.sh" "$commit" >/dev/null; done
     exec unshare --net --pid --kill-child "$0" "$@"
 fi
 unset http_proxy https_proxy HTTP_PROXY HTTPS_PROXY

@@ -21,7 +21,7 @@ impl WorkspaceDirs {
         Ok(Self { root: metadata.workspace_root.into(), target: metadata.target_directory.into() })
     }
 
-    /// The folder with the released data and the recipe of the test hosts.
+    /// The folder that may have the binaries and data of earlier releases.
     pub(crate) fn shared(&self) -> PathBuf {
         env::var_os("XEBEC_SHARED").map_or_else(|| self.root.join("../shared"), PathBuf::from)
     }

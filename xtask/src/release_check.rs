@@ -54,7 +54,7 @@ pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
         let value = part.to_possible_value().expect("no part is hidden");
         checklist.run(value.get_name(), || match part {
             CheckPart::Binary => test_binary(&binary),
-            CheckPart::ReleasedData => released_data::check(&dirs.shared().join("released"), &binary),
+            CheckPart::ReleasedData => released_data::check(&dirs, &binary),
             CheckPart::Faults => test_faults(&binary),
             CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
             CheckPart::HostTest => package::test_on_hosts(package::PackageArgs::with_binary(&binary)),

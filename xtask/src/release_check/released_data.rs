@@ -1,14 +1,14 @@
 //! Checks that the data of every release opens whole. The release's own binary and the new one each open a
 //! copy, and the new one must serve every object with the same identity and content.
 //!
-//! For each release, the folder has `COMMIT-xebec.zst` and `COMMIT-data.tar.zst`. The archive has `m1.toml`,
-//! data folders of that master, and backups.
+//! The release's binary writes the data first, from `tests/released/`. If the shared folder has
+//! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too.
 
+mod samples;
 mod trial_master;
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -17,7 +17,16 @@ use serde_json::Value;
 
 use self::trial_master::TrialMaster;
 use crate::checklist::Checklist;
-use crate::commands::run_checked;
+use crate::commands::{WorkspaceDirs, read_output, run_checked};
+
+struct Release {
+    commit: &'static str,
+    /// The highest that it supports. Level 2 came with encryption, backups and custom resources.
+    feature_level: u32,
+}
+
+const RELEASES: [Release; 2] =
+    [Release { commit: "2ec7fc9", feature_level: 1 }, Release { commit: "2b98a48", feature_level: 2 }];
 
 /// Kinds whose objects a running master replaces by itself.
 const VOLATILE_KINDS: &[&str] = &["Endpoints", "EndpointSlice", "Event", "Lease", "Pod"];
@@ -25,22 +34,26 @@ const VOLATILE_KINDS: &[&str] = &["Endpoints", "EndpointSlice", "Event", "Lease"
 /// Fields that change when controllers run.
 const VOLATILE_FIELDS: &[&str] = &["status", "resourceVersion", "generation", "managedFields"];
 
-/// Opens every data folder and backup of every release in `released`.
+/// Opens every data folder and backup of every release.
 ///
 /// # Errors
 /// Names those that do not open whole.
-pub(super) fn check(released: &Path, binary: &Path) -> Result<()> {
-    let files = list_folder(released).context("set XEBEC_SHARED to the folder that contains it")?;
-    let commits: Vec<&str> =
-        files.iter().filter_map(|file| file.file_name()?.to_str()?.strip_suffix("-data.tar.zst")).collect();
-    ensure!(!commits.is_empty(), "{} has no COMMIT-data.tar.zst", released.display());
+pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let mut checklist = Checklist::new("released data");
-    for commit in commits {
-        let release = tempfile::tempdir()?;
-        let released_binary = unpack_release(released, commit, release.path())?;
-        for data in list_folder(release.path())? {
+    for release in &RELEASES {
+        let (commit, scratch) = (release.commit, tempfile::tempdir()?);
+        let script = dirs.root.join("scripts/released-binary.sh");
+        let released_binary = PathBuf::from(read_output(Command::new(script).arg(commit))?);
+        let (written, archived) = (scratch.path().join("written"), scratch.path().join("archived"));
+        samples::write(release, &released_binary, &dirs.root.join("tests/released"), &written)?;
+        fs::create_dir(&archived)?;
+        let archive = dirs.shared().join(format!("released/{commit}-data.tar.zst"));
+        if archive.exists() {
+            run_checked(Command::new("tar").args(["--zstd", "-xf"]).arg(archive).arg("-C").arg(&archived))?;
+        }
+        for data in [list_folder(&written)?, list_folder(&archived)?].concat() {
             if data.is_dir() || data.extension().is_some_and(|extension| extension == "backup") {
-                let name = format!("{commit} {}", data.strip_prefix(release.path())?.display());
+                let name = format!("{commit} {}", data.strip_prefix(scratch.path())?.display());
                 checklist.run(&name, || compare_binaries(&data, &released_binary, binary));
             }
         }
@@ -53,16 +66,6 @@ fn list_folder(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut paths = entries.map(|entry| Ok(entry?.path())).collect::<Result<Vec<_>>>()?;
     paths.sort();
     Ok(paths)
-}
-
-/// Unpacks the data and the binary of a release into `dir`, and returns the path of the binary.
-fn unpack_release(released: &Path, commit: &str, dir: &Path) -> Result<PathBuf> {
-    let archive = released.join(format!("{commit}-data.tar.zst"));
-    run_checked(Command::new("tar").args(["--zstd", "-xf"]).arg(archive).arg("-C").arg(dir))?;
-    let (packed, binary) = (released.join(format!("{commit}-xebec.zst")), dir.join("xebec"));
-    run_checked(Command::new("zstd").args(["--quiet", "--decompress"]).arg(packed).arg("-o").arg(&binary))?;
-    fs::set_permissions(&binary, fs::Permissions::from_mode(0o755))?;
-    Ok(binary)
 }
 
 fn compare_binaries(data: &Path, released_binary: &Path, binary: &Path) -> Result<()> {

@@ -16,12 +16,14 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The namespace of the objects that every release has stored.
-const NAMESPACE: &str = "--namespace=harbour";
+pub(super) const NAMESPACE: &str = "--namespace=harbour";
+/// The name of the data folder that is encrypted.
+pub(super) const ENCRYPTED: &str = "encrypted";
 
 /// The running master. Dropping it kills the process and removes the copy.
 pub(super) struct TrialMaster {
     binary: PathBuf,
-    /// The unpacked archive of the release.
+    /// The folder with the release's manifests and settings.
     release: PathBuf,
     process: Child,
     dir: TempDir,
@@ -42,7 +44,7 @@ impl TrialMaster {
         }
         let mut settings =
             fs::read_to_string(release.join("m1.toml"))?.replace("DIR", &dir.path().to_string_lossy());
-        if data.join("encryption.json").exists() {
+        if data.ends_with(ENCRYPTED) {
             settings += &format!("\nencryption_provider_config = {:?}\n", release.join("encryption.yaml"));
         }
         fs::write(&config, settings)?;
@@ -65,6 +67,13 @@ impl TrialMaster {
         Ok(objects)
     }
 
+    /// Ends the master with `signal`, and replaces the empty folder `destination` with its data.
+    pub(super) fn end_and_save(mut self, signal: &str, destination: &Path) -> Result<()> {
+        run_checked(Command::new("kill").args(["-s", signal, &self.process.id().to_string()]))?;
+        self.process.wait()?;
+        Ok(fs::rename(self.dir.path().join("data"), destination)?)
+    }
+
     fn await_kubeconfig(&mut self, config: &Path) -> Result<()> {
         let mut write_kubeconfig = Command::new(&self.binary);
         write_kubeconfig.args(["kubeconfig", "--config"]).arg(config);
@@ -85,7 +94,7 @@ impl TrialMaster {
         Ok(serde_json::from_value(list["items"].take())?)
     }
 
-    fn xctl(&self, args: &[&str]) -> Result<String> {
+    pub(super) fn xctl(&self, args: &[&str]) -> Result<String> {
         let kubeconfig = self.dir.path().join("admin.kubeconfig");
         read_output(Command::new(&self.binary).arg("ctl").arg("--kubeconfig").arg(kubeconfig).args(args))
     }
