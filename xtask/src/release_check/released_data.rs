@@ -19,14 +19,18 @@ use self::trial_master::TrialMaster;
 use crate::checklist::Checklist;
 use crate::commands::{WorkspaceDirs, read_output, run_checked};
 
-struct Release {
+struct EarlierRelease {
     commit: &'static str,
     /// The highest that it supports. Level 2 came with encryption, backups and custom resources.
     feature_level: u32,
 }
 
-const RELEASES: [Release; 2] =
-    [Release { commit: "2ec7fc9", feature_level: 1 }, Release { commit: "2b98a48", feature_level: 2 }];
+const RELEASES: [EarlierRelease; 2] = [
+    EarlierRelease { commit: "2ec7fc9", feature_level: 1 },
+    EarlierRelease { commit: "2b98a48", feature_level: 2 },
+];
+
+const ARCHIVE_SUFFIX: &str = "-data.tar.zst";
 
 /// Kinds whose objects a running master replaces by itself.
 const VOLATILE_KINDS: &[&str] = &["Endpoints", "EndpointSlice", "Event", "Lease", "Pod"];
@@ -40,6 +44,13 @@ const VOLATILE_FIELDS: &[&str] = &["status", "resourceVersion", "generation", "m
 /// Names those that do not open whole.
 pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     let mut checklist = Checklist::new("released data");
+    let archives = dirs.shared().join("released");
+    // An archive that nobody opens would pass for a checked one.
+    for file in if archives.exists() { list_folder(&archives)? } else { Vec::new() } {
+        let commit = file.file_name().and_then(|name| name.to_str()?.strip_suffix(ARCHIVE_SUFFIX));
+        let is_known = commit.is_none_or(|commit| RELEASES.iter().any(|release| release.commit == commit));
+        ensure!(is_known, "{} is of an unknown release: add it to {}", file.display(), file!());
+    }
     for release in &RELEASES {
         let (commit, scratch) = (release.commit, tempfile::tempdir()?);
         let script = dirs.root.join("scripts/released-binary.sh");
@@ -47,7 +58,7 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
         let (written, archived) = (scratch.path().join("written"), scratch.path().join("archived"));
         samples::write(release, &released_binary, &dirs.root.join("tests/released"), &written)?;
         fs::create_dir(&archived)?;
-        let archive = dirs.shared().join(format!("released/{commit}-data.tar.zst"));
+        let archive = archives.join(format!("{commit}{ARCHIVE_SUFFIX}"));
         if archive.exists() {
             run_checked(Command::new("tar").args(["--zstd", "-xf"]).arg(archive).arg("-C").arg(&archived))?;
         }

@@ -6,12 +6,12 @@ use std::process::Command;
 
 use anyhow::Result;
 
-use super::Release;
+use super::EarlierRelease;
 use super::trial_master::{ENCRYPTED, NAMESPACE, TrialMaster};
 use crate::commands::run_checked;
 
 /// Fills `dir` with the files of `inputs`, and with data folders and a backup that have their objects.
-pub(super) fn write(release: &Release, binary: &Path, inputs: &Path, dir: &Path) -> Result<()> {
+pub(super) fn write(release: &EarlierRelease, binary: &Path, inputs: &Path, dir: &Path) -> Result<()> {
     run_checked(Command::new("cp").arg("--recursive").arg(inputs.join(".")).arg(dir))?;
     if release.feature_level < 2 {
         fs::remove_file(dir.join("more-objects.yaml"))?;
