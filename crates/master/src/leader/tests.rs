@@ -20,8 +20,6 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use xebec_api::error::Reason;
-
-use crate::events::EventRecorder;
 use xebec_api::object::Object;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::fake::{MemoryStore, ProposalFault};
@@ -32,6 +30,7 @@ use xebec_raft::Leadership;
 
 use super::execute::execute;
 use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead, state_changes};
+use crate::events::EventRecorder;
 
 struct TestCluster {
     store: Arc<MemoryStore>,
