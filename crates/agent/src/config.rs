@@ -7,7 +7,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use xebec_api::{config_text, name};
+use xebec_api::name;
+use xebec_files::config_text;
 use xebec_runtime::image::RegistriesConfig;
 
 use crate::fencing::fencing_config::FencingConfig;

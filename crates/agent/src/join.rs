@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_rpc::error::with_causes;
 use xebec_rpc::pinned::OTHER_CLUSTER;
 use xebec_rpc::v1;

@@ -5,7 +5,6 @@
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
-pub mod config_text;
 pub mod error;
 pub mod excerpt;
 pub mod fencing;
@@ -16,7 +15,6 @@ pub mod name;
 pub mod node_affinity;
 pub mod node_labels;
 pub mod object;
-pub mod pem;
 pub mod pod;
 pub mod pod_tunnel;
 pub mod quantity;
@@ -24,7 +22,6 @@ pub mod release;
 pub mod selector;
 pub mod storage;
 pub mod taint;
-pub mod text_file;
 pub mod time;
 pub mod tls_secret;
 pub mod trusted_proxies;

@@ -6,9 +6,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use xebec_files::pem::{self, PemError};
 
 use crate::object::Object;
-use crate::pem::{self, PemError};
 
 /// The `type` of such a Secret.
 pub const TLS_SECRET_TYPE: &str = "kubernetes.io/tls";

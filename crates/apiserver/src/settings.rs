@@ -91,7 +91,7 @@ impl Default for ApiServerSettings {
 /// Reads the text file that a key of the configuration names.
 pub(crate) fn read_configured_file(key: &str, path: &Path) -> Result<String, String> {
     let bytes = std::fs::read(path).map_err(|error| format!("{key} = {path:?}: {error}"))?;
-    xebec_api::text_file::decode(bytes).map_err(|error| format!("{key} = {path:?}: {error}"))
+    xebec_files::text_file::decode(bytes).map_err(|error| format!("{key} = {path:?}: {error}"))
 }
 
 /// An IPv4 or IPv6 network.

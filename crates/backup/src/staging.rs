@@ -8,7 +8,7 @@ use std::fs::{self, DirEntry, File, TryLockError};
 use std::io::{self, Write as _};
 use std::path::Path;
 
-use xebec_durable::{AtomicFile, PRIVATE_MODE, create_folder, sync_folder};
+use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, sync_folder};
 
 use crate::archive::{Archive, CHUNK_BYTES};
 use crate::encryption::read_chunks;

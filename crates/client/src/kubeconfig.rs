@@ -17,8 +17,8 @@ mod file;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use xebec_api::text_file;
-use xebec_durable::write_user_file;
+use xebec_files::text_file;
+use xebec_files::write_user_file;
 
 use crate::credentials::Credentials;
 use crate::server::Server;

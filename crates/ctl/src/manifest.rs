@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 

@@ -9,7 +9,7 @@ mod restore;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_raft::identity::Identity;
 use xebec_raft::{
     EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher,

@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
-use xebec_api::config_text;
 pub use xebec_apiserver::audit::AuditConfig;
 pub use xebec_apiserver::authentication::login::{OidcConfig, TokenWebhookConfig};
+use xebec_files::config_text;
 
 pub use self::cluster_config::ClusterConfig;
 

@@ -140,7 +140,7 @@ fn prepare(dir: &Path, on_idle: fn()) -> io::Result<(server::ShimServer, Vec<Str
         boot_id: boot_id(),
         version: VERSION,
     };
-    xebec_durable::write_without_sync(&dir.join(IDENTITY), &serde_json::to_vec(&identity)?)?;
+    xebec_files::write_without_sync(&dir.join(IDENTITY), &serde_json::to_vec(&identity)?)?;
     Ok((server::ShimServer::new(config, namespaces, listener, on_idle)?, warnings))
 }
 

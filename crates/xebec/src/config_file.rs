@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use crate::process::environment_variable;
 

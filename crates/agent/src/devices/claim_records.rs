@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use xebec_api::name;
 use xebec_api::object::{Object, list};
-use xebec_durable::{create_folder, write_durably};
+use xebec_files::{create_folder, write_durably};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimRecord {

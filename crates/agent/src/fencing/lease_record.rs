@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use xebec_durable::{write_durably, write_without_sync};
+use xebec_files::{write_durably, write_without_sync};
 
 use super::fencing_config::FencingConfig;
 use crate::node::boot_id;

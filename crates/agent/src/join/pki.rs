@@ -40,7 +40,7 @@ impl NodePki {
 
     pub(crate) fn write(&self, name: &str, bytes: &[u8]) -> Result<(), AgentError> {
         let path = self.path(name);
-        xebec_durable::write_durably(&path, bytes).map_err(|source| AgentError::Io { path, source })
+        xebec_files::write_durably(&path, bytes).map_err(|source| AgentError::Io { path, source })
     }
 
     /// Returns a key, and creates it if there is none. It is stored before the first request: a node
@@ -74,7 +74,7 @@ impl NodePki {
 }
 
 fn create_private_folder(path: &Path) -> Result<(), AgentError> {
-    xebec_durable::create_private_folder(path)
+    xebec_files::create_private_folder(path)
         .map_err(|source| AgentError::Io { path: path.to_owned(), source })
 }
 

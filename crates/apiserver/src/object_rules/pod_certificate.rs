@@ -7,7 +7,8 @@ use x509_parser::error::X509Error;
 use x509_parser::prelude::{FromDer as _, X509CertificationRequest};
 use xebec_api::error::FieldError;
 use xebec_api::object::{self, Object};
-use xebec_api::{pem, time};
+use xebec_api::time;
+use xebec_files::pem;
 
 use crate::certificate_request::decode_field;
 

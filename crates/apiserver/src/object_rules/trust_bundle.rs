@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::pem;
+use xebec_files::pem;
 
 const PATH: &[&str] = &["spec", "trustBundle"];
 const BEGIN: &str = "-----BEGIN ";

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::ServerName;
 use tokio_rustls::TlsConnector;
-use xebec_api::pem;
+use xebec_files::pem;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_rpc::handshake_failure;
 use xebec_rpc::tls::client_identity;

@@ -12,7 +12,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 use xebec_schema::protobuf;
 use xebec_schema::schema_table;

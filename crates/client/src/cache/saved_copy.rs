@@ -112,7 +112,7 @@ impl<T: Serialize + DeserializeOwned + Send + Sync + 'static> SavedCopy<T> {
             let mut text = BoundedText { bytes: Vec::new(), blocks, free_blocks };
             serde_json::to_writer(&mut text, &entries)
                 .map_err(io::Error::from)
-                .and_then(|()| xebec_durable::write_without_sync(&path, &text.bytes))
+                .and_then(|()| xebec_files::write_without_sync(&path, &text.bytes))
                 .inspect_err(|_| drop(std::fs::remove_file(&path)))?;
             text.blocks.truncate(text.bytes.len().div_ceil(BLOCK_BYTES));
             Ok(text.blocks)

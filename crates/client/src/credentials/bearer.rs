@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use crate::credentials::Identity;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use super::Kubeconfig;
 use crate::credentials::{Credentials, Identity, Trust};

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, Subcommand};
 use serde_yaml_ng::{Mapping, Value};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use crate::cli::GlobalArgs;
 use crate::commands::delete::NameFormat;
@@ -257,7 +257,7 @@ fn context_mut<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mappin
 /// Writes the file atomically, readable by its owner only.
 fn write(path: &Path, config: &Mapping) -> Result<()> {
     let text = serde_yaml_ng::to_string(config)?;
-    xebec_durable::write_user_file(path, text.as_bytes())
+    xebec_files::write_user_file(path, text.as_bytes())
         .with_context(|| format!("cannot write {}", path.display()))
 }
 

@@ -7,8 +7,8 @@ use std::process::Command;
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::Args;
 use xebec_api::object::Object;
-use xebec_api::text_file;
 use xebec_client::ApiError;
+use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 
 use crate::manifest::{self, private_dir};

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use xebec_api::text_file;
 use xebec_client::Patch;
+use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 use xebec_schema::text_format::ParsedValue;
 

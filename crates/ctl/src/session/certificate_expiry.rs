@@ -5,7 +5,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-use xebec_api::pem;
+use xebec_files::pem;
 
 /// The warning appears this many seconds before the certificate expires.
 const WARNING_PERIOD_SECONDS: i64 = 30 * 86_400;

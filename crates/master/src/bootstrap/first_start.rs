@@ -74,7 +74,7 @@ impl FirstStart {
         if !path.exists() {
             return Ok(());
         }
-        let removed = fs::remove_file(&path).and_then(|()| xebec_durable::sync_folder(dir));
+        let removed = fs::remove_file(&path).and_then(|()| xebec_files::sync_folder(dir));
         removed.map_err(|source| MasterError::Io { path, source })
     }
 

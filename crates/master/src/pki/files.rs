@@ -52,7 +52,7 @@ impl PkiFiles {
 /// # Errors
 /// [`MasterError::Io`].
 pub(crate) fn create_private_folder(path: &Path) -> Result<(), MasterError> {
-    xebec_durable::create_private_folder(path)
+    xebec_files::create_private_folder(path)
         .map_err(|source| MasterError::Io { path: path.to_owned(), source })
 }
 
@@ -62,6 +62,6 @@ pub(crate) fn create_private_folder(path: &Path) -> Result<(), MasterError> {
 /// # Errors
 /// [`MasterError::Io`].
 pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> Result<(), MasterError> {
-    xebec_durable::write_durably(path, bytes)
+    xebec_files::write_durably(path, bytes)
         .map_err(|source| MasterError::Io { path: path.to_owned(), source })
 }

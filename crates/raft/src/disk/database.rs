@@ -143,7 +143,7 @@ pub(crate) fn sync(db: &sled::Db, path: &Path) -> Result<(), DatabaseError> {
     db.flush().map_err(error)?;
     let folders = [Some(path), path.parent(), path.parent().and_then(Path::parent)];
     for path in folders.into_iter().flatten().filter(|path| !path.as_os_str().is_empty()) {
-        xebec_durable::sync_folder(path).map_err(|source| error(source.into()))?;
+        xebec_files::sync_folder(path).map_err(|source| error(source.into()))?;
     }
     File::open(path.join("db")).and_then(|file| file.sync_all()).map_err(|source| error(source.into()))
 }

@@ -58,7 +58,7 @@ fn remove_stale_entries(folder: &Path, current: &Path) -> io::Result<()> {
             } else {
                 fs::remove_file(path)?
             }
-            xebec_durable::sync_folder(folder)?;
+            xebec_files::sync_folder(folder)?;
         }
     }
     Ok(())

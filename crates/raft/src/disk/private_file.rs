@@ -6,5 +6,5 @@ use std::path::Path;
 use serde::Serialize;
 
 pub(crate) fn write_json(dir: &Path, name: &str, content: &impl Serialize) -> io::Result<()> {
-    xebec_durable::write_durably(&dir.join(name), &serde_json::to_vec_pretty(content)?)
+    xebec_files::write_durably(&dir.join(name), &serde_json::to_vec_pretty(content)?)
 }

@@ -80,7 +80,7 @@ struct KmsConfiguration {
 
 impl KeyProviders {
     pub(super) fn load(path: &Path) -> Result<Self, EncryptionError> {
-        let text = std::fs::read(path).and_then(xebec_api::text_file::decode);
+        let text = std::fs::read(path).and_then(xebec_files::text_file::decode);
         let providers = text.map_err(|error| error.to_string()).and_then(|text| Self::parse(&text));
         providers.map_err(|why| EncryptionError::Configuration { path: path.to_owned(), why })
     }

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use xebec_durable::sync_folder;
+use xebec_files::sync_folder;
 
 use super::EncryptionError;
 use super::provider::{KeyEnvelope, KeyProvider, ProviderName};

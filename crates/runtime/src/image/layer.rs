@@ -19,7 +19,7 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 
 use tokio_util::sync::CancellationToken;
-use xebec_durable::rename_durably;
+use xebec_files::rename_durably;
 
 pub(super) use self::decompress::{decompress, is_compressed};
 use self::error::LayerError;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use oci_spec::image::{Descriptor, MediaType};
-use xebec_durable::AtomicFile;
+use xebec_files::AtomicFile;
 
 use super::archive::unnamed_file;
 use super::digest::HashingStream;

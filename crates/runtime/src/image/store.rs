@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
-use xebec_durable::{AtomicFile, PRIVATE_MODE};
+use xebec_files::{AtomicFile, PRIVATE_MODE};
 
 use super::folder_layer::folder_layer_id;
 use super::go_json::DocumentSource;

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
-use xebec_durable::write_durably;
+use xebec_files::write_durably;
 
 use super::pod_range::pod_addresses;
 use crate::RuntimeError;

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
-use xebec_durable::write_without_sync;
+use xebec_files::write_without_sync;
 
 use super::image_leases::{lease_images, release_images};
 use super::sandboxes::{READY, live_identity};

@@ -1,6 +1,6 @@
 //! Changes the limits of running pods. The agent writes the cgroups itself, so that it also works for the
 //! shims of earlier versions.
-use xebec_durable::write_without_sync;
+use xebec_files::write_without_sync;
 
 use super::sandboxes::read_json;
 use super::{NodeRuntime, run_blocking};

@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
-use xebec_durable::write_without_sync;
+use xebec_files::write_without_sync;
 
 use super::command::ExecCommand;
 use super::connection::Connection;

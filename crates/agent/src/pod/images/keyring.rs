@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_runtime::image::{Credentials, ImageName};
 
 use crate::pod::references::config_sources::SourceEntries;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::{decoding, metadata, resource_table};
 use xebec_schema::text_format::{json, yaml};

@@ -75,7 +75,7 @@ fn merge(bundles: &[Arc<Object>]) -> String {
         .iter()
         // The API server has checked the text.
         .filter_map(|bundle| {
-            xebec_api::pem::certificates(bundle.text(&["spec", "trustBundle"]).as_bytes()).ok()
+            xebec_files::pem::certificates(bundle.text(&["spec", "trustBundle"]).as_bytes()).ok()
         })
         .flatten()
         .map(|anchor| anchor.to_vec())

@@ -3,8 +3,8 @@
 use serde_json::Value;
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::{Object, list};
-use xebec_api::pem;
 use xebec_api::time::rfc3339;
+use xebec_files::pem;
 
 use crate::certificate_request::{CertificateRequest, SIGNERS, decode_field};
 use crate::pipeline::{AdmissionContext, forbidden};

@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tonic::{Code, Status, Streaming};
 use xebec_backup::{BackupWriter, is_backup};
 use xebec_client::{ApiError, Reason};
-use xebec_durable::{AtomicFile, PRIVATE_MODE, create_folder};
+use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_rpc::v1::cluster_client::ClusterClient;

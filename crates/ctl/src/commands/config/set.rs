@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use serde_yaml_ng::{Mapping, Value};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use super::entries;
 

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use serde_json::{Map, Value};
 use xebec_api::object::Object;
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;

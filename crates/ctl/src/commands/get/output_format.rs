@@ -5,7 +5,7 @@ use std::str::FromStr;
 use anyhow::{Result, anyhow, bail};
 use serde_json::Value;
 use xebec_api::json_path::{JsonPath, JsonPathTemplate};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use crate::output::go_template::GoTemplate;
 use crate::output::printable::{printable_json, printable_yaml};

@@ -6,7 +6,7 @@ use std::{fmt, fs, io};
 
 use serde::de::{Deserialize as _, DeserializeSeed, Deserializer, MapAccess, Visitor};
 use serde_yaml_ng::{Mapping, Value};
-use xebec_api::text_file;
+use xebec_files::text_file;
 
 use super::RegistriesConfig;
 use crate::RuntimeError;

@@ -6,7 +6,7 @@ use std::{fs, io};
 use rustls::ClientConfig;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject;
-use xebec_api::text_file;
+use xebec_files::text_file;
 use xebec_rpc::bundle_verifier::BundleVerifier;
 use xebec_rpc::tls::client_identity;
 

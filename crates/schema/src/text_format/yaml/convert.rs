@@ -6,7 +6,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Number, Value};
-use xebec_api::text_file::{explain_stray_character, has_stray_space};
+use xebec_files::text_file::{explain_stray_character, has_stray_space};
 
 use super::super::ParsedValue;
 use super::super::budget::{BudgetExceeded, ByteBudget};

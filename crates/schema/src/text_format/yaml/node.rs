@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use libyaml_safer::{Encoding, Event, EventData, Parser, ScalarStyle};
 use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
-use xebec_api::text_file::{explain_stray_character, has_stray_space};
+use xebec_files::text_file::{explain_stray_character, has_stray_space};
 
 use super::YamlError;
 use super::expansion::TreeExpansion;
@@ -266,7 +266,7 @@ fn explain(text: &str, error: &libyaml_safer::Error) -> YamlError {
         };
     };
     let line = line_number(mark.line);
-    match xebec_api::text_file::explain_yaml_error(text, line) {
+    match xebec_files::text_file::explain_yaml_error(text, line) {
         Some(hint) => YamlError::new(line, format!("{problem}: {hint}")),
         None => YamlError::new(line, problem),
     }

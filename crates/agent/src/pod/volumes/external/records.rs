@@ -12,7 +12,7 @@ use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
-use xebec_durable::{create_folder, write_durably};
+use xebec_files::{create_folder, write_durably};
 
 use crate::host_mounts;
 use crate::pod::volumes::csi::CsiVolume;

@@ -1,0 +1,16 @@
+//! Writes files so that they survive a power failure, and decodes the files that people write.
+//!
+//! Every crate replaces its files through this one. A file is written under a temporary name, synced and
+//! renamed, and then its folder is synced. After a crash it has its old or its new content, and once a call
+//! has returned, the new one.
+//!
+//! [`text_file`], [`config_text`] and [`pem`] decode bytes that the caller has read, so pure crates use them too.
+
+mod atomic_file;
+pub mod config_text;
+mod folder;
+pub mod pem;
+pub mod text_file;
+
+pub use atomic_file::{AtomicFile, PRIVATE_MODE, write_durably, write_user_file, write_without_sync};
+pub use folder::{create_folder, create_private_folder, rename_durably, sync_folder};
