@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use tempfile::TempDir;
 use xebec_api::object::Object;
-use xebec_api::taint::taints;
 use xebec_client::{Client, ListParams};
 use xebec_kinds::resource_table;
+use xebec_model::taint::taints;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
 use crate::masters::{MasterGroup, client_address};

@@ -93,7 +93,7 @@ pub(crate) async fn wait_until_ready(client: &Client, timeout: Duration) -> Resu
 
 /// Whether an object has this condition with the status `True`.
 pub(crate) fn has_condition(object: &Object, condition: &str) -> bool {
-    xebec_api::pod::condition(object, condition).is_some_and(|entry| entry["status"] == "True")
+    xebec_model::untyped::pod::condition(object, condition).is_some_and(|entry| entry["status"] == "True")
 }
 
 /// A pod spec with one sleeping container and no grace period.

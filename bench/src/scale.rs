@@ -13,9 +13,9 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, node_name, phase};
 use xebec_client::{Client, ListParams, Patch};
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::{condition, node_name, phase};
 
 use crate::BenchOptions;
 use crate::hollow::{HollowNodes, node_name as hollow_name};

@@ -10,7 +10,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_agent::{AgentConfig, run_hollow};
-use xebec_api::well_known::SYSTEM_IMAGE_TAG;
+use xebec_model::well_known::SYSTEM_IMAGE_TAG;
 use xebec_runtime::fake::{Behavior, FakeRuntime};
 
 /// The pause between two joins, so that they do not time out behind each other.

@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
 use xebec_client::{Cache, CacheSelection, Client, Patch};
 use xebec_kinds::resource_table;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::TIMEOUT;
 use super::probe::{DNS_ADDRESS, HOST, INGRESS_ADDRESS, PROBES, SERVICE_ADDRESS};

@@ -16,11 +16,11 @@ use k8s_openapi::api::core::v1::Container;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{
-    DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, extended_resource_mappings, is_terminal,
-};
 use xebec_client::{Cache, Client};
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::{
+    DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, extended_resource_mappings, is_terminal,
+};
 use xebec_runtime::{ContainerSpec, Runtime};
 
 use self::claim_records::{ClaimRecord, ClaimRecords};

@@ -49,7 +49,7 @@ pub(crate) async fn open_runtime(
         run_dir: config.data_dir.join(RUN_DIR),
         cgroup_root: node_cgroup(config),
         limits,
-        system_version: Some(xebec_api::well_known::SYSTEM_IMAGE_TAG.to_owned()),
+        system_version: Some(xebec_model::well_known::SYSTEM_IMAGE_TAG.to_owned()),
         registries,
     });
     Ok(Arc::new(runtime.await?))

@@ -155,8 +155,8 @@ impl ApiServer {
         let pod = self.streaming_pod(ctx, pod::STREAM_VERB, namespace, name, "portforward").await?;
         self.admit_stream(ctx, &pod, "portforward", "PodPortForwardOptions", json!({})).await?;
         pod::uid(&pod, pod_uid)?;
-        if xebec_api::pod::phase(&pod) != "Running" {
-            let phase = xebec_api::pod::phase(&pod);
+        if xebec_model::untyped::pod::phase(&pod) != "Running" {
+            let phase = xebec_model::untyped::pod::phase(&pod);
             let detail = format!("unable to forward port because pod is not running. Current status={phase}");
             return Err(ApiError::new(Reason::BadRequest, detail));
         }
@@ -170,7 +170,7 @@ impl ApiServer {
         &self,
         pod: &xebec_api::object::Object,
     ) -> Result<NodeClient<Channel>, ApiError> {
-        let node = xebec_api::pod::node_name(pod).ok_or_else(|| {
+        let node = xebec_model::untyped::pod::node_name(pod).ok_or_else(|| {
             let name = pod.name();
             let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
             ApiError::new(Reason::BadRequest, detail)

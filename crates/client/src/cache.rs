@@ -19,11 +19,11 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use crate::client::Client;
-use crate::resource_name::ResourceName;
 use crate::verbs::read::ListParams;
 use crate::verbs::watch::{WatchParams, WatchStream};
 pub use group::CacheGroup;
 use list_watch::{CacheEntry, CachedObjects, WatchAction, WatchMachine, WatchResult};
+use xebec_model::ResourceName;
 
 /// How many changes a subscriber may lag behind before it has to read the whole list again.
 const CHANGE_CAPACITY: usize = 1024;

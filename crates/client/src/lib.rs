@@ -16,8 +16,8 @@ mod failover;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod kubeconfig;
-mod resource_name;
 mod server;
+mod target;
 mod verbs;
 
 #[cfg(test)]
@@ -31,9 +31,9 @@ pub use credentials::in_cluster::{InClusterConfig, InClusterError};
 pub use credentials::{Credentials, Identity, TlsError, Trust};
 pub use failover::master_pool::Channel;
 pub use kubeconfig::Kubeconfig;
-pub use resource_name::ResourceName;
 pub use server::{Server, ServerError};
 pub use verbs::read::{ListParams, ObjectList};
 pub use verbs::watch::{Event, WatchParams, WatchStream};
 pub use verbs::write::{DeleteParams, Patch, Propagation};
 pub use xebec_api::error::{ApiError, Reason};
+pub use xebec_model::ResourceName;

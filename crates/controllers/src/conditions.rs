@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-pub(crate) use xebec_api::pod::condition as find;
+pub(crate) use xebec_model::untyped::pod::condition as find;
 
 use crate::fields::condition;
 use crate::message::shorten;

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::well_known::CHANGE_CAUSE;
+use xebec_model::well_known::CHANGE_CAUSE;
 use xebec_schema::{equality, schema_table};
 
 use crate::fields::{controller_revision, object, pod_template, workload};

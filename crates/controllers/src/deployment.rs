@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::well_known;
+use xebec_model::well_known;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{deployment, object};

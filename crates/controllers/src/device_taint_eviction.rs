@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::taint::{Taint, Toleration};
+use xebec_model::taint::{Taint, Toleration};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{device, resource_claim};

@@ -10,7 +10,7 @@ mod slices;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 pub(crate) use endpoint::{copy_target, endpoint_for_pod};
 pub(crate) use port_groups::{PortGroup, PortGroups};

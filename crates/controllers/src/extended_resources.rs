@@ -6,7 +6,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::pod::{node_name, requests};
+use xebec_model::untyped::pod::{node_name, requests};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{container, device, object, pod, resource_claim};
@@ -192,7 +192,7 @@ mod tests {
             (resource_claim::REQUESTS.get(&claim).len(), claim.controller_uid()),
             (3, Some(pod.uid()))
         );
-        let mappings = xebec_api::pod::extended_resource_mappings(&pod);
+        let mappings = xebec_model::untyped::pod::extended_resource_mappings(&pod);
         let mappings: Vec<_> =
             mappings.map(|it| format!("{}={}", it["containerName"], it["requestName"])).collect();
         expect![[

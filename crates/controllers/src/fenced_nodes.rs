@@ -4,9 +4,9 @@
 //! the node gets its lease back.
 
 use jiff::Timestamp;
-use xebec_api::fencing::{FENCED, has_ordinal_identity, is_of_stateful_set};
 use xebec_api::object::Object;
-use xebec_api::taint::taints;
+use xebec_model::fencing::{FENCED, has_ordinal_identity, is_of_stateful_set};
+use xebec_model::taint::taints;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{node, object, pod};

@@ -1,9 +1,9 @@
 //! Publishes the host ports of a node's pods in an annotation of the Node, for the node's proxy.
 
 use jiff::Timestamp;
-use xebec_api::host_port::host_ports;
 use xebec_api::object::Object;
 use xebec_dataplane::{HOST_PORTS, HostPortRoute};
+use xebec_model::host_port::host_ports;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::fields::{object, pod};

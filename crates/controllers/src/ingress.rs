@@ -11,11 +11,11 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::tls_secret::TLS_SECRET_TYPE;
 use xebec_dataplane::ingress::{
     IngressProblem, IngressSources, build_ingress_table, has_status_from, is_served,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::edge_nodes::is_edge_change;

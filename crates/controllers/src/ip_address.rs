@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
+use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure;

@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
 use xebec_dataplane::ingress::is_ingress_service;
 use xebec_dataplane::load_balancer::{claim_order, wants_node_addresses};
+use xebec_model::well_known::SERVICE_NAME;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::edge_nodes::{EdgeNode, is_edge_change};

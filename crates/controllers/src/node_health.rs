@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::fencing::FENCED;
 use xebec_api::object::Object;
-use xebec_api::taint::taints;
+use xebec_model::fencing::FENCED;
+use xebec_model::taint::taints;
 
 use crate::conditions;
 use crate::fields::object;

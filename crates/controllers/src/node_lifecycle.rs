@@ -9,8 +9,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::taint::{NOT_READY, Taint, UNREACHABLE, taints};
 use xebec_api::time::rfc3339;
+use xebec_model::taint::{NOT_READY, Taint, UNREACHABLE, taints};
 
 use crate::conditions::{self, Condition};
 use crate::controller::{Controller, ObjectKey};

@@ -4,7 +4,7 @@
 use ipnet::Ipv4Net;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_api::taint::{UNREACHABLE, taints};
+use xebec_model::taint::{UNREACHABLE, taints};
 
 use crate::daemon_set::target_node;
 use crate::fields::{event, workload};

@@ -6,8 +6,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-pub(crate) use xebec_api::pod::{is_active, is_ready, is_terminal, restart_count};
 use xebec_kinds::admission::disruption;
+pub(crate) use xebec_model::untyped::pod::{is_active, is_ready, is_terminal, restart_count};
 
 use crate::conditions;
 use crate::fields::{object, pod, pod_template, workload};

@@ -8,8 +8,8 @@ mod generated_claims;
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{device_claims, node_name};
-use xebec_api::well_known::DEVICE_CLAIM_FINALIZER;
+use xebec_model::untyped::pod::{device_claims, node_name};
+use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 
 pub(crate) use self::generated_claims::generated_name;
 use crate::controller::{Controller, ObjectKey};

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::well_known::ROOT_CA_CONFIG_MAP as ROOT_CA;
+use xebec_model::well_known::ROOT_CA_CONFIG_MAP as ROOT_CA;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::{self, object};

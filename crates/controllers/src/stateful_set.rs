@@ -13,7 +13,7 @@ mod volume_claims;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_kinds::ordinals::split_ordinal;
+use xebec_model::ordinals::split_ordinal;
 
 use self::members::SetMembers;
 use self::pod_changes::PodChanges;

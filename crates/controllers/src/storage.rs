@@ -21,7 +21,7 @@ mod tests;
 mod volume_phase;
 
 use xebec_api::object::Object;
-use xebec_api::storage::claim_names;
+use xebec_model::untyped::storage::claim_names;
 
 pub(crate) use attach_detach::AttachDetach;
 pub(crate) use attached_volumes::AttachedVolumes;

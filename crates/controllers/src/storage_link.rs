@@ -1,7 +1,7 @@
 //! The relations by which the storage controllers find objects without a scan. The driver indexes them.
 
 use xebec_api::object::Object;
-use xebec_api::storage::{SELECTED_NODE, claim_names, class_name};
+use xebec_model::untyped::storage::{SELECTED_NODE, claim_names, class_name};
 
 use crate::fields::{attachment, claim, event, volume};
 use crate::resources::{EVENTS, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::ensure;

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
+use xebec_model::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
 
 use self::destinations::DestinationNodes;
 use crate::conditions;

@@ -151,7 +151,7 @@ impl Default for ClusterSettings {
             node_timeout: Duration::from_secs(5),
             eviction_timeout: Duration::from_secs(10),
             ca_pem: String::new(),
-            system_image: format!("xebec.local/system:{}", xebec_api::well_known::SYSTEM_IMAGE_TAG),
+            system_image: format!("xebec.local/system:{}", xebec_model::well_known::SYSTEM_IMAGE_TAG),
         }
     }
 }

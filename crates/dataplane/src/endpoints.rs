@@ -11,7 +11,7 @@ use std::net::SocketAddrV4;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 use crate::json_fields::{list, number, text};
 

@@ -7,9 +7,9 @@ use std::fmt;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use serde::{Deserialize, Serialize};
-use xebec_api::host_port::{HostPort, host_ports};
 use xebec_api::object::Object;
-use xebec_api::pod::{is_host_network, is_terminal};
+use xebec_model::host_port::{HostPort, host_ports};
+use xebec_model::untyped::pod::{is_host_network, is_terminal};
 
 use crate::endpoints::Protocol;
 

@@ -8,7 +8,7 @@ use std::fmt;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 use crate::endpoints::{Protocol, parse_protocol};
 use crate::ingress::is_ingress_service;

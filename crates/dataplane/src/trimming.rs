@@ -5,8 +5,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::untyped::pod::condition;
+use xebec_model::well_known::SERVICE_NAME;
 
 use crate::ingress::{is_ingress_service, routing_annotations};
 use crate::load_balancer::SERVED_BY_NODES;

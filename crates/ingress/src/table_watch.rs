@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_api::tls_secret::TLS_SECRET_TYPE;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use crate::certificates::trim_secret;
 use crate::config::IngressConfig;

@@ -5,8 +5,8 @@ mod schedule;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
 use xebec_api::time;
+use xebec_model::untyped::pod::condition;
 
 pub use index_set::IndexSet;
 pub use schedule::CronSchedule;

@@ -19,7 +19,6 @@ pub mod metadata;
 pub mod metric_query;
 pub mod object_part;
 pub mod openapi;
-pub mod ordinals;
 pub mod registry;
 pub mod remaining_content;
 pub mod resource;

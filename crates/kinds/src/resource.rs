@@ -7,11 +7,13 @@ use jiff::Timestamp;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::{HasResourceName, ResourceName};
 use xebec_schema::schema_table::{self, TypeSchema};
 use xebec_schema::{equality, normal_form};
 
 use crate::custom::CustomVersion;
 use crate::object_part::ObjectPart;
+use crate::resource_table;
 
 /// A kind: its names, and how it is stored, validated and printed.
 pub struct Resource {
@@ -238,6 +240,17 @@ impl Resource {
     #[must_use]
     pub fn has_subresource(&self, name: &str) -> bool {
         self.subresources.contains(&name)
+    }
+}
+
+impl HasResourceName for Resource {
+    fn resource_name(&self) -> ResourceName {
+        let preferred = resource_table::find(self.group(), self.plural());
+        let is_preferred = preferred.is_some_and(|found| found.version() == self.version());
+        let version = if is_preferred { "" } else { self.version() };
+        let [group, plural, version] =
+            [self.group(), self.plural(), version].map(|name| name.to_owned().into());
+        ResourceName { group, plural, version }
     }
 }
 

@@ -4,14 +4,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use k8s_openapi::Resource as _;
-use k8s_openapi::api::{
-    admissionregistration, apps, authentication, authorization, autoscaling, batch, certificates,
-    coordination, core, discovery, events, flowcontrol, networking, node, policy, rbac, resource, scheduling,
-    storage, storagemigration,
-};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions as ext;
-use k8s_openapi::kube_aggregator::pkg::apis::apiregistration as agg;
+use xebec_model::{self as model, BuiltInKind};
 
 use crate::resource::{DefaultStrategy, Resource, ResourceNames};
 use crate::strategy::*;
@@ -26,24 +19,16 @@ fn share(rows: Vec<Resource>) -> Vec<Arc<Resource>> {
     rows.into_iter().map(Arc::new).collect()
 }
 
-fn names(group: &str, version: &str, kind: &str, plural: &str) -> ResourceNames {
-    let [group, version, kind, plural] = [group, version, kind, plural].map(String::from);
-    ResourceNames { group, version, kind, plural, ..ResourceNames::default() }
-}
-
+/// The row of the kind in this module of [`model`], with its short names, scope, subresources and strategy.
 macro_rules! row {
-    ($type:ty, $singular:literal, [$($short:literal),*], $scope:expr, [$($sub:literal),*]) => {
-        row!($type, $singular, [$($short),*], $scope, [$($sub),*], DefaultStrategy)
+    ($kind:ident, $short:tt, $scope:expr, $subresources:tt) => {
+        row!($kind, $short, $scope, $subresources, DefaultStrategy)
     };
-    ($type:ty, $singular:literal, [$($short:literal),*], $scope:expr, [$($sub:literal),*], $strategy:ident) => {
+    ($kind:ident, $short:tt, $scope:expr, $subresources:tt, $strategy:ident) => {
         Resource {
-            names: ResourceNames {
-                singular: $singular.into(),
-                short_names: vec![$($short.into()),*],
-                ..names(<$type>::GROUP, <$type>::VERSION, <$type>::KIND, <$type>::URL_PATH_SEGMENT)
-            },
+            names: names(model::$kind::KIND, &$short),
             namespaced: $scope,
-            subresources: &[$($sub),*],
+            subresources: &$subresources,
             custom: None,
             strategy: Box::new($strategy),
             stored_as: None,
@@ -51,26 +36,29 @@ macro_rules! row {
     };
 }
 
+fn names(kind: BuiltInKind, short_names: &[&str]) -> ResourceNames {
+    ResourceNames {
+        group: kind.group.into(),
+        version: kind.version.into(),
+        kind: kind.name.into(),
+        plural: kind.plural.into(),
+        singular: kind.name.to_lowercase(),
+        short_names: short_names.iter().map(|name| (*name).into()).collect(),
+    }
+}
+
 static TABLE: SharedRows = LazyLock::new(|| {
     share(vec![
-        row!(core::v1::ConfigMap, "configmap", ["cm"], NAMESPACED, [], ConfigMap),
-        row!(core::v1::Endpoints, "endpoints", ["ep"], NAMESPACED, [], Endpoints),
-        row!(core::v1::Event, "event", ["ev"], NAMESPACED, [], Event),
-        row!(core::v1::LimitRange, "limitrange", ["limits"], NAMESPACED, [], LimitRange),
-        row!(core::v1::Namespace, "namespace", ["ns"], CLUSTER, ["status", "finalize"], Namespace),
-        row!(core::v1::Node, "node", ["no"], CLUSTER, ["status", "proxy"], Node),
-        row!(core::v1::PersistentVolume, "persistentvolume", ["pv"], CLUSTER, ["status"], PersistentVolume),
+        row!(config_map, ["cm"], NAMESPACED, [], ConfigMap),
+        row!(endpoints, ["ep"], NAMESPACED, [], Endpoints),
+        row!(event, ["ev"], NAMESPACED, [], Event),
+        row!(limit_range, ["limits"], NAMESPACED, [], LimitRange),
+        row!(namespace, ["ns"], CLUSTER, ["status", "finalize"], Namespace),
+        row!(node, ["no"], CLUSTER, ["status", "proxy"], Node),
+        row!(persistent_volume, ["pv"], CLUSTER, ["status"], PersistentVolume),
+        row!(persistent_volume_claim, ["pvc"], NAMESPACED, ["status"], PersistentVolumeClaim),
         row!(
-            core::v1::PersistentVolumeClaim,
-            "persistentvolumeclaim",
-            ["pvc"],
-            NAMESPACED,
-            ["status"],
-            PersistentVolumeClaim
-        ),
-        row!(
-            core::v1::Pod,
-            "pod",
+            pod,
             ["po"],
             NAMESPACED,
             [
@@ -87,175 +75,66 @@ static TABLE: SharedRows = LazyLock::new(|| {
             ],
             Pod
         ),
-        row!(core::v1::PodTemplate, "podtemplate", [], NAMESPACED, [], PodTemplate),
+        row!(pod_template, [], NAMESPACED, [], PodTemplate),
+        row!(replication_controller, ["rc"], NAMESPACED, ["status", "scale"], ReplicationController),
+        row!(resource_quota, ["quota"], NAMESPACED, ["status"], ResourceQuota),
+        row!(secret, [], NAMESPACED, [], Secret),
+        row!(service, ["svc"], NAMESPACED, ["status", "proxy"], Service),
+        row!(service_account, ["sa"], NAMESPACED, ["token"], ServiceAccount),
+        row!(controller_revision, [], NAMESPACED, [], ControllerRevision),
+        row!(daemon_set, ["ds"], NAMESPACED, ["status"], DaemonSet),
+        row!(deployment, ["deploy"], NAMESPACED, ["status", "scale"], Deployment),
+        row!(replica_set, ["rs"], NAMESPACED, ["status", "scale"], ReplicaSet),
+        row!(stateful_set, ["sts"], NAMESPACED, ["status", "scale"], StatefulSet),
+        row!(cron_job, ["cj"], NAMESPACED, ["status"], CronJob),
+        row!(job, [], NAMESPACED, ["status"], Job),
+        row!(horizontal_pod_autoscaler, ["hpa"], NAMESPACED, ["status"], HorizontalPodAutoscaler),
+        row!(ingress, ["ing"], NAMESPACED, ["status"], Ingress),
+        row!(ingress_class, [], CLUSTER, [], IngressClass),
+        row!(ip_address, ["ip"], CLUSTER, [], IpAddress),
+        row!(network_policy, ["netpol"], NAMESPACED, [], NetworkPolicy),
+        row!(service_cidr, [], CLUSTER, ["status"], ServiceCidr),
+        row!(pod_disruption_budget, ["pdb"], NAMESPACED, ["status"], PodDisruptionBudget),
+        row!(cluster_role, [], CLUSTER, [], ClusterRole),
+        row!(cluster_role_binding, [], CLUSTER, [], ClusterRoleBinding),
+        row!(role, [], NAMESPACED, [], Role),
+        row!(role_binding, [], NAMESPACED, [], RoleBinding),
+        row!(csi_driver, [], CLUSTER, [], CsiDriver),
+        row!(csi_node, [], CLUSTER, ["status"], CsiNode),
+        row!(csi_storage_capacity, [], NAMESPACED, [], CsiStorageCapacity),
+        row!(storage_class, ["sc"], CLUSTER, [], StorageClass),
+        row!(volume_attachment, [], CLUSTER, ["status"], VolumeAttachment),
+        row!(volume_attributes_class, ["vac"], CLUSTER, [], VolumeAttributesClass),
+        row!(priority_class, ["pc"], CLUSTER, [], PriorityClass),
+        row!(lease, [], NAMESPACED, [], Lease),
+        Resource { stored_as: Some(event_v1::STORED), ..row!(event_v1, ["ev"], NAMESPACED, [], EventV1) },
+        row!(endpoint_slice, [], NAMESPACED, [], EndpointSlice),
+        row!(mutating_admission_policy, [], CLUSTER, [], MutatingAdmissionPolicy),
+        row!(mutating_admission_policy_binding, [], CLUSTER, [], MutatingAdmissionPolicyBinding),
+        row!(mutating_webhook_configuration, [], CLUSTER, [], MutatingWebhookConfiguration),
+        row!(validating_admission_policy, [], CLUSTER, ["status"], ValidatingAdmissionPolicy),
+        row!(validating_admission_policy_binding, [], CLUSTER, [], ValidatingAdmissionPolicyBinding),
+        row!(validating_webhook_configuration, [], CLUSTER, [], ValidatingWebhookConfiguration),
         row!(
-            core::v1::ReplicationController,
-            "replicationcontroller",
-            ["rc"],
-            NAMESPACED,
-            ["status", "scale"],
-            ReplicationController
-        ),
-        row!(core::v1::ResourceQuota, "resourcequota", ["quota"], NAMESPACED, ["status"], ResourceQuota),
-        row!(core::v1::Secret, "secret", [], NAMESPACED, [], Secret),
-        row!(core::v1::Service, "service", ["svc"], NAMESPACED, ["status", "proxy"], Service),
-        row!(core::v1::ServiceAccount, "serviceaccount", ["sa"], NAMESPACED, ["token"], ServiceAccount),
-        row!(apps::v1::ControllerRevision, "controllerrevision", [], NAMESPACED, [], ControllerRevision),
-        row!(apps::v1::DaemonSet, "daemonset", ["ds"], NAMESPACED, ["status"], DaemonSet),
-        row!(apps::v1::Deployment, "deployment", ["deploy"], NAMESPACED, ["status", "scale"], Deployment),
-        row!(apps::v1::ReplicaSet, "replicaset", ["rs"], NAMESPACED, ["status", "scale"], ReplicaSet),
-        row!(apps::v1::StatefulSet, "statefulset", ["sts"], NAMESPACED, ["status", "scale"], StatefulSet),
-        row!(batch::v1::CronJob, "cronjob", ["cj"], NAMESPACED, ["status"], CronJob),
-        row!(batch::v1::Job, "job", [], NAMESPACED, ["status"], Job),
-        row!(
-            autoscaling::v2::HorizontalPodAutoscaler,
-            "horizontalpodautoscaler",
-            ["hpa"],
-            NAMESPACED,
-            ["status"],
-            HorizontalPodAutoscaler
-        ),
-        row!(networking::v1::Ingress, "ingress", ["ing"], NAMESPACED, ["status"], Ingress),
-        row!(networking::v1::IngressClass, "ingressclass", [], CLUSTER, [], IngressClass),
-        row!(networking::v1::IPAddress, "ipaddress", ["ip"], CLUSTER, [], IpAddress),
-        row!(networking::v1::NetworkPolicy, "networkpolicy", ["netpol"], NAMESPACED, [], NetworkPolicy),
-        row!(networking::v1::ServiceCIDR, "servicecidr", [], CLUSTER, ["status"], ServiceCidr),
-        row!(
-            policy::v1::PodDisruptionBudget,
-            "poddisruptionbudget",
-            ["pdb"],
-            NAMESPACED,
-            ["status"],
-            PodDisruptionBudget
-        ),
-        row!(rbac::v1::ClusterRole, "clusterrole", [], CLUSTER, [], ClusterRole),
-        row!(rbac::v1::ClusterRoleBinding, "clusterrolebinding", [], CLUSTER, [], ClusterRoleBinding),
-        row!(rbac::v1::Role, "role", [], NAMESPACED, [], Role),
-        row!(rbac::v1::RoleBinding, "rolebinding", [], NAMESPACED, [], RoleBinding),
-        row!(storage::v1::CSIDriver, "csidriver", [], CLUSTER, [], CsiDriver),
-        row!(storage::v1::CSINode, "csinode", [], CLUSTER, ["status"], CsiNode),
-        row!(storage::v1::CSIStorageCapacity, "csistoragecapacity", [], NAMESPACED, [], CsiStorageCapacity),
-        row!(storage::v1::StorageClass, "storageclass", ["sc"], CLUSTER, [], StorageClass),
-        row!(storage::v1::VolumeAttachment, "volumeattachment", [], CLUSTER, ["status"], VolumeAttachment),
-        row!(
-            storage::v1::VolumeAttributesClass,
-            "volumeattributesclass",
-            ["vac"],
-            CLUSTER,
-            [],
-            VolumeAttributesClass
-        ),
-        row!(scheduling::v1::PriorityClass, "priorityclass", ["pc"], CLUSTER, [], PriorityClass),
-        row!(coordination::v1::Lease, "lease", [], NAMESPACED, [], Lease),
-        Resource {
-            stored_as: Some(event_v1::STORED),
-            ..row!(events::v1::Event, "event", ["ev"], NAMESPACED, [], EventV1)
-        },
-        row!(discovery::v1::EndpointSlice, "endpointslice", [], NAMESPACED, [], EndpointSlice),
-        row!(
-            admissionregistration::v1::MutatingAdmissionPolicy,
-            "mutatingadmissionpolicy",
-            [],
-            CLUSTER,
-            [],
-            MutatingAdmissionPolicy
-        ),
-        row!(
-            admissionregistration::v1::MutatingAdmissionPolicyBinding,
-            "mutatingadmissionpolicybinding",
-            [],
-            CLUSTER,
-            [],
-            MutatingAdmissionPolicyBinding
-        ),
-        row!(
-            admissionregistration::v1::MutatingWebhookConfiguration,
-            "mutatingwebhookconfiguration",
-            [],
-            CLUSTER,
-            [],
-            MutatingWebhookConfiguration
-        ),
-        row!(
-            admissionregistration::v1::ValidatingAdmissionPolicy,
-            "validatingadmissionpolicy",
-            [],
-            CLUSTER,
-            ["status"],
-            ValidatingAdmissionPolicy
-        ),
-        row!(
-            admissionregistration::v1::ValidatingAdmissionPolicyBinding,
-            "validatingadmissionpolicybinding",
-            [],
-            CLUSTER,
-            [],
-            ValidatingAdmissionPolicyBinding
-        ),
-        row!(
-            admissionregistration::v1::ValidatingWebhookConfiguration,
-            "validatingwebhookconfiguration",
-            [],
-            CLUSTER,
-            [],
-            ValidatingWebhookConfiguration
-        ),
-        row!(
-            certificates::v1::CertificateSigningRequest,
-            "certificatesigningrequest",
+            certificate_signing_request,
             ["csr"],
             CLUSTER,
             ["status", "approval"],
             CertificateSigningRequest
         ),
-        row!(certificates::v1::ClusterTrustBundle, "clustertrustbundle", [], CLUSTER, [], ClusterTrustBundle),
-        row!(
-            certificates::v1::PodCertificateRequest,
-            "podcertificaterequest",
-            [],
-            NAMESPACED,
-            ["status"],
-            PodCertificateRequest
-        ),
-        row!(
-            storagemigration::v1::StorageVersionMigration,
-            "storageversionmigration",
-            [],
-            CLUSTER,
-            ["status"],
-            StorageVersionMigration
-        ),
-        row!(node::v1::RuntimeClass, "runtimeclass", [], CLUSTER, [], RuntimeClass),
-        row!(flowcontrol::v1::FlowSchema, "flowschema", [], CLUSTER, ["status"], FlowSchema),
-        row!(
-            flowcontrol::v1::PriorityLevelConfiguration,
-            "prioritylevelconfiguration",
-            [],
-            CLUSTER,
-            ["status"],
-            PriorityLevelConfiguration
-        ),
-        row!(resource::v1::DeviceClass, "deviceclass", [], CLUSTER, [], DeviceClass),
-        row!(resource::v1::DeviceTaintRule, "devicetaintrule", [], CLUSTER, ["status"], DeviceTaintRule),
-        row!(resource::v1::ResourceClaim, "resourceclaim", [], NAMESPACED, ["status"], ResourceClaim),
-        row!(
-            resource::v1::ResourceClaimTemplate,
-            "resourceclaimtemplate",
-            [],
-            NAMESPACED,
-            [],
-            ResourceClaimTemplate
-        ),
-        row!(resource::v1::ResourceSlice, "resourceslice", [], CLUSTER, [], ResourceSlice),
-        row!(
-            ext::v1::CustomResourceDefinition,
-            "customresourcedefinition",
-            ["crd", "crds"],
-            CLUSTER,
-            ["status"],
-            CustomResourceDefinition
-        ),
-        row!(agg::v1::APIService, "apiservice", [], CLUSTER, ["status"], ApiService),
+        row!(cluster_trust_bundle, [], CLUSTER, [], ClusterTrustBundle),
+        row!(pod_certificate_request, [], NAMESPACED, ["status"], PodCertificateRequest),
+        row!(storage_version_migration, [], CLUSTER, ["status"], StorageVersionMigration),
+        row!(runtime_class, [], CLUSTER, [], RuntimeClass),
+        row!(flow_schema, [], CLUSTER, ["status"], FlowSchema),
+        row!(priority_level_configuration, [], CLUSTER, ["status"], PriorityLevelConfiguration),
+        row!(device_class, [], CLUSTER, [], DeviceClass),
+        row!(device_taint_rule, [], CLUSTER, ["status"], DeviceTaintRule),
+        row!(resource_claim, [], NAMESPACED, ["status"], ResourceClaim),
+        row!(resource_claim_template, [], NAMESPACED, [], ResourceClaimTemplate),
+        row!(resource_slice, [], CLUSTER, [], ResourceSlice),
+        row!(custom_resource_definition, ["crd", "crds"], CLUSTER, ["status"], CustomResourceDefinition),
+        row!(api_service, [], CLUSTER, ["status"], ApiService),
     ])
 });
 
@@ -263,35 +142,28 @@ static TABLE: SharedRows = LazyLock::new(|| {
 static OTHER_VERSIONS: SharedRows = LazyLock::new(|| {
     share(vec![Resource {
         stored_as: Some(horizontal_pod_autoscaler_v1::STORED),
-        ..row!(
-            autoscaling::v1::HorizontalPodAutoscaler,
-            "horizontalpodautoscaler",
-            ["hpa"],
-            NAMESPACED,
-            ["status"],
-            HorizontalPodAutoscalerV1
-        )
+        ..row!(horizontal_pod_autoscaler_v1, ["hpa"], NAMESPACED, ["status"], HorizontalPodAutoscalerV1)
     }])
 });
 
 /// Review kinds, which are created to ask a question and are never stored.
 static REVIEWS: SharedRows = LazyLock::new(|| {
     share(vec![
-        row!(authentication::v1::SelfSubjectReview, "selfsubjectreview", [], CLUSTER, []),
-        row!(authentication::v1::TokenReview, "tokenreview", [], CLUSTER, []),
-        row!(authorization::v1::LocalSubjectAccessReview, "localsubjectaccessreview", [], NAMESPACED, []),
-        row!(authorization::v1::SelfSubjectAccessReview, "selfsubjectaccessreview", [], CLUSTER, []),
-        row!(authorization::v1::SelfSubjectRulesReview, "selfsubjectrulesreview", [], CLUSTER, []),
-        row!(authorization::v1::SubjectAccessReview, "subjectaccessreview", [], CLUSTER, []),
+        row!(self_subject_review, [], CLUSTER, []),
+        row!(token_review, [], CLUSTER, []),
+        row!(local_subject_access_review, [], NAMESPACED, []),
+        row!(self_subject_access_review, [], CLUSTER, []),
+        row!(self_subject_rules_review, [], CLUSTER, []),
+        row!(subject_access_review, [], CLUSTER, []),
     ])
 });
 
 /// The kinds that are created through a subresource, by the subresource's name.
 static SUBRESOURCE_KINDS: LazyLock<[(&str, Arc<Resource>); 3]> = LazyLock::new(|| {
     [
-        ("binding", row!(core::v1::Binding, "binding", [], NAMESPACED, [])),
-        ("eviction", row!(policy::v1::Eviction, "eviction", [], NAMESPACED, [])),
-        ("token", row!(authentication::v1::TokenRequest, "tokenrequest", [], NAMESPACED, [])),
+        ("binding", row!(binding, [], NAMESPACED, [])),
+        ("eviction", row!(eviction, [], NAMESPACED, [])),
+        ("token", row!(token_request, [], NAMESPACED, [])),
     ]
     .map(|(name, row)| (name, Arc::new(row)))
 });
@@ -302,21 +174,12 @@ pub fn subresource_kind(subresource: &str) -> Option<&'static Arc<Resource>> {
     SUBRESOURCE_KINDS.iter().find(|(name, _)| *name == subresource).map(|(_, row)| row)
 }
 
-fn metrics_row(kind: &str, plural: &str, namespaced: bool) -> Resource {
-    Resource {
-        // Metrics have no singular name, since the singular refers to the stored objects.
-        names: names("metrics.k8s.io", "v1beta1", kind, plural),
-        namespaced,
-        subresources: &[],
-        custom: None,
-        strategy: Box::new(DefaultStrategy),
-        stored_as: None,
-    }
-}
-
 /// Metrics kinds, which are measured on request and never stored.
 static METRICS: SharedRows = LazyLock::new(|| {
-    share(vec![metrics_row("NodeMetrics", "nodes", CLUSTER), metrics_row("PodMetrics", "pods", NAMESPACED)])
+    let mut rows = vec![row!(node_metrics, [], CLUSTER, []), row!(pod_metrics, [], NAMESPACED, [])];
+    // The singular refers to the stored objects.
+    rows.iter_mut().for_each(|row| row.names.singular.clear());
+    share(rows)
 });
 
 /// All metrics kinds. They are read-only.

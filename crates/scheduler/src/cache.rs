@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_api::pod::{is_terminal, node_name};
+use xebec_model::untyped::pod::{is_terminal, node_name};
 
 pub(crate) use self::pod_index::PodLookup;
 use self::pod_index::{PlacedPod, PodIndex};

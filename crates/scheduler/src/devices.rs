@@ -15,9 +15,9 @@ mod resource_slice;
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::DEVICE_CLAIM_FINALIZER;
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 
 use self::device_search::DeviceSearch;
 pub use self::inventory::DeviceInventory;
@@ -58,7 +58,7 @@ impl DeviceInventory {
             self.claims_of(pod)?.into_iter().partition(|claim| claim.get(ALLOCATION).is_some());
         let node_selectors =
             allocated.iter().filter_map(|claim| claim.get(&["status", "allocation", "nodeSelector"]));
-        if !node_selectors.map(NodeAffinity::from_node_selector).all(|nodes| nodes.matches(node, labels)) {
+        if !node_selectors.map(NodeAffinity::from_untyped).all(|nodes| nodes.matches(node, labels)) {
             return Err("resourceclaim not available on the node".to_owned());
         }
         let mut changed: Vec<Object> =

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use xebec_api::taint::Taint;
+use xebec_model::taint::Taint;
 
 use crate::{OversizedPod, VolumeConflict};
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{Resources, condition, extended_resource_mappings, requests, sum_containers};
+use xebec_model::untyped::pod::{Resources, condition, extended_resource_mappings, requests, sum_containers};
 
 /// The larger of what the pod requests and what its node has granted. A resize that the node has refused
 /// for good does not count, and neither does a resource that a ResourceClaim provides.
@@ -27,7 +27,7 @@ fn granted_requests(pod: &Object) -> Resources {
     };
     let mut granted = sum_containers(pod, of_container, Resources::add, Resources::raise_to);
     if granted != Resources::default() {
-        granted.add(&Resources::from_quantities(pod.get(&["spec", "overhead"])));
+        granted.add(&Resources::from_untyped(pod.get(&["spec", "overhead"])));
     }
     granted.raise_to(&granted_by_status(pod.get(&["status"])));
     granted
@@ -36,7 +36,7 @@ fn granted_requests(pod: &Object) -> Resources {
 /// Reads the status of a pod or a container: what is set aside for it, and what is in force.
 fn granted_by_status(status: Option<&Value>) -> Resources {
     let Some(status) = status else { return Resources::default() };
-    let mut granted = Resources::from_quantities(status.get("allocatedResources"));
-    granted.raise_to(&Resources::from_quantities(status["resources"].get("requests")));
+    let mut granted = Resources::from_untyped(status.get("allocatedResources"));
+    granted.raise_to(&Resources::from_untyped(status["resources"].get("requests")));
     granted
 }

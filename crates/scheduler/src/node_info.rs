@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
-use xebec_api::host_port::HostPort;
 use xebec_api::object::Object;
-use xebec_api::pod::Resources;
-use xebec_api::taint::{Taint, taints};
-use xebec_api::well_known::LOCAL_PATH_ROOT;
+use xebec_model::host_port::HostPort;
+use xebec_model::taint::{Taint, taints};
+use xebec_model::untyped::pod::Resources;
+use xebec_model::well_known::LOCAL_PATH_ROOT;
 
 use crate::pod_info::PodInfo;
 
@@ -51,7 +51,7 @@ impl NodeInfo {
             has_local_path: node.annotation(LOCAL_PATH_ROOT).is_some(),
             taints: taints(node),
             unschedulable: node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)),
-            allocatable: Resources::from_quantities(node.get(&["status", "allocatable"])),
+            allocatable: Resources::from_untyped(node.get(&["status", "allocatable"])),
             ..Self::default()
         }
     }

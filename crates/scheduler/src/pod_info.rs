@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use xebec_api::host_port::{HostPort, host_ports};
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{Resources, is_terminal, node_name};
-use xebec_api::taint::{Toleration, tolerations};
+use xebec_model::host_port::{HostPort, host_ports};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::taint::{Toleration, tolerations};
+use xebec_model::untyped::pod::{Resources, is_terminal, node_name};
 
 use crate::devices::PodDeviceClaims;
 use crate::held_requests::held_requests;

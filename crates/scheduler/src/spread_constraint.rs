@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
-use xebec_api::taint::{Toleration, tolerations};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::taint::{Toleration, tolerations};
 
 use crate::filter::is_tolerated;
 use crate::pod_affinity_term::{narrowed_selector, string_field};

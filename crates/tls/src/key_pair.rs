@@ -8,7 +8,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use x509_parser::parse_x509_certificate;
 use xebec_api::object::Object;
-use xebec_api::tls_secret::{self, TlsSecretError};
+use xebec_model::tls_secret::{self, TlsSecretError};
 
 use crate::key_type::KeyType;
 use crate::private_keys::PrivateKeys;

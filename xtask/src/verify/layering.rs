@@ -6,59 +6,47 @@ use cargo_metadata::{Dependency, DependencyKind, Metadata};
 
 use super::fail_if_any;
 
-/// Each library, and the libraries that it may depend on. Names omit the prefix `xebec-`.
+/// The libraries that all others may depend on. Names omit the prefix `xebec-`.
+const BASE_CRATES: &[&str] = &["files", "api", "model"];
+
+/// Each library, and the other libraries that it may depend on.
 const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
+    ("files", &[]),
     ("api", &[]),
-    ("schema", &["api"]),
-    ("cel", &["api"]),
-    ("apply", &["api", "schema"]),
-    ("crd", &["api", "cel", "schema"]),
-    ("admission", &["api", "cel", "schema"]),
-    ("kinds", &["api", "cel", "schema"]),
+    ("model", &[]),
+    ("schema", &[]),
+    ("cel", &[]),
+    ("apply", &["schema"]),
+    ("crd", &["cel", "schema"]),
+    ("admission", &["cel", "schema"]),
+    ("kinds", &["cel", "schema"]),
     ("state", &[]),
-    ("scheduler", &["api", "cel"]),
-    ("dataplane", &["api"]),
-    ("tls", &["api"]),
-    ("controllers", &["api", "dataplane", "kinds", "schema", "tls"]),
-    ("why", &["api", "dataplane", "kinds", "scheduler", "tls"]),
-    ("durable", &[]),
-    ("rpc", &["api", "tls"]),
-    ("client", &["api", "durable", "kinds", "rpc"]),
+    ("scheduler", &["cel"]),
+    ("dataplane", &[]),
+    ("tls", &[]),
+    ("controllers", &["dataplane", "kinds", "schema", "tls"]),
+    ("why", &["dataplane", "kinds", "scheduler", "tls"]),
+    ("rpc", &["tls"]),
+    ("client", &["kinds", "rpc"]),
     ("datagram", &[]),
     ("metrics", &[]),
-    ("netlink", &["api"]),
-    ("backup", &["durable", "state"]),
-    ("raft", &["api", "durable", "rpc", "state"]),
-    ("runtime", &["api", "durable", "netlink", "rpc"]),
-    (
-        "apiserver",
-        &["admission", "api", "apply", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"],
-    ),
-    (
-        "master",
-        &[
-            "api",
-            "apiserver",
-            "backup",
-            "controllers",
-            "durable",
-            "kinds",
-            "raft",
-            "rpc",
-            "scheduler",
-            "state",
-        ],
-    ),
-    ("agent", &["api", "client", "durable", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
-    ("proxy", &["api", "client", "datagram", "dataplane", "durable", "metrics", "netlink"]),
-    ("ingress", &["api", "client", "dataplane", "metrics", "tls"]),
-    ("dns", &["api", "client", "datagram", "dataplane", "metrics"]),
-    ("ctl", &["api", "backup", "client", "durable", "kinds", "rpc", "schema", "why"]),
+    ("netlink", &[]),
+    ("backup", &["state"]),
+    ("raft", &["rpc", "state"]),
+    ("runtime", &["netlink", "rpc"]),
+    ("apiserver", &["admission", "apply", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"]),
+    ("master", &["apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
+    ("agent", &["client", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
+    ("proxy", &["client", "datagram", "dataplane", "metrics", "netlink"]),
+    ("ingress", &["client", "dataplane", "metrics", "tls"]),
+    ("dns", &["client", "datagram", "dataplane", "metrics"]),
+    ("ctl", &["backup", "client", "kinds", "rpc", "schema", "why"]),
 ];
 
 /// Crates that take time, IDs and randomness as arguments and do no I/O.
 const PURE_CRATES: &[&str] = &[
     "api",
+    "model",
     "schema",
     "cel",
     "apply",
@@ -104,7 +92,10 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
 
 fn find_violation(library: &str, allowed: &[&str], dependency: &Dependency) -> Option<String> {
     let name = dependency.name.as_str();
-    if name.strip_prefix("xebec-").is_some_and(|name| !allowed.contains(&name)) {
+    if name
+        .strip_prefix("xebec-")
+        .is_some_and(|name| !allowed.contains(&name) && !BASE_CRATES.contains(&name))
+    {
         Some(format!("{library} must not depend on {name}"))
     } else if PURE_CRATES.contains(&library) && IMPURE_CRATES.contains(&name) {
         Some(format!("{library} is pure and must not depend on {name}"))

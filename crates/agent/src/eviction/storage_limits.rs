@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::sum_containers;
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod::sum_containers;
 
 use super::victim::PodUsage;
 

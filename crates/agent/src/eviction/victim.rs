@@ -6,8 +6,8 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod;
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod;
 
 use super::monitor::ResourceShortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};

@@ -1,14 +1,14 @@
-//! The requests of a node that fences itself. [`xebec_api::fencing`] says why a read renews the lease.
+//! The requests of a node that fences itself. [`xebec_model::fencing`] says why a read renews the lease.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::json;
-use xebec_api::fencing::{FENCE_DELAY, fence_delay, needs_lease, renews_lease};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Cache, Client, ListParams, Patch, Reason};
 use xebec_kinds::resource_table;
+use xebec_model::fencing::{FENCE_DELAY, fence_delay, needs_lease, renews_lease};
 
 use crate::clock::Clock;
 use crate::node::start_permit::StartPermit;

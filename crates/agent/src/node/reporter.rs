@@ -9,12 +9,12 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
-use xebec_api::node_labels::is_set_by_agents;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
-use xebec_api::well_known::LOCAL_PATH_ROOT;
 use xebec_client::{Client, Patch, Reason};
 use xebec_kinds::resource_table;
+use xebec_model::node_labels::is_set_by_agents;
+use xebec_model::well_known::LOCAL_PATH_ROOT;
 
 use super::capacity::CapacityReader;
 use super::drain_order::DrainOrder;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::fencing::needs_lease;
 use xebec_api::object::Object;
+use xebec_model::fencing::needs_lease;
 
 /// The pods of StatefulSets that may start. Other pods need no permit.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{is_ready, is_terminal};
-use xebec_api::well_known::SYSTEM_IMAGE_TAG;
 use xebec_client::{ApiError, Client, DeleteParams, ListParams};
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::{is_ready, is_terminal};
+use xebec_model::well_known::SYSTEM_IMAGE_TAG;
 use xebec_runtime::Runtime;
 use xebec_runtime::image::system_image_name;
 

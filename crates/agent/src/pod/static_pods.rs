@@ -14,7 +14,7 @@ mod mirror;
 pub(crate) mod runner;
 
 use xebec_api::object::Object;
-use xebec_api::well_known::MIRROR_POD;
+use xebec_model::well_known::MIRROR_POD;
 
 /// Tells the UID of a static pod from one that the API gives out.
 const UID_PREFIX: &str = "static-";

@@ -35,8 +35,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::{Container, Volume};
 use tokio::time::{Instant, timeout_at};
 use xebec_api::object::list;
-use xebec_api::well_known::TOKEN_MOUNT_PATH;
 use xebec_client::Client;
+use xebec_model::well_known::TOKEN_MOUNT_PATH;
 use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;

@@ -1,7 +1,7 @@
 //! Resizing pods in place.
 
 use serde_json::{Value, json};
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};

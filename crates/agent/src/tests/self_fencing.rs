@@ -5,8 +5,8 @@ use std::io::Read as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 
 use serde_json::{Value, json};
-use xebec_api::fencing::fence_delay;
-use xebec_api::taint::UNREACHABLE;
+use xebec_model::fencing::fence_delay;
+use xebec_model::taint::UNREACHABLE;
 use xebec_runtime::Runtime as _;
 use xebec_runtime::fake::Behavior;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use serde_json::json;
-use xebec_api::well_known::MIRROR_POD;
+use xebec_model::well_known::MIRROR_POD;
 use xebec_runtime::Runtime;
 use xebec_runtime::fake::Behavior;
 

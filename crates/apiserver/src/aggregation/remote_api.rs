@@ -9,8 +9,8 @@ use http::{Method, Request, Response};
 use hyper::body::Incoming;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::condition;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::availability::Availability;

@@ -4,7 +4,7 @@
 //! allows only requests with the field selector `type=kubernetes.io/tls`, which is the only one
 //! that the ingress sends.
 
-use xebec_api::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::AccessRequest;
 use crate::User;

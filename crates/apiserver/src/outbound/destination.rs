@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::io::{ReaderStream, StreamReader};
 use xebec_api::object::Object;
-use xebec_api::pod;
+use xebec_model::untyped::pod;
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::PortForwardRequest;
 use xebec_rpc::v1::port_forward_request::{Message as PortRequest, Start};

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 use xebec_state::State;
 
 use super::destination::routable;

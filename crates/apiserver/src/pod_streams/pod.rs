@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::pod;
+use xebec_model::untyped::pod;
 
 use crate::{AccessRequest, ApiServer, RequestContext, Target};
 

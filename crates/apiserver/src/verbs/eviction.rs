@@ -7,8 +7,8 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_api::pod::{is_active, is_ready, is_terminal, phase};
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
+use xebec_model::untyped::pod::{is_active, is_ready, is_terminal, phase};
 use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read, revision};

@@ -6,7 +6,8 @@ use xebec_rpc::v1::{Encoding, GetRequest, ListRequest, ListResponse};
 
 use crate::client::{Client, invalid_response, resources};
 use crate::failover::call::{self, RetryPolicy};
-use crate::resource_name::ResourceName;
+use crate::target;
+use xebec_model::ResourceName;
 
 /// The most objects of a page. The master ends a page of large objects earlier.
 const PAGE_SIZE: u32 = 500;
@@ -60,7 +61,7 @@ impl Client {
         name: &str,
         subresource: &str,
     ) -> Result<Object, ApiError> {
-        let target = resource.into().target(namespace, name, subresource);
+        let target = target::new(&resource.into(), namespace, name, subresource);
         let message = GetRequest { target: Some(target), encoding: Encoding::Json.into() };
         let response = self
             .call(RetryPolicy::Always, |channel, timeout| {
@@ -111,7 +112,7 @@ impl Client {
         extract: impl Fn(Object) -> T,
     ) -> Result<ObjectList<T>, ApiError> {
         let message = ListRequest {
-            target: Some(resource.into().target(namespace, "", "")),
+            target: Some(target::new(&resource.into(), namespace, "", "")),
             encoding: Encoding::Json.into(),
             label_selector: params.label_selector.clone(),
             field_selector: params.field_selector.clone(),

@@ -11,8 +11,9 @@ use xebec_rpc::v1::{Encoding, WatchEvent, WatchRequest};
 use crate::client::{Client, invalid_response, resources};
 use crate::failover::call::RetryPolicy;
 use crate::failover::request_failure::{RequestFailure, RequestOutcome};
-use crate::resource_name::ResourceName;
 use crate::server::Server;
+use crate::target;
+use xebec_model::ResourceName;
 
 /// Selectors and start of a watch.
 #[derive(Clone, Debug, Default)]
@@ -59,7 +60,7 @@ impl Client {
         params: &WatchParams,
     ) -> Result<WatchStream, ApiError> {
         let message = WatchRequest {
-            target: Some(resource.into().target(namespace, "", "")),
+            target: Some(target::new(&resource.into(), namespace, "", "")),
             encoding: Encoding::Json.into(),
             label_selector: params.label_selector.clone(),
             field_selector: params.field_selector.clone(),

@@ -16,7 +16,8 @@ use xebec_rpc::v1::{
 
 use crate::client::{Client, resources};
 use crate::failover::call::{self, RetryPolicy};
-use crate::resource_name::ResourceName;
+use crate::target;
+use xebec_model::ResourceName;
 
 /// A partial update.
 #[derive(Clone, Debug, PartialEq)]
@@ -96,7 +97,7 @@ impl Client {
         object: &Object,
     ) -> Result<Object, ApiError> {
         // The target of a collection has no name. The object has it.
-        let target = resource.into().target(object.namespace(), "", "");
+        let target = target::new(&resource.into(), object.namespace(), "", "");
         self.create_at(target, object).await
     }
 
@@ -112,7 +113,7 @@ impl Client {
         subresource: &str,
         object: &Object,
     ) -> Result<Object, ApiError> {
-        self.create_at(resource.into().target(namespace, name, subresource), object).await
+        self.create_at(target::new(&resource.into(), namespace, name, subresource), object).await
     }
 
     async fn create_at(&self, target: v1::Target, object: &Object) -> Result<Object, ApiError> {
@@ -168,7 +169,7 @@ impl Client {
         object: &Object,
     ) -> Result<Object, ApiError> {
         let message = UpdateRequest {
-            target: Some(resource.into().target(object.namespace(), object.name(), subresource)),
+            target: Some(target::new(&resource.into(), object.namespace(), object.name(), subresource)),
             encoding: Encoding::Json.into(),
             object: json(object),
             field_manager: self.settings.field_manager.clone(),
@@ -219,7 +220,7 @@ impl Client {
         };
         let resource = resource.into();
         let message = PatchRequest {
-            target: Some(resource.target(namespace, name, subresource)),
+            target: Some(target::new(&resource, namespace, name, subresource)),
             encoding: Encoding::Json.into(),
             r#type: kind.into(),
             patch: Some(v1::Object { body: Some(Body::Json(value.to_string().into())) }),
@@ -254,7 +255,7 @@ impl Client {
         force: bool,
     ) -> Result<Object, ApiError> {
         let message = ApplyRequest {
-            target: Some(resource.into().target(configuration.namespace(), configuration.name(), "")),
+            target: Some(target::new(&resource.into(), configuration.namespace(), configuration.name(), "")),
             encoding: Encoding::Json.into(),
             object: json(configuration),
             field_manager: self.settings.field_manager.clone(),
@@ -289,7 +290,7 @@ impl Client {
         };
         let has_precondition = !(params.uid.is_empty() && params.resource_version.is_empty());
         let message = DeleteRequest {
-            target: Some(resource.into().target(namespace, name, "")),
+            target: Some(target::new(&resource.into(), namespace, name, "")),
             encoding: Encoding::Json.into(),
             grace_period_seconds: params.grace_period_seconds,
             precondition_uid: params.uid.clone(),

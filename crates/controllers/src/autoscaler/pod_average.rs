@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::pod::{is_sidecar, phase};
 use xebec_kinds::metric_query::{MetricQuery, MetricSample, MetricSubject};
+use xebec_model::untyped::pod::{is_sidecar, phase};
 
 use super::memory::is_within;
 use super::metric_spec::{MetricTarget, MetricValue};

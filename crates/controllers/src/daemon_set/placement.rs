@@ -1,10 +1,10 @@
 //! On which nodes a DaemonSet runs pods, and the pod for a node.
 
 use serde_json::json;
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
-use xebec_api::pod::is_host_network;
-use xebec_api::taint::{Toleration, taints, tolerations};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::taint::{Toleration, taints, tolerations};
+use xebec_model::untyped::pod::is_host_network;
 
 use super::RolloutContext;
 use crate::controller_revisions::HASH_LABEL;

@@ -3,7 +3,7 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::well_known;
+use xebec_model::well_known;
 
 use super::{COMPONENT, RolloutBounds, status, template};
 use crate::fields::{object, workload};

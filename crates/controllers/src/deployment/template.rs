@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::REVISION;
+use xebec_model::well_known::REVISION;
 use xebec_schema::equality::is_same_template;
 
 use crate::fields::{object, pod_template, workload};

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use xebec_api::json_size::{object_tree_bytes, tree_bytes};
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::MANAGED_BY;
 use crate::fields::{endpoint, endpoint_slice, object};

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_dataplane::load_balancer::{SERVED_BY_NODES, has_foreign_addresses};
+use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 
 use super::port_grants::PortGrant;
 use super::{PORT_CONFLICT, has_local_policy};

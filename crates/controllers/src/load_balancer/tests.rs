@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::list;
-use xebec_api::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_dataplane::HOST_PORTS;
+use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 
 use super::*;
 use crate::conditions;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::pod::{DeviceClaimEntry, device_claims, node_name};
+use xebec_model::untyped::pod::{DeviceClaimEntry, device_claims, node_name};
 
 use crate::controller::ObjectKey;
 use crate::fields::{object, resource_claim};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_kinds::ordinals::{desired_ordinals, split_ordinal};
+use xebec_model::ordinals::{desired_ordinals, split_ordinal};
 
 use crate::fields::pod;
 use crate::owner::{candidates, claim};

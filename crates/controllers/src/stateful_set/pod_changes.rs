@@ -2,7 +2,7 @@
 //! like any other.
 
 use xebec_api::object::Object;
-use xebec_kinds::ordinals::updated_ordinals;
+use xebec_model::ordinals::updated_ordinals;
 
 use super::members::SetMembers;
 use crate::controller_revisions::hash_label;

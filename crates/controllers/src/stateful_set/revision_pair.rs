@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use xebec_api::object::Object;
-use xebec_kinds::ordinals::updated_ordinals;
+use xebec_model::ordinals::updated_ordinals;
 
 use super::members::SetMembers;
 use crate::controller_revisions::{self, hash_label};

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_kinds::ordinals::split_ordinal;
+use xebec_model::ordinals::split_ordinal;
 
 use super::members::SetMembers;
 use crate::fields::stateful_set::{self, CLAIM_NAME, CLAIM_TEMPLATES};

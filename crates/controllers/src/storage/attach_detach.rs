@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde_json::json;
-use xebec_api::fencing::is_of_stateful_set;
 use xebec_api::object::Object;
-use xebec_api::pod::node_name;
-use xebec_api::storage;
+use xebec_model::fencing::is_of_stateful_set;
+use xebec_model::untyped::pod::node_name;
+use xebec_model::untyped::storage;
 
 use super::{claim_keys, pods_of_volume, volume_key};
 use crate::controller::{Controller, ObjectKey};

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::pod::node_name;
-use xebec_api::storage::CSI_VOLUME_PREFIX;
+use xebec_model::untyped::pod::node_name;
+use xebec_model::untyped::storage::CSI_VOLUME_PREFIX;
 
 use super::attach_detach::{COMPONENT, is_managed, unique_name};
 use super::pods_of_volume;

@@ -6,9 +6,11 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::pod::node_name;
 use xebec_api::selector::LabelSelector;
-use xebec_api::storage::{BIND_COMPLETED, BOUND_BY_CONTROLLER, capacity_bytes, class_name, find_mismatch};
+use xebec_model::untyped::pod::node_name;
+use xebec_model::untyped::storage::{
+    BIND_COMPLETED, BOUND_BY_CONTROLLER, capacity_bytes, class_name, find_mismatch,
+};
 
 use super::claim_events::{COMPONENT, warn};
 use super::{claim_keys, expansion, is_reserved_for, object_keys, provisioning};

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::storage::claim_name;
+use xebec_model::untyped::storage::claim_name;
 
 use super::pods_of_claim;
 use crate::controller::{Controller, ObjectKey};

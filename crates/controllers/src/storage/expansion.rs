@@ -4,7 +4,9 @@
 //! driver's controller and by its node.
 
 use xebec_api::object::Object;
-use xebec_api::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes};
+use xebec_model::untyped::storage::{
+    LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes,
+};
 
 use super::claim_events::{COMPONENT, inform};
 use super::csi;

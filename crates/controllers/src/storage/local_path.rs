@@ -6,13 +6,13 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::pod::{is_active, node_name};
-use xebec_api::storage::{
+use xebec_kinds::local_path::find_unmet_demand;
+use xebec_model::untyped::pod::{is_active, node_name};
+use xebec_model::untyped::storage::{
     IS_DEFAULT_CLASS, LOCAL_PATH_CLASS, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY,
     SELECTED_NODE, default_class, local_path_node_label,
 };
-use xebec_api::well_known::LOCAL_PATH_ROOT;
-use xebec_kinds::local_path::find_unmet_demand;
+use xebec_model::well_known::LOCAL_PATH_ROOT;
 
 use super::claim_binder::claim_reference;
 use super::claim_events::{COMPONENT, warn};

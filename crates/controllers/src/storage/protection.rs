@@ -4,8 +4,8 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::pod::node_name;
-use xebec_api::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
+use xebec_model::untyped::pod::node_name;
+use xebec_model::untyped::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
 
 use super::attach_detach::attachments;
 use super::{claim_keys, pods_of_claim, volume_key};

@@ -2,7 +2,9 @@
 //! that an external one watches for.
 
 use xebec_api::object::Object;
-use xebec_api::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, class_name, default_class};
+use xebec_model::untyped::storage::{
+    LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, class_name, default_class,
+};
 
 use super::claim_binder::waits_for_consumer;
 use super::claim_events::{inform, warn};

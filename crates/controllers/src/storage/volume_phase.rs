@@ -5,7 +5,7 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::storage::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
+use xebec_model::untyped::storage::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
 
 use super::claim_events::COMPONENT;
 use super::{claim_of_volume, object_keys, volume_key};

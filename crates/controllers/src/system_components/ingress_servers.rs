@@ -7,8 +7,8 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::well_known::IS_DEFAULT_INGRESS_CLASS;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
+use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
 
 use super::manifests::{KUBE_SYSTEM, metrics_service};
 use super::{node_spread, privileges};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ipnet::{IpAdd as _, Ipv4Net};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::privileges;
 use crate::endpoint_slice::MANAGED_BY;

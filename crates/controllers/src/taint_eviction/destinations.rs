@@ -1,9 +1,9 @@
 //! Whether another node could take a pod. If none could, an eviction from an unhealthy node gains nothing,
 //! and ends a pod that may still serve. Free resources are not checked: they change with every pod.
 
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
-use xebec_api::taint::{Taint, taints, tolerations};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::taint::{Taint, taints, tolerations};
 
 /// The nodes that could take pods. Reads only as many as the questions need, and none twice.
 pub(super) struct DestinationNodes<'a> {

@@ -4,7 +4,7 @@ use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use xebec_api::object::{Object, list};
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 use crate::manifest::ManifestArgs;
 use crate::output::Output;

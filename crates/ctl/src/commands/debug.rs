@@ -8,8 +8,8 @@ use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{is_terminal, phase};
 use xebec_client::Patch;
+use xebec_model::untyped::pod::{is_terminal, phase};
 
 use crate::commands::attach::attach;
 use crate::commands::run::{parse_pairs, print_logs};

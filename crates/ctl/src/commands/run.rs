@@ -8,9 +8,9 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 use tokio::time::Instant;
 use xebec_api::object::Object;
-use xebec_api::pod::phase;
 use xebec_client::DeleteParams;
 use xebec_kinds::resource::Resource;
+use xebec_model::untyped::pod::phase;
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
 

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
-use xebec_api::pod::Resources;
 use xebec_client::ListParams;
+use xebec_model::untyped::pod::Resources;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
@@ -112,7 +112,7 @@ async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) ->
         };
         let allocatable = known.iter().find(|known| known.name() == node.name);
         let allocatable =
-            Resources::from_quantities(allocatable.and_then(|node| node.get(&["status", "allocatable"])));
+            Resources::from_untyped(allocatable.and_then(|node| node.get(&["status", "allocatable"])));
         let share = |used: u64, total: i128| {
             if total > 0 { format!("{}%", i128::from(used) * 100 / total) } else { "<unknown>".to_owned() }
         };

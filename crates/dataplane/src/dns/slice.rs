@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::service::DnsPort;
 use crate::route_budget::slice_routes;

@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 
 /// The `spec.controller` of IngressClasses that this controller serves.
 pub const CONTROLLER: &str = "xebec.io/ingress-controller";

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::INGRESS_CLASS;
+use xebec_model::well_known::INGRESS_CLASS;
 
 use super::annotations::{
     ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::{Object, list};
-use xebec_api::pod::is_ready;
 use xebec_api::selector::LabelSelector;
 use xebec_api::time::rfc3339;
+use xebec_model::untyped::pod::is_ready;
 
 /// The kinds with `spec.replicas`, and their storage names.
 const SCALABLE_KINDS: [(&str, &str); 4] = [

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
 use xebec_api::object::{Object, list};
-use xebec_api::pod::sum_containers;
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod::sum_containers;
 
 /// The annotation that lists the defaults that a pod received.
 const DEFAULTS_ANNOTATION: &str = "kubernetes.io/limit-ranger";

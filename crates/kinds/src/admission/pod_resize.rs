@@ -6,7 +6,7 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{Resources, requests};
+use xebec_model::untyped::pod::{Resources, requests};
 
 use super::quota::pod_total;
 
@@ -47,7 +47,7 @@ pub fn record_held_resources(new: &mut Object, old: &Object) {
 /// Why the pod has outgrown its node, if it has.
 #[must_use]
 pub fn node_shortage(new: &Object, old: &Object, node: &Object) -> Option<String> {
-    let allocatable = Resources::from_quantities(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_untyped(node.get(&["status", "allocatable"]));
     let (new, old) = (requests(new), requests(old));
     let amounts = [
         ("cpu", new.cpu_millis, old.cpu_millis, allocatable.cpu_millis),

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{is_terminal, qos_class};
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod::{is_terminal, qos_class};
 
 use crate::admission::limit_range::{add, amounts, raise_to, total};
 use crate::registry::KindRegistry;

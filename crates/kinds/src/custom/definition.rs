@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 use super::{DerivedValues, SchemaCompiler, VersionSchema, text, texts};
 use crate::resource_table;

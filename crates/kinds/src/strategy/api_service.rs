@@ -3,7 +3,7 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 use super::defaults::{map_mut, set_default, spec};
 use crate::field_ref::FieldRef;

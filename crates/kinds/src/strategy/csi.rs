@@ -6,7 +6,7 @@ use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
-use xebec_api::storage::ATTRIBUTES_CLASS_PROTECTION;
+use xebec_model::untyped::storage::ATTRIBUTES_CLASS_PROTECTION;
 
 use super::cell_format::cell;
 use super::defaults::{map_mut, set_default, set_default_if_empty, spec};

@@ -7,7 +7,7 @@ use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::SERVICE_NAME;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::cell_format::truncated_list;
 use super::defaults::{items_mut, set_default};

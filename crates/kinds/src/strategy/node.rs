@@ -6,7 +6,7 @@ use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};

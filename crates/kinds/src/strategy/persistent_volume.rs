@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::{Object, list};
-use xebec_api::storage::{VOLUME_PROTECTION, class_name};
+use xebec_model::untyped::storage::{VOLUME_PROTECTION, class_name};
 
 use super::cell_format::cell;
 use super::csi::driver_name;

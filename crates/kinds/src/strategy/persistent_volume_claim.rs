@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
 use xebec_api::quantity::Quantity;
-use xebec_api::storage::{CLAIM_PROTECTION, capacity_bytes, class_name, requested_bytes};
+use xebec_model::untyped::storage::{CLAIM_PROTECTION, capacity_bytes, class_name, requested_bytes};
 
 use super::defaults::{set_default, spec};
 use super::persistent_volume::add_finalizer;

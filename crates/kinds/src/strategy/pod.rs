@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{Resources, container_requests, qos_class, sum_containers};
 use xebec_api::quantity::Quantity;
-use xebec_api::well_known::MIRROR_POD;
+use xebec_model::untyped::pod::{Resources, container_requests, qos_class, sum_containers};
+use xebec_model::well_known::MIRROR_POD;
 
 use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::pod_spec::{self, PodOwner};
@@ -111,7 +111,7 @@ impl Strategy for Pod {
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
         match field {
-            "spec.hostNetwork" => Some(xebec_api::pod::is_host_network(object).to_string()),
+            "spec.hostNetwork" => Some(xebec_model::untyped::pod::is_host_network(object).to_string()),
             "spec.nodeName"
             | "spec.restartPolicy"
             | "spec.schedulerName"

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::pod::SYSTEM_PRIORITIES;
+use xebec_model::untyped::pod::SYSTEM_PRIORITIES;
 
 use super::defaults::set_default;
 use super::pod_template::number;

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::config_data::{count, decoded_len, validate, validate_update};
 use super::defaults::{ensure_map, set_default};

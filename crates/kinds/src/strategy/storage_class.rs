@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::storage::is_default_class;
+use xebec_model::untyped::storage::is_default_class;
 
 use super::defaults::set_default;
 use crate::field_ref::FieldRef;

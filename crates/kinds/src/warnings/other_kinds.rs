@@ -2,8 +2,8 @@
 
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_api::tls_secret;
-use xebec_api::well_known::INGRESS_CLASS;
+use xebec_model::tls_secret;
+use xebec_model::well_known::INGRESS_CLASS;
 
 use super::{address_form, byte_fractions, deprecated_labels};
 use crate::field_ref::FieldRef;

@@ -6,10 +6,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use xebec_api::object::{Object, list};
-use xebec_api::pod::condition;
 use xebec_apiserver::certificate_request::SIGNERS;
 use xebec_apiserver::{RequestContext, Target};
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::condition;
 use xebec_state::State;
 
 use crate::leader::{LeaderContext, LeaderTerm, state_changes};

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::fencing::renews_lease;
 use xebec_api::object::Object;
 use xebec_controllers::message::shorten;
 use xebec_controllers::{
     Action, ClusterView as _, Controller, EventRecord, EventType, InvolvedObject, MetricMeasurement,
     ObjectKey, Plan, is_node_ready,
 };
+use xebec_model::fencing::renews_lease;
 
 use crate::leader::execute::execute;
 use crate::leader::metric_fetches::MetricFetches;

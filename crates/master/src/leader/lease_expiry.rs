@@ -1,4 +1,4 @@
-//! Marks a lost node as fenced when its promise is due. See [`xebec_api::fencing`].
+//! Marks a lost node as fenced when its promise is due. See [`xebec_model::fencing`].
 //!
 //! The count begins when this leader has seen the taint `unreachable` in its applied state, so every renewal
 //! of the node's lease is older. It runs on the monotonic clock, and begins anew with each leader.
@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use xebec_api::fencing::{FENCED, fence_delay};
 use xebec_api::object::{Object, list};
-use xebec_api::taint::{UNREACHABLE, taints};
 use xebec_api::time::rfc3339;
 use xebec_controllers::{Action, EventRecord, EventType, InvolvedObject};
+use xebec_model::fencing::{FENCED, fence_delay};
+use xebec_model::taint::{UNREACHABLE, taints};
 
 use crate::leader::execute::execute;
 use crate::leader::{LeaderTerm, state_changes, time_before};
@@ -93,7 +93,7 @@ fn mark_fenced(term: &LeaderTerm, mut node: Object) -> Vec<Action> {
 
 #[cfg(test)]
 mod tests {
-    use xebec_api::fencing::FENCE_DELAY;
+    use xebec_model::fencing::FENCE_DELAY;
 
     use super::*;
 

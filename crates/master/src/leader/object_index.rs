@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::is_terminal;
 use xebec_api::selector::LabelSelector;
-use xebec_api::well_known::SERVICE_NAME;
 use xebec_controllers::{ObjectLink, StorageLink};
+use xebec_model::untyped::pod::is_terminal;
+use xebec_model::well_known::SERVICE_NAME;
 use xebec_state::{Key, State};
 
 use crate::leader::panics;

@@ -125,7 +125,7 @@ impl TestCluster {
 
     fn pods(&self) -> Vec<String> {
         let pod = |pod: &Object| {
-            let scheduled = xebec_api::pod::condition(pod, "PodScheduled");
+            let scheduled = xebec_model::untyped::pod::condition(pod, "PodScheduled");
             let message = scheduled.and_then(|scheduled| scheduled["message"].as_str()).unwrap_or_default();
             let (name, node) = (pod.text(&["metadata", "generateName"]), pod.text(&["spec", "nodeName"]));
             let name = name.rsplitn(3, '-').last().unwrap_or_default();
@@ -243,7 +243,7 @@ async fn metrics_show_the_work_of_the_leader() {
     let pending = r#"scheduler_pending_pods{queue="unschedulable"}"#;
     let scheduled = r#"scheduler_schedule_attempts_total{profile="default-scheduler",result="scheduled"}"#;
     let pods = ["default", "kube-system"].map(|namespace| cluster.list("pods", namespace)).concat();
-    let bound = pods.iter().filter_map(xebec_api::pod::node_name).count();
+    let bound = pods.iter().filter_map(xebec_model::untyped::pod::node_name).count();
     assert!(0 < bound && bound < pods.len());
     assert_eq!([pending, scheduled].map(value), [Some(pods.len() - bound), Some(bound)]);
     let queue = |metric: &str| value(&format!(r#"workqueue_{metric}{{name="deployment"}}"#));

@@ -2,7 +2,7 @@
 //! the allocation.
 
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::DEVICE_CLAIM_FINALIZER;
+use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 
 use super::{ALLOCATION, DeviceInventory, PodDeviceClaims, RESERVED_FOR};
 

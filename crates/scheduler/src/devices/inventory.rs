@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::taint::Taint;
+use xebec_model::taint::Taint;
 
 use super::device_selector::DeviceSelector;
 use super::resource_slice::{DeviceId, PoolId, PublishedDevice, ResourceSlice, parse_taint};

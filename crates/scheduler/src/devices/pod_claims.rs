@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use xebec_api::object::{Object, list};
-use xebec_api::pod::device_claims;
+use xebec_model::untyped::pod::device_claims;
 
 use super::RESERVED_FOR;
 

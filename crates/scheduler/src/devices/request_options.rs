@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::taint::{Taint, Toleration};
+use xebec_model::taint::{Taint, Toleration};
 
 use super::device_selector::DeviceSelector;
 use super::inventory::{DeviceClass, DeviceInventory};

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
-use xebec_api::taint::Taint;
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::taint::Taint;
 
 use super::{items, text};
 
@@ -103,7 +103,7 @@ impl DeviceReach {
         match (text(&holder["nodeName"]), &holder["nodeSelector"]) {
             ("", Value::Null) if holder["allNodes"] == true => Self::AllNodes,
             ("", Value::Null) => Self::Nowhere,
-            ("", selector) => Self::Selected(selector.clone(), NodeAffinity::from_node_selector(selector)),
+            ("", selector) => Self::Selected(selector.clone(), NodeAffinity::from_untyped(selector)),
             (node, _) => Self::Node(node.to_owned()),
         }
     }

@@ -1,6 +1,6 @@
 //! The pod must tolerate the node's `NoSchedule` and `NoExecute` taints.
 
-use xebec_api::taint::{Taint, Toleration};
+use xebec_model::taint::{Taint, Toleration};
 
 use crate::{FilterFailure, NodeInfo, PodInfo};
 

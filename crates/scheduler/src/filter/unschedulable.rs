@@ -1,6 +1,6 @@
 //! A cordoned node accepts only pods that tolerate `node.kubernetes.io/unschedulable`.
 
-use xebec_api::taint::Taint;
+use xebec_model::taint::Taint;
 
 use super::fail_unless;
 use crate::{FilterFailure, NodeInfo, PodInfo};

@@ -1,6 +1,6 @@
 //! Prefers nodes with fewer `PreferNoSchedule` taints that the pod does not tolerate.
 
-use xebec_api::taint::Taint;
+use xebec_model::taint::Taint;
 
 use super::normalize_scores;
 use crate::{NodeInfo, PodInfo};

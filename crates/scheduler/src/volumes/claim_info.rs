@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::object::{Object, list};
 use xebec_api::selector::LabelSelector;
-use xebec_api::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
+use xebec_model::untyped::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
 
 use super::ClaimProblem;
 use crate::{NamespacedName, PodInfo};

@@ -1,11 +1,11 @@
 //! Where the volumes of a StorageClass can be provisioned.
 
 use serde_json::{Value, json};
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
 use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
-use xebec_api::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::untyped::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
 
 use super::claim_info::ClaimInfo;
 use crate::node_info::NodeInfo;
@@ -25,7 +25,7 @@ impl StorageClassInfo {
         Self {
             provisioner: class.text(&["provisioner"]).to_owned(),
             waits_for_pod: class.text(&["volumeBindingMode"]) == "WaitForFirstConsumer",
-            allowed_topologies: selector.as_ref().map(NodeAffinity::from_node_selector).unwrap_or_default(),
+            allowed_topologies: selector.as_ref().map(NodeAffinity::from_untyped).unwrap_or_default(),
         }
     }
 

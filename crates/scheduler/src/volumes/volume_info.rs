@@ -1,9 +1,9 @@
 //! A PersistentVolume as the scheduler sees it.
 
 use serde_json::json;
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
-use xebec_api::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::untyped::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
 
 use super::claim_info::{ClaimInfo, StorageTerms};
 use crate::NamespacedName;
@@ -46,7 +46,7 @@ impl VolumeInfo {
             claim: is_claimed.then(|| NamespacedName::new(reference("namespace"), reference("name"))),
             claim_uid: reference("uid").to_owned(),
             free: (!is_claimed && volume.text(&["status", "phase"]) == "Available").then(|| volume.clone()),
-            affinity: required.map(NodeAffinity::from_node_selector).unwrap_or_default(),
+            affinity: required.map(NodeAffinity::from_untyped).unwrap_or_default(),
             topology: TOPOLOGY_LABELS
                 .map(|(label, _)| volume.text(&["metadata", "labels", label]).to_owned()),
             is_terminating: volume.is_terminating(),

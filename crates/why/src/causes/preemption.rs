@@ -1,7 +1,7 @@
 //! Explains both sides of a preemption: the nominated pod that waits, and its victims.
 
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, is_terminal, node_name};
+use xebec_model::untyped::pod::{condition, is_terminal, node_name};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

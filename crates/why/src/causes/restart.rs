@@ -5,8 +5,8 @@
 use jiff::SignedDuration;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::phase;
 use xebec_api::time;
+use xebec_model::untyped::pod::phase;
 
 use super::{log_clue, probe_kill, service_dependency};
 use crate::evidence::cluster_facts::ClusterFacts;

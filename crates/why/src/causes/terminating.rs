@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{is_ready, node_name};
 use xebec_api::time;
+use xebec_model::untyped::pod::{is_ready, node_name};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::object_items;

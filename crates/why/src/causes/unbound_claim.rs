@@ -2,11 +2,11 @@
 
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_api::storage::{
+use xebec_kinds::local_path::find_unmet_demand;
+use xebec_model::untyped::storage::{
     LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, claim_names, class_name,
     find_mismatch,
 };
-use xebec_kinds::local_path::find_unmet_demand;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{Resources, is_ready, requests};
-use xebec_api::taint::Taint;
+use xebec_model::taint::Taint;
+use xebec_model::untyped::pod::{Resources, is_ready, requests};
 use xebec_scheduler::{FilterFailure, PodInfo, SchedulingCache, filter_failures, is_pending};
 
 use super::{node_selection, preemption, quantity_mistake, volume_conflict};
@@ -185,7 +185,7 @@ fn explain_device_user(facts: &ClusterFacts, pod: &Object, opening: &str) -> Exp
 }
 
 fn quote_condition(pod: &Object, opening: &str) -> Explanation {
-    let scheduled = xebec_api::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
+    let scheduled = xebec_model::untyped::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
     let message = inline_message(text(scheduled, "/message"));
     let message =
         if message.is_empty() { "the scheduler has not processed it yet".to_owned() } else { message };

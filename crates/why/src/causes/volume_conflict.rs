@@ -1,8 +1,8 @@
 //! Explains how claims and volumes keep a pending pod from nodes.
 
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
-use xebec_api::storage::claim_names;
+use xebec_model::untyped::pod::condition;
+use xebec_model::untyped::storage::claim_names;
 use xebec_scheduler::{ClaimProblem, FilterFailure, VolumeConflict};
 
 use crate::evidence::cluster_facts::ClusterFacts;

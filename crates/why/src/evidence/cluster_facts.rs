@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::node_name;
 use xebec_api::selector::LabelSelector;
+use xebec_model::untyped::pod::node_name;
 
 use super::event_time;
 

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::TOKEN_VOLUME_PREFIX;
+use xebec_model::well_known::TOKEN_VOLUME_PREFIX;
 
 use super::json_fields::{items, object_items, text};
 

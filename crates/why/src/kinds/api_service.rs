@@ -1,8 +1,8 @@
 //! Explains an APIService: why the masters cannot reach its server.
 
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
 use xebec_kinds::resource_table::serves_version;
+use xebec_model::untyped::pod::condition;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::text;

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::text;

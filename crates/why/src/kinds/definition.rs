@@ -1,8 +1,8 @@
 //! Explains a CustomResourceDefinition: why its kind is not served, or what delays its deletion.
 
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
 use xebec_kinds::custom::{CLEANUP_FINALIZER, is_established};
+use xebec_model::untyped::pod::condition;
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;

@@ -3,12 +3,12 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::tls_secret::TLS_SECRET_TYPE;
-use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_dataplane::ingress::{
     CONFLICT, IngressSources, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, build_ingress_table, is_served,
     unenforced_restrictions,
 };
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_tls::key_pair_of_secret;
 
 use super::service;

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, is_terminal, phase};
 use xebec_kinds::batch::{external_controller, has_condition};
+use xebec_model::untyped::pod::{condition, is_terminal, phase};
 
 use super::pod;
 use super::workload::{RETRY_SHORTLY, worst_pod};

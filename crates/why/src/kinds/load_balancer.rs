@@ -1,8 +1,8 @@
 //! Explains the external addresses of a Service. Clients inside the cluster do not depend on them.
 
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
-use xebec_api::well_known::LOAD_BALANCER_PORTS_ERROR;
+use xebec_model::untyped::pod::condition;
+use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 
 use super::service;
 use crate::evidence::cluster_facts::ClusterFacts;

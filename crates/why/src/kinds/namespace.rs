@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::condition;
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;

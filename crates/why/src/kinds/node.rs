@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{Resources, condition, is_active, requests};
-use xebec_api::taint::taints;
+use xebec_model::taint::taints;
+use xebec_model::untyped::pod::{Resources, condition, is_active, requests};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::json_fields::{object_items, text};
@@ -145,7 +145,7 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
 
 /// Describes the requested share of the node's resources.
 fn describe_load(facts: &ClusterFacts, node: &Object) -> String {
-    let allocatable = Resources::from_quantities(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_untyped(node.get(&["status", "allocatable"]));
     if !facts.has_kind("Pod") {
         return "accepts pods".to_owned();
     }

@@ -3,7 +3,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, is_ready, node_name, phase};
+use xebec_model::untyped::pod::{condition, is_ready, node_name, phase};
 
 use super::node;
 use crate::causes::{

@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{is_ready as is_ready_pod, is_terminal};
 use xebec_api::selector::LabelSelector;
-use xebec_api::well_known::SERVICE_NAME;
 use xebec_dataplane::route_budget::{MAX_ROUTES_PER_NAMESPACE, services_over_budget};
+use xebec_model::untyped::pod::{is_ready as is_ready_pod, is_terminal};
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;

@@ -1,11 +1,11 @@
 //! Explains a StatefulSet by the pod at which it is halted, or by what holds back its update.
 
-use xebec_api::fencing::{fence_delay, renews_lease};
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
-use xebec_api::pod::{is_active, is_ready, node_name};
-use xebec_api::storage::claim_names;
-use xebec_kinds::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};
+use xebec_model::fencing::{fence_delay, renews_lease};
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};
+use xebec_model::untyped::pod::{is_active, is_ready, node_name};
+use xebec_model::untyped::storage::claim_names;
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -76,7 +76,7 @@ fn find_local_claim(facts: &ClusterFacts, pod: &Object, node: &Object) -> Option
     let required_affinity = |name: &str| {
         let claim = facts.find("PersistentVolumeClaim", pod.namespace(), name)?;
         let volume = facts.find("PersistentVolume", "", claim.text(&["spec", "volumeName"]))?;
-        volume.get(&["spec", "nodeAffinity", "required"]).map(NodeAffinity::from_node_selector)
+        volume.get(&["spec", "nodeAffinity", "required"]).map(NodeAffinity::from_untyped)
     };
     claim_names(pod).find(|name| {
         let mut others = facts.objects("Node").filter(|other| other.name() != node.name());

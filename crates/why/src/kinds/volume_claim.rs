@@ -1,8 +1,8 @@
 //! Explains a PersistentVolumeClaim: whether it is bound, and else what it waits for.
 
 use xebec_api::object::Object;
-use xebec_api::pod::is_active;
-use xebec_api::storage::claim_names;
+use xebec_model::untyped::pod::is_active;
+use xebec_model::untyped::storage::claim_names;
 
 use super::pod;
 use crate::causes::unbound_claim;

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, is_active, is_ready};
-use xebec_api::well_known::REVISION;
+use xebec_model::untyped::pod::{condition, is_active, is_ready};
+use xebec_model::well_known::REVISION;
 
 use super::{pod, stateful_set};
 use crate::causes::{admission, restart};

@@ -1,9 +1,9 @@
 //! Rejects a pod whose host port is taken. Only pods that bypass the scheduler get this far.
 
-use xebec_api::host_port::host_ports;
 use xebec_api::object::Object;
-use xebec_api::pod::phase;
 use xebec_client::Cache;
+use xebec_model::host_port::host_ports;
+use xebec_model::untyped::pod::phase;
 
 use super::isolation::PodRejection;
 

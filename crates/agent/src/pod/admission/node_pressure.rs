@@ -1,8 +1,8 @@
 //! Decides whether a node under pressure admits a pod, with the rules of the kubelet. Pure.
 
 use xebec_api::object::Object;
-use xebec_api::pod::qos_class;
-use xebec_api::taint::{Taint, tolerations};
+use xebec_model::taint::{Taint, tolerations};
+use xebec_model::untyped::pod::qos_class;
 
 use crate::node::pressure::NodePressure;
 use crate::pod::priority::is_critical;

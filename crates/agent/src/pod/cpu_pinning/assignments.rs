@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{container_requests, is_sidecar, qos_class};
+use xebec_model::untyped::pod::{container_requests, is_sidecar, qos_class};
 
 use crate::node::cpu_topology::{CpuSet, CpuTopology};
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, is_terminal, requests};
 use xebec_client::Cache;
+use xebec_model::untyped::pod::{condition, is_terminal, requests};
 
 use super::totals::SizeAmounts;
 use crate::node::capacity::CapacityReader;

@@ -3,8 +3,8 @@
 
 use serde_json::{Map, Value};
 use xebec_api::object::Object;
-use xebec_api::pod::{self, Resources};
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod::{self, Resources};
 
 /// Amounts of the two resources that can be resized.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub(crate) struct SizeAmounts {
 
 impl SizeAmounts {
     pub(super) fn from_quantities(list: Option<&Value>) -> Self {
-        Resources::from_quantities(list).into()
+        Resources::from_untyped(list).into()
     }
 
     pub(super) fn combine(self, other: Self, operator: fn(i128, i128) -> i128) -> Self {

@@ -3,8 +3,8 @@
 
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use xebec_api::object::Object;
-use xebec_api::pod::{self, container_requests, qos_class, sum_containers};
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod::{self, container_requests, qos_class, sum_containers};
 
 use crate::pod::model::is_sidecar;
 

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
-use xebec_api::pod;
 use xebec_api::quantity::Quantity;
+use xebec_model::untyped::pod;
 use xebec_runtime::{HugePageLimit, Resources};
 
 use crate::node::huge_pages::page_size_bytes;

@@ -7,11 +7,11 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::sync::watch;
 use xebec_api::object::Object;
-use xebec_api::pod::{is_terminal, phase};
-use xebec_api::well_known::MIRROR_POD;
 use xebec_client::{ApiError, Cache, Client, DeleteParams, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::{is_terminal, phase};
+use xebec_model::well_known::MIRROR_POD;
 
 use super::mirrored_uid;
 use crate::clock::Clock;

@@ -10,8 +10,8 @@ use k8s_openapi::api::core::v1::{
     DownwardAPIVolumeFile, KeyToPath, PodCertificateProjection, ServiceAccountTokenProjection, Volume,
     VolumeProjection,
 };
-use xebec_api::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
 use xebec_client::Client;
+use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
 
 use super::atomic_writer::VolumeFiles;
 use super::bounded_files::{BoundedFiles, ContentsError};

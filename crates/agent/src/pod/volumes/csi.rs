@@ -24,8 +24,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
-use xebec_api::storage::csi_volume_name;
 use xebec_client::Client;
+use xebec_model::untyped::storage::csi_volume_name;
 
 use self::drivers::CsiDrivers;
 use self::publication::CsiPublication;

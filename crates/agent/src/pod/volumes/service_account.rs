@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use k8s_openapi::api::core::v1::Container;
-use xebec_api::well_known::{TOKEN_MOUNT_PATH, TOKEN_SECONDS};
 use xebec_client::Client;
 use xebec_kinds::resource_table;
+use xebec_model::well_known::{TOKEN_MOUNT_PATH, TOKEN_SECONDS};
 
 use super::atomic_writer::VolumeFiles;
 use super::file_access::FileAccess;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_api::object::Object;
-use xebec_api::pod::is_active;
+use xebec_model::untyped::pod::is_active;
 use xebec_runtime::{RuntimeError, Sandbox};
 
 use super::PodWorker;

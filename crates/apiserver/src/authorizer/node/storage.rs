@@ -1,7 +1,7 @@
 //! A node's access to storage: the claims and volumes of its pods, their Secrets, and its local-path volumes.
 
 use xebec_api::object::Object;
-use xebec_api::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
+use xebec_model::untyped::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
 use xebec_state::{Key, State};
 
 use super::{AccessRequest, pods, stored};

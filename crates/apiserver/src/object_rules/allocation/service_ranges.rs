@@ -1,8 +1,8 @@
 //! What ServiceCIDRs and IPAddresses mean for the allocation of ClusterIPs.
 
 use xebec_api::object::{Object, list};
-use xebec_api::pod::condition;
-use xebec_api::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
+use xebec_model::untyped::pod::condition;
+use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
 use xebec_state::State;
 
 use crate::outbound::stored_object;

@@ -5,8 +5,8 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_dataplane::ingress::{annotation_warnings, is_served};
+use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 
 use crate::pipeline::AdmissionContext;
 use crate::store::codec;

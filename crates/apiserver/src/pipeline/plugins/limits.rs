@@ -2,9 +2,9 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::pod::qos_class;
 use xebec_kinds::admission::limit_range;
 use xebec_kinds::object_part::ObjectPart;
+use xebec_model::untyped::pod::qos_class;
 
 use super::memory_toleration;
 use crate::pipeline::{AdmissionContext, forbidden};

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::pod::qos_class;
+use xebec_model::untyped::pod::qos_class;
 
 /// Adds the toleration to a new pod. On an update, restores it, because a manifest does not contain it.
 pub(crate) fn add(new: &mut Object, old: Option<&Object>) {

@@ -11,8 +11,8 @@ mod mirror_pod;
 
 use serde_json::Value;
 use xebec_api::error::ApiError;
-use xebec_api::node_labels::is_set_by_agents;
 use xebec_api::object::Object;
+use xebec_model::node_labels::is_set_by_agents;
 
 use crate::authentication::node_key::{self, NODE_KEY};
 use crate::pipeline::{AdmissionContext, forbidden};

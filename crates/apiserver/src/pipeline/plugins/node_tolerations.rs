@@ -6,7 +6,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::taint::{DEFAULT_TOLERATION_SECONDS, NOT_READY, UNREACHABLE};
+use xebec_model::taint::{DEFAULT_TOLERATION_SECONDS, NOT_READY, UNREACHABLE};
 
 /// Adds the tolerations to a new pod. On an update, restores them, because a manifest does not contain
 /// them.

@@ -3,7 +3,7 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::{self, Object};
-use xebec_api::well_known::MIRROR_POD;
+use xebec_model::well_known::MIRROR_POD;
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};

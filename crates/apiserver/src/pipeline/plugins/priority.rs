@@ -4,7 +4,7 @@
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::pod::SYSTEM_PRIORITIES;
+use xebec_model::untyped::pod::SYSTEM_PRIORITIES;
 use xebec_state::Key;
 
 use crate::pipeline::AdmissionContext;

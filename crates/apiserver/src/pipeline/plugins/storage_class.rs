@@ -4,7 +4,7 @@
 use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_api::storage::{class_name, default_class, requested_bytes};
+use xebec_model::untyped::storage::{class_name, default_class, requested_bytes};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};

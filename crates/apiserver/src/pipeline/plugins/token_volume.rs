@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_MOUNT_PATH, TOKEN_SECONDS, TOKEN_VOLUME_PREFIX};
+use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_MOUNT_PATH, TOKEN_SECONDS, TOKEN_VOLUME_PREFIX};
 use xebec_state::Key;
 
 use crate::clock::suffix;

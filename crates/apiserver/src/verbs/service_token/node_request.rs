@@ -9,8 +9,8 @@ use std::path::Path;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::{Object, list};
-use xebec_api::storage::claim_name;
-use xebec_api::well_known::TOKEN_MOUNT_PATH;
+use xebec_model::untyped::storage::claim_name;
+use xebec_model::well_known::TOKEN_MOUNT_PATH;
 use xebec_state::{Key, State};
 
 use crate::authentication::service_account::TokenClaims;

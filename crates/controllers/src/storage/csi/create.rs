@@ -6,7 +6,9 @@
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_api::storage::{PROVISIONED_BY, SELECTED_NODE, capacity_bytes, class_name, requested_bytes};
+use xebec_model::untyped::storage::{
+    PROVISIONED_BY, SELECTED_NODE, capacity_bytes, class_name, requested_bytes,
+};
 
 use super::call::{
     AccessMode, CallFailure, CreatedVolume, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind,

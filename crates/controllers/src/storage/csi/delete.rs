@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::storage::PROVISIONED_BY;
+use xebec_model::untyped::storage::PROVISIONED_BY;
 
 use super::call::{CallFailure, CsiAnswer, CsiRequest, DriverCapabilities};
 use super::secrets::CallSecrets;

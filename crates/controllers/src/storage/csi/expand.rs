@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_api::storage::{capacity_bytes, requested_bytes};
+use xebec_model::untyped::storage::{capacity_bytes, requested_bytes};
 
 use super::call::{
     CallFailure, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind, VolumeAccess, clamp_bytes,

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
+use xebec_model::node_affinity::NodeAffinity;
 
 use super::CsiView;
 use super::call::{CallFailure, FailureKind, StringMap};
@@ -28,12 +28,12 @@ pub(super) fn registration(view: &dyn CsiView, node: &str, driver: &str) -> Opti
 
 /// The nodes that can use a volume, unless all can.
 pub(super) fn volume_affinity(volume: &Object) -> Option<NodeAffinity> {
-    volume::REQUIRED_NODES.get(volume).map(NodeAffinity::from_node_selector)
+    volume::REQUIRED_NODES.get(volume).map(NodeAffinity::from_untyped)
 }
 
 /// The nodes that a class allows, unless it allows all.
 pub(super) fn class_affinity(class: &Object) -> Option<NodeAffinity> {
-    node_selector(&allowed_topologies(class)).as_ref().map(NodeAffinity::from_node_selector)
+    node_selector(&allowed_topologies(class)).as_ref().map(NodeAffinity::from_untyped)
 }
 
 /// All nodes, lazily. Each volume starts at another, so that calls and new volumes spread.

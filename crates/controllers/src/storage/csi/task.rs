@@ -1,9 +1,9 @@
 //! One call to a driver, with the objects as they were when it became due.
 
 use jiff::Timestamp;
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::Object;
-use xebec_api::storage::SELECTED_NODE;
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::untyped::storage::SELECTED_NODE;
 
 use super::call::{CallFailure, CsiAnswer, CsiRequest, DriverCapabilities};
 use super::placement::{candidates, class_affinity, nodes_for, volume_affinity};

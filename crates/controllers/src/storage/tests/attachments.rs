@@ -77,7 +77,7 @@ fn a_fenced_node_gives_up_only_the_volumes_of_stateful_sets() {
             node.set(&["status", "conditions"], json!([{"type": "Ready", "status": "Unknown"}]));
             node.set(
                 &["spec", "taints"],
-                json!([{"key": xebec_api::fencing::FENCED, "effect": "NoSchedule"}]),
+                json!([{"key": xebec_model::fencing::FENCED, "effect": "NoSchedule"}]),
             );
         });
         put_pod(&mut cluster, "second", "n2", &uses("data"));

@@ -66,7 +66,7 @@ impl TestCluster {
     }
 
     fn pick_node(&self, pod: &Object) -> Option<String> {
-        let affinity = xebec_api::node_affinity::NodeAffinity::from_pod(pod);
+        let affinity = xebec_model::node_affinity::NodeAffinity::from_pod(pod);
         let fits = |node: &&Object| {
             let free = node.get(&["spec", "taints"]).and_then(Value::as_array).is_none_or(Vec::is_empty);
             affinity.matches_node(node) && (free || pod.get(&["spec", "tolerations"]).is_some())

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use xebec_api::object::{Object, list};
 use xebec_api::selector::LabelSelector;
-use xebec_api::well_known::SERVICE_NAME;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::{ObjectId, TestCluster};
 use crate::autoscaler::AutoscalerMemory;

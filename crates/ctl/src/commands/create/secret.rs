@@ -11,9 +11,9 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
-use xebec_api::tls_secret::TLS_SECRET_TYPE;
 use xebec_files::pem::{self, PemError};
 use xebec_files::text_file;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::data::{DataArgs, read_entries};
 use super::new_object;

@@ -3,9 +3,9 @@
 use anyhow::Result;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::{self, Resources};
-use xebec_api::taint;
 use xebec_client::ListParams;
+use xebec_model::taint;
+use xebec_model::untyped::pod::{self, Resources};
 
 use super::page::{DescriptionPage, scalar};
 use crate::selection::resource_arg;
@@ -76,13 +76,13 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
 
 /// The sum of the pods' requests and limits, also as a share of the node's allocatable resources.
 fn allocated_resources(node: &Object, pods: &[Object]) -> Vec<Vec<String>> {
-    let allocatable = Resources::from_quantities(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_untyped(node.get(&["status", "allocatable"]));
     let (mut requests, mut limits) = (Resources::default(), Resources::default());
     for pod in pods {
         requests.add(&pod::requests(pod));
         let containers = pod.get(&["spec", "containers"]).and_then(Value::as_array);
         for container in containers.into_iter().flatten() {
-            limits.add(&Resources::from_quantities(container.pointer("/resources/limits")));
+            limits.add(&Resources::from_untyped(container.pointer("/resources/limits")));
         }
     }
     let share = |used: i128, total: i128| {

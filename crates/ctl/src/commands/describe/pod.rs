@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod;
 use xebec_api::selector::LabelSelector;
+use xebec_model::untyped::pod;
 
 use super::page::{DescriptionPage, pairs, scalar};
 use super::{container, volumes};

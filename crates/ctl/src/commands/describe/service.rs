@@ -3,8 +3,8 @@
 use anyhow::Result;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::SERVICE_NAME;
 use xebec_client::ListParams;
+use xebec_model::well_known::SERVICE_NAME;
 
 use super::page::{DescriptionPage, pairs, scalar};
 use crate::selection::resource_arg;

@@ -3,8 +3,8 @@
 use anyhow::Result;
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::REVISION;
 use xebec_client::ListParams;
+use xebec_model::well_known::REVISION;
 
 use super::page::{DescriptionPage, pairs, scalar};
 use super::pod;

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::is_terminal;
-use xebec_api::well_known::MIRROR_POD;
+use xebec_model::untyped::pod::is_terminal;
+use xebec_model::well_known::MIRROR_POD;
 
 use super::DrainArgs;
 

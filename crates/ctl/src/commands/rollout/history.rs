@@ -3,9 +3,9 @@
 use anyhow::{Result, bail};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::well_known::{CHANGE_CAUSE, REVISION};
 use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
+use xebec_model::well_known::{CHANGE_CAUSE, REVISION};
 
 use crate::output::Output;
 use crate::output::printable::printable_yaml;

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
-use xebec_kinds::ordinals::{desired_ordinals, updated_ordinals};
+use xebec_model::ordinals::{desired_ordinals, updated_ordinals};
+use xebec_model::untyped::pod::condition;
 
 /// The progress of a rollout, with its message.
 #[derive(Debug, PartialEq, Eq)]

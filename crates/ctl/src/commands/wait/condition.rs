@@ -3,7 +3,7 @@
 use serde_json::Value;
 use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 /// What to wait for.
 #[derive(Clone, Debug, PartialEq)]

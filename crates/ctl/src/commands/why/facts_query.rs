@@ -4,10 +4,10 @@
 use anyhow::Result;
 use futures::StreamExt as _;
 use xebec_api::object::Object;
-use xebec_api::pod::node_name;
 use xebec_client::{ApiError, ListParams, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::untyped::pod::node_name;
 use xebec_rpc::v1::LogsRequest;
 use xebec_why::{ClusterFacts, LogKey};
 

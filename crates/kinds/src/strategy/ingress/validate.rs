@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_api::well_known::INGRESS_CLASS;
+use xebec_model::well_known::INGRESS_CLASS;
 
 use crate::field_ref::FieldRef;
 

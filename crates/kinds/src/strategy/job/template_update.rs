@@ -6,7 +6,7 @@
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 use xebec_schema::equality::without_zeros;
 
 use super::number;

@@ -3,8 +3,8 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::pod::{condition, is_sidecar};
 use xebec_api::time;
+use xebec_model::untyped::pod::{condition, is_sidecar};
 
 use crate::resource::Column;
 use crate::strategy::cell_format::or_none;
@@ -131,7 +131,7 @@ impl StatusSummary {
         }
         if pod.text(&["status", "reason"]) == "NodeLost" {
             "Unknown".clone_into(&mut self.reason);
-        } else if !xebec_api::pod::is_terminal(pod) {
+        } else if !xebec_model::untyped::pod::is_terminal(pod) {
             "Terminating".clone_into(&mut self.reason);
         }
     }
@@ -140,7 +140,7 @@ impl StatusSummary {
 fn pod_reason(pod: &Object) -> String {
     let gated = condition(pod, "PodScheduled").is_some_and(|c| reason(c) == "SchedulingGated");
     let status_reason = pod.text(&["status", "reason"]);
-    let phase = xebec_api::pod::phase(pod);
+    let phase = xebec_model::untyped::pod::phase(pod);
     match (gated, status_reason) {
         (true, _) => "SchedulingGated",
         (false, "") => phase,

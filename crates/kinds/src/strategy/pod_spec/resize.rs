@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::pod::{Resources, container_requests, is_sidecar, qos_class, sum_containers};
+use xebec_model::untyped::pod::{Resources, container_requests, is_sidecar, qos_class, sum_containers};
 
 use super::resources;
 use crate::admission::pod_resize::{CONTAINER_LISTS, RESIZABLE};
@@ -35,7 +35,7 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
 /// A pod's own requests are counted instead of those of its containers, so they must cover them.
 pub(super) fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
     let requests = FieldRef::field(pod, "spec").key("resources").key("requests");
-    let own = Resources::from_quantities(Some(requests.value));
+    let own = Resources::from_untyped(Some(requests.value));
     let sum = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
     for (name, is_short) in
         [("cpu", own.cpu_millis < sum.cpu_millis), ("memory", own.memory_bytes < sum.memory_bytes)]

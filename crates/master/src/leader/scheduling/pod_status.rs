@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::{Object, list};
-use xebec_api::pod::condition;
+use xebec_model::untyped::pod::condition;
 
 const SCHEDULED: &str = "PodScheduled";
 const NOMINATED_NODE: &[&str] = &["status", "nominatedNodeName"];

@@ -5,10 +5,10 @@ use futures::future::join_all;
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::pod::condition;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
 use xebec_controllers::EventType;
+use xebec_model::untyped::pod::condition;
 use xebec_scheduler::{Nomination, PodReference};
 use xebec_state::Key;
 

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::pod::{condition, node_name};
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
+use xebec_model::untyped::pod::{condition, node_name};
 
 use super::{TestCluster, deployment, leading};
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Code;
 use xebec_api::object::Object;
-use xebec_api::storage::attachment_name;
 use xebec_client::Reason;
+use xebec_model::untyped::storage::attachment_name;
 
 use super::volume_context::TextMap;
 use super::volume_limits::update_period;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use futures::future::BoxFuture;
 use tokio::sync::watch;
-use xebec_api::node_labels::is_set_by_agents;
+use xebec_model::node_labels::is_set_by_agents;
 
 use super::driver_client::DriverClient;
 use crate::plugins::{PluginHandler, RegisteredPlugin};

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
-use xebec_api::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_api::time::parse;
 use xebec_files::{create_folder, sync_folder, write_durably};
+use xebec_model::untyped::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;

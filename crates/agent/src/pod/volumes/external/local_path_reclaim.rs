@@ -9,8 +9,8 @@ use std::time::Duration;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_api::storage::{LOCAL_PATH_NODE, local_path_node_label};
 use xebec_client::{Cache, CacheSelection, DeleteParams, ListParams, Reason};
+use xebec_model::untyped::storage::{LOCAL_PATH_NODE, local_path_node_label};
 
 use super::ExternalVolumes;
 use super::records::{VolumeBackend, VolumeRecord};

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use xebec_api::node_affinity::NodeAffinity;
 use xebec_api::object::{Object, list};
-use xebec_api::storage::{CLAIM_PROTECTION, claim_name};
 use xebec_client::Client;
+use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::untyped::storage::{CLAIM_PROTECTION, claim_name};
 
 use crate::pod::volumes::selinux_label::VolumeLabel;
 
@@ -53,9 +53,7 @@ impl VolumeRequest {
     /// A pod that names its node has not passed the scheduler, and the same path on another node has other data.
     pub(super) async fn check_node(&self, client: &Client, node_name: &str) -> Result<(), String> {
         let Some(required) = self.volume.get(&["spec", "nodeAffinity", "required"]) else { return Ok(()) };
-        if NodeAffinity::from_node_selector(required)
-            .matches_node(&get(client, "nodes", "", node_name).await?)
-        {
+        if NodeAffinity::from_untyped(required).matches_node(&get(client, "nodes", "", node_name).await?) {
             return Ok(());
         }
         let name = self.volume.name();

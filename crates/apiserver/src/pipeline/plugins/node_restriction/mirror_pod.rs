@@ -4,7 +4,7 @@
 
 use serde_json::Value;
 use xebec_api::object::{Object, list};
-use xebec_api::well_known::MIRROR_POD;
+use xebec_model::well_known::MIRROR_POD;
 use xebec_state::{Key, State};
 
 use crate::store::codec;

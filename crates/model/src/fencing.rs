@@ -6,8 +6,10 @@
 
 use std::time::Duration;
 
-use crate::object::{Object, list};
+use xebec_api::object::Object;
+
 use crate::taint::{UNREACHABLE, taints};
+use crate::{object, owner_reference, pod};
 
 /// The annotation of a Node with the seconds from its last renewal until its StatefulSets' pods are gone.
 pub const FENCE_DELAY: &str = "xebec.io/fences-itself-after-seconds";
@@ -30,15 +32,16 @@ pub fn renews_lease(node: &Object) -> bool {
 /// Whether the controller of a pod is a StatefulSet.
 #[must_use]
 pub fn is_of_stateful_set(pod: &Object) -> bool {
-    list(pod, &["metadata", "ownerReferences"])
-        .any(|owner| owner["kind"] == "StatefulSet" && owner["controller"] == true)
+    object::metadata::OWNER_REFERENCES.get(pod).any(|owner| {
+        owner_reference::KIND.get(owner) == "StatefulSet" && owner_reference::CONTROLLER.get(owner)
+    })
 }
 
 /// Whether a pod has the name and the hostname of a StatefulSet's pod. Neither can change, so such a pod has
 /// needed the lease since its creation, whoever owned it when its node was cut off.
 #[must_use]
 pub fn has_ordinal_identity(pod: &Object) -> bool {
-    pod.text(&["spec", "hostname"]) == pod.name()
+    pod::spec::HOSTNAME.get(pod) == pod.name()
         && pod.name().rsplit_once('-').is_some_and(|(_, ordinal)| ordinal.parse::<u32>().is_ok())
 }
 

@@ -2,11 +2,12 @@
 
 use std::cmp::Reverse;
 
-use serde_json::Value;
 use sha2::{Digest as _, Sha256};
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
 
-use crate::object::{Object, list};
-use crate::quantity::Quantity;
+use crate::field::Entries;
+use crate::{Volume, object, persistent_volume, persistent_volume_claim, pod, volume};
 
 /// The name of the built-in StorageClass.
 pub const LOCAL_PATH_CLASS: &str = "local-path";
@@ -69,7 +70,7 @@ pub fn attachment_name(driver: &str, handle: &str, node: &str) -> String {
 /// The class of a claim or volume. `Some("")` asks for no class, and `None` for the default.
 #[must_use]
 pub fn class_name(object: &Object) -> Option<&str> {
-    object.annotation(BETA_CLASS).or_else(|| object.get(&["spec", "storageClassName"])?.as_str())
+    object.annotation(BETA_CLASS).or_else(|| persistent_volume_claim::spec::STORAGE_CLASS_NAME.find(object))
 }
 
 /// Whether a StorageClass is marked as the default.
@@ -81,53 +82,59 @@ pub fn is_default_class(class: &Object) -> bool {
 /// The default among StorageClasses. Of several, the newest counts, and the built-in class only if it is alone.
 pub fn default_class(classes: impl IntoIterator<Item = Object>) -> Option<Object> {
     classes.into_iter().filter(is_default_class).max_by_key(|class| {
-        let created = class.text(&["metadata", "creationTimestamp"]).to_owned();
+        let created = object::metadata::CREATION_TIMESTAMP.find(class);
         (class.name() != LOCAL_PATH_CLASS, created, Reverse(class.name().to_owned()))
     })
 }
 
 /// The name of the claim behind one of a pod's volumes, if it has one.
 #[must_use]
-pub fn claim_name(pod: &Object, volume: &Value) -> Option<String> {
-    if volume["ephemeral"].is_object() {
-        return Some(format!("{}-{}", pod.name(), volume["name"].as_str()?));
+pub fn claim_name(pod: &Object, volume: &Volume) -> Option<String> {
+    if volume::EPHEMERAL.is_set(volume) {
+        return Some(format!("{}-{}", pod.name(), volume::NAME.find(volume)?));
     }
-    volume["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned)
+    volume::persistent_volume_claim::CLAIM_NAME.find(volume).map(str::to_owned)
 }
 
 /// The names of all claims of a pod, including those of its ephemeral volumes.
 pub fn claim_names(pod: &Object) -> impl Iterator<Item = String> {
-    list(pod, &["spec", "volumes"]).filter_map(|volume| claim_name(pod, volume))
+    pod::spec::VOLUMES.get(pod).filter_map(|volume| claim_name(pod, volume))
 }
 
 /// The size that a claim asks for.
 #[must_use]
 pub fn requested_bytes(claim: &Object) -> i128 {
-    bytes(claim, &["spec", "resources", "requests", "storage"])
+    bytes(&persistent_volume_claim::spec::resources::REQUESTS.get(claim))
 }
 
 /// The size of a volume, or the size that a bound claim has got.
 #[must_use]
 pub fn capacity_bytes(object: &Object) -> i128 {
-    bytes(object, &["status", "capacity", "storage"]).max(bytes(object, &["spec", "capacity", "storage"]))
+    let of_claim = bytes(&persistent_volume_claim::status::CAPACITY.get(object));
+    of_claim.max(bytes(&persistent_volume::spec::CAPACITY.get(object)))
 }
 
-fn bytes(object: &Object, path: &[&str]) -> i128 {
-    object.get(path).and_then(Quantity::from_json).map_or(0, |quantity| quantity.value())
+fn bytes(resources: &Entries<'_, Quantity>) -> i128 {
+    resources.get("storage").map_or(0, |quantity| quantity.value())
 }
 
 /// Why a volume cannot serve a claim, such as `is too small`. Class and selector do not count: they only choose
 /// among free volumes.
 #[must_use]
 pub fn find_mismatch(volume: &Object, claim: &Object) -> Option<&'static str> {
-    let differs = |field| volume.text(&["spec", field]) != claim.text(&["spec", field]);
-    let modes = |object| list(object, &["spec", "accessModes"]);
+    use persistent_volume::spec as offered;
+    use persistent_volume_claim::spec as asked;
+    let is_offered = |mode| offered::ACCESS_MODES.get(volume).texts().any(|offered| offered == mode);
     let mismatches = [
         (volume.is_terminating(), "is being deleted"),
         (capacity_bytes(volume) < requested_bytes(claim), "is too small"),
-        (modes(claim).any(|mode| !modes(volume).any(|offered| offered == mode)), "lacks an access mode"),
-        (differs("volumeMode"), "has another volumeMode"),
-        (differs("volumeAttributesClassName"), "has another volumeAttributesClassName"),
+        (!asked::ACCESS_MODES.get(claim).texts().all(is_offered), "lacks an access mode"),
+        (offered::VOLUME_MODE.text(volume) != asked::VOLUME_MODE.text(claim), "has another volumeMode"),
+        (
+            offered::VOLUME_ATTRIBUTES_CLASS_NAME.get(volume)
+                != asked::VOLUME_ATTRIBUTES_CLASS_NAME.get(claim),
+            "has another volumeAttributesClassName",
+        ),
     ];
     mismatches.into_iter().find_map(|(applies, reason)| applies.then_some(reason))
 }

@@ -4,9 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use xebec_api::object::Object;
 
-use crate::object::Object;
+use crate::pod::spec::affinity::node_affinity::{
+    PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as PREFERRED,
+    required_during_scheduling_ignored_during_execution as required,
+};
+use crate::{
+    NodeSelector, NodeSelectorOperator, node_selector, node_selector_requirement, node_selector_term, pod,
+    preferred_scheduling_term,
+};
 
 /// The node selector and affinity of a pod, parsed once and matched against many nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -29,7 +36,7 @@ struct NodeSelectorTerm {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct NodeSelectorRequirement {
     key: String,
-    operator: String,
+    operator: Option<NodeSelectorOperator>,
     values: Vec<String>,
 }
 
@@ -37,33 +44,25 @@ impl NodeAffinity {
     /// Parses the fields of a pod.
     #[must_use]
     pub fn from_pod(pod: &Object) -> Self {
-        let preferences =
-            ["spec", "affinity", "nodeAffinity", "preferredDuringSchedulingIgnoredDuringExecution"];
-        let preferences = pod.get(&preferences).and_then(Value::as_array).into_iter().flatten();
-        let parse_preference = |term: &Value| {
-            Some((term.get("weight")?.as_i64()?, NodeSelectorTerm::from_json(term.get("preference")?)))
-        };
-        let path = [
-            "spec",
-            "affinity",
-            "nodeAffinity",
-            "requiredDuringSchedulingIgnoredDuringExecution",
-            "nodeSelectorTerms",
-        ];
-        let terms = pod.get(&path).and_then(Value::as_array);
-        let selector = pod.text_map(&["spec", "nodeSelector"]);
+        let preferred = PREFERRED.get(pod).filter_map(|term| {
+            let preference = NodeSelectorTerm::parse(preferred_scheduling_term::PREFERENCE.find(term)?);
+            Some((preferred_scheduling_term::WEIGHT.find(term)?, preference))
+        });
+        let selector = pod::spec::NODE_SELECTOR.get(pod);
         Self {
             selector: selector.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
-            terms: terms.map(|terms| terms.iter().map(NodeSelectorTerm::from_json).collect()),
-            preferred: preferences.filter_map(parse_preference).collect(),
+            terms: required::NODE_SELECTOR_TERMS
+                .find(pod)
+                .map(|terms| terms.map(NodeSelectorTerm::parse).collect()),
+            preferred: preferred.collect(),
         }
     }
 
-    /// Parses a `NodeSelector`: `{nodeSelectorTerms}`.
+    /// Parses the node selector of a volume or a device.
     #[must_use]
-    pub fn from_node_selector(selector: &Value) -> Self {
-        let terms = selector.get("nodeSelectorTerms").and_then(Value::as_array).into_iter().flatten();
-        Self { terms: Some(terms.map(NodeSelectorTerm::from_json).collect()), ..Self::default() }
+    pub fn from_node_selector(selector: &NodeSelector) -> Self {
+        let terms = node_selector::NODE_SELECTOR_TERMS.get(selector);
+        Self { terms: Some(terms.map(NodeSelectorTerm::parse).collect()), ..Self::default() }
     }
 
     /// The node names that the terms require. `None` if a term does not restrict the name.
@@ -99,16 +98,17 @@ impl NodeAffinity {
 }
 
 impl NodeSelectorTerm {
-    fn from_json(term: &Value) -> Self {
-        let list = |key| {
-            let list = term.get(key).and_then(Value::as_array);
-            list.into_iter().flatten().map(NodeSelectorRequirement::from_json).collect()
-        };
-        Self { expressions: list("matchExpressions"), fields: list("matchFields") }
+    fn parse(term: &crate::NodeSelectorTerm) -> Self {
+        let [expressions, fields] = [node_selector_term::MATCH_EXPRESSIONS, node_selector_term::MATCH_FIELDS]
+            .map(|list| list.get(term).map(NodeSelectorRequirement::parse).collect());
+        Self { expressions, fields }
     }
 
     fn names(&self) -> Option<BTreeSet<&str>> {
-        let names = self.fields.iter().filter(|field| field.key == "metadata.name" && field.operator == "In");
+        let names = self
+            .fields
+            .iter()
+            .filter(|field| field.key == "metadata.name" && field.operator == Some(NodeSelectorOperator::In));
         let names = names.map(|field| field.values.iter().map(String::as_str).collect::<BTreeSet<_>>());
         names.reduce(|a, b| a.intersection(&b).copied().collect())
     }
@@ -126,23 +126,24 @@ impl NodeSelectorTerm {
 }
 
 impl NodeSelectorRequirement {
-    fn from_json(value: &Value) -> Self {
-        let text = |key| value.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-        let values = value.get("values").and_then(Value::as_array).into_iter().flatten();
-        let values = values.filter_map(Value::as_str).map(str::to_owned).collect();
-        Self { key: text("key"), operator: text("operator"), values }
+    fn parse(requirement: &crate::NodeSelectorRequirement) -> Self {
+        Self {
+            key: node_selector_requirement::KEY.get(requirement).to_owned(),
+            operator: node_selector_requirement::OPERATOR.find(requirement),
+            values: node_selector_requirement::VALUES.get(requirement).map(str::to_owned).collect(),
+        }
     }
 
     fn matches(&self, found: Option<&str>) -> bool {
         let listed = || found.is_some_and(|found| self.values.iter().any(|value| value == found));
-        match self.operator.as_str() {
-            "In" => listed(),
-            "NotIn" => !listed(),
-            "Exists" => found.is_some(),
-            "DoesNotExist" => found.is_none(),
-            "Gt" => self.numbers(found).is_some_and(|(found, limit)| found > limit),
-            "Lt" => self.numbers(found).is_some_and(|(found, limit)| found < limit),
-            _ => false,
+        let Some(operator) = self.operator else { return false };
+        match operator {
+            NodeSelectorOperator::In => listed(),
+            NodeSelectorOperator::NotIn => !listed(),
+            NodeSelectorOperator::Exists => found.is_some(),
+            NodeSelectorOperator::DoesNotExist => found.is_none(),
+            NodeSelectorOperator::Gt => self.numbers(found).is_some_and(|(found, limit)| found > limit),
+            NodeSelectorOperator::Lt => self.numbers(found).is_some_and(|(found, limit)| found < limit),
         }
     }
 

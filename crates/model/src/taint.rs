@@ -1,9 +1,9 @@
 //! Node taints and pod tolerations, with the rules of
 //! <https://kubernetes.io/docs/concepts/scheduling-eviction/taint-and-toleration/>.
 
-use serde_json::Value;
+use xebec_api::object::Object;
 
-use crate::object::Object;
+use crate::{node, pod, taint_spec, toleration_spec};
 
 /// The taint of a node that reports that it is not ready.
 pub const NOT_READY: &str = "node.kubernetes.io/not-ready";
@@ -36,14 +36,15 @@ impl Taint {
 /// The taints of a node.
 #[must_use]
 pub fn taints(node: &Object) -> Vec<Taint> {
-    let list = node.get(&["spec", "taints"]).and_then(Value::as_array);
-    list.into_iter()
-        .flatten()
+    node::spec::TAINTS
+        .get(node)
         .map(|taint| Taint {
-            key: text(taint, "key"),
-            value: text(taint, "value"),
-            effect: text(taint, "effect"),
-            time_added: taint.get("timeAdded").and_then(Value::as_str).map(str::to_owned),
+            key: taint_spec::KEY.get(taint).to_owned(),
+            value: taint_spec::VALUE.get(taint).to_owned(),
+            effect: taint_spec::EFFECT.text(taint).to_owned(),
+            time_added: taint_spec::TIME_ADDED
+                .is_set(taint)
+                .then(|| taint_spec::TIME_ADDED.text(taint).to_owned()),
         })
         .collect()
 }
@@ -90,21 +91,16 @@ impl Toleration {
 /// The tolerations of a pod.
 #[must_use]
 pub fn tolerations(pod: &Object) -> Vec<Toleration> {
-    let list = pod.get(&["spec", "tolerations"]).and_then(Value::as_array);
-    list.into_iter()
-        .flatten()
+    pod::spec::TOLERATIONS
+        .get(pod)
         .map(|toleration| Toleration {
-            key: text(toleration, "key"),
-            operator: text(toleration, "operator"),
-            value: text(toleration, "value"),
-            effect: text(toleration, "effect"),
-            seconds: toleration.get("tolerationSeconds").and_then(Value::as_i64),
+            key: toleration_spec::KEY.get(toleration).to_owned(),
+            operator: toleration_spec::OPERATOR.get(toleration).to_owned(),
+            value: toleration_spec::VALUE.get(toleration).to_owned(),
+            effect: toleration_spec::EFFECT.text(toleration).to_owned(),
+            seconds: toleration_spec::TOLERATION_SECONDS.find(toleration),
         })
         .collect()
-}
-
-fn text(value: &Value, key: &str) -> String {
-    value.get(key).and_then(Value::as_str).unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]

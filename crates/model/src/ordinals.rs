@@ -2,8 +2,10 @@
 
 use std::ops::Range;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+
+use crate::field::{Field, Integer};
+use crate::stateful_set::spec;
 
 /// Splits `db-2` into `db` and 2. An ordinal has one spelling, so `db-02` has none.
 #[must_use]
@@ -16,21 +18,21 @@ pub fn split_ordinal(name: &str) -> Option<(&str, i64)> {
 /// The ordinals that should have a pod.
 #[must_use]
 pub fn desired_ordinals(set: &Object) -> Range<i64> {
-    let start = count_at(set, &["spec", "ordinals", "start"]).unwrap_or(0);
-    start..start + count_at(set, &["spec", "replicas"]).unwrap_or(1)
+    let start = count_at(set, spec::ordinals::START).unwrap_or(0);
+    start..start + count_at(set, spec::REPLICAS).unwrap_or(1)
 }
 
 /// The desired ordinals whose pods get the newest template: those from the partition on.
 #[must_use]
 pub fn updated_ordinals(set: &Object) -> Range<i64> {
     let Range { start, end } = desired_ordinals(set);
-    let partition = count_at(set, &["spec", "updateStrategy", "rollingUpdate", "partition"]).unwrap_or(0);
+    let partition = count_at(set, spec::update_strategy::rolling_update::PARTITION).unwrap_or(0);
     end.min(start + partition)..end
 }
 
 /// Release 0.1.0 stored negative numbers too.
-fn count_at(set: &Object, path: &[&str]) -> Option<i64> {
-    set.get(path).and_then(Value::as_i64).map(|count| count.clamp(0, i32::MAX.into()))
+fn count_at(set: &Object, field: Field<Object, Integer>) -> Option<i64> {
+    field.find(set).map(|count| count.clamp(0, i32::MAX.into()))
 }
 
 #[cfg(test)]

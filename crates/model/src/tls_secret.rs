@@ -3,12 +3,11 @@
 //! It checks only the form. `xebec-tls` checks that the key is usable and matches the certificate.
 //! Errors never contain data of the Secret.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use xebec_api::object::Object;
 use xebec_files::pem::{self, PemError};
 
-use crate::object::Object;
+use crate::secret;
 
 /// The `type` of such a Secret.
 pub const TLS_SECRET_TYPE: &str = "kubernetes.io/tls";
@@ -57,7 +56,7 @@ fn read_field<T>(
     label: &'static str,
     read: impl Fn(&[u8]) -> Result<T, PemError>,
 ) -> Result<T, TlsSecretError> {
-    let bytes = STANDARD.decode(secret.text(&["data", field])).unwrap_or_default();
+    let bytes = secret::DATA.get(secret).get(field).unwrap_or_default();
     if bytes.is_empty() {
         return Err(TlsSecretError::Empty(field));
     }
@@ -71,6 +70,8 @@ fn read_field<T>(
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
     use serde_json::json;
 
     use super::*;

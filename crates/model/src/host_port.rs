@@ -1,9 +1,8 @@
 //! Host ports: ports that a pod binds on the addresses of its node.
 
-use serde_json::Value;
+use xebec_api::object::Object;
 
-use crate::object::Object;
-use crate::pod::{is_host_network, is_sidecar};
+use crate::{Protocol, container, container_port, pod};
 
 /// A port that a container binds on the node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,23 +31,17 @@ impl HostPort {
 /// a host port.
 #[must_use]
 pub fn host_ports(pod: &Object) -> Vec<HostPort> {
-    let host_network = is_host_network(pod);
-    let list = |key| pod.get(&["spec", key]).and_then(Value::as_array).into_iter().flatten();
-    let sidecars = list("initContainers").filter(|container| is_sidecar(container));
-    let containers = list("containers").chain(sidecars);
-    let ports = containers.filter_map(|container| container.get("ports")?.as_array()).flatten();
+    let host_network = pod::is_host_network(pod);
+    let ports = pod::long_running_containers(pod).flat_map(|container| container::PORTS.get(container));
     ports
-        .filter_map(|port| {
-            let text = |key, default: &str| match port.get(key).and_then(Value::as_str) {
-                None | Some("") => default.to_owned(),
-                Some(text) => text.to_owned(),
-            };
-            let number = |key| u16::try_from(port.get(key)?.as_u64()?).ok().filter(|number| *number > 0);
-            let container_port = number("containerPort")?;
-            let port = number("hostPort").or(host_network.then_some(container_port))?;
+        .filter_map(|entry| {
+            let [container_port, host_port] = [container_port::CONTAINER_PORT, container_port::HOST_PORT]
+                .map(|field| u16::try_from(field.get(entry)).ok().filter(|number| *number > 0));
+            let container_port = container_port?;
+            let port = host_port.or(host_network.then_some(container_port))?;
             Some(HostPort {
-                address: text("hostIP", "0.0.0.0"),
-                protocol: text("protocol", "TCP"),
+                address: container_port::HOST_IP.non_empty(entry).unwrap_or("0.0.0.0").to_owned(),
+                protocol: container_port::PROTOCOL.find(entry).unwrap_or(Protocol::Tcp).to_string(),
                 port,
                 container_port,
             })

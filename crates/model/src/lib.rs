@@ -1,0 +1,56 @@
+//! The built-in kinds: their fields, enums and resource names, and the rules that several components share.
+//!
+//! The build script makes a module for every type of the schema table, with a [`Field`](field::Field) for
+//! every field. The path of a constant is the path in the manifest:
+//!
+//! ```
+//! use xebec_model::{PodPhase, container, pod};
+//! # let mut object = xebec_api::object::Object::default();
+//!
+//! pod::status::PHASE.set(&mut object, PodPhase::Running);
+//! assert_eq!(pod::spec::NODE_NAME.get(&object), "");
+//! for container in pod::spec::CONTAINERS.get(&object) {
+//!     assert!(container::resources::LIMITS.get(container).get("cpu").is_some());
+//! }
+//! ```
+//!
+//! A misspelled field does not compile, and neither does a container's field that is read from a volume.
+//! [`object`] has the fields of all kinds, and [`workload`] those that kinds with a pod template share.
+//! A file here adds its rules to the module of the same name.
+//!
+//! This crate is pure: it has no clock, no randomness and no I/O.
+
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
+pub mod condition;
+pub mod container;
+pub mod fencing;
+pub mod field;
+pub mod host_port;
+pub mod node_affinity;
+pub mod node_labels;
+pub mod ordinals;
+pub mod pod;
+mod resource_name;
+pub mod resources;
+mod selector;
+pub mod storage;
+pub mod taint;
+pub mod tls_secret;
+pub mod untyped;
+pub mod well_known;
+
+#[allow(
+    missing_docs,
+    unreachable_pub,
+    clippy::module_inception,
+    reason = "the names are those of the schema"
+)]
+mod generated {
+    use crate::field::choices;
+
+    include!(concat!(env!("OUT_DIR"), "/generated.rs"));
+}
+
+pub use generated::*;
+pub use resource_name::{BuiltInKind, HasResourceName, ResourceName};
