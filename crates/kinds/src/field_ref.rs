@@ -2,13 +2,16 @@
 //!
 //! A missing field has the value `null`. Errors name the path, as in `spec.containers[0].image`.
 
-use serde_json::{Map, Value};
+use std::marker::PhantomData;
+
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::excerpt::shorten;
 use xebec_api::json_size;
 use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::field::{self, Choice, Field, HasZero, Json, List, Map, Part};
 
 /// How much of a value an error quotes.
 const MAX_QUOTED_BYTES: usize = 1 << 10;
@@ -17,38 +20,121 @@ const MAX_QUOTED_VALUES: usize = 256;
 
 static MISSING: Value = Value::Null;
 
-/// A field's value and its path.
-#[derive(Clone)]
-pub(crate) struct FieldRef<'a> {
+/// A value of the type `T` and its path.
+pub(crate) struct FieldRef<'a, T = Json> {
     pub(crate) path: String,
     pub(crate) value: &'a Value,
+    value_type: PhantomData<fn() -> T>,
 }
 
+impl<T> Clone for FieldRef<'_, T> {
+    fn clone(&self) -> Self {
+        self.cast()
+    }
+}
+
+// TRANSITION: access by string. Delete this block at the end.
 impl<'a> FieldRef<'a> {
-    /// A top-level field.
     pub(crate) fn field(object: &'a Object, name: &str) -> Self {
-        Self { path: name.to_owned(), value: object.get(&[name]).unwrap_or(&MISSING) }
+        Self::new(name.to_owned(), object.get(&[name]))
     }
 
-    /// A field that does not exist.
-    pub(crate) fn missing() -> Self {
-        Self { path: String::new(), value: &MISSING }
-    }
-
-    /// The field `name` of this object.
     pub(crate) fn key(&self, name: &str) -> Self {
-        Self { path: format!("{}.{name}", self.path), value: self.value.get(name).unwrap_or(&MISSING) }
+        Self::new(format!("{}.{name}", self.path), self.value.get(name))
     }
 
-    /// The items of the list in the field `name`.
     pub(crate) fn items(&self, name: &str) -> Vec<Self> {
         self.key(name).elements()
     }
 
-    /// The items of this list.
     pub(crate) fn elements(&self) -> Vec<Self> {
+        self.cast::<List<Json>>().elements()
+    }
+
+    pub(crate) fn entries(&self) -> Vec<(&'a str, Self)> {
+        self.cast::<Map<Json>>().entries()
+    }
+
+    pub(crate) fn text_of(&self, name: &str) -> &'a str {
+        self.value.get(name).and_then(Value::as_str).unwrap_or_default()
+    }
+}
+
+impl<'a, S: 'static> FieldRef<'a, Part<S>> {
+    /// The part, for reading its fields without their paths.
+    pub(crate) fn part(&self) -> &'a Part<S> {
+        Part::from_json(self.value)
+    }
+
+    /// A field of this part.
+    pub(crate) fn at<T>(&self, field: Field<Part<S>, T>) -> FieldRef<'a, T> {
+        FieldRef::new(format!("{}.{field}", self.path), field.json(self.part()))
+    }
+
+    /// The value of a field of this part, or the zero value.
+    pub(crate) fn get<T: HasZero>(&self, field: Field<Part<S>, T>) -> T::Read<'a> {
+        field.get(self.part())
+    }
+
+    /// The items of a list of this part.
+    pub(crate) fn items<T>(&self, list: Field<Part<S>, List<T>>) -> Vec<FieldRef<'a, T>> {
+        if list.is_set(self.part()) { self.at(list).elements() } else { Vec::new() }
+    }
+}
+
+impl<'a, T> FieldRef<'a, List<T>> {
+    /// The items of this list.
+    pub(crate) fn elements(&self) -> Vec<FieldRef<'a, T>> {
         let items = self.value.as_array().into_iter().flatten().enumerate();
-        items.map(|(index, value)| Self { path: format!("{}[{index}]", self.path), value }).collect()
+        items.map(|(index, value)| FieldRef::new(format!("{}[{index}]", self.path), Some(value))).collect()
+    }
+}
+
+impl<'a, T> FieldRef<'a, Map<T>> {
+    /// The entries of this map. Their paths have the key in brackets.
+    pub(crate) fn entries(&self) -> Vec<(&'a str, FieldRef<'a, T>)> {
+        let entries = self.value.as_object().into_iter().flatten();
+        entries
+            .map(|(key, value)| (key.as_str(), FieldRef::new(format!("{}[{key}]", self.path), Some(value))))
+            .collect()
+    }
+}
+
+impl<T: Choice> FieldRef<'_, T> {
+    /// Whether the field has this value.
+    pub(crate) fn is(&self, value: T) -> bool {
+        self.text() == value.as_str()
+    }
+
+    /// Requires a value of the enum, unless the field is empty.
+    pub(crate) fn validate_choice(&self, errors: &mut Vec<FieldError>) {
+        self.validate_one_of(T::NAMES, errors);
+    }
+
+    /// Requires a value of the enum.
+    pub(crate) fn require_choice(&self, errors: &mut Vec<FieldError>) {
+        self.require_one_of(T::NAMES, errors);
+    }
+}
+
+impl<'a, T> FieldRef<'a, T> {
+    pub(crate) fn new(path: String, value: Option<&'a Value>) -> Self {
+        Self { path, value: value.unwrap_or(&MISSING), value_type: PhantomData }
+    }
+
+    /// A field of an object.
+    pub(crate) fn of(object: &'a Object, field: Field<Object, T>) -> Self {
+        Self::new(field.to_string(), field.json(object))
+    }
+
+    /// A field that does not exist.
+    pub(crate) fn missing() -> Self {
+        Self::new(String::new(), None)
+    }
+
+    /// The same field as another type, for rules that serve types of the same form.
+    pub(crate) fn cast<U>(&self) -> FieldRef<'a, U> {
+        FieldRef::new(self.path.clone(), Some(self.value))
     }
 
     /// The quantity in this field, if it is a string with a valid one.
@@ -56,15 +142,7 @@ impl<'a> FieldRef<'a> {
         Quantity::parse(self.value.as_str()?).ok()
     }
 
-    /// The entries of this map. Their paths have the key in brackets.
-    pub(crate) fn entries(&self) -> Vec<(&'a str, Self)> {
-        let entries = self.value.as_object().into_iter().flatten();
-        entries
-            .map(|(key, value)| (key.as_str(), Self { path: format!("{}[{key}]", self.path), value }))
-            .collect()
-    }
-
-    pub(crate) fn map(&self) -> Option<&'a Map<String, Value>> {
+    pub(crate) fn map(&self) -> Option<&'a serde_json::Map<String, Value>> {
         self.value.as_object()
     }
 
@@ -77,11 +155,6 @@ impl<'a> FieldRef<'a> {
         self.value.as_str().unwrap_or_default()
     }
 
-    /// The string in the field `name`, or `""` if there is none.
-    pub(crate) fn text_of(&self, name: &str) -> &'a str {
-        self.value.get(name).and_then(Value::as_str).unwrap_or_default()
-    }
-
     pub(crate) fn int(&self) -> Option<i64> {
         self.value.as_i64()
     }
@@ -92,13 +165,7 @@ impl<'a> FieldRef<'a> {
 
     /// Null, `""`, `[]` or `{}`.
     pub(crate) fn is_empty(&self) -> bool {
-        match self.value {
-            Value::Null => true,
-            Value::String(text) => text.is_empty(),
-            Value::Array(items) => items.is_empty(),
-            Value::Object(map) => map.is_empty(),
-            _ => false,
-        }
+        field::is_empty(self.value)
     }
 
     // ---- errors ----
@@ -216,7 +283,7 @@ impl<'a> FieldRef<'a> {
     }
 
     /// Requires the same value as in the `old` version of the object.
-    pub(crate) fn validate_immutable(&self, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+    pub(crate) fn validate_immutable(&self, old: &FieldRef<'_, T>, errors: &mut Vec<FieldError>) {
         if self.value != old.value {
             errors.push(self.invalid("field is immutable"));
         }

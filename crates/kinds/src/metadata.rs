@@ -119,7 +119,7 @@ fn validate_changed_annotations(
 }
 
 fn invalid_entry(map: &FieldRef<'_>, key: &str, why: &str) -> FieldError {
-    FieldRef { path: map.path.clone(), value: &json!(key) }.invalid(why)
+    <FieldRef>::new(map.path.clone(), Some(&json!(key))).invalid(why)
 }
 
 fn validate_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {

@@ -200,7 +200,8 @@ impl<P, T> PartialEq for Field<P, T> {
 
 impl<P, T> fmt::Display for Field<P, T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.path.join("."))
+        f.write_str(self.path[0])?;
+        self.path[1..].iter().try_for_each(|key| write!(f, ".{key}"))
     }
 }
 

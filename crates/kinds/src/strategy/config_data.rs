@@ -18,7 +18,7 @@ pub(super) fn validate(object: &Object, fields: &[&str], size: fn(&str, &str) ->
         for (key, value) in FieldRef::field(object, field).entries() {
             if let Err(why) = name::config_key(key) {
                 let reported = serde_json::json!(key);
-                errors.push(FieldRef { path: value.path.clone(), value: &reported }.invalid(&why));
+                errors.push(<FieldRef>::new(value.path.clone(), Some(&reported)).invalid(&why));
             }
             if *field != fields[0] && first.key(key).is_set() {
                 errors.push(value.invalid("duplicate of key present in data"));
@@ -28,7 +28,7 @@ pub(super) fn validate(object: &Object, fields: &[&str], size: fn(&str, &str) ->
     }
     if bytes > MAX_BYTES {
         errors.push(
-            FieldRef { path: fields[0].to_owned(), value: &serde_json::Value::Null }.too_long(MAX_BYTES),
+            <FieldRef>::new(fields[0].to_owned(), Some(&serde_json::Value::Null)).too_long(MAX_BYTES),
         );
     }
     errors

@@ -27,7 +27,7 @@ impl Strategy for Endpoints {
         let rule = if is_apiserver { address::ip_address } else { address::non_special };
         let mut errors = Vec::new();
         for (index, value) in list(object, &["subsets"]).enumerate() {
-            validate_subset(&FieldRef { path: format!("subsets[{index}]"), value }, rule, &mut errors);
+            validate_subset(&<FieldRef>::new(format!("subsets[{index}]"), Some(value)), rule, &mut errors);
         }
         errors
     }

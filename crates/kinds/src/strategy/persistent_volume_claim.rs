@@ -147,7 +147,7 @@ pub(super) fn validate_access_modes(spec: &FieldRef<'_>, errors: &mut Vec<FieldE
 
 fn validate_storage(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let storage = spec.key("resources").key("requests").key("storage");
-    let field = FieldRef { path: format!("{}.resources[storage]", spec.path), value: storage.value };
+    let field = <FieldRef>::new(format!("{}.resources[storage]", spec.path), Some(storage.value));
     let Some(text) = storage.value.as_str() else {
         errors.push(field.required(""));
         return;

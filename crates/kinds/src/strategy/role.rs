@@ -58,7 +58,7 @@ fn cells(role: &Object) -> Vec<String> {
 fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for (index, value) in list(role, &["rules"]).enumerate() {
-        let rule = FieldRef { path: format!("rules[{index}]"), value };
+        let rule = <FieldRef>::new(format!("rules[{index}]"), Some(value));
         if rule.key("verbs").is_empty() {
             errors.push(rule.key("verbs").required("verbs must contain at least one value"));
         }

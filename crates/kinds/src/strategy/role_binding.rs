@@ -81,7 +81,7 @@ fn validate(binding: &Object, roles: &[&str], scope: Scope) -> Vec<FieldError> {
     role.key("kind").require_one_of(roles, &mut errors);
     role.key("name").require(name::path_segment, &mut errors);
     for (index, value) in list(binding, &["subjects"]).enumerate() {
-        let subject = FieldRef { path: format!("subjects[{index}]"), value };
+        let subject = <FieldRef>::new(format!("subjects[{index}]"), Some(value));
         if subject.key("name").is_empty() {
             errors.push(subject.key("name").required(""));
         }

@@ -72,7 +72,7 @@ impl Strategy for StatefulSet {
             policy.validate_one_of(&["Retain", "Delete"], &mut errors);
         }
         let value = spec_of_pods(spec.value);
-        errors.extend(pod_template::validate_workload(&FieldRef { path: spec.path, value: &value }));
+        errors.extend(pod_template::validate_workload(&<FieldRef>::new(spec.path, Some(&value))));
         errors
     }
 

@@ -58,7 +58,7 @@ fn missing_approval(object: &Object) -> Option<FieldError> {
     let is_protected = group.ends_with(".k8s.io") || group.ends_with(".kubernetes.io");
     let annotations = FieldRef::field(object, "metadata").key("annotations");
     let approval =
-        FieldRef { path: format!("{}[{APPROVAL}]", annotations.path), ..annotations.key(APPROVAL) };
+        <FieldRef>::new(format!("{}[{APPROVAL}]", annotations.path), Some(annotations.key(APPROVAL).value));
     if !is_protected || approval.text().starts_with("unapproved") || approval.text().contains("://") {
         return None;
     }

@@ -23,7 +23,8 @@ pub(super) fn validate(list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     let versions = list.elements();
     let names: Vec<&str> = versions.iter().map(|version| version.text_of("name")).collect();
     // The versions themselves are too large to quote.
-    let summary = FieldRef { path: list.path.clone(), value: &json!(names) };
+    let quoted = json!(names);
+    let summary = <FieldRef>::new(list.path.clone(), Some(&quoted));
     if names.iter().collect::<BTreeSet<_>>().len() != names.len() {
         errors.push(summary.invalid("must contain unique version names"));
     }

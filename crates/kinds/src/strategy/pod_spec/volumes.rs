@@ -99,7 +99,7 @@ fn validate_key_items(source: &FieldRef<'_>, name_field: &str, errors: &mut Vec<
 /// As in Kubernetes, errors about an item name the source.
 fn validate_downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     for item in source.items("items") {
-        let item = FieldRef { path: source.path.clone(), value: item.value };
+        let item = <FieldRef>::new(source.path.clone(), Some(item.value));
         let path = item.key("path");
         require_non_empty(&path, errors);
         validate_local_path(&path, errors);
@@ -131,7 +131,7 @@ fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         let token = source.key("serviceAccountToken");
         if token.is_set() {
             // As in Kubernetes, the error names the volume and not the source.
-            let path = FieldRef { path: volume.key("path").path, value: token.key("path").value };
+            let path = <FieldRef>::new(volume.key("path").path, Some(token.key("path").value));
             require_non_empty(&path, errors);
             validate_local_path(&path, errors);
             validate_user(&token.key("user"), errors);

@@ -132,7 +132,7 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
         let ips = FieldRef::field(new, "spec").key("clusterIPs");
         let reported = serde_json::json!([new_ip.text()]);
         errors.push(
-            FieldRef { path: format!("{}[0]", ips.path), value: &reported }
+            <FieldRef>::new(format!("{}[0]", ips.path), Some(&reported))
                 .invalid("may not change once set"),
         );
     }

@@ -88,7 +88,7 @@ fn validate_ports(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         let number = port.key("port").int().unwrap_or_default();
         if !seen.insert((number, protocol)) {
             let reported = serde_json::json!({"port": number, "protocol": protocol});
-            errors.push(FieldRef { path: port.path.clone(), value: &reported }.duplicate());
+            errors.push(<FieldRef>::new(port.path.clone(), Some(&reported)).duplicate());
         }
         let node_port = port.key("nodePort");
         let requested = node_port.int().unwrap_or_default();
