@@ -46,6 +46,7 @@ pub(crate) mod why;
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
+use xebec_model::object::metadata;
 
 use crate::cli::{Cli, Command};
 use crate::output::Output;
@@ -105,8 +106,8 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Scale(args) => Box::pin(scale::run(session, &args, out)).await?,
         Command::Autoscale(args) => Box::pin(autoscale::run(session, &args, out)).await?,
         Command::Rollout(command) => Box::pin(rollout::run(session, &command, out)).await?,
-        Command::Label(args) => Box::pin(label::run(session, "labels", &args, out)).await?,
-        Command::Annotate(args) => Box::pin(label::run(session, "annotations", &args, out)).await?,
+        Command::Label(args) => Box::pin(label::run(session, metadata::LABELS, &args, out)).await?,
+        Command::Annotate(args) => Box::pin(label::run(session, metadata::ANNOTATIONS, &args, out)).await?,
         Command::Cordon(args) => Box::pin(cordon::run(session, true, &args, out)).await?,
         Command::Uncordon(args) => Box::pin(cordon::run(session, false, &args, out)).await?,
         Command::Certificate(command) => Box::pin(certificate::run(session, &command, out)).await?,

@@ -6,6 +6,8 @@
 //! - Only `output` prints.
 //! - Every error ends as one line on stderr with a hint, formatted by `output::error_hints`.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod cli;
 mod commands;
 mod manifest;

@@ -17,6 +17,7 @@ use xebec_api::object::Object;
 use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::object::{self, metadata};
 
 pub(crate) use self::documents::parse_value;
 use self::documents::{ParsedDocument, ParsedManifest};
@@ -129,8 +130,9 @@ fn is_manifest(path: &Path) -> bool {
 /// Looks up the kind of a document and sets its namespace.
 async fn resolve_document(session: &Session, parsed: ParsedDocument) -> ManifestDocument {
     let (position, mut object) = parsed.map_err(|(position, message)| format!("{position}: {message}"))?;
-    for field in ["apiVersion", "kind"] {
-        if object.text(&[field]).is_empty() {
+    for field in [object::API_VERSION, object::KIND] {
+        if field.get(&object).is_empty() {
+            let field = field.name();
             let found = object.as_map().keys().find(|key| *key != field && key.eq_ignore_ascii_case(field));
             let hint = found
                 .map(|found| format!(" (found {found:?}, but field names are case-sensitive)"))
@@ -165,11 +167,11 @@ fn suggest_kind(version: &str, kind: &str) -> String {
 
 fn set_namespace(session: &Session, resource: &Resource, object: &mut Object) -> Result<(), String> {
     if !resource.namespaced {
-        object.remove(&["metadata", "namespace"]);
+        metadata::NAMESPACE.remove(object);
         return Ok(());
     }
     match object.namespace() {
-        "" => object.set(&["metadata", "namespace"], session.namespace.clone()),
+        "" => metadata::NAMESPACE.set(object, &session.namespace),
         named if session.namespace_is_forced && named != session.namespace => {
             return Err(format!("metadata.namespace: {named:?} does not match -n {:?}", session.namespace));
         }

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use xebec_api::object::Object;
 use xebec_client::Client;
 use xebec_kinds::resource::Resource;
+use xebec_model::object;
 
 use self::custom_kinds::CustomKinds;
 
@@ -46,8 +47,17 @@ pub(crate) fn reference(resource: &Resource, name: &str) -> String {
     format!("{}{dot}{}/{name}", resource.singular(), resource.group())
 }
 
+/// Adds `kind` and `apiVersion`, which the items of a list may lack.
+pub(crate) fn with_kind(resource: &Resource, mut object: Object) -> Object {
+    if object.kind().is_empty() {
+        object::KIND.set(&mut object, resource.kind());
+        object::API_VERSION.set(&mut object, resource.api_version());
+    }
+    object
+}
+
 /// Removes `metadata.managedFields`, which only programs read.
 pub(crate) fn without_managed_fields(mut object: Object) -> Object {
-    object.remove(&["metadata", "managedFields"]);
+    object::metadata::MANAGED_FIELDS.remove(&mut object);
     object
 }

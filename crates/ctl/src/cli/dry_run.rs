@@ -5,6 +5,7 @@ use clap::{Args, ValueEnum};
 use xebec_api::object::Object;
 use xebec_client::ClientSettings;
 use xebec_kinds::resource::Resource;
+use xebec_model::object::metadata;
 
 use crate::session::Session;
 
@@ -47,7 +48,7 @@ impl DryRunArgs {
     /// explicit `-n` sets it, so that the printed object can be applied in any namespace.
     pub(crate) fn set_namespace(self, session: &Session, resource: &Resource, object: &mut Object) {
         if resource.namespaced && (session.namespace_is_forced || !self.is_client()) {
-            object.set(&["metadata", "namespace"], session.namespace.clone());
+            metadata::NAMESPACE.set(object, &session.namespace);
         }
     }
 

@@ -15,6 +15,7 @@ use xebec_api::object::{MAX_ANNOTATIONS_BYTES, Object};
 use xebec_api::selector::LabelSelector;
 use xebec_client::ApiError;
 use xebec_kinds::resource::Resource;
+use xebec_model::secret;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
@@ -156,21 +157,17 @@ async fn update_object(
 /// Moves a Secret's `stringData` into `data`, as the server does. Otherwise an unchanged Secret would look
 /// changed.
 pub(super) fn encode_string_data(resource: &Resource, manifest: &Object) -> Object {
-    use base64::Engine as _;
     let mut manifest = manifest.clone();
     if resource.kind() != "Secret" || !resource.group().is_empty() {
         return manifest;
     }
-    if let Some(serde_json::Value::Object(texts)) = manifest.remove(&["stringData"]) {
+    if let Some(serde_json::Value::Object(texts)) = secret::STRING_DATA.remove(&mut manifest) {
         for (key, value) in texts {
-            let value = match value {
-                serde_json::Value::String(text) => {
-                    base64::engine::general_purpose::STANDARD.encode(text).into()
-                }
+            match value.as_str() {
+                Some(text) => secret::DATA.insert(&mut manifest, &key, text.as_bytes()),
                 // Not a string: the server rejects it and names the field.
-                other => other,
-            };
-            manifest.set(&["data", &key], value);
+                None => secret::DATA.insert(&mut manifest, &key, value),
+            }
         }
     }
     manifest

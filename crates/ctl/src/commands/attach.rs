@@ -1,7 +1,8 @@
 //! `attach`: connects to the standard streams of a running container.
 
 use anyhow::Result;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{Container, container, pod};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{AttachRequest, attach_request};
@@ -16,15 +17,15 @@ use crate::session::container_process::{self, ProcessArgs, ProcessInput, StreamO
 pub(crate) async fn run(session: &Session, args: &ProcessArgs, out: &mut Output) -> Result<()> {
     let pod = pod_lookup::find_pod(session, &args.pod).await?;
     let container = pod_lookup::select_container(&pod, &args.container, out)?;
-    let is_enabled = |field: &str| container_flag(&pod, &container, field);
-    if args.stdin && !is_enabled("stdin") {
+    let spec = pod::find_container(&pod, &container).unwrap_or(Container::unset());
+    let (has_stdin, has_tty) = (container::STDIN.get(spec), container::TTY.get(spec));
+    if args.stdin && !has_stdin {
         out.note(format!("error: container {container} has no stdin: its spec does not set `stdin: true`"))?;
     }
-    if args.tty && !is_enabled("tty") {
+    if args.tty && !has_tty {
         out.note(format!("Unable to use a TTY - container {container} did not allocate one"))?;
     }
-    let streams =
-        StreamOptions::from_flags(args.stdin && is_enabled("stdin"), args.tty && is_enabled("tty"), out)?;
+    let streams = StreamOptions::from_flags(args.stdin && has_stdin, args.tty && has_tty, out)?;
     attach(session, &pod, &container, streams, out).await.map(drop)
 }
 
@@ -51,14 +52,6 @@ pub(crate) async fn attach(
         out.note("If you don't see a command prompt, try pressing enter.")?;
     }
     container_process::relay_until_exit(responses, sender, to_request, streams, out).await
-}
-
-/// Returns whether a boolean field of the container's spec is true.
-fn container_flag(pod: &Object, container: &str, field: &str) -> bool {
-    let lists = ["containers", "initContainers", "ephemeralContainers"];
-    let found =
-        lists.iter().flat_map(|name| list(pod, &["spec", name])).find(|found| found["name"] == container);
-    found.is_some_and(|found| found[field] == true)
 }
 
 fn to_request(input: ProcessInput) -> AttachRequest {

@@ -7,6 +7,12 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table::find_review;
+use xebec_model::field::{Items, Text};
+use xebec_model::{
+    SubjectRulesReviewStatus, non_resource_rule, object, resource_rule, self_subject_review,
+    self_subject_rules_review, subject_access_review, subject_access_review_spec,
+    subject_rules_review_status as rules_status, user_info,
+};
 
 use crate::output::Output;
 use crate::session::Session;
@@ -62,11 +68,11 @@ pub(crate) async fn run(session: &Session, command: &AuthCommand, out: &mut Outp
 async fn create_review(session: &Session, group: &str, plural: &str, spec: Value) -> Result<Object> {
     let row = find_review(group, plural).ok_or_else(|| anyhow!("the resource table lacks {plural}"))?;
     let mut request = Object::default();
-    request.set(&["apiVersion"], row.api_version());
-    request.set(&["kind"], row.kind());
-    request.set(&["metadata"], json!({}));
+    object::API_VERSION.set(&mut request, row.api_version());
+    object::KIND.set(&mut request, row.kind());
+    object::METADATA.set(&mut request, json!({}));
     if !spec.is_null() {
-        request.set(&["spec"], spec);
+        object::SPEC.set(&mut request, spec);
     }
     Ok(session.client.create(row, &request).await?)
 }
@@ -79,11 +85,11 @@ async fn can_i(session: &Session, args: &CanIArgs, out: &mut Output) -> Result<E
     let mut review = "selfsubjectaccessreviews";
     if args.r#as.is_some() || !args.as_group.is_empty() {
         review = "subjectaccessreviews";
-        spec["user"] = args.r#as.clone().unwrap_or_default().into();
-        spec["groups"] = checked_groups(args).into();
+        subject_access_review_spec::USER.in_json().set(&mut spec, args.r#as.as_deref().unwrap_or_default());
+        subject_access_review_spec::GROUPS.in_json().set(&mut spec, checked_groups(args));
     }
     let response = create_review(session, "authorization.k8s.io", review, spec).await?;
-    let allowed = response.get(&["status", "allowed"]) == Some(&Value::Bool(true));
+    let allowed = subject_access_review::status::ALLOWED.get(&response);
     if !args.quiet {
         out.line(if allowed { "yes" } else { "no" })?;
     }
@@ -125,9 +131,10 @@ fn checked_groups(args: &CanIArgs) -> Vec<String> {
 async fn list_permissions(session: &Session, no_headers: bool, out: &mut Output) -> Result<ExitCode> {
     let spec = json!({"namespace": session.namespace});
     let response = create_review(session, "authorization.k8s.io", "selfsubjectrulesreviews", spec).await?;
-    let status = response.get(&["status"]).unwrap_or(&Value::Null);
-    if status["incomplete"] == true {
-        let reason = status["evaluationError"].as_str().unwrap_or("the server could not evaluate all rules");
+    let status = self_subject_rules_review::STATUS.get(&response);
+    if rules_status::INCOMPLETE.get(status) {
+        let reason =
+            rules_status::EVALUATION_ERROR.find(status).unwrap_or("the server could not evaluate all rules");
         out.note(format!("warning: the list may be incomplete: {reason}"))?;
     }
     let headers = ["Resources", "Non-Resource URLs", "Resource Names", "Verbs"];
@@ -136,45 +143,43 @@ async fn list_permissions(session: &Session, no_headers: bool, out: &mut Output)
 }
 
 /// Returns a table row for each resource and each set of non-resource paths.
-fn rule_rows(status: &Value) -> Vec<Vec<String>> {
-    let texts = |rule: &Value, field: &str| {
-        let list = rule[field].as_array().into_iter().flatten();
-        list.filter_map(Value::as_str).map(str::to_owned).collect::<Vec<String>>()
-    };
-    let format_list = |rule: &Value, field: &str| format!("[{}]", texts(rule, field).join(" "));
+fn rule_rows(status: &SubjectRulesReviewStatus) -> Vec<Vec<String>> {
     let mut rows = Vec::new();
-    for rule in status["resourceRules"].as_array().into_iter().flatten() {
-        for group in texts(rule, "apiGroups") {
-            for resource in texts(rule, "resources") {
-                let dot = if group.is_empty() { "" } else { "." };
-                let kind = format!("{resource}{dot}{group}");
+    for rule in rules_status::RESOURCE_RULES.get(status) {
+        let [names, verbs] =
+            [resource_rule::RESOURCE_NAMES, resource_rule::VERBS].map(|field| format_list(field.get(rule)));
+        for group in resource_rule::API_GROUPS.get(rule) {
+            let dot = if group.is_empty() { "" } else { "." };
+            for resource in resource_rule::RESOURCES.get(rule) {
                 rows.push(vec![
-                    kind,
+                    format!("{resource}{dot}{group}"),
                     "[]".to_owned(),
-                    format_list(rule, "resourceNames"),
-                    format_list(rule, "verbs"),
+                    names.clone(),
+                    verbs.clone(),
                 ]);
             }
         }
     }
-    for rule in status["nonResourceRules"].as_array().into_iter().flatten() {
-        let urls = format_list(rule, "nonResourceURLs");
-        rows.push(vec![String::new(), urls, "[]".to_owned(), format_list(rule, "verbs")]);
+    for rule in rules_status::NON_RESOURCE_RULES.get(status) {
+        let urls = format_list(non_resource_rule::NON_RESOURCE_URLS.get(rule));
+        let verbs = format_list(non_resource_rule::VERBS.get(rule));
+        rows.push(vec![String::new(), urls, "[]".to_owned(), verbs]);
     }
     rows.dedup();
     rows
 }
 
+fn format_list(items: Items<'_, Text>) -> String {
+    format!("[{}]", items.collect::<Vec<_>>().join(" "))
+}
+
 async fn who_am_i(session: &Session, out: &mut Output) -> Result<ExitCode> {
     let response = create_review(session, "authentication.k8s.io", "selfsubjectreviews", Value::Null).await?;
-    let user = response
-        .get(&["status", "userInfo"])
+    let user = self_subject_review::status::USER_INFO
+        .find(&response)
         .ok_or_else(|| anyhow!("the server returned no user information"))?;
-    let groups = user.get("groups").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
-    let groups = groups.collect::<Vec<_>>().join(" ");
-    let name = user.get("username").and_then(Value::as_str).unwrap_or_default();
-    let rows =
-        [vec!["Username".to_owned(), name.to_owned()], vec!["Groups".to_owned(), format!("[{groups}]")]];
+    let (name, groups) = (user_info::USERNAME.get(user), format_list(user_info::GROUPS.get(user)));
+    let rows = [vec!["Username".to_owned(), name.to_owned()], vec!["Groups".to_owned(), groups]];
     out.table(&["ATTRIBUTE", "VALUE"], &rows)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -192,7 +197,7 @@ mod tests {
             ],
             "nonResourceRules": [{"nonResourceURLs": ["/healthz", "/livez"], "verbs": ["get"]}],
         });
-        let rows: Vec<String> = rule_rows(&status).iter().map(|row| row.join("|")).collect();
+        let rows: Vec<String> = rule_rows(&status.into()).iter().map(|row| row.join("|")).collect();
         assert_eq!(
             rows,
             [

@@ -2,16 +2,14 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::condition;
+use serde_json::json;
+use xebec_api::object::Object;
+use xebec_model::{ConditionStatus, condition, object};
 
 use crate::manifest::ManifestArgs;
 use crate::output::Output;
 use crate::selection::object_selector::{ObjectSelector, fetch_objects};
 use crate::session::{Session, reference};
-
-const CONDITIONS: &[&str] = &["status", "conditions"];
 
 /// The subcommands of `certificate`.
 #[derive(Subcommand)]
@@ -49,7 +47,7 @@ pub(crate) async fn run(session: &Session, command: &CertificateCommand, out: &m
         );
     }
     for (row, mut request) in requests {
-        if condition(&request, verdict).is_none() {
+        if condition::find(&request, verdict).is_none() {
             add_verdict(&mut request, verdict, reason);
             session.client.update_subresource(row, "approval", &request).await?;
         }
@@ -60,7 +58,7 @@ pub(crate) async fn run(session: &Session, command: &CertificateCommand, out: &m
 
 fn add_verdict(request: &mut Object, verdict: &str, reason: &str) {
     let message = format!("{verdict} with xctl certificate.");
-    let added = json!({"type": verdict, "status": "True", "reason": reason, "message": message});
-    let conditions: Value = list(request, CONDITIONS).cloned().chain([added]).collect();
-    request.set(CONDITIONS, conditions);
+    let added =
+        json!({"type": verdict, "status": ConditionStatus::True, "reason": reason, "message": message});
+    object::status::CONDITIONS.push(request, added);
 }

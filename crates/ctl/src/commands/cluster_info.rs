@@ -1,9 +1,10 @@
 //! `cluster-info`: prints the addresses of the API and of the cluster's own services.
 
 use anyhow::Result;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::{ListParams, Reason};
+use xebec_model::service::spec;
+use xebec_model::service_port::NODE_PORT;
 
 use crate::output::Output;
 use crate::selection::resource_arg;
@@ -40,12 +41,11 @@ pub(crate) async fn run(session: &Session, out: &mut Output) -> Result<()> {
 /// Describes where a Service is reachable. Returns `None` for internal services.
 fn service_address(service: &Object) -> Option<String> {
     let name = service.name();
-    let ports = service.get(&["spec", "ports"]).and_then(Value::as_array)?;
-    let node_ports: Vec<String> =
-        ports.iter().filter_map(|port| Some(port.get("nodePort")?.to_string())).collect();
+    let ports = spec::PORTS.find(service)?;
+    let node_ports: Vec<String> = ports.filter_map(|port| Some(NODE_PORT.find(port)?.to_string())).collect();
     if !node_ports.is_empty() {
         return Some(format!("{name} is running at port {} of every node", node_ports.join(" and ")));
     }
     let labeled = service.labels().any(|(key, value)| key == CLUSTER_SERVICE_LABEL && value == "true");
-    labeled.then(|| format!("{name} is running at {}", service.text(&["spec", "clusterIP"])))
+    labeled.then(|| format!("{name} is running at {}", spec::CLUSTER_IP.get(service)))
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::Value;
 use xebec_client::ListParams;
 use xebec_kinds::resource_table;
+use xebec_model::{container, pod};
 
 use crate::cli::GlobalArgs;
 use crate::cli::completion::{self, Candidates, Shell};
@@ -91,10 +91,8 @@ async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<St
         }
         Candidates::Containers { pod } => {
             let pod = pod_lookup::find_pod(&open_session(global, words)?, &pod).await?;
-            let lists =
-                ["containers", "initContainers"].into_iter().filter_map(|list| pod.get(&["spec", list]));
-            let containers = lists.filter_map(Value::as_array).flatten();
-            let names: BTreeSet<&str> = containers.filter_map(|it| it.get("name")?.as_str()).collect();
+            let names: BTreeSet<&str> =
+                pod::regular_containers(&pod).map(|it| container::NAME.get(it)).collect();
             Ok(names.into_iter().map(str::to_owned).collect())
         }
     }

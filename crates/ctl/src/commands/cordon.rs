@@ -4,6 +4,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use xebec_client::{ListParams, Patch};
+use xebec_model::node;
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::output::Output;
@@ -78,8 +79,7 @@ pub(super) async fn set_unschedulable(
     let word = if unschedulable { "cordoned" } else { "uncordoned" };
     let resource = resource_arg::resolve_kind("nodes")?;
     let node = session.client.get(resource, "", name).await?;
-    let is_unschedulable = node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true));
-    if is_unschedulable == unschedulable {
+    if node::spec::UNSCHEDULABLE.get(&node) == unschedulable {
         return Ok(out.line(format!("node/{name} already {word}"))?);
     }
     if dry_run.is_client() {

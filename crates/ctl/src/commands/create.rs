@@ -18,9 +18,9 @@ use std::process::ExitCode;
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::object;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::apply::describe_error;
@@ -197,10 +197,10 @@ async fn create_from_manifests(session: &Session, args: &CreateArgs, out: &mut O
     Ok(code)
 }
 
-fn new_object(api_version: &str, kind: &str, name: &str) -> Object {
+pub(super) fn new_object(api_version: &str, kind: &str, name: &str) -> Object {
     let mut object = Object::default();
-    object.set(&["apiVersion"], api_version);
-    object.set(&["kind"], kind);
-    object.set(&["metadata"], json!({"name": name}));
+    object::API_VERSION.set(&mut object, api_version);
+    object::KIND.set(&mut object, kind);
+    object::metadata::NAME.set(&mut object, name);
     object
 }

@@ -7,9 +7,11 @@ use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::Patch;
-use xebec_model::untyped::pod::{is_terminal, phase};
+use xebec_model::container_status::state;
+use xebec_model::pod::{self, is_terminal, phase};
+use xebec_model::{ContainerStatus, container, container_status};
 
 use crate::commands::attach::attach;
 use crate::commands::run::{parse_pairs, print_logs};
@@ -118,8 +120,7 @@ pub(crate) async fn run(session: &Session, args: &DebugArgs, out: &mut Output) -
 
 /// Ephemeral containers stay in the pod, so each needs a new name.
 fn free_name(pod: &Object) -> String {
-    let names =
-        list(pod, &["spec", "ephemeralContainers"]).filter_map(|container| container["name"].as_str());
+    let names = pod::spec::EPHEMERAL_CONTAINERS.get(pod).map(|container| container::NAME.get(container));
     let numbers = names.filter_map(|name| name.strip_prefix("debugger-")?.parse::<u32>().ok());
     format!("debugger-{}", numbers.max().map_or(0, u64::from) + 1)
 }
@@ -145,16 +146,16 @@ async fn attach_when_running(
     let mut last_message = String::new();
     while started.elapsed() < START_TIMEOUT {
         let pod = pod_lookup::find_pod(session, pod_name).await?;
-        let status =
-            list(&pod, &["status", "ephemeralContainerStatuses"]).find(|status| status["name"] == container);
-        let state = status.map_or(&Value::Null, |status| &status["state"]);
-        if state.get("running").is_some() {
+        let mut statuses = pod::status::EPHEMERAL_CONTAINER_STATUSES.get(&pod);
+        let status = statuses.find(|status| container_status::NAME.get(status) == container);
+        let status = status.unwrap_or(ContainerStatus::unset());
+        if state::RUNNING.is_set(status) {
             return attach(session, &pod, container, streams, out).await;
         }
-        if let Some(ended) = state.get("terminated") {
-            return show_exit(session, &pod, container, ended, out).await;
+        if state::TERMINATED.is_set(status) {
+            return show_exit(session, &pod, container, status, out).await;
         }
-        if let Some(message) = state["waiting"]["message"].as_str().filter(|message| *message != last_message)
+        if let Some(message) = state::waiting::MESSAGE.find(status).filter(|message| *message != last_message)
         {
             out.note(format!("Container {container} is waiting: {message}"))?;
             message.clone_into(&mut last_message);
@@ -169,12 +170,12 @@ async fn show_exit(
     session: &Session,
     pod: &Object,
     container: &str,
-    ended: &Value,
+    status: &ContainerStatus,
     out: &mut Output,
 ) -> Result<Option<i32>> {
-    if ended["reason"] == "StartError" {
-        bail!("container {container}: {}", ended["message"].as_str().unwrap_or_default());
+    if state::terminated::REASON.get(status) == "StartError" {
+        bail!("container {container}: {}", state::terminated::MESSAGE.get(status));
     }
     print_logs(session, pod, container, out).await?;
-    Ok(ended["exitCode"].as_i64().and_then(|code| i32::try_from(code).ok()))
+    Ok(state::terminated::EXIT_CODE.find(status).and_then(|code| i32::try_from(code).ok()))
 }

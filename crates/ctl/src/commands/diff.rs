@@ -9,6 +9,9 @@ use clap::Args;
 use serde_json::Value;
 use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_kinds::resource::Resource;
+use xebec_model::field::{Field, FieldType, Map};
+use xebec_model::object::metadata::ANNOTATIONS;
+use xebec_model::secret;
 
 use crate::commands::apply::encode_string_data;
 use crate::manifest::{self, ManifestArgs, merge, private_dir};
@@ -61,13 +64,9 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
 
 fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Result<()> {
     let mut object = without_managed_fields(object.clone());
-    object.remove(&["metadata", "annotations", LAST_APPLIED]);
-    if object
-        .get(&["metadata", "annotations"])
-        .and_then(Value::as_object)
-        .is_some_and(serde_json::Map::is_empty)
-    {
-        object.remove(&["metadata", "annotations"]);
+    ANNOTATIONS.remove_key(&mut object, LAST_APPLIED);
+    if ANNOTATIONS.find(&object).is_some_and(|annotations| annotations.is_empty()) {
+        ANNOTATIONS.remove(&mut object);
     }
     let group = if resource.group().is_empty() { String::new() } else { format!("{}.", resource.group()) };
     let name = format!("{group}{}.{}.{}", resource.singular(), object.namespace(), object.name());
@@ -77,18 +76,21 @@ fn write_object(directory: &Path, resource: &Resource, object: &Object) -> Resul
 
 /// Replaces the values of Secrets by marks that only show which values differ.
 fn mask_secret_values(live: &mut Object, merged_object: &mut Object) {
-    if merged_object.kind() != "Secret" {
-        return;
+    if merged_object.kind() == "Secret" {
+        mask_values(secret::DATA, live, merged_object);
+        mask_values(secret::STRING_DATA, live, merged_object);
     }
-    for field in ["data", "stringData"] {
-        let [before, after] = [&*live, &*merged_object].map(|object| object.get(&[field]).cloned());
-        for (object, other, mark) in [(&mut *live, &after, "before"), (&mut *merged_object, &before, "after")]
-        {
-            let Some(Value::Object(map)) = object.as_map_mut().get_mut(field) else { continue };
-            for (key, value) in map.iter_mut() {
-                let same = other.as_ref().and_then(|other| other.get(key)) == Some(&*value);
-                *value = if same { "***".into() } else { format!("*** ({mark})").into() };
-            }
+}
+
+fn mask_values<T: FieldType>(field: Field<Object, Map<T>>, live: &mut Object, merged_object: &mut Object) {
+    let originals = [live.clone(), merged_object.clone()];
+    let [before, after] = originals.each_ref().map(|object| field.get(object));
+    for (object, keys, mark) in
+        [(live, before.keys(), "*** (before)"), (merged_object, after.keys(), "*** (after)")]
+    {
+        for key in keys {
+            let is_same = before.json(key) == after.json(key);
+            field.insert(object, key, Value::from(if is_same { "***" } else { mark }));
         }
     }
 }

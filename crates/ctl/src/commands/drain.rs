@@ -8,14 +8,15 @@ use std::time::Duration;
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use futures::future::join_all;
-use serde_json::json;
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, ListParams, Reason};
+use xebec_model::{eviction, object};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::durations;
 use crate::commands::cordon::{self, NodeArgs};
+use crate::commands::create::new_object;
 use crate::output::Output;
 use crate::selection::resource_arg;
 use crate::session::Session;
@@ -102,12 +103,10 @@ async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> 
     let resource = resource_arg::resolve_kind("pods")
         .map_err(|error| ApiError::new(Reason::InternalError, error.to_string()))?;
     let session = &args.dry_run.writing_session(session);
-    let mut eviction = Object::default();
-    eviction.set(&["apiVersion"], "policy/v1");
-    eviction.set(&["kind"], "Eviction");
-    eviction.set(&["metadata"], json!({"name": pod.name(), "namespace": pod.namespace()}));
+    let mut eviction = new_object("policy/v1", "Eviction", pod.name());
+    object::metadata::NAMESPACE.set(&mut eviction, pod.namespace());
     if args.grace_period >= 0 {
-        eviction.set(&["deleteOptions", "gracePeriodSeconds"], args.grace_period);
+        eviction::delete_options::GRACE_PERIOD_SECONDS.set(&mut eviction, args.grace_period);
     }
     loop {
         let evicted = session

@@ -6,6 +6,7 @@ use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Change, ListParams};
 use xebec_kinds::table_view;
+use xebec_model::event;
 use xebec_why::event_time;
 
 use crate::output::{Output, text_table};
@@ -75,7 +76,7 @@ async fn involved_object_selector(session: &Session, args: &EventsArgs) -> Resul
 }
 
 fn matches_types(args: &EventsArgs, event: &Object) -> bool {
-    args.types.is_empty() || args.types.iter().any(|kind| kind.eq_ignore_ascii_case(event.text(&["type"])))
+    args.types.is_empty() || args.types.iter().any(|kind| kind.eq_ignore_ascii_case(event::TYPE.get(event)))
 }
 
 fn print_events(

@@ -1,6 +1,8 @@
 //! `explain`: describes a kind and its fields. The schemas of built-in kinds are compiled into this
 //! program, so only custom kinds need a cluster.
 
+#![allow(clippy::disallowed_methods, reason = "the JSON here is an OpenAPI document")]
+
 use std::process::ExitCode;
 use std::sync::Arc;
 

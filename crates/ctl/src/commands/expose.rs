@@ -1,12 +1,18 @@
 //! `expose`: creates a Service for the pods of a workload, a pod or another Service.
 
+use std::collections::BTreeMap;
+
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, ValueEnum};
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
+use xebec_model::object::metadata;
+use xebec_model::service::spec;
+use xebec_model::{ServicePort, container, container_port, pod, service_port, workload};
 
 use crate::cli::dry_run::DryRunArgs;
+use crate::commands::create::new_object;
 use crate::commands::get::{StructuredFormat, print_value};
 use crate::output::Output;
 use crate::selection::resource_arg;
@@ -101,85 +107,76 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
     if ports.is_empty() {
         bail!("couldn't find port via --port flag or introspection: use --port NUMBER");
     }
-    let named = ports.len() > 1;
-    let ports: Vec<Value> = ports
-        .into_iter()
-        .enumerate()
-        .map(|(index, port)| {
-            let target = match &args.target_port {
-                Some(text) => text.parse::<u16>().map_or_else(|_| json!(text), |number| json!(number)),
-                None => json!(port),
-            };
-            let mut entry = json!({"port": port, "protocol": args.protocol, "targetPort": target});
-            if named {
-                entry["name"] = format!("port-{}", index + 1).into();
-            }
-            entry
-        })
-        .collect();
-    let mut service = Object::default();
-    service.set(&["apiVersion"], "v1");
-    service.set(&["kind"], "Service");
-    service.set(&["metadata", "name"], args.name.as_deref().unwrap_or(object.name()));
-    service.set(&["metadata", "namespace"], object.namespace());
-    if !args.labels.is_empty() {
-        service.set(&["metadata", "labels"], parse_pairs("--labels", &args.labels)?);
-    } else if let Some(labels) = object.get(&["metadata", "labels"]) {
-        service.set(&["metadata", "labels"], labels.clone());
+    let mut service = new_object("v1", "Service", args.name.as_deref().unwrap_or(object.name()));
+    metadata::NAMESPACE.set(&mut service, object.namespace());
+    for (index, port) in ports.iter().enumerate() {
+        let target = match &args.target_port {
+            Some(text) => text.parse::<u16>().map_or_else(|_| json!(text), |number| json!(number)),
+            None => json!(port),
+        };
+        let mut entry =
+            ServicePort::from(json!({"port": port, "protocol": args.protocol, "targetPort": target}));
+        if ports.len() > 1 {
+            service_port::NAME.set(&mut entry, format!("port-{}", index + 1));
+        }
+        spec::PORTS.push(&mut service, entry);
+    }
+    if args.labels.is_empty() {
+        metadata::LABELS.copy(object, &mut service);
+    } else {
+        metadata::LABELS.set(&mut service, parse_pairs("--labels", &args.labels)?);
     }
     if let Some(address) = &args.cluster_ip {
-        service.set(&["spec", "clusterIP"], address.as_str());
+        spec::CLUSTER_IP.set(&mut service, address);
     }
-    if !args.external_ip.is_empty() {
-        service.set(&["spec", "externalIPs"], json!(args.external_ip));
-    }
+    spec::EXTERNAL_IPS.set_or_omit(&mut service, json!(args.external_ip));
     if let Some(affinity) = &args.session_affinity {
-        service.set(&["spec", "sessionAffinity"], affinity.as_str());
+        spec::SESSION_AFFINITY.set(&mut service, affinity);
     }
-    service.set(&["spec", "ports"], ports);
-    service.set(&["spec", "selector"], selector);
+    spec::SELECTOR.set(&mut service, selector);
     if args.r#type != ServiceType::ClusterIp {
         let value = args.r#type.to_possible_value().map(|value| value.get_name().to_owned());
-        service.set(&["spec", "type"], value.unwrap_or_default());
+        spec::TYPE.set(&mut service, json!(value));
     }
     Ok(service)
 }
 
-fn parse_pairs(option: &str, words: &[String]) -> Result<Map<String, Value>> {
-    let pair = |word: &String| {
-        let (key, value) =
-            word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected KEY=VALUE"))?;
-        Ok((key.to_owned(), json!(value)))
-    };
+fn parse_pairs<'a>(option: &str, words: &'a [String]) -> Result<BTreeMap<&'a str, &'a str>> {
+    let pair =
+        |word: &'a String| word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected KEY=VALUE"));
     words.iter().map(pair).collect()
 }
 
-fn pod_selector(resource: &Resource, object: &Object) -> Result<Map<String, Value>> {
-    let found = match resource.kind() {
-        "Pod" => object.get(&["metadata", "labels"]),
-        "Service" | "ReplicationController" => object.get(&["spec", "selector"]),
+fn pod_selector<'a>(resource: &Resource, object: &'a Object) -> Result<BTreeMap<&'a str, &'a str>> {
+    let field = match resource.kind() {
+        "Pod" => metadata::LABELS,
+        "Service" | "ReplicationController" => spec::SELECTOR,
         "Deployment" | "ReplicaSet" => {
-            if object.get(&["spec", "selector", "matchExpressions"]).is_some() {
+            if workload::spec::selector::MATCH_EXPRESSIONS.is_set(object) {
                 bail!(
                     "couldn't convert expressions of the selector to a map: create the Service from a \
                      manifest"
                 );
             }
-            object.get(&["spec", "selector", "matchLabels"])
+            workload::spec::selector::MATCH_LABELS
         }
         _ => bail!("cannot expose a {}: expose deployments, replicasets, pods or services", resource.kind()),
     };
-    let found = found.and_then(Value::as_object).filter(|labels| !labels.is_empty());
-    found.cloned().ok_or_else(|| anyhow!("{} has no labels to select pods by: use --selector", object.name()))
+    let labels: BTreeMap<_, _> = field.get(object).collect();
+    Some(labels)
+        .filter(|labels| !labels.is_empty())
+        .ok_or_else(|| anyhow!("{} has no labels to select pods by: use --selector", object.name()))
 }
 
 fn declared_ports(resource: &Resource, object: &Object) -> Vec<i64> {
     if resource.kind() == "Service" {
-        let ports = object.get(&["spec", "ports"]).and_then(Value::as_array).into_iter().flatten();
-        return ports.filter_map(|port| port.get("port")?.as_i64()).collect();
+        return spec::PORTS.get(object).filter_map(|port| service_port::PORT.find(port)).collect();
     }
-    let path: &[&str] = if resource.kind() == "Pod" { &["spec"] } else { &["spec", "template", "spec"] };
-    let containers = object.get(path).and_then(|spec| spec.get("containers")?.as_array());
-    let ports = containers.into_iter().flatten().filter_map(|container| container.get("ports")?.as_array());
-    ports.flatten().filter_map(|port| port.get("containerPort")?.as_i64()).collect()
+    let containers = if resource.kind() == "Pod" {
+        pod::spec::CONTAINERS
+    } else {
+        workload::spec::template::spec::CONTAINERS
+    };
+    let ports = containers.get(object).flat_map(|container| container::PORTS.get(container));
+    ports.filter_map(|port| container_port::CONTAINER_PORT.find(port)).collect()
 }

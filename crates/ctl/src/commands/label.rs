@@ -6,10 +6,15 @@ use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
 use xebec_client::Patch;
 use xebec_kinds::resource::Resource;
+use xebec_model::field::{self, Field, Text};
+use xebec_model::object::metadata::LABELS;
 
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::{Session, reference};
+
+/// The labels or the annotations.
+type MetadataMap = Field<Object, field::Map<Text>>;
 
 /// Arguments of `label` and `annotate`.
 #[derive(Args)]
@@ -27,8 +32,13 @@ pub(crate) struct LabelArgs {
     pub(crate) object_selector: ObjectSelector,
 }
 
-/// Updates `metadata.<field>` of each selected object.
-pub(crate) async fn run(session: &Session, field: &str, args: &LabelArgs, out: &mut Output) -> Result<()> {
+/// Updates the labels or annotations of each selected object.
+pub(crate) async fn run(
+    session: &Session,
+    field: MetadataMap,
+    args: &LabelArgs,
+    out: &mut Output,
+) -> Result<()> {
     let is_change = |word: &String| word.contains('=') || word.ends_with('-');
     let (changes, words): (Vec<String>, Vec<String>) = args.words.iter().cloned().partition(is_change);
     if args.list {
@@ -50,7 +60,7 @@ pub(crate) async fn run(session: &Session, field: &str, args: &LabelArgs, out: &
 /// Prints the labels or annotations of each selected object.
 async fn list_values(
     session: &Session,
-    field: &str,
+    field: MetadataMap,
     words: &[String],
     args: &LabelArgs,
     out: &mut Output,
@@ -58,10 +68,10 @@ async fn list_values(
     let objects = object_selector::fetch_objects(session, words, &args.object_selector).await?;
     for (resource, object) in &objects {
         if objects.len() > 1 {
-            out.line(format!("Listing {field} for {}:", reference(resource, object.name())))?;
+            out.line(format!("Listing {} for {}:", field.name(), reference(resource, object.name())))?;
         }
         let indent = if objects.len() > 1 { " " } else { "" };
-        for (key, value) in object.text_map(&["metadata", field]) {
+        for (key, value) in field.get(object) {
             out.line(format!("{indent}{key}={value}"))?;
         }
     }
@@ -85,7 +95,7 @@ fn parse_changes(changes: &[String]) -> Result<Map<String, Value>> {
 
 async fn label_object(
     session: &Session,
-    field: &str,
+    field: MetadataMap,
     args: &LabelArgs,
     resource: &'static Resource,
     object: &Object,
@@ -93,22 +103,22 @@ async fn label_object(
     out: &mut Output,
 ) -> Result<()> {
     let name = reference(resource, object.name());
-    let current = |key: &String| object.get(&["metadata", field, key]);
+    let current = |key: &String| field.get(object).json(key);
     for (key, value) in changes {
         if !args.overwrite && !value.is_null() && current(key).is_some_and(|current| current != value) {
             bail!("{name} already has {key}: use --overwrite to replace its value");
         }
     }
-    let word = match (field, changes.values().all(Value::is_null)) {
-        ("labels", false) => "labeled",
-        ("labels", true) => "unlabeled",
+    let word = match (field == LABELS, changes.values().all(Value::is_null)) {
+        (true, false) => "labeled",
+        (true, true) => "unlabeled",
         _ => "annotated",
     };
     if changes.iter().all(|(key, value)| current(key).unwrap_or(&Value::Null) == value) {
         out.line(format!("{name} not {word}"))?;
         return Ok(());
     }
-    let patch = Patch::Merge(json!({"metadata": {field: changes}}));
+    let patch = Patch::Merge(json!({"metadata": {field.name(): changes}}));
     session.client.patch(resource, object.namespace(), object.name(), &patch).await?;
     Ok(out.line(format!("{name} {word}"))?)
 }

@@ -9,6 +9,7 @@ use futures::stream::{self, BoxStream};
 use tonic::Streaming;
 use xebec_api::object::Object;
 use xebec_client::ApiError;
+use xebec_model::{container, pod};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::pods_client::PodsClient;
 use xebec_rpc::v1::{LogsRequest, LogsResponse};
@@ -135,9 +136,7 @@ fn select_containers<'a>(
     out: &mut Output,
 ) -> Result<Vec<(&'a Object, String)>> {
     if args.all_containers {
-        let lists = ["initContainers", "containers", "ephemeralContainers"];
-        let containers = lists.into_iter().filter_map(|list| pod.get(&["spec", list])?.as_array()).flatten();
-        let names = containers.filter_map(|container| container["name"].as_str());
+        let names = pod::all_containers(pod).map(|container| container::NAME.get(container));
         return Ok(names.map(|name| (pod, name.to_owned())).collect());
     }
     let requested = args.container_name.as_deref().unwrap_or(&args.container);

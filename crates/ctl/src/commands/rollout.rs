@@ -13,6 +13,7 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 use xebec_client::{Cache, CacheSelection, ListParams, Patch};
 use xebec_kinds::resource::Resource;
+use xebec_model::deployment;
 
 use crate::cli::durations;
 use crate::output::Output;
@@ -160,11 +161,7 @@ async fn set_paused(session: &Session, args: &WorkloadArgs, paused: bool, out: &
             bail!("{} cannot be {action}: only deployments can", resource.plural());
         }
         let changed = update_with_retry(session, resource, &name, |object| {
-            if paused {
-                object.set(&["spec", "paused"], true);
-            } else {
-                object.remove(&["spec", "paused"]);
-            }
+            deployment::spec::PAUSED.set_or_omit(object, paused);
             Ok(())
         });
         if changed.await?.is_none() {

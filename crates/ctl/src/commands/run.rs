@@ -5,17 +5,20 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::DeleteParams;
 use xebec_kinds::resource::Resource;
-use xebec_model::untyped::pod::phase;
+use xebec_model::object::metadata;
+use xebec_model::pod::{self, phase};
+use xebec_model::{Container, PodPhase, container, container_status, service};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::commands::attach::attach;
+use crate::commands::create::new_object;
 use crate::commands::logs::request_logs;
 use crate::output::Output;
 use crate::selection::resource_arg;
@@ -133,48 +136,42 @@ async fn create_object(
 }
 
 fn build_pod(args: &RunArgs) -> Result<Object> {
-    let mut container = json!({"name": args.name, "image": args.image});
-    let env = parse_pairs("--env", "NAME=VALUE", &args.env)?;
-    if !env.is_empty() {
-        let env: Vec<Value> = env.iter().map(|(name, value)| json!({"name": name, "value": value})).collect();
-        container["env"] = env.into();
+    let mut container = Container::from(json!({"name": args.name, "image": args.image}));
+    for (name, value) in parse_pairs("--env", "NAME=VALUE", &args.env)? {
+        container::ENV.push(&mut container, json!({"name": name, "value": value}));
     }
-    if !args.words.is_empty() {
-        container[if args.command { "command" } else { "args" }] = json!(args.words);
-    }
+    let words = if args.command { container::COMMAND } else { container::ARGS };
+    words.set_or_omit(&mut container, json!(args.words));
     if let Some(port) = args.port {
-        container["ports"] = json!([{"containerPort": port}]);
+        container::PORTS.push(&mut container, json!({"containerPort": port}));
     }
     if let Some(policy) = &args.image_pull_policy {
-        container["imagePullPolicy"] = json!(policy);
+        container::IMAGE_PULL_POLICY.set(&mut container, json!(policy));
     }
-    for (field, is_enabled) in [("stdin", args.stdin), ("stdinOnce", args.stdin), ("tty", args.tty)] {
-        if is_enabled {
-            container[field] = true.into();
-        }
+    container::STDIN.set_or_omit(&mut container, args.stdin);
+    container::STDIN_ONCE.set_or_omit(&mut container, args.stdin);
+    container::TTY.set_or_omit(&mut container, args.tty);
+    let mut pod = new_object("v1", "Pod", &args.name);
+    metadata::LABELS.set(&mut pod, labels(args)?);
+    for (key, value) in parse_pairs("--annotations", "KEY=VALUE", &args.annotations)? {
+        metadata::ANNOTATIONS.insert(&mut pod, &key, value);
     }
-    let mut metadata = json!({"name": args.name, "labels": labels(args)?});
-    let annotations = parse_pairs("--annotations", "KEY=VALUE", &args.annotations)?;
-    if !annotations.is_empty() {
-        metadata["annotations"] = annotations.into_iter().collect::<Map<String, Value>>().into();
-    }
-    let spec = json!({"containers": [container], "restartPolicy": args.restart});
-    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
-    Ok(Object::from_json(pod.to_string().as_bytes())?)
+    pod::SPEC.set(&mut pod, json!({"containers": [container], "restartPolicy": args.restart}));
+    Ok(pod)
 }
 
 /// Builds the Service for `--expose`.
 fn build_service(args: &RunArgs) -> Result<Object> {
     let port = args.port.unwrap_or_default();
     let ports = json!([{"port": port, "protocol": "TCP", "targetPort": port}]);
-    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": args.name},
-        "spec": {"selector": labels(args)?, "ports": ports}});
-    Ok(Object::from_json(service.to_string().as_bytes())?)
+    let mut service = new_object("v1", "Service", &args.name);
+    service::SPEC.set(&mut service, json!({"selector": labels(args)?, "ports": ports}));
+    Ok(service)
 }
 
-fn labels(args: &RunArgs) -> Result<Map<String, Value>> {
+fn labels(args: &RunArgs) -> Result<Value> {
     if args.labels.is_empty() {
-        return Ok(std::iter::once(("run".to_owned(), json!(args.name))).collect());
+        return Ok(json!({"run": args.name}));
     }
     Ok(parse_pairs("--labels", "KEY=VALUE", &args.labels)?.into_iter().collect())
 }
@@ -198,9 +195,9 @@ async fn attach_when_running(
     loop {
         let pod = session.client.get(pods, &session.namespace, name).await?;
         match phase(&pod) {
-            "Running" => return attach(session, &pod, name, streams, out).await,
+            PodPhase::Running => return attach(session, &pod, name, streams, out).await,
             // The container exited before the command could attach.
-            "Succeeded" | "Failed" => {
+            PodPhase::Succeeded | PodPhase::Failed => {
                 print_logs(session, &pod, name, out).await?;
                 return Ok(exit_code(&pod));
             }
@@ -234,6 +231,6 @@ pub(super) async fn print_logs(
 }
 
 fn exit_code(pod: &Object) -> Option<i32> {
-    let status = pod.get(&["status", "containerStatuses"]).and_then(Value::as_array)?.first()?;
-    i32::try_from(status["state"]["terminated"]["exitCode"].as_i64()?).ok()
+    let status = pod::status::CONTAINER_STATUSES.get(pod).next()?;
+    i32::try_from(container_status::state::terminated::EXIT_CODE.find(status)?).ok()
 }

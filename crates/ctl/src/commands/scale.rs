@@ -2,8 +2,9 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_client::Patch;
+use xebec_model::scale;
 
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectSelector};
@@ -37,7 +38,7 @@ pub(crate) async fn run(session: &Session, args: &ScaleArgs, out: &mut Output) -
         }
         if let Some(expected) = args.current_replicas {
             let scale = session.client.get_subresource(resource, &namespace, &name, "scale").await?;
-            let current = scale.get(&["spec", "replicas"]).and_then(Value::as_u64).unwrap_or_default();
+            let current = u64::try_from(scale::spec::REPLICAS.get(&scale)).unwrap_or_default();
             if current != u64::from(expected) {
                 bail!("{} has {current} replicas, not {expected}", reference(resource, &name));
             }

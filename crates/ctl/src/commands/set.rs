@@ -6,9 +6,10 @@ mod resources;
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
+use xebec_model::field::Field;
+use xebec_model::{Container, PodSpec, container, cron_job, pod, pod_spec, workload};
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
 use crate::output::Output;
@@ -123,7 +124,7 @@ async fn update_each(
     let mut printer = ChangePrinter::default();
     let writing = args.output_args.dry_run.writing_session(session);
     for (resource, object) in object_selector::fetch_objects(session, words, &args.object_selector).await? {
-        template_path(resource)?;
+        pod_spec_field(resource)?;
         let changed = if args.output_args.dry_run.is_client() {
             let mut edited = object.clone();
             edit(&mut edited)?;
@@ -138,37 +139,39 @@ async fn update_each(
     Ok(())
 }
 
-/// The path of the pod spec in objects of this kind.
-fn template_path(resource: &Resource) -> Result<&'static [&'static str]> {
+/// The field of the pod spec in objects of this kind.
+fn pod_spec_field(resource: &Resource) -> Result<Field<Object, PodSpec>> {
     match resource.built_in_kind().unwrap_or_default() {
-        "Pod" => Ok(&["spec"]),
-        "CronJob" => Ok(&["spec", "jobTemplate", "spec", "template", "spec"]),
+        "Pod" => Ok(pod::SPEC),
+        "CronJob" => Ok(cron_job::spec::job_template::spec::template::SPEC),
         "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet" | "Job" | "ReplicationController" => {
-            Ok(&["spec", "template", "spec"])
+            Ok(workload::spec::template::SPEC)
         }
         _ => bail!("{} have no containers", distinct_plural(resource)),
     }
 }
 
-/// The matching containers and init containers of an object.
-fn containers_mut<'a>(object: &'a mut Object, pattern: &str) -> Result<Vec<&'a mut Value>> {
+/// Calls `visit` for the matching containers, then for the matching init containers. At least one must match.
+fn for_each_container(
+    object: &mut Object,
+    pattern: &str,
+    mut visit: impl FnMut(&mut Container),
+) -> Result<()> {
     let resource = xebec_kinds::resource_table::by_kind(object.api_version(), object.kind());
-    let path = template_path(resource.ok_or_else(|| anyhow::anyhow!("unknown kind {}", object.kind()))?)?;
-    let name = object.name().to_owned();
-    let spec = path.iter().try_fold(object.as_map_mut(), |map, key| map.get_mut(*key)?.as_object_mut());
-    let lists = spec.into_iter().flat_map(serde_json::Map::iter_mut);
-    let lists = lists.filter(|(key, _)| matches!(key.as_str(), "containers" | "initContainers"));
-    let all = lists.filter_map(|(_, list)| list.as_array_mut()).flatten();
-    let selected: Vec<&mut Value> = all.filter(|container| matches_name(pattern, container)).collect();
-    if selected.is_empty() {
-        bail!("{name} has no container {pattern:?}");
+    let spec = pod_spec_field(resource.ok_or_else(|| anyhow::anyhow!("unknown kind {}", object.kind()))?)?;
+    let lists = [pod_spec::CONTAINERS, pod_spec::INIT_CONTAINERS];
+    if !lists.iter().flat_map(|list| list.get(spec.get(object))).any(|it| matches_name(pattern, it)) {
+        bail!("{} has no container {pattern:?}", object.name());
     }
-    Ok(selected)
+    for list in lists {
+        list.items_mut(spec.ensure(object)).filter(|it| matches_name(pattern, it)).for_each(&mut visit);
+    }
+    Ok(())
 }
 
 /// Returns whether a container's name matches a pattern with at most one `*`.
-fn matches_name(pattern: &str, container: &Value) -> bool {
-    let name = container.get("name").and_then(Value::as_str).unwrap_or_default();
+fn matches_name(pattern: &str, container: &Container) -> bool {
+    let name = container::NAME.get(container);
     let Some((before, after)) = pattern.split_once('*') else { return pattern == name };
     name.len() >= before.len() + after.len() && name.starts_with(before) && name.ends_with(after)
 }

@@ -3,15 +3,18 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::taint_spec::{EFFECT, KEY, VALUE};
+use xebec_model::{TaintEffect, TaintSpec, node};
 
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::Session;
 use crate::session::update::update_with_retry;
 
-const EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
+const EFFECTS: [TaintEffect; 3] =
+    [TaintEffect::NoSchedule, TaintEffect::PreferNoSchedule, TaintEffect::NoExecute];
 
 /// Arguments of `taint`.
 #[derive(Args)]
@@ -28,8 +31,8 @@ pub(crate) struct TaintArgs {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum TaintChange {
-    Set { key: String, value: String, effect: String },
-    Remove { key: String, effect: Option<String> },
+    Set { key: String, value: String, effect: TaintEffect },
+    Remove { key: String, effect: Option<TaintEffect> },
 }
 
 /// Applies the changes to each selected node.
@@ -69,16 +72,17 @@ fn parse_change(word: &str) -> Result<TaintChange> {
     let syntax_error = || {
         anyhow!(
             "{word:?}: expected KEY[=VALUE]:EFFECT or KEY[:EFFECT]-, where EFFECT is one of {}",
-            EFFECTS.join(", ")
+            EFFECTS.map(TaintEffect::as_str).join(", ")
         )
     };
     let (body, removes) = word.strip_suffix('-').map_or((word, false), |body| (body, true));
     let (body, effect) = body.rsplit_once(':').map_or((body, None), |(body, effect)| (body, Some(effect)));
     let (key, value) = body.split_once('=').unwrap_or((body, ""));
-    if key.is_empty() || effect.is_some_and(|effect| !EFFECTS.contains(&effect)) {
+    if key.is_empty() {
         return Err(syntax_error());
     }
-    let (key, effect) = (key.to_owned(), effect.map(str::to_owned));
+    let effect = effect.map(|effect| TaintEffect::parse(effect).ok_or_else(syntax_error)).transpose()?;
+    let key = key.to_owned();
     if removes {
         return Ok(TaintChange::Remove { key, effect });
     }
@@ -87,47 +91,42 @@ fn parse_change(word: &str) -> Result<TaintChange> {
 
 fn apply_changes(node: &mut Object, changes: &[TaintChange], overwrite: bool) -> Result<()> {
     let name = node.name().to_owned();
-    let mut taints = node.get(&["spec", "taints"]).and_then(Value::as_array).cloned().unwrap_or_default();
-    let text =
-        |taint: &Value, field: &str| taint.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
+    let mut taints: Vec<TaintSpec> = node::spec::TAINTS.get(node).cloned().collect();
     for change in changes {
         match change {
             TaintChange::Set { key, value, effect } => {
-                let same = |taint: &Value| text(taint, "key") == *key && text(taint, "effect") == *effect;
+                let same = |taint: &TaintSpec| KEY.get(taint) == key && EFFECT.is(taint, *effect);
                 match taints.iter_mut().find(|taint| same(taint)) {
-                    Some(taint) if text(taint, "value") == *value => {}
+                    Some(taint) if VALUE.get(taint) == value => {}
                     Some(_) if !overwrite => bail!(
                         "node {name} already has {key} taint(s) with same effect(s) and --overwrite is false"
                     ),
-                    Some(taint) => taint["value"] = value.as_str().into(),
-                    None if value.is_empty() => taints.push(json!({"key": key, "effect": effect})),
-                    None => taints.push(json!({"key": key, "value": value, "effect": effect})),
+                    Some(taint) => VALUE.set(taint, value),
+                    None if value.is_empty() => taints.push(json!({"key": key, "effect": effect}).into()),
+                    None => taints.push(json!({"key": key, "value": value, "effect": effect}).into()),
                 }
             }
             TaintChange::Remove { key, effect } => {
                 let before = taints.len();
-                let is_removed = |taint: &Value| {
-                    text(taint, "key") == *key
-                        && effect.as_ref().is_none_or(|effect| text(taint, "effect") == *effect)
+                let is_removed = |taint: &TaintSpec| {
+                    KEY.get(taint) == key && effect.is_none_or(|effect| EFFECT.is(taint, effect))
                 };
                 taints.retain(|taint| !is_removed(taint));
                 if taints.len() == before {
-                    let effect = effect.as_ref().map(|effect| format!(":{effect}")).unwrap_or_default();
+                    let effect = effect.map(|effect| format!(":{effect}")).unwrap_or_default();
                     bail!("taint \"{key}{effect}\" not found");
                 }
             }
         }
     }
-    if taints.is_empty() {
-        node.remove(&["spec", "taints"]);
-    } else {
-        node.set(&["spec", "taints"], taints);
-    }
+    node::spec::TAINTS.set_or_omit(node, taints);
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     fn after(changes: &str, overwrite: bool) -> String {

@@ -1,5 +1,7 @@
 //! `token`: manages the tokens by which nodes and masters join. The secret part is shown only at creation.
 
+#![allow(clippy::disallowed_methods, reason = "a join token is not a Kubernetes object")]
+
 use std::io::IsTerminal as _;
 use std::time::Duration;
 

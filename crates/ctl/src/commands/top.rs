@@ -3,7 +3,8 @@
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use xebec_client::ListParams;
-use xebec_model::untyped::pod::Resources;
+use xebec_model::node;
+use xebec_model::resources::Resources;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
@@ -110,9 +111,11 @@ async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) ->
             rows.push(UsageRow { cells: cells.to_vec(), usage: Usage::default() });
             continue;
         };
-        let allocatable = known.iter().find(|known| known.name() == node.name);
-        let allocatable =
-            Resources::from_untyped(allocatable.and_then(|node| node.get(&["status", "allocatable"])));
+        let allocatable = known
+            .iter()
+            .find(|known| known.name() == node.name)
+            .map(|node| node::status::ALLOCATABLE.get(node));
+        let allocatable = allocatable.map(Resources::from_quantities).unwrap_or_default();
         let share = |used: u64, total: i128| {
             if total > 0 { format!("{}%", i128::from(used) * 100 / total) } else { "<unknown>".to_owned() }
         };

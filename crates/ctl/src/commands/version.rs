@@ -1,5 +1,7 @@
 //! `version`: prints the versions of the client and the server.
 
+#![allow(clippy::disallowed_methods, reason = "the printed versions are not a Kubernetes object")]
+
 use std::process::ExitCode;
 
 use anyhow::Result;

@@ -5,6 +5,7 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::{list, object};
 use xebec_schema::schema_table;
 use xebec_schema::text_format::{ParsedValue, json, yaml};
 
@@ -212,7 +213,7 @@ fn value_type_name(value: &Value) -> &'static str {
 fn flatten_list(mut object: Object) -> Vec<Result<Object, String>> {
     let (api_version, kind) = (object.api_version().to_owned(), object.kind().to_owned());
     let Some(item_kind) = kind.strip_suffix("List") else { return vec![Ok(object)] };
-    let has_items = matches!(object.get(&["items"]), Some(Value::Array(_)));
+    let has_items = list::ITEMS.find(&object).is_some();
     if !item_kind.is_empty() && !has_items && resource_table::by_kind(&api_version, item_kind).is_none() {
         return vec![Ok(object)];
     }
@@ -220,14 +221,14 @@ fn flatten_list(mut object: Object) -> Vec<Result<Object, String>> {
         Value::Object(map) => {
             let mut object = Object::from_map(map);
             if object.kind().is_empty() && !item_kind.is_empty() {
-                object.set(&["apiVersion"], api_version.as_str());
-                object.set(&["kind"], item_kind);
+                object::API_VERSION.set(&mut object, &api_version);
+                object::KIND.set(&mut object, item_kind);
             }
             flatten_list(object)
         }
         other => vec![Err(format!("items: expected objects, found {}", value_type_name(&other)))],
     };
-    match object.remove(&["items"]) {
+    match list::ITEMS.remove(&mut object) {
         Some(Value::Array(items)) => items.into_iter().flat_map(item).collect(),
         Some(Value::Null) => Vec::new(),
         _ => vec![Err("items: expected a list".to_owned())],

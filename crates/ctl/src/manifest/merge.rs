@@ -6,6 +6,7 @@
 
 use serde_json::{Map, Value};
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_model::object::{STATUS, metadata};
 use xebec_schema::normal_form;
 use xebec_schema::schema_table::{self, FieldSchema, ListType, Shape, TypeSchema};
 
@@ -14,7 +15,7 @@ use crate::manifest::server_fields::without_server_fields;
 /// The value of the annotation for a manifest.
 pub(crate) fn last_applied_value(manifest: &Object) -> String {
     let mut stored = without_server_state(manifest);
-    stored.remove(&["metadata", "annotations", LAST_APPLIED]);
+    metadata::ANNOTATIONS.remove_key(&mut stored, LAST_APPLIED);
     let mut text = String::from_utf8_lossy(&stored.to_json()).into_owned();
     // kubectl ends the value with a newline too, so neither tool sees a change.
     text.push('\n');
@@ -25,14 +26,14 @@ pub(crate) fn last_applied_value(manifest: &Object) -> String {
 /// would otherwise replace the live one and cause a conflict.
 fn without_server_state(manifest: &Object) -> Object {
     let mut manifest = without_server_fields(manifest);
-    manifest.remove(&["status"]);
+    STATUS.remove(&mut manifest);
     manifest
 }
 
 /// Returns the manifest with its own annotation, as it is created.
 pub(crate) fn with_last_applied(manifest: &Object) -> Object {
     let mut object = without_server_state(manifest);
-    object.set(&["metadata", "annotations", LAST_APPLIED], last_applied_value(manifest));
+    metadata::ANNOTATIONS.insert(&mut object, LAST_APPLIED, last_applied_value(manifest));
     object
 }
 
@@ -55,6 +56,7 @@ pub(crate) fn three_way_merge(manifest: &Object, live: &Object) -> Object {
 type JsonMap = Map<String, Value>;
 
 /// Merges one value. `field` is its schema, if known.
+#[allow(clippy::disallowed_methods, reason = "the keys come from the manifest")]
 fn merge_value(
     original: Option<&Value>,
     modified: &Value,
@@ -82,6 +84,7 @@ fn merge_value(
 
 /// Returns whether the manifest selects another variant, such as `type: Recreate`. Then the server's defaults
 /// for the old variant, such as `rollingUpdate`, are removed.
+#[allow(clippy::disallowed_methods, reason = "the keys come from the manifest")]
 fn switches_variant(modified: &JsonMap, live: &JsonMap) -> bool {
     let is_new = |old: &Value, new: &Value| !old.is_object() && old != new;
     modified.iter().any(|(key, new)| live.get(key).is_none_or(|old| is_new(old, new)))
@@ -96,6 +99,7 @@ fn element_type(field: &'static FieldSchema) -> Option<&'static TypeSchema> {
     if let Shape::Type(name) = shape { schema_table::get(name) } else { None }
 }
 
+#[allow(clippy::disallowed_methods, reason = "the keys come from the manifest")]
 fn merge_maps(
     original: Option<&JsonMap>,
     modified: &JsonMap,
@@ -140,6 +144,7 @@ fn merge_lists(
 }
 
 /// Compares the merge keys of two items, or the values if they are not objects.
+#[allow(clippy::disallowed_methods, reason = "the keys come from the schema")]
 fn is_same_item(a: &Value, b: &Value, keys: &[MergeKey]) -> bool {
     if keys.is_empty() || !a.is_object() {
         return a == b;

@@ -1,19 +1,21 @@
 //! Removes the fields that only the server sets. `get` prints them, so manifests may contain them, but a
 //! create request must not.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Json};
+use xebec_model::job::spec;
+use xebec_model::object::metadata;
 
 /// The server's fields in `metadata`.
-const METADATA_FIELDS: [&str; 8] = [
-    "creationTimestamp",
-    "deletionGracePeriodSeconds",
-    "deletionTimestamp",
-    "generation",
-    "managedFields",
-    "resourceVersion",
-    "selfLink",
-    "uid",
+const METADATA_FIELDS: [Field<Object, Json>; 8] = [
+    metadata::CREATION_TIMESTAMP.untyped(),
+    metadata::DELETION_GRACE_PERIOD_SECONDS.untyped(),
+    metadata::DELETION_TIMESTAMP.untyped(),
+    metadata::GENERATION.untyped(),
+    metadata::MANAGED_FIELDS.untyped(),
+    metadata::RESOURCE_VERSION.untyped(),
+    metadata::SELF_LINK.untyped(),
+    metadata::UID.untyped(),
 ];
 
 /// The labels by which a Job selects its pods: the Job's uid and name.
@@ -24,15 +26,15 @@ const JOB_LABELS: [&str; 4] =
 pub(crate) fn without_server_fields(object: &Object) -> Object {
     let mut new = object.clone();
     if has_generated_selector(object) {
-        new.remove(&["spec", "selector"]);
+        spec::SELECTOR.remove(&mut new);
         for label in JOB_LABELS {
-            new.remove(&["spec", "template", "metadata", "labels", label]);
+            spec::template::metadata::LABELS.remove_key(&mut new, label);
             // A Job without labels inherits those of its pod template.
-            new.remove(&["metadata", "labels", label]);
+            metadata::LABELS.remove_key(&mut new, label);
         }
     }
     for field in METADATA_FIELDS {
-        new.remove(&["metadata", field]);
+        field.remove(&mut new);
     }
     new
 }
@@ -40,9 +42,9 @@ pub(crate) fn without_server_fields(object: &Object) -> Object {
 /// Returns whether the server generated the Job's selector. It contains the Job's uid, so a new Job needs a
 /// new one.
 fn has_generated_selector(object: &Object) -> bool {
-    let selected = object.text(&["spec", "selector", "matchLabels", JOB_LABELS[0]]);
+    let selected = spec::selector::MATCH_LABELS.get(object).text(JOB_LABELS[0]);
     object.kind() == "Job"
-        && object.get(&["spec", "manualSelector"]) != Some(&Value::Bool(true))
+        && !spec::MANUAL_SELECTOR.get(object)
         && !selected.is_empty()
         && selected == object.uid()
 }

@@ -79,6 +79,7 @@ fn alternative_for(text: &str, command: &str) -> Option<&'static str> {
 
 /// Returns a hint for an error of the server, unless the message already contains one.
 fn hint_for(error: &ApiError) -> Option<String> {
+    #[allow(clippy::disallowed_methods, reason = "the details of an error are a plain map")]
     let detail = |key: &str| error.details.get(key).and_then(|value| value.as_str()).unwrap_or_default();
     match error.reason {
         Reason::NotFound if !detail("kind").is_empty() => {

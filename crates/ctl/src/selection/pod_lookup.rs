@@ -2,10 +2,10 @@
 //! Running pods come first.
 
 use anyhow::{Result, anyhow, bail};
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::ListParams;
+use xebec_model::{PodPhase, container, pod, service, workload};
 
 use crate::output::Output;
 use crate::selection::resource_arg;
@@ -40,17 +40,18 @@ pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Objec
     let selector = pod_selector(&object)
         .ok_or_else(|| anyhow!("{word} selects no pods by labels: name a pod instead"))?;
     let mut pods = list_selected_pods(session, selector.to_string()).await?;
-    pods.sort_by_key(|pod| pod.text(&["status", "phase"]) != "Running");
+    pods.sort_by_key(|pod| pod::phase(pod) != PodPhase::Running);
     Ok(pods)
 }
 
 /// `spec.selector` in either of its forms. `None` if it would select every pod.
 fn pod_selector(object: &Object) -> Option<LabelSelector> {
-    let field = object.get(&["spec", "selector"])?;
-    let pairs = field.as_object()?.iter().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)));
-    [LabelSelector::from_pairs(pairs), LabelSelector::from_object(field)]
-        .into_iter()
-        .find(|it| !it.is_empty())
+    [
+        LabelSelector::from_pairs(service::spec::SELECTOR.get(object)),
+        workload::spec::SELECTOR.get(object).parse(),
+    ]
+    .into_iter()
+    .find(|it| !it.is_empty())
 }
 
 /// Selects the named container, the annotated default container, or the first one. Prints a note if the first
@@ -59,16 +60,8 @@ fn pod_selector(object: &Object) -> Option<LabelSelector> {
 /// # Errors
 /// The pod has no container of that name.
 pub(crate) fn select_container(pod: &Object, requested: &str, out: &mut Output) -> Result<String> {
-    let names = |field: &str| {
-        let containers = pod.get(&["spec", field]).and_then(Value::as_array).into_iter().flatten();
-        containers.filter_map(|container| container["name"].as_str()).collect::<Vec<_>>()
-    };
-    let regular = names("containers");
-    let exists = |name: &str| {
-        regular.contains(&name)
-            || names("initContainers").contains(&name)
-            || names("ephemeralContainers").contains(&name)
-    };
+    let regular: Vec<&str> = pod::spec::CONTAINERS.get(pod).map(|it| container::NAME.get(it)).collect();
+    let exists = |name: &str| pod::find_container(pod, name).is_some();
     if !requested.is_empty() {
         let found = exists(requested).then(|| requested.to_owned());
         return found.ok_or_else(|| {

@@ -13,12 +13,12 @@ use xebec_client::ApiError;
 use xebec_kinds::custom::{self, CustomKind};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::{ConditionStatus, custom_resource_definition as crd, object};
 use xebec_rpc::v1::{CustomVersion, ResourceInfo};
 
 use super::Session;
 use crate::selection::resource_arg::{self, ResourceArg};
 
-const DEFINITIONS: (&str, &str) = ("apiextensions.k8s.io", "customresourcedefinitions");
 /// How long objects wait for the definition that was written before them.
 const ESTABLISH_TIMEOUT: Duration = Duration::from_secs(5);
 const ESTABLISH_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -114,7 +114,7 @@ impl Session {
             return;
         }
         let deadline = Instant::now() + ESTABLISH_TIMEOUT;
-        while let Ok(definition) = self.client.get(DEFINITIONS, "", written.name()).await
+        while let Ok(definition) = self.client.get(crd::KIND, "", written.name()).await
             && !custom::is_established(&definition)
             && Instant::now() < deadline
         {
@@ -147,9 +147,10 @@ fn is_definition(object: &Object) -> bool {
 /// The kind of a definition once the server has accepted its names.
 fn as_established(mut definition: Object) -> Option<CustomKind> {
     resource_table::by_storage_name(custom::DEFINITIONS)?.strategy.default_fields(&mut definition);
-    let names = definition.get(&["spec", "names"])?;
-    let status = json!({"acceptedNames": names, "conditions": [{"type": "Established", "status": "True"}]});
-    definition.set(&["status"], status);
+    let names = crd::spec::NAMES.json(&definition)?;
+    let established = json!({"type": "Established", "status": ConditionStatus::True});
+    let status = json!({"acceptedNames": names, "conditions": [established]});
+    crd::STATUS.set(&mut definition, status);
     CustomKind::from_definition(&definition, None)
 }
 
@@ -166,8 +167,8 @@ fn from_discovery(info: &ResourceInfo) -> Option<CustomKind> {
         "versions": versions,
     });
     let mut definition = Object::default();
-    definition.set(&["metadata", "name"], format!("{}.{}", info.resource, info.group));
-    definition.set(&["spec"], spec);
+    object::metadata::NAME.set(&mut definition, format!("{}.{}", info.resource, info.group));
+    crd::SPEC.set(&mut definition, spec);
     as_established(definition)
 }
 

@@ -5,14 +5,14 @@ use anyhow::Result;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
+use xebec_model::object::metadata::FINALIZERS;
 
 use crate::session::Session;
 
 /// Returns whether a write left the object unchanged. Removing the last finalizer does not change the
 /// resource version, so the finalizers are compared too.
 pub(crate) fn is_unchanged(before: &Object, after: &Object) -> bool {
-    let finalizers = ["metadata", "finalizers"];
-    after.resource_version() == before.resource_version() && after.get(&finalizers) == before.get(&finalizers)
+    after.resource_version() == before.resource_version() && FINALIZERS.json(after) == FINALIZERS.json(before)
 }
 
 /// Maximum number of retries after a write conflict.

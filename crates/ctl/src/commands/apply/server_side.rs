@@ -2,10 +2,11 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use serde_json::Value;
-use xebec_api::object::{self, LAST_APPLIED, Object};
+use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_client::ClientSettings;
 use xebec_kinds::resource::Resource;
+use xebec_model::managed_fields_entry::MANAGER;
+use xebec_model::object::metadata::{ANNOTATIONS, MANAGED_FIELDS};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::manifest::merge;
@@ -16,8 +17,6 @@ use crate::session::update::retry_on_conflict;
 
 /// The default manager is kubectl's, so that both tools can apply the same objects.
 const SERVER_SIDE_MANAGER: &str = "kubectl";
-const ANNOTATION_PATH: &[&str] = &["metadata", "annotations", LAST_APPLIED];
-const ENTRIES_PATH: &[&str] = &["metadata", "managedFields"];
 
 /// Options of `apply --server-side`.
 #[derive(Args)]
@@ -57,7 +56,7 @@ impl ServerSideArgs {
         manifest: &Object,
     ) -> Result<Object> {
         let (client, mut manifest) = (&session.client, without_server_fields(manifest));
-        manifest.remove(ANNOTATION_PATH);
+        ANNOTATIONS.remove_key(&mut manifest, LAST_APPLIED);
         let migrates = client.settings().field_manager == SERVER_SIDE_MANAGER && !client.settings().dry_run;
         let before =
             if migrates { client.find(resource, manifest.namespace(), manifest.name()).await? } else { None };
@@ -77,11 +76,10 @@ impl ServerSideArgs {
 /// whose share would keep fields from ever being removed. The applier does not inherit that manager's
 /// fields, because `label` and `patch` write under the same name.
 fn end_client_side_apply(mut live: Object, last: &str, manifest: &Object) -> Object {
-    let entries = object::list(&live, ENTRIES_PATH).filter(|entry| entry["manager"] != CLIENT_SIDE_MANAGER);
-    let entries: Value = entries.cloned().collect();
-    live.set(ANNOTATION_PATH, last);
+    ANNOTATIONS.insert(&mut live, LAST_APPLIED, last);
     let mut merged = merge::three_way_merge(manifest, &live);
-    merged.remove(ANNOTATION_PATH);
-    merged.set(ENTRIES_PATH, entries);
+    ANNOTATIONS.remove_key(&mut merged, LAST_APPLIED);
+    let entries = MANAGED_FIELDS.get(&live).filter(|entry| MANAGER.get(entry) != CLIENT_SIDE_MANAGER);
+    MANAGED_FIELDS.set(&mut merged, entries.collect::<Vec<_>>());
     merged
 }

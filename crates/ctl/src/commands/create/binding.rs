@@ -4,6 +4,7 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::role_binding;
 
 use super::new_object;
 use super::role::RBAC_API_VERSION;
@@ -49,8 +50,8 @@ pub(super) fn build_binding(session: &Session, kind: &str, args: &BindingArgs) -
         (None, None) => bail!("specify a role with --clusterrole NAME"),
     };
     let mut object = new_object(RBAC_API_VERSION, kind, &args.name);
-    object.set(&["roleRef"], json!({"apiGroup": GROUP, "kind": role_kind, "name": role}));
-    object.set(&["subjects"], subjects(session, args)?);
+    role_binding::ROLE_REF.set(&mut object, json!({"apiGroup": GROUP, "kind": role_kind, "name": role}));
+    role_binding::SUBJECTS.set(&mut object, subjects(session, args)?);
     Ok(object)
 }
 

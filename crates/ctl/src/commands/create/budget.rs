@@ -2,8 +2,9 @@
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::pod_disruption_budget::spec;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -33,14 +34,15 @@ pub(super) fn build_budget(args: &BudgetArgs) -> Result<Object> {
         // `KEY==VALUE` is the same as `KEY=VALUE`.
         Ok((key.to_owned(), json!(value.trim_start_matches('='))))
     };
-    let labels = args.selector.iter().map(pair).collect::<Result<Map<String, Value>>>()?;
+    let labels = args.selector.iter().map(pair).collect::<Result<Value>>()?;
     let mut object = new_object("policy/v1", "PodDisruptionBudget", &args.name);
-    object.set(&["spec", "selector", "matchLabels"], labels);
-    for (field, amount) in [("minAvailable", &args.min_available), ("maxUnavailable", &args.max_unavailable)]
+    spec::selector::MATCH_LABELS.set(&mut object, labels);
+    for (field, amount) in
+        [(spec::MIN_AVAILABLE, &args.min_available), (spec::MAX_UNAVAILABLE, &args.max_unavailable)]
     {
         if let Some(amount) = amount {
             let amount = amount.parse::<u32>().map_or_else(|_| json!(amount), |number| json!(number));
-            object.set(&["spec", field], amount);
+            field.set(&mut object, amount);
         }
     }
     Ok(object)

@@ -5,12 +5,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use serde_json::{Map, Value};
 use xebec_api::object::Object;
 use xebec_files::text_file;
+use xebec_model::config_map;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -35,16 +33,10 @@ pub(crate) struct DataArgs {
 /// Builds the ConfigMap. Values that are not UTF-8 are stored in `binaryData`.
 pub(super) fn build_config_map(args: &DataArgs) -> Result<Object> {
     let mut object = new_object("v1", "ConfigMap", &args.name);
-    let (mut texts, mut binary) = (Map::new(), Map::new());
     for (key, value) in read_entries(args)? {
         match String::from_utf8(value) {
-            Ok(text) => texts.insert(key, Value::String(text)),
-            Err(error) => binary.insert(key, Value::String(STANDARD.encode(error.as_bytes()))),
-        };
-    }
-    for (field, map) in [("data", texts), ("binaryData", binary)] {
-        if !map.is_empty() {
-            object.set(&[field], map);
+            Ok(text) => config_map::DATA.insert(&mut object, &key, text),
+            Err(error) => config_map::BINARY_DATA.insert(&mut object, &key, error.as_bytes()),
         }
     }
     Ok(object)

@@ -3,6 +3,8 @@
 use clap::Args;
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::deployment::spec;
+use xebec_model::{Container, container, object};
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -30,19 +32,17 @@ pub(crate) struct DeploymentArgs {
 /// Builds the Deployment.
 pub(super) fn build_deployment(args: &DeploymentArgs) -> Object {
     let labels = json!({"app": args.name});
-    let mut container = json!({"name": container_name(&args.image), "image": args.image});
-    if !args.command.is_empty() {
-        container["command"] = json!(args.command);
-    }
+    let mut container = Container::from(json!({"name": container_name(&args.image), "image": args.image}));
+    container::COMMAND.set_or_omit(&mut container, json!(args.command));
     if let Some(port) = args.port {
-        container["ports"] = json!([{"containerPort": port}]);
+        container::PORTS.push(&mut container, json!({"containerPort": port}));
     }
     let mut object = new_object("apps/v1", "Deployment", &args.name);
-    object.set(&["metadata", "labels"], labels.clone());
-    object.set(&["spec", "replicas"], args.replicas);
-    object.set(&["spec", "selector", "matchLabels"], labels.clone());
-    object.set(&["spec", "template", "metadata", "labels"], labels);
-    object.set(&["spec", "template", "spec", "containers"], json!([container]));
+    object::metadata::LABELS.set(&mut object, labels.clone());
+    spec::REPLICAS.set(&mut object, args.replicas);
+    spec::selector::MATCH_LABELS.set(&mut object, labels.clone());
+    spec::template::metadata::LABELS.set(&mut object, labels);
+    spec::template::spec::CONTAINERS.set(&mut object, [container]);
     object
 }
 

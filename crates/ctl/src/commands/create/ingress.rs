@@ -2,8 +2,10 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::ingress::spec;
+use xebec_model::{IngressRule, IngressTls, ingress_rule, ingress_tls, object};
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -30,7 +32,7 @@ pub(crate) struct IngressArgs {
 
 /// A parsed `--rule` argument.
 #[derive(Debug, PartialEq)]
-struct IngressRule {
+struct RuleArg {
     host: String,
     path: Value,
     /// The Secret of the certificate, or `""` for the default certificate. `None` without TLS.
@@ -44,27 +46,22 @@ pub(super) fn build_ingress(args: &IngressArgs) -> Result<Object> {
     for pair in &args.annotation {
         let (key, value) =
             pair.split_once('=').ok_or_else(|| anyhow!("--annotation {pair}: expected KEY=VALUE"))?;
-        object.set(&["metadata", "annotations", key], value);
+        object::metadata::ANNOTATIONS.insert(&mut object, key, value);
     }
     if let Some(class) = &args.class {
-        object.set(&["spec", "ingressClassName"], class.as_str());
+        spec::INGRESS_CLASS_NAME.set(&mut object, class);
     }
     if let Some(text) = &args.default_backend {
         let backend =
             parse_backend(text).ok_or_else(|| anyhow!("--default-backend {text}: expected SERVICE:PORT"))?;
-        object.set(&["spec", "defaultBackend"], backend);
+        spec::DEFAULT_BACKEND.set(&mut object, backend);
     }
-    if !rules.is_empty() {
-        object.set(&["spec", "rules"], rules_by_host(&rules));
-    }
-    let tls = tls_entries(&rules);
-    if !tls.is_empty() {
-        object.set(&["spec", "tls"], tls);
-    }
+    spec::RULES.set_or_omit(&mut object, rules_by_host(&rules));
+    spec::TLS.set_or_omit(&mut object, tls_entries(&rules));
     Ok(object)
 }
 
-fn parse_rule(text: &str) -> Result<IngressRule> {
+fn parse_rule(text: &str) -> Result<RuleArg> {
     let syntax_error =
         || anyhow!("--rule {text}: expected HOST/PATH=SERVICE:PORT, such as example.com/*=web:80,tls");
     let (host_and_path, rest) = text.split_once('=').ok_or_else(syntax_error)?;
@@ -81,7 +78,7 @@ fn parse_rule(text: &str) -> Result<IngressRule> {
             _ => bail!(syntax_error()),
         },
     };
-    Ok(IngressRule {
+    Ok(RuleArg {
         host: host.to_owned(),
         path: json!({"path": path, "pathType": path_type, "backend": backend}),
         tls,
@@ -97,7 +94,7 @@ fn parse_backend(text: &str) -> Option<Value> {
 }
 
 /// Groups the paths by host, in the order of the arguments.
-fn rules_by_host(rules: &[IngressRule]) -> Vec<Value> {
+fn rules_by_host(rules: &[RuleArg]) -> Vec<IngressRule> {
     let mut hosts: Vec<(&str, Vec<Value>)> = Vec::new();
     for rule in rules {
         match hosts.iter_mut().find(|(host, _)| *host == rule.host) {
@@ -106,18 +103,16 @@ fn rules_by_host(rules: &[IngressRule]) -> Vec<Value> {
         }
     }
     let entry = |(host, paths): (&str, Vec<Value>)| {
-        let mut entry = Map::new();
-        if !host.is_empty() {
-            entry.insert("host".to_owned(), json!(host));
-        }
-        entry.insert("http".to_owned(), json!({"paths": paths}));
-        Value::Object(entry)
+        let mut entry = IngressRule::default();
+        ingress_rule::HOST.set_or_omit(&mut entry, host);
+        ingress_rule::http::PATHS.set(&mut entry, paths);
+        entry
     };
     hosts.into_iter().map(entry).collect()
 }
 
 /// Groups the hosts by certificate.
-fn tls_entries(rules: &[IngressRule]) -> Vec<Value> {
+fn tls_entries(rules: &[RuleArg]) -> Vec<IngressTls> {
     let mut secrets: Vec<(&str, Vec<&str>)> = Vec::new();
     for rule in rules {
         let Some(secret) = &rule.tls else { continue };
@@ -134,14 +129,10 @@ fn tls_entries(rules: &[IngressRule]) -> Vec<Value> {
         }
     }
     let entry = |(secret, hosts): (&str, Vec<&str>)| {
-        let mut entry = Map::new();
-        if !hosts.is_empty() {
-            entry.insert("hosts".to_owned(), json!(hosts));
-        }
-        if !secret.is_empty() {
-            entry.insert("secretName".to_owned(), json!(secret));
-        }
-        Value::Object(entry)
+        let mut entry = IngressTls::default();
+        ingress_tls::HOSTS.set_or_omit(&mut entry, hosts);
+        ingress_tls::SECRET_NAME.set_or_omit(&mut entry, secret);
+        entry
     };
     secrets.into_iter().map(entry).collect()
 }

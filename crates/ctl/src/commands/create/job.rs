@@ -3,8 +3,11 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::cron_job::spec::{SCHEDULE, job_template};
+use xebec_model::object::metadata;
+use xebec_model::{Container, PodSpec, RestartPolicy, container, job};
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -58,7 +61,8 @@ pub(super) async fn build_job(session: &Session, args: &JobArgs) -> Result<Objec
     }
     let image = args.image.as_deref().unwrap_or_default();
     let mut object = new_object("batch/v1", "Job", &args.name);
-    object.set(&["spec", "template", "spec"], pod_spec(&args.name, image, &args.command, "Never"));
+    let spec = pod_spec(&args.name, image, &args.command, RestartPolicy::Never.as_str());
+    job::spec::template::SPEC.set(&mut object, spec);
     Ok(object)
 }
 
@@ -66,18 +70,16 @@ pub(super) async fn build_job(session: &Session, args: &JobArgs) -> Result<Objec
 pub(super) fn build_cron_job(args: &CronJobArgs) -> Object {
     let spec = pod_spec(&args.name, &args.image, &args.command, &args.restart);
     let mut object = new_object("batch/v1", "CronJob", &args.name);
-    object.set(&["spec", "schedule"], args.schedule.as_str());
-    object.set(&["spec", "jobTemplate", "metadata", "name"], args.name.as_str());
-    object.set(&["spec", "jobTemplate", "spec", "template", "spec"], spec);
+    SCHEDULE.set(&mut object, &args.schedule);
+    job_template::metadata::NAME.set(&mut object, &args.name);
+    job_template::spec::template::SPEC.set(&mut object, spec);
     object
 }
 
-fn pod_spec(name: &str, image: &str, command: &[String], restart: &str) -> Value {
-    let mut container = json!({"name": name, "image": image});
-    if !command.is_empty() {
-        container["command"] = json!(command);
-    }
-    json!({"containers": [container], "restartPolicy": restart})
+fn pod_spec(name: &str, image: &str, command: &[String], restart: &str) -> PodSpec {
+    let mut container = Container::from(json!({"name": name, "image": image}));
+    container::COMMAND.set_or_omit(&mut container, json!(command));
+    json!({"containers": [container], "restartPolicy": restart}).into()
 }
 
 async fn job_from_cron_job(session: &Session, name: &str, from: &str) -> Result<Object> {
@@ -89,17 +91,12 @@ async fn job_from_cron_job(session: &Session, name: &str, from: &str) -> Result<
     }
     let cron_job = session.client.get(resource, &session.namespace, cron_job_name).await?;
     let mut job = new_object("batch/v1", "Job", name);
-    for field in ["labels", "annotations"] {
-        if let Some(map) = cron_job.get(&["spec", "jobTemplate", "metadata", field]) {
-            job.set(&["metadata", field], map.clone());
-        }
-    }
-    job.set(&["metadata", "annotations", INSTANTIATE_ANNOTATION], "manual");
+    job_template::metadata::LABELS.copy_to(&cron_job, metadata::LABELS, &mut job);
+    job_template::metadata::ANNOTATIONS.copy_to(&cron_job, metadata::ANNOTATIONS, &mut job);
+    metadata::ANNOTATIONS.insert(&mut job, INSTANTIATE_ANNOTATION, "manual");
     let owner = json!({"apiVersion": resource.api_version(), "kind": resource.kind(), "name": cron_job.name(),
         "uid": cron_job.uid(), "controller": true});
-    job.set(&["metadata", "ownerReferences"], json!([owner]));
-    if let Some(spec) = cron_job.get(&["spec", "jobTemplate", "spec"]) {
-        job.set(&["spec"], spec.clone());
-    }
+    metadata::OWNER_REFERENCES.push(&mut job, owner);
+    job_template::SPEC.copy_to(&cron_job, job::SPEC, &mut job);
     Ok(job)
 }

@@ -1,8 +1,8 @@
 //! `create priorityclass`: defines a scheduling priority for pods.
 
 use clap::Args;
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::priority_class;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -30,11 +30,9 @@ pub(crate) struct PriorityArgs {
 /// Builds the PriorityClass.
 pub(super) fn build_priority_class(args: &PriorityArgs) -> Object {
     let mut object = new_object("scheduling.k8s.io/v1", "PriorityClass", &args.name);
-    object.set(&["value"], json!(args.value));
-    object.set(&["globalDefault"], json!(args.global_default));
-    object.set(&["preemptionPolicy"], args.preemption_policy.as_str());
-    if !args.description.is_empty() {
-        object.set(&["description"], args.description.as_str());
-    }
+    priority_class::VALUE.set(&mut object, args.value);
+    priority_class::GLOBAL_DEFAULT.set(&mut object, args.global_default);
+    priority_class::PREEMPTION_POLICY.set(&mut object, &args.preemption_policy);
+    priority_class::DESCRIPTION.set_or_omit(&mut object, &args.description);
     object
 }

@@ -2,8 +2,9 @@
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::resource_quota::spec;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -29,11 +30,9 @@ pub(super) fn build_quota(args: &QuotaArgs) -> Result<Object> {
             word.split_once('=').ok_or_else(|| anyhow!("--hard {word}: expected RESOURCE=AMOUNT"))?;
         Ok((resource.to_owned(), json!(amount)))
     };
-    let hard = args.hard.iter().map(pair).collect::<Result<Map<String, Value>>>()?;
+    let hard = args.hard.iter().map(pair).collect::<Result<Value>>()?;
     let mut object = new_object("v1", "ResourceQuota", &args.name);
-    object.set(&["spec", "hard"], hard);
-    if !args.scopes.is_empty() {
-        object.set(&["spec", "scopes"], json!(args.scopes));
-    }
+    spec::HARD.set(&mut object, hard);
+    spec::SCOPES.set_or_omit(&mut object, json!(args.scopes));
     Ok(object)
 }

@@ -2,8 +2,9 @@
 
 use anyhow::Result;
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::{PolicyRule, policy_rule, role};
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -39,18 +40,13 @@ pub(super) async fn build_role(session: &Session, kind: &str, args: &RoleArgs) -
             None => groups.push((group, vec![resource])),
         }
     }
-    let rules: Vec<Value> = groups
-        .into_iter()
-        .map(|(group, resources)| {
-            let mut rule = json!({"apiGroups": [group], "resources": resources, "verbs": args.verb});
-            if !args.resource_name.is_empty() {
-                rule["resourceNames"] = json!(args.resource_name);
-            }
-            rule
-        })
-        .collect();
     let mut object = new_object(RBAC_API_VERSION, kind, &args.name);
-    object.set(&["rules"], rules);
+    for (group, resources) in groups {
+        let mut rule =
+            PolicyRule::from(json!({"apiGroups": [group], "resources": resources, "verbs": args.verb}));
+        policy_rule::RESOURCE_NAMES.set_or_omit(&mut rule, json!(args.resource_name));
+        role::RULES.push(&mut object, rule);
+    }
     Ok(object)
 }
 

@@ -1,5 +1,6 @@
 //! `create secret`: a generic Secret, a TLS certificate with its key, or credentials of an image registry.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
@@ -9,10 +10,11 @@ use clap::{Args, Subcommand};
 use rustls::InconsistentKeys;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
 use xebec_files::pem::{self, PemError};
 use xebec_files::text_file;
+use xebec_model::secret;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::data::{DataArgs, read_entries};
@@ -88,10 +90,9 @@ pub(super) fn build_secret(kind: &SecretKind) -> Result<(Object, &DryRunOutputAr
 
 fn new_secret(name: &str, r#type: &str, data: Vec<(String, Vec<u8>)>) -> Object {
     let mut object = new_object("v1", "Secret", name);
-    object.set(&["type"], r#type);
-    let data: Map<String, Value> =
-        data.into_iter().map(|(key, value)| (key, STANDARD.encode(value).into())).collect();
-    object.set(&["data"], data);
+    secret::TYPE.set(&mut object, r#type);
+    let data: BTreeMap<_, _> = data.iter().map(|(key, value)| (key, value.as_slice())).collect();
+    secret::DATA.set(&mut object, data);
     object
 }
 
@@ -160,12 +161,8 @@ fn check_key_matches(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'st
 fn build_registry_secret(args: &RegistryArgs) -> Object {
     let (name, password) = (&args.docker_username, &args.docker_password);
     let auth = STANDARD.encode(format!("{name}:{password}"));
-    let mut entry = json!({"username": name, "password": password, "auth": auth});
-    if let Some(email) = &args.docker_email {
-        entry["email"] = email.as_str().into();
-    }
-    let mut servers = Map::new();
-    servers.insert(args.docker_server.clone(), entry);
-    let config = json!({"auths": servers}).to_string().into_bytes();
+    let mut entry = BTreeMap::from([("username", name), ("password", password), ("auth", &auth)]);
+    entry.extend(args.docker_email.as_ref().map(|email| ("email", email)));
+    let config = json!({"auths": {&args.docker_server: entry}}).to_string().into_bytes();
     new_secret(&args.name, "kubernetes.io/dockerconfigjson", vec![(".dockerconfigjson".to_owned(), config)])
 }

@@ -2,8 +2,10 @@
 
 use anyhow::{Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::service::spec;
+use xebec_model::{ServicePort, ServiceType, object, service_port};
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
@@ -63,56 +65,56 @@ pub(super) fn build_service(kind: &ServiceKind) -> Result<(Object, &DryRunOutput
     match kind {
         ServiceKind::Clusterip(args) => {
             let headless = args.clusterip.as_deref() == Some("None");
-            let mut object = new_service("ClusterIP", &args.ports, !headless)?;
+            let mut object = new_service(ServiceType::ClusterIp, &args.ports, !headless)?;
             if let Some(address) = &args.clusterip {
-                object.set(&["spec", "clusterIP"], address.as_str());
+                spec::CLUSTER_IP.set(&mut object, address);
             }
             Ok((object, &args.ports.output_args))
         }
         ServiceKind::Nodeport(args) => {
-            let mut object = new_service("NodePort", &args.ports, true)?;
+            let mut object = new_service(ServiceType::NodePort, &args.ports, true)?;
             if let Some(node_port) = args.node_port {
                 let [port] = args.ports.tcp.as_slice() else {
                     bail!("--node-port requires exactly one --tcp port");
                 };
                 let mut port = self::parse_port(port)?;
-                port["nodePort"] = node_port.into();
-                object.set(&["spec", "ports"], json!([port]));
+                service_port::NODE_PORT.set(&mut port, node_port);
+                spec::PORTS.set(&mut object, [port]);
             }
             Ok((object, &args.ports.output_args))
         }
-        ServiceKind::Loadbalancer(args) => Ok((new_service("LoadBalancer", args, true)?, &args.output_args)),
+        ServiceKind::Loadbalancer(args) => {
+            Ok((new_service(ServiceType::LoadBalancer, args, true)?, &args.output_args))
+        }
         ServiceKind::Externalname(args) => {
-            let mut object = new_service("ExternalName", &args.ports, false)?;
-            object.remove(&["spec", "selector"]);
-            object.set(&["spec", "externalName"], args.external_name.as_str());
+            let mut object = new_service(ServiceType::ExternalName, &args.ports, false)?;
+            spec::SELECTOR.remove(&mut object);
+            spec::EXTERNAL_NAME.set(&mut object, &args.external_name);
             Ok((object, &args.ports.output_args))
         }
     }
 }
 
-fn new_service(r#type: &str, args: &PortsArgs, needs_ports: bool) -> Result<Object> {
+fn new_service(r#type: ServiceType, args: &PortsArgs, needs_ports: bool) -> Result<Object> {
     if needs_ports && args.tcp.is_empty() {
         bail!("specify a port with --tcp PORT or PORT:TARGET, such as 80:8080");
     }
-    let ports: Vec<Value> = args.tcp.iter().map(|pair| parse_port(pair)).collect::<Result<_>>()?;
+    let ports: Vec<ServicePort> = args.tcp.iter().map(|pair| parse_port(pair)).collect::<Result<_>>()?;
     let labels = json!({"app": args.name});
     let mut object = new_object("v1", "Service", &args.name);
-    object.set(&["metadata", "labels"], labels.clone());
-    object.set(&["spec", "type"], r#type);
-    object.set(&["spec", "selector"], labels);
-    if !ports.is_empty() {
-        object.set(&["spec", "ports"], ports);
-    }
+    object::metadata::LABELS.set(&mut object, labels.clone());
+    spec::TYPE.set(&mut object, r#type);
+    spec::SELECTOR.set(&mut object, labels);
+    spec::PORTS.set_or_omit(&mut object, ports);
     Ok(object)
 }
 
-fn parse_port(pair: &str) -> Result<Value> {
+fn parse_port(pair: &str) -> Result<ServicePort> {
     let (port, target) = pair.split_once(':').unwrap_or((pair, pair));
     let number = port.parse::<u16>().ok().filter(|number| *number > 0).ok_or_else(|| {
         anyhow!("--tcp {pair}: expected PORT or PORT:TARGET, with a port from 1 to 65535, such as 80:8080")
     })?;
     let target = target.parse::<u16>().map_or_else(|_| json!(target), |number| json!(number));
     let name = pair.replace(':', "-");
-    Ok(json!({"name": name, "port": number, "protocol": "TCP", "targetPort": target}))
+    Ok(json!({"name": name, "port": number, "protocol": "TCP", "targetPort": target}).into())
 }

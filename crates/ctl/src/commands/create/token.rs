@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Result, anyhow};
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::object;
+use xebec_model::token_request::{spec, status};
 
 use crate::cli::durations;
 use crate::output::Output;
@@ -32,18 +34,18 @@ pub(super) async fn run(session: &Session, args: &TokenArgs, out: &mut Output) -
     let created =
         session.client.create_subresource(accounts, &session.namespace, &args.name, "token", &request);
     let created = created.await?;
-    let token = created.get(&["status", "token"]).and_then(Value::as_str);
+    let token = status::TOKEN.find(&created);
     out.line(token.ok_or_else(|| anyhow!("the server returned no token"))?)?;
     Ok(ExitCode::SUCCESS)
 }
 
 fn token_request(args: &TokenArgs) -> Object {
     let mut request = Object::default();
-    request.set(&["apiVersion"], "authentication.k8s.io/v1");
-    request.set(&["kind"], "TokenRequest");
-    request.set(&["spec", "audiences"], json!(args.audience));
+    object::API_VERSION.set(&mut request, "authentication.k8s.io/v1");
+    object::KIND.set(&mut request, "TokenRequest");
+    spec::AUDIENCES.set(&mut request, json!(args.audience));
     if let Some(duration) = args.duration {
-        request.set(&["spec", "expirationSeconds"], json!(duration.as_secs()));
+        spec::EXPIRATION_SECONDS.set(&mut request, duration.as_secs());
     }
     request
 }

@@ -1,9 +1,9 @@
 //! Describes PersistentVolumeClaims, with the pods that use them.
 
 use anyhow::Result;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::ListParams;
+use xebec_model::{pod, volume};
 
 use super::generic;
 use super::page::DescriptionPage;
@@ -18,9 +18,8 @@ pub(super) async fn list_pods_using(session: &Session, claim: &Object) -> Result
         .await?
         .items;
     pods.retain(|pod| {
-        let volumes = pod.get(&["spec", "volumes"]).and_then(Value::as_array).into_iter().flatten();
-        let mut names = volumes.filter_map(|volume| volume.pointer("/persistentVolumeClaim/claimName"));
-        names.any(|name| name == claim.name())
+        let mut volumes = pod::spec::VOLUMES.get(pod);
+        volumes.any(|volume| volume::persistent_volume_claim::CLAIM_NAME.get(volume) == claim.name())
     });
     Ok(pods.iter().map(|pod| pod.name().to_owned()).collect())
 }

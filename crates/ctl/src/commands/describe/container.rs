@@ -1,100 +1,90 @@
 //! Describes a container of a pod or of a pod template.
 
-use serde_json::Value;
+use xebec_model::field::{Boolean, Field, Integer, Text};
+use xebec_model::{
+    Container, ContainerPort, ContainerState, ContainerStatus, EnvFromSource, EnvVar, Probe,
+    ResourceRequirements, SeccompProfile, VolumeDevice, VolumeMount, container, container_port,
+    container_state, container_state_terminated as terminated, container_status, env_from_source, env_var,
+    probe, resource_requirements, seccomp_profile, volume_device, volume_mount,
+};
 
-use super::page::{DescriptionPage, scalar};
+use super::page::{DescriptionPage, join, scalar};
 
 /// Describes a container. A template has no `status`.
-pub(super) fn describe(spec: &Value, status: Option<&Value>, page: &mut DescriptionPage) {
-    let status_field = |field: &str| scalar(status.and_then(|status| status.get(field)));
-    page.optional("Container ID", status_field("containerID"));
-    page.field("Image", scalar(spec.get("image")));
-    page.optional("Image ID", status_field("imageID"));
-    page.optional("Ports", format_ports(spec, "containerPort"));
-    page.optional("Host Ports", format_ports(spec, "hostPort"));
-    let seccomp = spec.pointer("/securityContext/seccompProfile");
-    page.optional("Seccomp Profile", seccomp_profile(seccomp));
-    for (name, field) in [("Command", "command"), ("Args", "args")] {
-        page.optional(name, join_words(spec.get(field)));
-    }
+pub(super) fn describe(spec: &Container, status: Option<&ContainerStatus>, page: &mut DescriptionPage) {
+    page.optional("Container ID", status.map_or("", |status| container_status::CONTAINER_ID.get(status)));
+    page.field("Image", container::IMAGE.get(spec));
+    page.optional("Image ID", status.map_or("", |status| container_status::IMAGE_ID.get(status)));
+    page.optional("Ports", format_ports(spec, container_port::CONTAINER_PORT));
+    page.optional("Host Ports", format_ports(spec, container_port::HOST_PORT));
+    seccomp_profile(container::security_context::SECCOMP_PROFILE.get(spec), page);
+    page.optional("Command", join(container::COMMAND.get(spec), " "));
+    page.optional("Args", join(container::ARGS.get(spec), " "));
     if let Some(status) = status {
-        describe_state("State", status.get("state"), page);
-        describe_state("Last State", status.get("lastState"), page);
-        page.field("Ready", scalar(status.get("ready")));
-        page.field("Restart Count", scalar(status.get("restartCount")));
+        describe_state("State", container_status::STATE.get(status), page);
+        describe_state("Last State", container_status::LAST_STATE.get(status), page);
+        page.field("Ready", scalar(container_status::READY.json(status)));
+        page.field("Restart Count", scalar(container_status::RESTART_COUNT.json(status)));
     }
-    resources(spec.get("resources"), page);
-    for (name, field) in
-        [("Liveness", "livenessProbe"), ("Readiness", "readinessProbe"), ("Startup", "startupProbe")]
-    {
-        if let Some(spec) = spec.get(field) {
-            page.field(name, format_probe(spec));
-        }
+    resources(container::RESOURCES.get(spec), page);
+    for (name, field) in [
+        ("Liveness", container::LIVENESS_PROBE),
+        ("Readiness", container::READINESS_PROBE),
+        ("Startup", container::STARTUP_PROBE),
+    ] {
+        page.optional(name, field.find(spec).map(format_probe).unwrap_or_default());
     }
-    page.optional("Environment From", format_lines(spec, "envFrom", source));
-    page.optional("Environment", format_lines(spec, "env", variable));
-    page.optional("Mounts", format_lines(spec, "volumeMounts", mount));
-    let device =
-        |device: &Value| format!("{} from {}", scalar(device.get("devicePath")), scalar(device.get("name")));
-    page.optional("Devices", format_lines(spec, "volumeDevices", device));
-}
-
-fn list<'a>(value: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> {
-    value.get(field).and_then(Value::as_array).into_iter().flatten()
-}
-
-fn format_lines(spec: &Value, field: &str, line: impl Fn(&Value) -> String) -> String {
-    list(spec, field).map(line).collect::<Vec<_>>().join("\n")
+    page.optional("Environment From", join(container::ENV_FROM.get(spec).map(source), "\n"));
+    page.optional("Environment", join(container::ENV.get(spec).map(variable), "\n"));
+    page.optional("Mounts", join(container::VOLUME_MOUNTS.get(spec).map(mount), "\n"));
+    page.optional("Devices", join(container::VOLUME_DEVICES.get(spec).map(device), "\n"));
 }
 
 /// The container's ports as `8080/TCP (http)`. Ports without this field are skipped.
-fn format_ports(spec: &Value, field: &str) -> String {
-    let ports = list(spec, "ports").filter_map(|port| {
-        let number = scalar(port.get(field));
-        let protocol = scalar(port.get("protocol"));
-        let protocol = if protocol.is_empty() { "TCP" } else { &protocol };
-        let name = scalar(port.get("name"));
-        let name = if name.is_empty() { name } else { format!(" ({name})") };
-        (!number.is_empty()).then(|| format!("{number}/{protocol}{name}"))
+fn format_ports(spec: &Container, field: Field<ContainerPort, Integer>) -> String {
+    let ports = container::PORTS.get(spec).filter_map(|port| {
+        let protocol = container_port::PROTOCOL.text(port);
+        let protocol = if protocol.is_empty() { "TCP" } else { protocol };
+        let name = container_port::NAME.non_empty(port).map(|name| format!(" ({name})"));
+        Some(format!("{}/{protocol}{}", field.find(port)?, name.unwrap_or_default()))
     });
-    ports.collect::<Vec<_>>().join(", ")
+    join(ports, ", ")
 }
 
-/// A seccomp profile as `Localhost my.json`.
-pub(super) fn seccomp_profile(profile: Option<&Value>) -> String {
-    let text_at = |field: &str| scalar(profile.and_then(|profile| profile.get(field)));
-    format!("{} {}", text_at("type"), text_at("localhostProfile")).trim_end().to_owned()
+/// The seccomp profile of a container or of a whole pod, as `Localhost my.json`.
+pub(super) fn seccomp_profile(profile: &SeccompProfile, page: &mut DescriptionPage) {
+    let (kind, file) = (seccomp_profile::TYPE.text(profile), seccomp_profile::LOCALHOST_PROFILE.get(profile));
+    page.optional("Seccomp Profile", format!("{kind} {file}").trim_end());
 }
 
 /// `Requests` and `Limits` of a container or of a whole pod.
-pub(super) fn resources(resources: Option<&Value>, page: &mut DescriptionPage) {
-    for (name, field) in [("Requests", "requests"), ("Limits", "limits")] {
-        let amounts = resources.and_then(|resources| resources.get(field)).and_then(Value::as_object);
-        let amounts =
-            amounts.into_iter().flatten().map(|(key, value)| format!("{key}={}", scalar(Some(value))));
-        page.optional(name, amounts.collect::<Vec<_>>().join(", "));
+pub(super) fn resources(resources: &ResourceRequirements, page: &mut DescriptionPage) {
+    for (name, field) in
+        [("Requests", resource_requirements::REQUESTS), ("Limits", resource_requirements::LIMITS)]
+    {
+        let amounts = field.get(resources).untyped();
+        page.optional(name, join(amounts.map(|(key, value)| format!("{key}={}", scalar(Some(value)))), ", "));
     }
 }
 
-fn join_words(list: Option<&Value>) -> String {
-    let words = list.and_then(Value::as_array).into_iter().flatten().map(|word| scalar(Some(word)));
-    words.collect::<Vec<_>>().join(" ")
-}
-
-fn describe_state(name: &str, state: Option<&Value>, page: &mut DescriptionPage) {
-    let Some((kind, detail)) = state.and_then(Value::as_object).and_then(|state| state.iter().next()) else {
-        return;
-    };
-    let mut text = kind.clone();
-    for (label, key) in [
-        ("reason", "reason"),
-        ("exit code", "exitCode"),
-        ("signal", "signal"),
-        ("started", "startedAt"),
-        ("finished", "finishedAt"),
-        ("message", "message"),
+fn describe_state(name: &str, state: &ContainerState, page: &mut DescriptionPage) {
+    let kinds = [
+        container_state::RUNNING.untyped(),
+        container_state::TERMINATED.untyped(),
+        container_state::WAITING.untyped(),
+    ];
+    let Some(kind) = kinds.into_iter().find(|kind| kind.is_set(state)) else { return };
+    let mut text = kind.name().to_owned();
+    // The fields of `terminated` include those of the two other states.
+    for (label, field) in [
+        ("reason", terminated::REASON.untyped()),
+        ("exit code", terminated::EXIT_CODE.untyped()),
+        ("signal", terminated::SIGNAL.untyped()),
+        ("started", terminated::STARTED_AT.untyped()),
+        ("finished", terminated::FINISHED_AT.untyped()),
+        ("message", terminated::MESSAGE.untyped()),
     ] {
-        let value = scalar(detail.get(key));
+        let value = scalar(field.in_json().json(kind.get(state)));
         if !value.is_empty() {
             text.push_str(&format!(", {label} {value}"));
         }
@@ -102,74 +92,76 @@ fn describe_state(name: &str, state: Option<&Value>, page: &mut DescriptionPage)
     page.field(name, text);
 }
 
-fn format_probe(spec: &Value) -> String {
-    let text_at = |pointer: &str| scalar(spec.pointer(pointer));
-    let action = if spec.get("httpGet").is_some() {
-        let scheme = text_at("/httpGet/scheme").to_ascii_lowercase();
-        let scheme = if scheme.is_empty() { "http" } else { &scheme };
-        let (host, port, path) =
-            (text_at("/httpGet/host"), text_at("/httpGet/port"), text_at("/httpGet/path"));
-        format!("http-get {scheme}://{host}:{port}{path}")
-    } else if spec.get("tcpSocket").is_some() {
-        format!("tcp-socket {}:{}", text_at("/tcpSocket/host"), text_at("/tcpSocket/port"))
-    } else if let Some(exec) = spec.get("exec") {
-        format!("exec [{}]", join_words(exec.get("command")))
+fn format_probe(spec: &Probe) -> String {
+    let action = if probe::HTTP_GET.is_set(spec) {
+        let scheme = probe::http_get::SCHEME.non_empty(spec).unwrap_or("http").to_ascii_lowercase();
+        let (host, port) = (probe::http_get::HOST.get(spec), scalar(probe::http_get::PORT.json(spec)));
+        format!("http-get {scheme}://{host}:{port}{}", probe::http_get::PATH.get(spec))
+    } else if probe::TCP_SOCKET.is_set(spec) {
+        let (host, port) = (probe::tcp_socket::HOST.get(spec), scalar(probe::tcp_socket::PORT.json(spec)));
+        format!("tcp-socket {host}:{port}")
+    } else if probe::EXEC.is_set(spec) {
+        format!("exec [{}]", join(probe::exec::COMMAND.get(spec), " "))
     } else {
-        format!("grpc :{} {}", text_at("/grpc/port"), text_at("/grpc/service")).trim_end().to_owned()
-    };
-    let setting = |key: &str, default: &str| {
-        let value = scalar(spec.get(key));
-        if value.is_empty() { default.to_owned() } else { value }
+        let (port, service) = (scalar(probe::grpc::PORT.json(spec)), probe::grpc::SERVICE.get(spec));
+        format!("grpc :{port} {service}").trim_end().to_owned()
     };
     format!(
         "{action} delay={}s timeout={}s period={}s success={} failure={}",
-        setting("initialDelaySeconds", "0"),
-        setting("timeoutSeconds", "1"),
-        setting("periodSeconds", "10"),
-        setting("successThreshold", "1"),
-        setting("failureThreshold", "3"),
+        probe::INITIAL_DELAY_SECONDS.get(spec),
+        probe::TIMEOUT_SECONDS.find(spec).unwrap_or(1),
+        probe::PERIOD_SECONDS.find(spec).unwrap_or(10),
+        probe::SUCCESS_THRESHOLD.find(spec).unwrap_or(1),
+        probe::FAILURE_THRESHOLD.find(spec).unwrap_or(3),
     )
 }
 
-fn optional_suffix(source: &Value) -> &'static str {
-    if source.get("optional") == Some(&Value::Bool(true)) { ", optional" } else { "" }
+fn optional_suffix(is_optional: bool) -> &'static str {
+    if is_optional { ", optional" } else { "" }
 }
 
 /// The ConfigMap or Secret of an `envFrom` entry.
-fn source(source: &Value) -> String {
-    let prefix = scalar(source.get("prefix"));
-    let prefix = if prefix.is_empty() { prefix } else { format!(", each with the prefix {prefix:?}") };
-    let kinds = [("configMapRef", "configmap"), ("secretRef", "secret")];
-    let found = kinds.into_iter().find_map(|(field, kind)| Some((kind, source.get(field)?)));
-    let (kind, object) = found.unwrap_or(("unknown", &Value::Null));
-    format!("{kind} {:?}{prefix}{}", scalar(object.get("name")), optional_suffix(object))
-}
-
-fn variable(variable: &Value) -> String {
-    let name = scalar(variable.get("name"));
-    let from = |kind: &str| variable.pointer(&format!("/valueFrom/{kind}"));
-    let keyed = |kind: &str, source: &Value| {
-        let (key, object) = (scalar(source.get("key")), scalar(source.get("name")));
-        format!("{name}: <key {key:?} of {kind} {object:?}{}>", optional_suffix(source))
-    };
-    if let Some(source) = from("secretKeyRef") {
-        keyed("secret", source)
-    } else if let Some(source) = from("configMapKeyRef") {
-        keyed("configmap", source)
-    } else if let Some(source) = from("fieldRef") {
-        format!("{name}: ({})", scalar(source.get("fieldPath")))
-    } else if let Some(source) = from("resourceFieldRef") {
-        format!("{name}: ({})", scalar(source.get("resource")))
+fn source(source: &EnvFromSource) -> String {
+    use env_from_source::{CONFIG_MAP_REF, PREFIX, SECRET_REF, config_map_ref, secret_ref};
+    let prefix = PREFIX.non_empty(source).map(|prefix| format!(", each with the prefix {prefix:?}"));
+    let (kind, name, optional) = if CONFIG_MAP_REF.is_set(source) {
+        ("configmap", config_map_ref::NAME, config_map_ref::OPTIONAL)
     } else {
-        format!("{name}: {}", scalar(variable.get("value")))
-    }
+        (if SECRET_REF.is_set(source) { "secret" } else { "unknown" }, secret_ref::NAME, secret_ref::OPTIONAL)
+    };
+    let (name, suffix) = (name.get(source), optional_suffix(optional.get(source)));
+    format!("{kind} {name:?}{}{suffix}", prefix.unwrap_or_default())
 }
 
-fn mount(mount: &Value) -> String {
-    let mode = if mount.get("readOnly") == Some(&Value::Bool(true)) { "ro" } else { "rw" };
-    let path = scalar(mount.get("subPath"));
-    let path = if path.is_empty() { path } else { format!(", path {path:?}") };
-    format!("{} from {} ({mode}{path})", scalar(mount.get("mountPath")), scalar(mount.get("name")))
+fn variable(variable: &EnvVar) -> String {
+    use env_var::value_from::{self, config_map_key_ref, field_ref, resource_field_ref, secret_key_ref};
+    let keyed = |kind: &str, fields: [Field<EnvVar, Text>; 2], optional: Field<EnvVar, Boolean>| {
+        let [key, object] = fields.map(|field| field.get(variable));
+        format!("<key {key:?} of {kind} {object:?}{}>", optional_suffix(optional.get(variable)))
+    };
+    let value = if value_from::SECRET_KEY_REF.is_set(variable) {
+        keyed("secret", [secret_key_ref::KEY, secret_key_ref::NAME], secret_key_ref::OPTIONAL)
+    } else if value_from::CONFIG_MAP_KEY_REF.is_set(variable) {
+        keyed("configmap", [config_map_key_ref::KEY, config_map_key_ref::NAME], config_map_key_ref::OPTIONAL)
+    } else if value_from::FIELD_REF.is_set(variable) {
+        format!("({})", field_ref::FIELD_PATH.get(variable))
+    } else if value_from::RESOURCE_FIELD_REF.is_set(variable) {
+        format!("({})", resource_field_ref::RESOURCE.get(variable))
+    } else {
+        env_var::VALUE.get(variable).to_owned()
+    };
+    format!("{}: {value}", env_var::NAME.get(variable))
+}
+
+fn mount(mount: &VolumeMount) -> String {
+    let mode = if volume_mount::READ_ONLY.get(mount) { "ro" } else { "rw" };
+    let path = volume_mount::SUB_PATH.non_empty(mount).map(|path| format!(", path {path:?}"));
+    let (target, name) = (volume_mount::MOUNT_PATH.get(mount), volume_mount::NAME.get(mount));
+    format!("{target} from {name} ({mode}{})", path.unwrap_or_default())
+}
+
+fn device(device: &VolumeDevice) -> String {
+    format!("{} from {}", volume_device::DEVICE_PATH.get(device), volume_device::NAME.get(device))
 }
 
 #[cfg(test)]
@@ -193,8 +185,8 @@ mod tests {
             "readinessProbe": {"grpc": {"port": 9000, "service": "shop"}}});
         let mut page = DescriptionPage::default();
         describe(
-            &spec,
-            Some(&json!({"containerID": "xebec://web", "ready": true, "restartCount": 0})),
+            &spec.into(),
+            Some(&json!({"containerID": "xebec://web", "ready": true, "restartCount": 0}).into()),
             &mut page,
         );
         expect![[r#"

@@ -5,7 +5,8 @@ use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_client::ListParams;
 
-use super::page::{DescriptionPage, scalar};
+use super::page::DescriptionPage;
+use xebec_model::event;
 use xebec_why::event_time;
 
 use crate::selection::resource_arg;
@@ -21,7 +22,7 @@ pub(super) async fn list_events(session: &Session, object: &Object) -> Result<Ve
         session.client.list(resource_arg::resolve_kind("events")?, namespace, &params).await?.items;
     // Drops events of an earlier object of the same name. Agents use a node's name as its uid.
     events.retain(|event| {
-        let uid = event.text(&["involvedObject", "uid"]);
+        let uid = event::involved_object::UID.get(event);
         uid.is_empty() || uid == object.uid() || uid == object.name()
     });
     event_time::sort(&mut events);
@@ -38,24 +39,23 @@ pub(super) fn describe(events: &[Object], now: i64, page: &mut DescriptionPage) 
         .iter()
         .map(|event| {
             let mut age = time::age(event_time::last_observed_at(event), now);
-            let count = event.get(&["count"]).and_then(serde_json::Value::as_i64).unwrap_or(1);
+            let count = event::COUNT.find(event).unwrap_or(1);
             if count > 1 {
-                let over = match event.text(&["firstTimestamp"]) {
+                let over = match event::FIRST_TIMESTAMP.text(event) {
                     "" => String::new(),
                     first => format!(" over {}", time::age(first, now)),
                 };
                 age = format!("{age} (x{count}{over})");
             }
-            let from = match event.text(&["source", "component"]) {
-                "" => event.text(&["reportingComponent"]).to_owned(),
-                component => component.to_owned(),
-            };
-            vec![scalar(event.get(&["type"])), scalar(event.get(&["reason"])), age, from, message(event)]
+            let from =
+                event::source::COMPONENT.non_empty(event).unwrap_or(event::REPORTING_COMPONENT.get(event));
+            let (kind, reason) = (event::TYPE.get(event), event::REASON.get(event));
+            vec![kind.to_owned(), reason.to_owned(), age, from.to_owned(), message(event)]
         })
         .collect();
     page.table("Events", &["TYPE", "REASON", "AGE", "FROM", "MESSAGE"], &rows);
 }
 
 fn message(event: &Object) -> String {
-    event.text(&["message"]).trim().replace('\n', " ")
+    event::MESSAGE.get(event).trim().replace('\n', " ")
 }

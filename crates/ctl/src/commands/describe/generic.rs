@@ -44,6 +44,7 @@ fn entry_sizes(heading: &str, is_encoded: bool, data: &Value, page: &mut Descrip
 }
 
 /// A value and everything below it.
+#[allow(clippy::disallowed_methods, reason = "the value may belong to any kind")]
 pub(super) fn value(name: &str, value: &Value, page: &mut DescriptionPage) {
     match value {
         Value::Object(map) if map.is_empty() => page.field(name, "{}"),

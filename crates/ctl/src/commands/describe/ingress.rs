@@ -3,11 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use serde_json::Value;
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_model::ingress::{spec, status};
+use xebec_model::{
+    IngressBackend, IngressTls, ServicePort, http_ingress_path, ingress_backend,
+    ingress_load_balancer_ingress, ingress_rule, ingress_tls, service_port,
+};
 
-use super::page::{DescriptionPage, scalar};
+use super::page::{DescriptionPage, join, scalar};
 use super::service;
 use crate::selection::resource_arg;
 use crate::session::Session;
@@ -20,16 +24,16 @@ pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Resul
     let mut found = Backends::new();
     let resource = resource_arg::resolve_kind("services")?;
     for backend in all_backends(ingress) {
-        let name = scalar(backend.pointer("/service/name"));
-        if name.is_empty() || found.contains_key(&name) {
+        let name = ingress_backend::service::NAME.get(backend);
+        if name.is_empty() || found.contains_key(name) {
             continue;
         }
-        let service = match session.client.get(resource, ingress.namespace(), &name).await {
+        let service = match session.client.get(resource, ingress.namespace(), name).await {
             Ok(service) => Some((service.clone(), service::list_endpoint_slices(session, &service).await?)),
             Err(error) if error.reason == Reason::NotFound => None,
             Err(error) => return Err(error.into()),
         };
-        found.insert(name, service);
+        found.insert(name.to_owned(), service);
     }
     Ok(found)
 }
@@ -37,71 +41,59 @@ pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Resul
 /// Describes an Ingress.
 pub(super) fn describe(ingress: &Object, backends: &Backends, page: &mut DescriptionPage) {
     page.metadata(ingress);
-    let addresses = list(ingress.get(&["status", "loadBalancer", "ingress"]));
-    let addresses: Vec<String> = addresses.map(|address| scalar(address.get("ip"))).collect();
-    page.field("Address", addresses.join(","));
-    page.field("Ingress Class", ingress.text(&["spec", "ingressClassName"]));
-    match ingress.get(&["spec", "defaultBackend"]) {
+    let addresses = status::load_balancer::INGRESS.get(ingress);
+    page.field("Address", join(addresses.map(|address| ingress_load_balancer_ingress::IP.get(address)), ","));
+    page.field("Ingress Class", spec::INGRESS_CLASS_NAME.get(ingress));
+    match spec::DEFAULT_BACKEND.find(ingress) {
         Some(backend) => page.field("Default Backend", backend_line(backend, backends)),
         None => page.field("Default Backend", "<default>"),
     }
-    let tls_lines: Vec<String> = list(ingress.get(&["spec", "tls"])).map(tls_line).collect();
-    page.optional("TLS", tls_lines.join("\n"));
+    page.optional("TLS", join(spec::TLS.get(ingress).map(tls_line), "\n"));
     let mut rows = Vec::new();
-    for rule in list(ingress.get(&["spec", "rules"])) {
-        let host = scalar(rule.get("host"));
-        let mut host = if host.is_empty() { "*".to_owned() } else { host };
-        for path in list(rule.pointer("/http/paths")) {
-            let backend = backend_line(path.get("backend").unwrap_or(&Value::Null), backends);
+    for rule in spec::RULES.get(ingress) {
+        let mut host = ingress_rule::HOST.non_empty(rule).unwrap_or("*").to_owned();
+        for path in ingress_rule::http::PATHS.get(rule) {
             rows.push(vec![
                 std::mem::take(&mut host),
-                scalar(path.get("path")),
-                scalar(path.get("pathType")),
-                backend,
+                http_ingress_path::PATH.get(path).to_owned(),
+                http_ingress_path::PATH_TYPE.get(path).to_owned(),
+                backend_line(http_ingress_path::BACKEND.get(path), backends),
             ]);
         }
     }
     page.table("Rules", &["HOST", "PATH", "TYPE", "BACKEND"], &rows);
 }
 
-fn all_backends(ingress: &Object) -> impl Iterator<Item = &Value> {
-    let rules = list(ingress.get(&["spec", "rules"]));
-    let paths =
-        rules.flat_map(|rule| list(rule.pointer("/http/paths"))).filter_map(|path| path.get("backend"));
-    paths.chain(ingress.get(&["spec", "defaultBackend"]))
+fn all_backends(ingress: &Object) -> impl Iterator<Item = &IngressBackend> {
+    let paths = spec::RULES.get(ingress).flat_map(|rule| ingress_rule::http::PATHS.get(rule));
+    paths.map(|path| http_ingress_path::BACKEND.get(path)).chain(spec::DEFAULT_BACKEND.find(ingress))
 }
 
-fn tls_line(tls: &Value) -> String {
-    let hosts: Vec<String> = list(tls.get("hosts")).map(|host| scalar(Some(host))).collect();
-    format!("{} terminates {}", scalar(tls.get("secretName")), hosts.join(","))
+fn tls_line(tls: &IngressTls) -> String {
+    format!("{} terminates {}", ingress_tls::SECRET_NAME.get(tls), join(ingress_tls::HOSTS.get(tls), ","))
 }
 
 /// Formats a backend as `web:http (10.42.0.1:8080)`, or with the reason why it has no endpoints.
-fn backend_line(backend: &Value, backends: &Backends) -> String {
-    let name = scalar(backend.pointer("/service/name"));
+fn backend_line(backend: &IngressBackend, backends: &Backends) -> String {
+    let name = ingress_backend::service::NAME.get(backend);
     if name.is_empty() {
-        return format!(
-            "{} {}",
-            scalar(backend.pointer("/resource/kind")),
-            scalar(backend.pointer("/resource/name"))
-        );
+        let kind = ingress_backend::resource::KIND.get(backend);
+        return format!("{kind} {}", ingress_backend::resource::NAME.get(backend));
     }
-    let port = backend.pointer("/service/port");
-    let number = scalar(port.and_then(|port| port.get("number")));
-    let port_name = if number.is_empty() { scalar(port.and_then(|port| port.get("name"))) } else { number };
-    let Some(Some((service, slices))) = backends.get(&name) else {
+    let port_name = match ingress_backend::service::port::NUMBER.find(backend) {
+        Some(number) => number.to_string(),
+        None => ingress_backend::service::port::NAME.get(backend).to_owned(),
+    };
+    let Some(Some((service, slices))) = backends.get(name) else {
         return format!("{name}:{port_name} (<error: services {name:?} not found>)");
     };
-    let matches_port =
-        |port: &&Value| scalar(port.get("port")) == port_name || scalar(port.get("name")) == port_name;
-    match list(service.get(&["spec", "ports"])).find(matches_port) {
+    let matches_port = |port: &&ServicePort| {
+        scalar(service_port::PORT.json(port)) == port_name || service_port::NAME.get(port) == port_name
+    };
+    match xebec_model::service::spec::PORTS.get(service).find(matches_port) {
         Some(port) => {
-            format!("{name}:{port_name} ({})", service::endpoints(slices, &scalar(port.get("name"))))
+            format!("{name}:{port_name} ({})", service::endpoints(slices, service_port::NAME.get(port)))
         }
         None => format!("{name}:{port_name} (<error: the service has no such port>)"),
     }
-}
-
-fn list(value: Option<&Value>) -> impl Iterator<Item = &Value> {
-    value.and_then(Value::as_array).into_iter().flatten()
 }

@@ -1,9 +1,12 @@
 //! Describes Namespaces, with their quotas and limits.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::{ListParams, Reason};
+use xebec_model::resource_quota::status;
+use xebec_model::{LimitRangeItem, limit_range, limit_range_item};
 
 use super::generic;
 use super::page::{DescriptionPage, scalar};
@@ -29,13 +32,11 @@ pub(super) fn describe(namespace: &Object, limits: &[Object], page: &mut Descrip
     generic::describe(namespace, page);
     let (mut quotas, mut ranges) = (Vec::new(), Vec::new());
     for limit in limits {
-        for (resource, hard_limit) in
-            limit.get(&["status", "hard"]).and_then(Value::as_object).into_iter().flatten()
-        {
-            let used = scalar(limit.get(&["status", "used", resource]));
-            quotas.push(vec![limit.name().to_owned(), resource.clone(), used, scalar(Some(hard_limit))]);
+        for (resource, hard_limit) in status::HARD.get(limit).untyped() {
+            let used = scalar(status::USED.get(limit).json(resource));
+            quotas.push(vec![limit.name().to_owned(), resource.to_owned(), used, scalar(Some(hard_limit))]);
         }
-        for rule in limit.get(&["spec", "limits"]).and_then(Value::as_array).into_iter().flatten() {
+        for rule in limit_range::spec::LIMITS.get(limit) {
             ranges.extend(rows(limit.name(), rule));
         }
     }
@@ -48,16 +49,14 @@ pub(super) fn describe(namespace: &Object, limits: &[Object], page: &mut Descrip
 }
 
 /// One table row for each resource of a limit rule.
-fn rows(name: &str, rule: &Value) -> Vec<Vec<String>> {
-    let fields = ["min", "max", "defaultRequest", "default"];
-    let maps = fields.iter().filter_map(|field| rule.get(*field)?.as_object());
-    let mut resources: Vec<&String> = maps.flat_map(serde_json::Map::keys).collect();
-    resources.sort();
-    resources.dedup();
-    let row = |resource: &String| {
-        let amounts = fields.map(|field| scalar(rule.get(field).and_then(|map| map.get(resource))));
+fn rows(name: &str, rule: &LimitRangeItem) -> Vec<Vec<String>> {
+    use limit_range_item::{DEFAULT, DEFAULT_REQUEST, MAX, MIN, TYPE};
+    let columns = [MIN, MAX, DEFAULT_REQUEST, DEFAULT].map(|field| field.get(rule));
+    let resources: BTreeSet<&str> = columns.iter().flat_map(|column| column.keys()).collect();
+    let row = |resource| {
+        let amounts = columns.iter().map(|column| scalar(column.json(resource)));
         let amounts = amounts.map(|amount| if amount.is_empty() { "-".to_owned() } else { amount });
-        [name.to_owned(), scalar(rule.get("type")), resource.clone()].into_iter().chain(amounts).collect()
+        [name, TYPE.get(rule), resource].map(str::to_owned).into_iter().chain(amounts).collect()
     };
     resources.into_iter().map(row).collect()
 }
@@ -65,7 +64,7 @@ fn rows(name: &str, rule: &Value) -> Vec<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

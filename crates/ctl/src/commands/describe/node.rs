@@ -3,11 +3,14 @@
 use anyhow::Result;
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
 use xebec_client::ListParams;
-use xebec_model::taint;
-use xebec_model::untyped::pod::{self, Resources};
+use xebec_model::field::{Field, Map};
+use xebec_model::node::{spec, status};
+use xebec_model::resources::{self, Resources};
+use xebec_model::{Container, container, node_address, pod, taint};
 
-use super::page::{DescriptionPage, scalar};
+use super::page::{DescriptionPage, join, scalar};
 use crate::selection::resource_arg;
 use crate::session::Session;
 
@@ -33,40 +36,27 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
         })
         .collect();
     page.field("Taints", taints.join("\n"));
-    let unschedulable = scalar(node.get(&["spec", "unschedulable"]));
-    page.field("Unschedulable", if unschedulable.is_empty() { "false" } else { &unschedulable });
+    page.field("Unschedulable", spec::UNSCHEDULABLE.get(node).to_string());
     page.conditions(node);
-    let addresses = node.get(&["status", "addresses"]).and_then(Value::as_array);
-    let addresses = addresses.into_iter().flatten();
-    let addresses = addresses.map(|a| format!("{}: {}", scalar(a.get("type")), scalar(a.get("address"))));
-    page.field("Addresses", addresses.collect::<Vec<_>>().join("\n"));
-    for (name, field) in [("Capacity", "capacity"), ("Allocatable", "allocatable")] {
-        page.field(name, format_entries(node.get(&["status", field])));
-    }
+    let address = |it| format!("{}: {}", node_address::TYPE.get(it), node_address::ADDRESS.get(it));
+    page.field("Addresses", join(status::ADDRESSES.get(node).map(address), "\n"));
+    page.field("Capacity", format_entries(status::CAPACITY.json(node)));
+    page.field("Allocatable", format_entries(status::ALLOCATABLE.json(node)));
     page.table("Allocated", &["RESOURCE", "REQUESTS", "LIMITS"], &allocated_resources(node, pods));
-    page.optional("System Info", format_entries(node.get(&["status", "nodeInfo"])));
-    let ranges = node.get(&["spec", "podCIDRs"]).and_then(Value::as_array).into_iter().flatten();
-    let ranges: Vec<String> = ranges.map(|range| scalar(Some(range))).collect();
-    let range =
-        if ranges.is_empty() { node.text(&["spec", "podCIDR"]).to_owned() } else { ranges.join(", ") };
-    page.optional("Pod CIDR", range);
-    page.optional("Provider ID", node.text(&["spec", "providerID"]));
+    page.optional("System Info", format_entries(status::NODE_INFO.json(node)));
+    let ranges = join(spec::POD_CIDRS.get(node), ", ");
+    page.optional("Pod CIDR", if ranges.is_empty() { spec::POD_CIDR.get(node) } else { &ranges });
+    page.optional("Provider ID", spec::PROVIDER_ID.get(node));
     let rows: Vec<Vec<String>> = pods
         .iter()
         .map(|pod| {
-            let [cpu, memory] = ["cpu", "memory"].map(|resource| declared_amounts(pod, "requests", resource));
-            let [cpu_limit, memory_limit] =
-                ["cpu", "memory"].map(|resource| declared_amounts(pod, "limits", resource));
-            let status = pod::phase(pod).to_owned();
-            vec![
-                pod.namespace().to_owned(),
-                pod.name().to_owned(),
-                status,
-                cpu,
-                cpu_limit,
-                memory,
-                memory_limit,
-            ]
+            let mut row =
+                vec![pod.namespace().to_owned(), pod.name().to_owned(), pod::phase(pod).to_string()];
+            for resource in ["cpu", "memory"] {
+                let fields = [container::resources::REQUESTS, container::resources::LIMITS];
+                row.extend(fields.map(|field| declared_amounts(pod, field, resource)));
+            }
+            row
         })
         .collect();
     let headers =
@@ -76,13 +66,12 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
 
 /// The sum of the pods' requests and limits, also as a share of the node's allocatable resources.
 fn allocated_resources(node: &Object, pods: &[Object]) -> Vec<Vec<String>> {
-    let allocatable = Resources::from_untyped(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_quantities(status::ALLOCATABLE.get(node));
     let (mut requests, mut limits) = (Resources::default(), Resources::default());
     for pod in pods {
-        requests.add(&pod::requests(pod));
-        let containers = pod.get(&["spec", "containers"]).and_then(Value::as_array);
-        for container in containers.into_iter().flatten() {
-            limits.add(&Resources::from_untyped(container.pointer("/resources/limits")));
+        requests.add(&resources::requests(pod));
+        for container in pod::spec::CONTAINERS.get(pod) {
+            limits.add(&resources::container_limits(container));
         }
     }
     let share = |used: i128, total: i128| {
@@ -112,10 +101,8 @@ fn format_entries(map: Option<&Value>) -> String {
 }
 
 /// The requests or limits of a pod's containers, as written in the spec.
-fn declared_amounts(pod: &Object, field: &str, resource: &str) -> String {
-    let containers = pod.get(&["spec", "containers"]).and_then(Value::as_array);
-    let pointer = format!("/resources/{field}/{resource}");
-    let amounts = containers.into_iter().flatten().map(|container| scalar(container.pointer(&pointer)));
+fn declared_amounts(pod: &Object, field: Field<Container, Map<Quantity>>, resource: &str) -> String {
+    let amounts = pod::spec::CONTAINERS.get(pod).map(|container| scalar(field.get(container).json(resource)));
     let amounts: Vec<String> = amounts.filter(|amount| !amount.is_empty()).collect();
     if amounts.is_empty() { "0".to_owned() } else { amounts.join("+") }
 }

@@ -1,7 +1,11 @@
 //! The text of a description: aligned fields, indented sections and tables.
 
+use std::borrow::Borrow;
+
 use serde_json::Value;
 use xebec_api::object::{LAST_APPLIED, Object};
+use xebec_model::object::{metadata, status};
+use xebec_model::{condition, owner_reference};
 
 use crate::output::printable::printable;
 use crate::output::text_table;
@@ -79,39 +83,27 @@ impl DescriptionPage {
         self.field("Labels", pairs(object.labels()));
         let annotations = object.annotations().filter(|(key, _)| *key != LAST_APPLIED);
         self.field("Annotations", pairs(annotations));
-        self.optional("Created", object.text(&["metadata", "creationTimestamp"]));
-        self.optional("Deleted", object.text(&["metadata", "deletionTimestamp"]));
-        let owners = object.get(&["metadata", "ownerReferences"]).and_then(Value::as_array);
-        let is_controller = |owner: &&Value| owner.get("controller") == Some(&Value::Bool(true));
-        if let Some(owner) = owners.into_iter().flatten().find(is_controller) {
-            self.field(
-                "Controlled By",
-                format!("{}/{}", scalar(owner.get("kind")), scalar(owner.get("name"))),
-            );
+        self.optional("Created", metadata::CREATION_TIMESTAMP.text(object));
+        self.optional("Deleted", metadata::DELETION_TIMESTAMP.text(object));
+        let mut owners = metadata::OWNER_REFERENCES.get(object);
+        if let Some(owner) = owners.find(|owner| owner_reference::CONTROLLER.get(owner)) {
+            let (kind, name) = (owner_reference::KIND.get(owner), owner_reference::NAME.get(owner));
+            self.field("Controlled By", format!("{kind}/{name}"));
         }
-        let finalizers = object.get(&["metadata", "finalizers"]).and_then(Value::as_array);
-        let finalizers = finalizers.into_iter().flatten().map(|name| scalar(Some(name)));
-        self.optional("Finalizers", finalizers.collect::<Vec<_>>().join("\n"));
+        self.optional("Finalizers", join(metadata::FINALIZERS.get(object), "\n"));
     }
 
     /// Adds `status.conditions` as a table.
     pub(super) fn conditions(&mut self, object: &Object) {
-        let conditions = object.get(&["status", "conditions"]).and_then(Value::as_array);
-        let rows: Vec<Vec<String>> = conditions
-            .into_iter()
-            .flatten()
-            .map(|condition| {
-                let cell =
-                    |key: &str| condition.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
-                vec![
-                    cell("type"),
-                    cell("status"),
-                    cell("lastTransitionTime"),
-                    cell("reason"),
-                    cell("message"),
-                ]
-            })
-            .collect();
+        let columns = [
+            condition::TYPE.untyped(),
+            condition::STATUS.untyped(),
+            condition::LAST_TRANSITION_TIME.untyped(),
+            condition::REASON.untyped(),
+            condition::MESSAGE.untyped(),
+        ];
+        let row = |condition| columns.map(|column| column.text(condition).to_owned()).to_vec();
+        let rows: Vec<_> = status::CONDITIONS.get(object).map(row).collect();
         self.table("Conditions", &["TYPE", "STATUS", "SINCE", "REASON", "MESSAGE"], &rows);
     }
 
@@ -135,7 +127,12 @@ pub(super) fn pairs<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Stri
     lines.join("\n")
 }
 
-/// Formats a scalar. Returns `""` for any other value.
+/// Joins texts with a separator.
+pub(super) fn join(texts: impl Iterator<Item = impl Borrow<str>>, separator: &str) -> String {
+    texts.collect::<Vec<_>>().join(separator)
+}
+
+/// Formats a scalar. Returns `""` for any other value, so a number that is not set differs from 0.
 pub(super) fn scalar(value: Option<&Value>) -> String {
     match value {
         Some(Value::String(text)) => text.clone(),

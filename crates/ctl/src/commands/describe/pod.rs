@@ -1,149 +1,134 @@
 //! Describes pods and pod templates.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
-use xebec_model::untyped::pod;
+use xebec_model::field::Items;
+use xebec_model::pod::{self, spec, status};
+use xebec_model::{
+    Container, ContainerStatus, PodSpec, PodTemplateSpec, TolerationSpec, TopologySpreadConstraint,
+    condition, container_status, object, pod_ip, pod_readiness_gate, pod_spec, pod_template_spec, resources,
+    toleration_spec, topology_spread_constraint,
+};
 
-use super::page::{DescriptionPage, pairs, scalar};
+use super::page::{DescriptionPage, join, pairs, scalar};
 use super::{container, volumes};
 
 /// Describes a pod.
 pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
     page.metadata(object);
-    let spec = object.get(&["spec"]).unwrap_or(&Value::Null);
-    page.optional("Priority", scalar(spec.get("priority")));
-    describe_runtime_settings(spec, page);
-    let node = match (object.text(&["spec", "nodeName"]), object.text(&["status", "hostIP"])) {
+    page.optional("Priority", scalar(spec::PRIORITY.json(object)));
+    describe_runtime_settings(pod::SPEC.get(object), page);
+    let node = match (spec::NODE_NAME.get(object), status::HOST_IP.get(object)) {
         ("", _) => String::new(),
         (name, "") => name.to_owned(),
         (name, address) => format!("{name}/{address}"),
     };
     page.field("Node", node);
-    page.optional("Nominated Node", object.text(&["status", "nominatedNodeName"]));
-    page.optional("Start Time", object.text(&["status", "startTime"]));
+    page.optional("Nominated Node", status::NOMINATED_NODE_NAME.get(object));
+    page.optional("Start Time", status::START_TIME.text(object));
     page.field("Status", format_status(object));
-    page.optional("Reason", object.text(&["status", "reason"]));
-    page.optional("Message", object.text(&["status", "message"]));
-    page.field("IP", object.text(&["status", "podIP"]));
-    let addresses = object.get(&["status", "podIPs"]).and_then(Value::as_array).into_iter().flatten();
-    let addresses: Vec<String> = addresses.map(|address| scalar(address.get("ip"))).collect();
+    page.optional("Reason", status::REASON.get(object));
+    page.optional("Message", status::MESSAGE.get(object));
+    page.field("IP", status::POD_IP.get(object));
+    let addresses = status::POD_IPS.get(object);
     if addresses.len() > 1 {
-        page.field("IPs", addresses.join(", "));
+        page.field("IPs", join(addresses.map(|address| pod_ip::IP.get(address)), ", "));
     }
-    container::resources(spec.get("resources"), page);
-    for (heading, specs, statuses) in [
-        ("Init Containers", "initContainers", "initContainerStatuses"),
-        ("Containers", "containers", "containerStatuses"),
-        ("Ephemeral Containers", "ephemeralContainers", "ephemeralContainerStatuses"),
+    container::resources(spec::RESOURCES.get(object), page);
+    for (heading, containers, statuses) in [
+        ("Init Containers", spec::INIT_CONTAINERS, status::INIT_CONTAINER_STATUSES),
+        ("Containers", spec::CONTAINERS, status::CONTAINER_STATUSES),
+        ("Ephemeral Containers", spec::EPHEMERAL_CONTAINERS, status::EPHEMERAL_CONTAINER_STATUSES),
     ] {
-        describe_containers(heading, spec.get(specs), object.get(&["status", statuses]), page);
+        describe_containers(heading, containers.get(object), statuses.find(object), page);
     }
     page.table("Readiness Gates", &["TYPE", "STATUS"], &readiness_gate_rows(object));
     page.conditions(object);
-    volumes::describe(spec.get("volumes"), page);
-    page.field("QoS Class", pod::qos_class(object));
-    describe_scheduling(spec, page);
+    volumes::describe(spec::VOLUMES.get(object), page);
+    page.field("QoS Class", resources::qos_class(object).as_str());
+    describe_scheduling(pod::SPEC.get(object), page);
 }
 
 /// Describes a pod template.
-pub(super) fn template(template: &Value, page: &mut DescriptionPage) {
-    let map = |pointer: &str| {
-        let map = template.pointer(pointer).and_then(Value::as_object).into_iter().flatten();
-        pairs(map.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?))))
-    };
-    page.field("Labels", map("/metadata/labels"));
-    page.optional("Annotations", map("/metadata/annotations"));
-    let spec = template.get("spec").unwrap_or(&Value::Null);
+pub(super) fn template(template: &PodTemplateSpec, page: &mut DescriptionPage) {
+    page.field("Labels", pairs(pod_template_spec::metadata::LABELS.get(template)));
+    page.optional("Annotations", pairs(pod_template_spec::metadata::ANNOTATIONS.get(template)));
+    let spec = pod_template_spec::SPEC.get(template);
     describe_runtime_settings(spec, page);
-    describe_containers("Init Containers", spec.get("initContainers"), None, page);
-    describe_containers("Containers", spec.get("containers"), None, page);
-    volumes::describe(spec.get("volumes"), page);
-    if spec.get("nodeSelector").is_some() || spec.get("tolerations").is_some() {
+    describe_containers("Init Containers", pod_spec::INIT_CONTAINERS.get(spec), None, page);
+    describe_containers("Containers", pod_spec::CONTAINERS.get(spec), None, page);
+    volumes::describe(pod_spec::VOLUMES.get(spec), page);
+    if pod_spec::NODE_SELECTOR.is_set(spec) || pod_spec::TOLERATIONS.is_set(spec) {
         describe_scheduling(spec, page);
     }
 }
 
-fn describe_runtime_settings(spec: &Value, page: &mut DescriptionPage) {
-    for (name, field) in [
-        ("Priority Class", "priorityClassName"),
-        ("Runtime Class", "runtimeClassName"),
-        ("Service Account", "serviceAccountName"),
-    ] {
-        page.optional(name, scalar(spec.get(field)));
-    }
-    page.optional(
-        "Seccomp Profile",
-        container::seccomp_profile(spec.pointer("/securityContext/seccompProfile")),
-    );
+fn describe_runtime_settings(spec: &PodSpec, page: &mut DescriptionPage) {
+    page.optional("Priority Class", pod_spec::PRIORITY_CLASS_NAME.get(spec));
+    page.optional("Runtime Class", pod_spec::RUNTIME_CLASS_NAME.get(spec));
+    page.optional("Service Account", pod_spec::SERVICE_ACCOUNT_NAME.get(spec));
+    container::seccomp_profile(pod_spec::security_context::SECCOMP_PROFILE.get(spec), page);
 }
 
 /// The node selector, the tolerations and the topology spread constraints.
-fn describe_scheduling(spec: &Value, page: &mut DescriptionPage) {
-    let list = |field: &str| spec.get(field).and_then(Value::as_array).into_iter().flatten();
-    let selector = spec.get("nodeSelector").and_then(Value::as_object).into_iter().flatten();
-    page.field(
-        "Node-Selectors",
-        pairs(selector.filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))),
-    );
-    page.field("Tolerations", list("tolerations").map(format_toleration).collect::<Vec<_>>().join("\n"));
-    let spread: Vec<String> = list("topologySpreadConstraints").map(spread).collect();
-    page.optional("Topology Spread", spread.join("\n"));
+fn describe_scheduling(spec: &PodSpec, page: &mut DescriptionPage) {
+    page.field("Node-Selectors", pairs(pod_spec::NODE_SELECTOR.get(spec)));
+    page.field("Tolerations", join(pod_spec::TOLERATIONS.get(spec).map(format_toleration), "\n"));
+    page.optional("Topology Spread", join(pod_spec::TOPOLOGY_SPREAD_CONSTRAINTS.get(spec).map(spread), "\n"));
 }
 
 fn format_status(object: &Object) -> String {
     if object.is_terminating() {
-        let grace = scalar(object.get(&["metadata", "deletionGracePeriodSeconds"]));
+        let grace = scalar(object::metadata::DELETION_GRACE_PERIOD_SECONDS.json(object));
         return format!("Terminating (grace period {grace}s)");
     }
-    pod::phase(object).to_owned()
+    pod::phase(object).to_string()
 }
 
-fn format_toleration(value: &Value) -> String {
-    let text = |key: &str| scalar(value.get(key));
-    let equals = if text("value").is_empty() { String::new() } else { format!("={}", text("value")) };
-    let effect = if text("effect").is_empty() { String::new() } else { format!(":{}", text("effect")) };
-    let operator = if text("operator") == "Exists" { " op=Exists" } else { "" };
-    let seconds = scalar(value.get("tolerationSeconds"));
-    let seconds = if seconds.is_empty() { seconds } else { format!(" for {seconds}s") };
-    format!("{}{equals}{effect}{operator}{seconds}", text("key"))
+fn format_toleration(toleration: &TolerationSpec) -> String {
+    let (value, effect) = (toleration_spec::VALUE.get(toleration), toleration_spec::EFFECT.text(toleration));
+    let equals = if value.is_empty() { "" } else { "=" };
+    let colon = if effect.is_empty() { "" } else { ":" };
+    let operator = if toleration_spec::OPERATOR.get(toleration) == "Exists" { " op=Exists" } else { "" };
+    let seconds = toleration_spec::TOLERATION_SECONDS.find(toleration);
+    let seconds = seconds.map(|seconds| format!(" for {seconds}s")).unwrap_or_default();
+    format!("{}{equals}{value}{colon}{effect}{operator}{seconds}", toleration_spec::KEY.get(toleration))
 }
 
 /// A topology spread constraint as `zone: DoNotSchedule when max skew 1 is exceeded for app=web`.
-fn spread(constraint: &Value) -> String {
-    let text = |key: &str| scalar(constraint.get(key));
-    let selector = constraint.get("labelSelector").map(LabelSelector::from_object);
-    let pairs = selector.iter().flat_map(LabelSelector::exact).map(|(key, value)| format!("{key}={value}"));
-    let pairs: Vec<String> = pairs.collect();
-    let scope = if pairs.is_empty() { String::new() } else { format!(" for {}", pairs.join(",")) };
-    let (key, policy, skew) = (text("topologyKey"), text("whenUnsatisfiable"), text("maxSkew"));
+fn spread(constraint: &TopologySpreadConstraint) -> String {
+    let selector = topology_spread_constraint::LABEL_SELECTOR.get(constraint).parse();
+    let pairs = join(selector.exact().map(|(key, value)| format!("{key}={value}")), ",");
+    let scope = if pairs.is_empty() { pairs } else { format!(" for {pairs}") };
+    let key = topology_spread_constraint::TOPOLOGY_KEY.get(constraint);
+    let policy = topology_spread_constraint::WHEN_UNSATISFIABLE.get(constraint);
+    let skew = scalar(topology_spread_constraint::MAX_SKEW.json(constraint));
     format!("{key}: {policy} when max skew {skew} is exceeded{scope}")
 }
 
 fn readiness_gate_rows(object: &Object) -> Vec<Vec<String>> {
-    let gates = object.get(&["spec", "readinessGates"]).and_then(Value::as_array).into_iter().flatten();
-    let gates = gates.map(|gate| scalar(gate.get("conditionType")));
-    gates
-        .map(|kind| {
-            let status = scalar(pod::condition(object, &kind).and_then(|condition| condition.get("status")));
-            vec![kind, if status.is_empty() { "<none>".to_owned() } else { status }]
-        })
-        .collect()
+    let row = |gate| {
+        let kind = pod_readiness_gate::CONDITION_TYPE.get(gate);
+        let status = condition::STATUS.text(condition::get(object, kind));
+        vec![kind.to_owned(), if status.is_empty() { "<none>" } else { status }.to_owned()]
+    };
+    spec::READINESS_GATES.get(object).map(row).collect()
 }
 
 fn describe_containers(
     heading: &str,
-    specs: Option<&Value>,
-    statuses: Option<&Value>,
+    specs: Items<'_, Container>,
+    statuses: Option<Items<'_, ContainerStatus>>,
     page: &mut DescriptionPage,
 ) {
-    let specs = specs.and_then(Value::as_array).filter(|specs| !specs.is_empty());
-    let Some(specs) = specs else { return };
+    if specs.is_empty() {
+        return;
+    }
     page.section(heading, |page| {
         for spec in specs {
-            let mut statuses = statuses.and_then(Value::as_array).into_iter().flatten();
-            let status = statuses.find(|status| status.get("name") == spec.get("name"));
-            page.section(&scalar(spec.get("name")), |page| container::describe(spec, status, page));
+            let name = xebec_model::container::NAME.get(spec);
+            let mut statuses = statuses.clone().into_iter().flatten();
+            let status = statuses.find(|status| container_status::NAME.get(status) == name);
+            page.section(name, |page| container::describe(spec, status, page));
         }
     });
 }

@@ -1,12 +1,13 @@
 //! Describes Services: their addresses and endpoints.
 
 use anyhow::Result;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::ListParams;
+use xebec_model::service::{spec, status};
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{endpoint, endpoint_port, endpoint_slice, load_balancer_ingress, service_port};
 
-use super::page::{DescriptionPage, pairs, scalar};
+use super::page::{DescriptionPage, join, pairs, scalar};
 use crate::selection::resource_arg;
 use crate::session::Session;
 
@@ -21,64 +22,50 @@ pub(super) async fn list_endpoint_slices(session: &Session, service: &Object) ->
 /// Describes a Service.
 pub(super) fn describe(service: &Object, slices: &[Object], page: &mut DescriptionPage) {
     page.metadata(service);
-    page.field("Selector", pairs(service.text_map(&["spec", "selector"])));
-    page.field("Type", service.text(&["spec", "type"]));
-    page.optional("IP Family Policy", service.text(&["spec", "ipFamilyPolicy"]));
-    page.optional("IP Families", joined(service, &["spec", "ipFamilies"]));
-    page.field("IP", service.text(&["spec", "clusterIP"]));
-    let addresses = joined(service, &["spec", "clusterIPs"]);
-    page.optional("IPs", Some(addresses).filter(|all| all.contains(',')).unwrap_or_default());
-    page.optional("External IPs", joined(service, &["spec", "externalIPs"]));
-    page.optional("Desired Load Balancer IP", service.text(&["spec", "loadBalancerIP"]));
-    page.optional("External Name", service.text(&["spec", "externalName"]));
-    let balancers = service.get(&["status", "loadBalancer", "ingress"]).and_then(Value::as_array);
-    let balancers =
-        balancers.into_iter().flatten().map(|it| scalar(it.get("ip").or_else(|| it.get("hostname"))));
-    page.optional("Load Balancer", balancers.collect::<Vec<_>>().join(", "));
-    let ports = service.get(&["spec", "ports"]).and_then(Value::as_array);
-    for port in ports.into_iter().flatten() {
-        let name = scalar(port.get("name"));
-        let display_name = if name.is_empty() { "<unset>" } else { &name };
-        let protocol = scalar(port.get("protocol"));
-        page.field("Port", format!("{display_name}  {}/{protocol}", scalar(port.get("port"))));
-        page.field("Target Port", scalar(port.get("targetPort")));
-        page.optional("Node Port", scalar(port.get("nodePort")));
-        page.field("Endpoints", endpoints(slices, &name));
+    page.field("Selector", pairs(spec::SELECTOR.get(service)));
+    page.field("Type", spec::TYPE.text(service));
+    page.optional("IP Family Policy", spec::IP_FAMILY_POLICY.get(service));
+    page.optional("IP Families", join(spec::IP_FAMILIES.get(service), ", "));
+    page.field("IP", spec::CLUSTER_IP.get(service));
+    if spec::CLUSTER_IPS.get(service).len() > 1 {
+        page.field("IPs", join(spec::CLUSTER_IPS.get(service), ", "));
+    }
+    page.optional("External IPs", join(spec::EXTERNAL_IPS.get(service), ", "));
+    page.optional("Desired Load Balancer IP", spec::LOAD_BALANCER_IP.get(service));
+    page.optional("External Name", spec::EXTERNAL_NAME.get(service));
+    let address = |it| load_balancer_ingress::IP.find(it).unwrap_or(load_balancer_ingress::HOSTNAME.get(it));
+    page.optional("Load Balancer", join(status::load_balancer::INGRESS.get(service).map(address), ", "));
+    for port in spec::PORTS.get(service) {
+        let name = service_port::NAME.get(port);
+        let display_name = if name.is_empty() { "<unset>" } else { name };
+        let (number, protocol) = (scalar(service_port::PORT.json(port)), service_port::PROTOCOL.text(port));
+        page.field("Port", format!("{display_name}  {number}/{protocol}"));
+        page.field("Target Port", scalar(service_port::TARGET_PORT.json(port)));
+        page.optional("Node Port", scalar(service_port::NODE_PORT.json(port)));
+        page.field("Endpoints", endpoints(slices, name));
     }
     for (name, field) in [
-        ("Session Affinity", "sessionAffinity"),
-        ("External Traffic Policy", "externalTrafficPolicy"),
-        ("Internal Traffic Policy", "internalTrafficPolicy"),
-        ("Health Check Node Port", "healthCheckNodePort"),
-        ("Traffic Distribution", "trafficDistribution"),
+        ("Session Affinity", spec::SESSION_AFFINITY.untyped()),
+        ("External Traffic Policy", spec::EXTERNAL_TRAFFIC_POLICY.untyped()),
+        ("Internal Traffic Policy", spec::INTERNAL_TRAFFIC_POLICY.untyped()),
+        ("Health Check Node Port", spec::HEALTH_CHECK_NODE_PORT.untyped()),
+        ("Traffic Distribution", spec::TRAFFIC_DISTRIBUTION.untyped()),
     ] {
-        page.optional(name, scalar(service.get(&["spec", field])));
+        page.optional(name, scalar(field.json(service)));
     }
-    page.optional("Load Balancer Source Ranges", joined(service, &["spec", "loadBalancerSourceRanges"]));
-}
-
-fn joined(service: &Object, path: &[&str]) -> String {
-    let items = service.get(path).and_then(Value::as_array).into_iter().flatten();
-    items.map(|item| scalar(Some(item))).collect::<Vec<_>>().join(", ")
+    page.optional("Load Balancer Source Ranges", join(spec::LOAD_BALANCER_SOURCE_RANGES.get(service), ", "));
 }
 
 /// The ready endpoints as `address:port`.
 pub(super) fn endpoints(slices: &[Object], port_name: &str) -> String {
-    let list = |slice: &Object, field: &str| {
-        slice.get(&[field]).and_then(Value::as_array).cloned().unwrap_or_default()
-    };
     let mut ready = Vec::new();
     for slice in slices {
-        let port = list(slice, "ports").into_iter().find(|port| scalar(port.get("name")) == port_name);
-        let Some(port) = port else { continue };
-        for endpoint in list(slice, "endpoints") {
-            if endpoint.pointer("/conditions/ready") == Some(&Value::Bool(false)) {
-                continue;
+        let port = endpoint_slice::PORTS.get(slice).find(|port| endpoint_port::NAME.get(port) == port_name);
+        let Some(port) = port.map(|port| scalar(endpoint_port::PORT.json(port))) else { continue };
+        for endpoint in endpoint_slice::ENDPOINTS.get(slice) {
+            if endpoint::conditions::READY.find(endpoint) != Some(false) {
+                ready.extend(endpoint::ADDRESSES.get(endpoint).map(|address| format!("{address}:{port}")));
             }
-            let addresses = endpoint.get("addresses").and_then(Value::as_array).cloned().unwrap_or_default();
-            ready.extend(
-                addresses.iter().map(|a| format!("{}:{}", scalar(Some(a)), scalar(port.get("port")))),
-            );
         }
     }
     ready.join(", ")

@@ -1,30 +1,29 @@
 //! Describes the volumes of a pod or of a pod template.
 
 use serde_json::Value;
+use xebec_model::{Volume, key_to_path, projected_volume_source, volume};
 
-use super::page::{DescriptionPage, scalar};
+use super::page::{DescriptionPage, join, scalar};
 
 /// Describes a list of volumes.
-pub(super) fn describe(volumes: Option<&Value>, page: &mut DescriptionPage) {
-    let volumes = volumes.and_then(Value::as_array).into_iter().flatten();
-    let lines: Vec<String> = volumes.map(volume).collect();
-    page.optional("Volumes", lines.join("\n"));
+pub(super) fn describe<'a>(volumes: impl Iterator<Item = &'a Volume>, page: &mut DescriptionPage) {
+    page.optional("Volumes", join(volumes.map(volume), "\n"));
 }
 
 /// A volume as `data: persistentVolumeClaim claimName=data`.
-fn volume(volume: &Value) -> String {
-    let sources = volume.as_object().into_iter().flatten().filter(|(key, _)| *key != "name");
+fn volume(volume: &Volume) -> String {
+    let sources =
+        volume.json().as_object().into_iter().flatten().filter(|(key, _)| *key != volume::NAME.name());
     let sources: Vec<String> = sources.map(|(kind, source)| format_source(kind, source)).collect();
     let sources = if sources.is_empty() { "none".to_owned() } else { sources.join("; ") };
-    format!("{}: {sources}", scalar(volume.get("name")))
+    format!("{}: {sources}", volume::NAME.get(volume))
 }
 
 fn format_source(kind: &str, source: &Value) -> String {
     // A projected volume has several sources.
-    if let Some(parts) = source.get("sources").and_then(Value::as_array) {
-        let parts = parts.iter().filter_map(Value::as_object).flatten();
-        let parts: Vec<String> = parts.map(|(kind, source)| format_source(kind, source)).collect();
-        return format!("{kind} of {}", parts.join("; "));
+    if let Some(parts) = projected_volume_source::SOURCES.in_json().find(source) {
+        let parts = parts.filter_map(|part| part.json().as_object()).flatten();
+        return format!("{kind} of {}", join(parts.map(|(kind, source)| format_source(kind, source)), "; "));
     }
     let mut text = kind.to_owned();
     for (key, value) in source.as_object().into_iter().flatten() {
@@ -42,10 +41,10 @@ fn format_source(kind: &str, source: &Value) -> String {
 /// The keys that become files, with their paths.
 fn format_keys(items: &[Value]) -> String {
     let items = items.iter().map(|item| {
-        let key = ["key", "path"].map(|field| scalar(item.get(field)));
-        key.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(":")
+        let texts = [key_to_path::KEY, key_to_path::PATH].map(|field| field.in_json().non_empty(item));
+        join(texts.into_iter().flatten(), ":")
     });
-    items.collect::<Vec<_>>().join(",")
+    join(items, ",")
 }
 
 #[cfg(test)]
@@ -64,7 +63,7 @@ mod tests {
             {"name": "token", "projected": {"sources": [{"serviceAccountToken": {"path": "token"}}, {"configMap": {"name": "ca"}}]}},
         ]);
         let mut page = DescriptionPage::default();
-        describe(Some(&volumes), &mut page);
+        describe(volumes.as_array().expect("a list").iter().map(Volume::from_json), &mut page);
         expect![[r#"
             Volumes:                data: persistentVolumeClaim claimName=data readOnly=true
                                     tmp: emptyDir sizeLimit=1Gi

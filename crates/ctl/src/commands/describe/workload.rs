@@ -1,12 +1,16 @@
 //! Describes Deployments, ReplicaSets, DaemonSets and StatefulSets: replica counts and the pod template.
 
 use anyhow::Result;
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_model::well_known::REVISION;
+use xebec_model::workload::{spec, status};
+use xebec_model::{
+    PersistentVolumeClaimTemplate, daemon_set, deployment, persistent_volume_claim_template as claim,
+    stateful_set,
+};
 
-use super::page::{DescriptionPage, pairs, scalar};
+use super::page::{DescriptionPage, join, pairs, scalar};
 use super::pod;
 use crate::selection::resource_arg;
 use crate::session::Session;
@@ -25,88 +29,91 @@ pub(super) async fn list_replica_sets(session: &Session, owner: &Object) -> Resu
 /// Describes a workload.
 pub(super) fn describe(object: &Object, sets: &[Object], page: &mut DescriptionPage) {
     page.metadata(object);
-    page.field("Selector", pairs(object.text_map(&["spec", "selector", "matchLabels"])));
+    page.field("Selector", pairs(spec::selector::MATCH_LABELS.get(object)));
     page.field("Replicas", format_replicas(object));
-    let strategy = object.get(&["spec", "strategy"]).or_else(|| object.get(&["spec", "updateStrategy"]));
-    if let Some(strategy) = strategy {
-        let rolling_update = |key: &str| scalar(strategy.pointer(&format!("/rollingUpdate/{key}")));
-        let mut text = scalar(strategy.get("type"));
-        for (key, name) in [("maxUnavailable", "max unavailable"), ("maxSurge", "max surge")] {
-            if !rolling_update(key).is_empty() {
-                text.push_str(&format!(", {} {name}", rolling_update(key)));
-            }
-        }
-        let partition = rolling_update("partition");
-        if !partition.is_empty() && partition != "0" {
-            text.push_str(&format!(", partition {partition}"));
-        }
-        page.field("Strategy", text);
-    }
-    let spec_field = |field: &str| scalar(object.get(&["spec", field]));
+    describe_strategy(object, page);
     for (name, field) in [
-        ("Min Ready Seconds", "minReadySeconds"),
-        ("Progress Deadline", "progressDeadlineSeconds"),
-        ("Paused", "paused"),
-        ("Service Name", "serviceName"),
-        ("Pod Management", "podManagementPolicy"),
+        ("Min Ready Seconds", spec::MIN_READY_SECONDS.untyped()),
+        ("Progress Deadline", deployment::spec::PROGRESS_DEADLINE_SECONDS.untyped()),
+        ("Paused", deployment::spec::PAUSED.untyped()),
+        ("Service Name", stateful_set::spec::SERVICE_NAME.untyped()),
+        ("Pod Management", stateful_set::spec::POD_MANAGEMENT_POLICY.untyped()),
     ] {
-        page.optional(
-            name,
-            Some(spec_field(field)).filter(|it| it != "0" && it != "false").unwrap_or_default(),
-        );
+        let value = scalar(field.json(object));
+        if value != "0" && value != "false" {
+            page.optional(name, value);
+        }
     }
-    if let Some(template) = object.get(&["spec", "template"]) {
+    if let Some(template) = spec::TEMPLATE.find(object) {
         page.section("Pod Template", |page| pod::template(template, page));
     }
-    let claims: Vec<_> = list(object, &["spec", "volumeClaimTemplates"]).map(claim_row).collect();
+    let claims: Vec<_> = stateful_set::spec::VOLUME_CLAIM_TEMPLATES.get(object).map(claim_row).collect();
     page.table("Volume Claims", &["NAME", "CAPACITY", "ACCESS MODES", "STORAGE CLASS"], &claims);
     page.conditions(object);
     let rows: Vec<Vec<String>> = sets
         .iter()
         .map(|set| {
             let revision = set.annotation(REVISION).unwrap_or_default();
-            let [desired, ready] =
-                [["spec", "replicas"], ["status", "readyReplicas"]].map(|path| scalar(set.get(&path)));
-            let ready = if ready.is_empty() { "0".to_owned() } else { ready };
-            vec![set.name().to_owned(), revision.to_owned(), desired, ready]
+            let (desired, ready) = (scalar(spec::REPLICAS.json(set)), status::READY_REPLICAS.get(set));
+            vec![set.name().to_owned(), revision.to_owned(), desired, ready.to_string()]
         })
         .collect();
     page.table("Replica Sets", &["NAME", "REVISION", "DESIRED", "READY"], &rows);
 }
 
-fn claim_row(template: &Value) -> Vec<String> {
-    let spec = &template["spec"];
-    let modes = spec["accessModes"].as_array().into_iter().flatten().filter_map(Value::as_str);
+fn describe_strategy(object: &Object, page: &mut DescriptionPage) {
+    let (mut text, limits) = if deployment::spec::STRATEGY.is_set(object) {
+        use deployment::spec::strategy::{TYPE, rolling_update};
+        (TYPE.text(object).to_owned(), [rolling_update::MAX_UNAVAILABLE, rolling_update::MAX_SURGE])
+    } else if daemon_set::spec::UPDATE_STRATEGY.is_set(object) {
+        // A StatefulSet has its strategy at the same path.
+        use daemon_set::spec::update_strategy::{TYPE, rolling_update};
+        (TYPE.text(object).to_owned(), [rolling_update::MAX_UNAVAILABLE, rolling_update::MAX_SURGE])
+    } else {
+        return;
+    };
+    for (limit, name) in limits.into_iter().zip(["max unavailable", "max surge"]) {
+        if let Some(amount) = limit.find(object) {
+            text.push_str(&format!(", {amount} {name}"));
+        }
+    }
+    let partition = stateful_set::spec::update_strategy::rolling_update::PARTITION.get(object);
+    if partition != 0 {
+        text.push_str(&format!(", partition {partition}"));
+    }
+    page.field("Strategy", text);
+}
+
+fn claim_row(template: &PersistentVolumeClaimTemplate) -> Vec<String> {
     vec![
-        scalar(template.pointer("/metadata/name")),
-        scalar(spec.pointer("/resources/requests/storage")),
-        modes.collect::<Vec<_>>().join(","),
-        spec["storageClassName"].as_str().unwrap_or("<default>").to_owned(),
+        claim::metadata::NAME.get(template).to_owned(),
+        scalar(claim::spec::resources::REQUESTS.get(template).json("storage")),
+        join(claim::spec::ACCESS_MODES.get(template).texts(), ","),
+        claim::spec::STORAGE_CLASS_NAME.find(template).unwrap_or("<default>").to_owned(),
     ]
 }
 
 fn format_replicas(object: &Object) -> String {
-    let status = |key: &str| object.get(&["status", key]).and_then(Value::as_i64).unwrap_or_default();
     if object.kind() == "DaemonSet" {
         return format!(
             "{} desired, {} current, {} updated, {} available, {} misscheduled",
-            status("desiredNumberScheduled"),
-            status("currentNumberScheduled"),
-            status("updatedNumberScheduled"),
-            status("numberAvailable"),
-            status("numberMisscheduled")
+            daemon_set::status::DESIRED_NUMBER_SCHEDULED.get(object),
+            daemon_set::status::CURRENT_NUMBER_SCHEDULED.get(object),
+            daemon_set::status::UPDATED_NUMBER_SCHEDULED.get(object),
+            daemon_set::status::NUMBER_AVAILABLE.get(object),
+            daemon_set::status::NUMBER_MISSCHEDULED.get(object)
         );
     }
-    let desired = object.get(&["spec", "replicas"]).and_then(Value::as_i64).unwrap_or(1);
+    let desired = spec::REPLICAS.find(object).unwrap_or(1);
     let updated = if object.kind() == "ReplicaSet" {
         String::new()
     } else {
-        format!("{} updated, ", status("updatedReplicas"))
+        format!("{} updated, ", status::UPDATED_REPLICAS.get(object))
     };
     format!(
         "{desired} desired, {updated}{} total, {} ready, {} available",
-        status("replicas"),
-        status("readyReplicas"),
-        status("availableReplicas")
+        status::REPLICAS.get(object),
+        status::READY_REPLICAS.get(object),
+        status::AVAILABLE_REPLICAS.get(object)
     )
 }

@@ -1,10 +1,10 @@
 //! Decides which pods `drain` evicts, which pods it ignores, and which pods need an explicit option. The
 //! messages are kubectl's.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::is_terminal;
+use xebec_model::pod::{is_terminal, spec};
 use xebec_model::well_known::MIRROR_POD;
+use xebec_model::{object, owner_reference, volume};
 
 use super::DrainArgs;
 
@@ -79,21 +79,19 @@ pub(super) fn plan_drain<'a>(pods: &'a [Object], args: &DrainArgs) -> DrainPlan<
 }
 
 fn controller_kind(pod: &Object) -> Option<&str> {
-    let owners = pod.get(&["metadata", "ownerReferences"])?.as_array()?;
-    let owner = owners.iter().find(|owner| owner.get("controller") == Some(&Value::Bool(true)))?;
-    owner.get("kind")?.as_str()
+    let mut owners = object::metadata::OWNER_REFERENCES.get(pod);
+    owner_reference::KIND.find(owners.find(|owner| owner_reference::CONTROLLER.get(owner))?)
 }
 
 fn has_local_storage(pod: &Object) -> bool {
-    let volumes = pod.get(&["spec", "volumes"]).and_then(Value::as_array);
-    volumes.into_iter().flatten().any(|volume| volume.get("emptyDir").is_some())
+    spec::VOLUMES.get(pod).any(|volume| volume::EMPTY_DIR.is_set(volume))
 }
 
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -9,11 +9,12 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;
+use xebec_model::object::metadata;
 
 use super::{GetArgs, OutputFormat, StructuredFormat};
 use crate::output::Output;
 use crate::output::printable::{printable_json, printable_yaml};
-use crate::session::{Session, reference, without_managed_fields};
+use crate::session::{Session, reference, with_kind, without_managed_fields};
 
 type KindObjects<'a> = (&'a Resource, Vec<Object>);
 
@@ -109,12 +110,7 @@ pub(super) fn column_cells(columns: &[(String, JsonPath)], object: &Value) -> Ve
 
 /// The object as JSON, with `kind` and `apiVersion`, without `managedFields`.
 pub(crate) fn full_value(resource: &Resource, object: Object) -> Value {
-    let mut object = without_managed_fields(object);
-    if object.kind().is_empty() {
-        object.set(&["kind"], resource.kind());
-        object.set(&["apiVersion"], resource.api_version());
-    }
-    object.into_value()
+    with_kind(resource, without_managed_fields(object)).into_value()
 }
 
 /// Prints a value as JSON or YAML.
@@ -177,7 +173,7 @@ pub(super) fn headers(args: &GetArgs, resource: &Resource) -> Vec<String> {
 pub(super) fn cells(session: &Session, args: &GetArgs, resource: &Resource, object: &Object) -> Vec<String> {
     let wide = args.output == Some(OutputFormat::Wide);
     let mut cells = table_view::cells(resource, object, wide, args.all_namespaces, (session.now)());
-    let label = |key: &String| object.get(&["metadata", "labels", key]).map_or("<none>".to_owned(), scalar);
+    let label = |key: &String| metadata::LABELS.get(object).json(key).map_or("<none>".to_owned(), scalar);
     cells.extend(args.label_columns.iter().map(label));
     if args.show_labels {
         let labels: Vec<String> = object.labels().map(|(key, value)| format!("{key}={value}")).collect();

@@ -2,8 +2,8 @@
 //! target ports of the pod.
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::{ServicePort, container, container_port, pod, service, service_port};
 
 use crate::selection::{pod_lookup, resource_arg};
 use crate::session::Session;
@@ -40,7 +40,7 @@ fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<P
     let (requested, remote) = match service {
         Some(service) => service_port(remote, service, pod)?,
         None => {
-            let port = container_port(&Value::from(remote), pod)?;
+            let port = container_port(remote, pod)?;
             (port, port)
         }
     };
@@ -53,40 +53,38 @@ fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<P
 }
 
 /// Resolves a container port from a number, its digits or its name.
-fn container_port(port: &Value, pod: &Object) -> Result<u16> {
-    let digits = port.as_str().map_or_else(|| port.to_string(), str::to_owned);
-    if let Ok(number) = digits.parse::<u16>() {
+fn container_port(word: &str, pod: &Object) -> Result<u16> {
+    if let Ok(number) = word.parse::<u16>() {
         return if number > 0 { Ok(number) } else { Err(anyhow!("0 is not a valid container port")) };
     }
-    let containers = pod.get(&["spec", "containers"]).and_then(Value::as_array);
-    let ports = containers.into_iter().flatten().filter_map(|it| it["ports"].as_array()).flatten();
-    let mut numbers =
-        ports.filter(|it| it["name"] == digits.as_str()).filter_map(|it| it["containerPort"].as_u64());
-    let found = numbers.next().and_then(|number| u16::try_from(number).ok());
-    found.ok_or_else(|| anyhow!("pod {} has no port named {digits:?}", pod.name()))
+    let mut ports = pod::spec::CONTAINERS.get(pod).flat_map(|it| container::PORTS.get(it));
+    let named = ports.find(|port| container_port::NAME.find(port) == Some(word));
+    let found = named.and_then(|port| u16::try_from(container_port::CONTAINER_PORT.find(port)?).ok());
+    found.ok_or_else(|| anyhow!("pod {} has no port named {word:?}", pod.name()))
 }
 
 /// Resolves a Service port. Returns the Service's port and the pod's target port.
 fn service_port(word: &str, service: &Object, pod: &Object) -> Result<(u16, u16)> {
-    let ports =
-        service.get(&["spec", "ports"]).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-    let number = word.parse::<u64>().ok();
-    let is_requested =
-        |port: &&Value| port["name"] == word || (number.is_some() && port["port"].as_u64() == number);
-    let Some(found) = ports.iter().find(is_requested) else {
-        let exposed: Vec<String> = ports.iter().map(|port| port["port"].to_string()).collect();
+    let ports = service::spec::PORTS.get(service);
+    let is_requested = |port: &&ServicePort| {
+        service_port::NAME.find(port) == Some(word) || word.parse() == Ok(service_port::PORT.get(port))
+    };
+    let Some(found) = ports.clone().find(is_requested) else {
+        let exposed: Vec<String> = ports.map(|port| service_port::PORT.get(port).to_string()).collect();
         bail!("service {} has no port {word:?}: it has {}", service.name(), exposed.join(", "));
     };
-    let exposed = container_port(&found["port"], pod)?;
-    let headless = service.text(&["spec", "clusterIP"]) == "None";
-    let target = found.get("targetPort").filter(|_| !headless).unwrap_or(&found["port"]);
-    Ok((exposed, container_port(target, pod)?))
+    let exposed = container_port(&service_port::PORT.get(found).to_string(), pod)?;
+    let headless = service::spec::CLUSTER_IP.get(service) == "None";
+    match service_port::TARGET_PORT.find(found).filter(|_| !headless) {
+        Some(target) => Ok((exposed, container_port(&target.to_string(), pod)?)),
+        None => Ok((exposed, exposed)),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn object(value: Value) -> Object {
         Object::from_json(value.to_string().as_bytes()).expect("valid object")

@@ -5,7 +5,9 @@ use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
+use xebec_model::field::Parent as _;
 use xebec_model::well_known::{CHANGE_CAUSE, REVISION};
+use xebec_model::{PodTemplateSpec, controller_revision, pod_template_spec, workload};
 
 use crate::output::Output;
 use crate::output::printable::printable_yaml;
@@ -36,7 +38,7 @@ pub(super) async fn run(
         bail!("unable to find the specified revision");
     };
     out.line(format!("{} with revision #{revision}", reference(resource, name)))?;
-    let template = template(stored).unwrap_or_default();
+    let template = template(stored).map(Value::from).unwrap_or_default();
     out.write_bytes(printable_yaml(&template).as_bytes())?;
     Ok(())
 }
@@ -47,15 +49,12 @@ fn rows(revisions: &[(i64, Object)]) -> Vec<Vec<String>> {
 }
 
 /// The pod template of a revision, without labels and directives that the revision added.
-pub(super) fn template(stored: &Object) -> Option<Value> {
-    let path: &[&[&str]] = &[&["spec", "template"], &["data", "spec", "template"]];
-    let mut template = path.iter().find_map(|path| stored.get(path)).cloned()?;
-    if let Some(map) = template.as_object_mut() {
-        map.remove(DIRECTIVE);
-    }
-    if let Some(labels) = template.pointer_mut("/metadata/labels").and_then(Value::as_object_mut) {
-        labels.remove(TEMPLATE_HASH);
-    }
+pub(super) fn template(stored: &Object) -> Option<PodTemplateSpec> {
+    let in_patch = || workload::spec::TEMPLATE.in_json().find(controller_revision::DATA.get(stored));
+    let mut template = workload::spec::TEMPLATE.find(stored).or_else(in_patch)?.clone();
+    #[allow(clippy::disallowed_methods, reason = "a patch directive is not a field")]
+    template.entries_mut().remove(DIRECTIVE);
+    pod_template_spec::metadata::LABELS.remove_key(&mut template, TEMPLATE_HASH);
     Some(template)
 }
 
@@ -75,7 +74,7 @@ pub(super) async fn revisions(
     let owned = stored.into_iter().filter(|stored| stored.controller_uid() == Some(object.uid()));
     let number = |stored: &Object| {
         let annotated = stored.annotation(REVISION).and_then(|text| text.parse().ok());
-        annotated.or_else(|| stored.get(&["revision"])?.as_i64()).unwrap_or_default()
+        annotated.unwrap_or(controller_revision::REVISION.get(stored))
     };
     let mut revisions: Vec<(i64, Object)> = owned.map(|stored| (number(&stored), stored)).collect();
     revisions.sort_by_key(|(number, _)| *number);

@@ -1,9 +1,9 @@
 //! Computes the progress of a rollout from the object's status. The messages are kubectl's.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::ordinals::{desired_ordinals, updated_ordinals};
-use xebec_model::untyped::pod::condition;
+use xebec_model::workload::{spec, status};
+use xebec_model::{StatefulSetUpdateType, condition, daemon_set, stateful_set};
 
 /// The progress of a rollout, with its message.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,7 +17,7 @@ use RolloutProgress::{Done, Failed, Waiting};
 
 /// Computes the progress of a Deployment, a DaemonSet or a StatefulSet.
 pub(super) fn rollout_progress(object: &Object) -> RolloutProgress {
-    if number(object, &["status", "observedGeneration"]) < object.generation() {
+    if status::OBSERVED_GENERATION.get(object) < object.generation() {
         return Waiting(format!("Waiting for {} spec update to be observed...", noun(object)));
     }
     match object.kind() {
@@ -25,14 +25,6 @@ pub(super) fn rollout_progress(object: &Object) -> RolloutProgress {
         "StatefulSet" => stateful_set(object),
         _ => deployment(object),
     }
-}
-
-fn number(object: &Object, path: &[&str]) -> i64 {
-    object.get(path).and_then(Value::as_i64).unwrap_or_default()
-}
-
-fn status(object: &Object, field: &str) -> i64 {
-    number(object, &["status", field])
 }
 
 fn noun(object: &Object) -> &'static str {
@@ -48,13 +40,12 @@ fn waiting(object: &Object, detail: &str) -> RolloutProgress {
 }
 
 fn deployment(object: &Object) -> RolloutProgress {
-    let reason = condition(object, "Progressing").and_then(|condition| condition.get("reason")?.as_str());
-    if reason == Some("ProgressDeadlineExceeded") {
+    if condition::REASON.get(condition::get(object, "Progressing")) == "ProgressDeadlineExceeded" {
         return Failed(format!("deployment {:?} exceeded its progress deadline", object.name()));
     }
-    let desired = object.get(&["spec", "replicas"]).and_then(Value::as_i64).unwrap_or(1);
-    let [all, updated, available] =
-        ["replicas", "updatedReplicas", "availableReplicas"].map(|field| status(object, field));
+    let desired = spec::REPLICAS.find(object).unwrap_or(1);
+    let [all, updated, available] = [status::REPLICAS, status::UPDATED_REPLICAS, status::AVAILABLE_REPLICAS]
+        .map(|field| field.get(object));
     if updated < desired {
         waiting(object, &format!("{updated} out of {desired} new replicas have been updated"))
     } else if all > updated {
@@ -67,8 +58,9 @@ fn deployment(object: &Object) -> RolloutProgress {
 }
 
 fn daemon_set(object: &Object) -> RolloutProgress {
-    let [desired, updated, available] =
-        ["desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable"].map(|f| status(object, f));
+    let desired = daemon_set::status::DESIRED_NUMBER_SCHEDULED.get(object);
+    let updated = daemon_set::status::UPDATED_NUMBER_SCHEDULED.get(object);
+    let available = daemon_set::status::NUMBER_AVAILABLE.get(object);
     if updated < desired {
         waiting(object, &format!("{updated} out of {desired} new pods have been updated"))
     } else if available < desired {
@@ -82,12 +74,13 @@ fn stateful_set(object: &Object) -> RolloutProgress {
     let [desired, to_update] =
         [desired_ordinals(object), updated_ordinals(object)].map(|range| range.end - range.start);
     let [all, ready, updated] =
-        ["replicas", "readyReplicas", "updatedReplicas"].map(|field| status(object, field));
+        [status::REPLICAS, status::READY_REPLICAS, status::UPDATED_REPLICAS].map(|field| field.get(object));
+    let is_on_delete = stateful_set::spec::update_strategy::TYPE.is(object, StatefulSetUpdateType::OnDelete);
     if ready < desired {
         Waiting(format!("Waiting for {} pods to be ready...", desired - ready))
     } else if all > desired {
         waiting(object, &format!("{} old pods are pending termination", all - desired))
-    } else if updated < to_update && object.text(&["spec", "updateStrategy", "type"]) == "OnDelete" {
+    } else if updated < to_update && is_on_delete {
         Failed(format!("statefulset {:?} updates a pod only when you delete it (OnDelete)", object.name()))
     } else if updated < to_update {
         waiting(object, &format!("{updated} out of {to_update} new pods have been updated"))
@@ -100,7 +93,7 @@ fn stateful_set(object: &Object) -> RolloutProgress {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

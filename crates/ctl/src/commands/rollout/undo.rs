@@ -5,6 +5,8 @@ use anyhow::{Result, anyhow};
 use xebec_api::object::Object;
 use xebec_client::Patch;
 use xebec_kinds::resource::Resource;
+use xebec_model::controller_revision;
+use xebec_model::workload::spec::TEMPLATE;
 use xebec_schema::equality::is_same_template;
 
 use super::history;
@@ -24,15 +26,15 @@ pub(super) async fn run(
         let stored = find_revision(&revisions, to_revision)?;
         let template =
             history::template(stored).ok_or_else(|| anyhow!("revision {} has no template", stored.name()))?;
-        if object.get(&["spec", "template"]).is_some_and(|current| is_same_template(current, &template)) {
+        if TEMPLATE.json(&object).is_some_and(|current| is_same_template(current, template.json())) {
             return Ok("skipped rollback (current template already matches)");
         }
-        if let Some(data) = stored.get(&["data"]) {
+        if let Some(data) = controller_revision::DATA.json(stored) {
             let patch = Patch::Strategic(data.clone());
             session.client.patch(resource, &session.namespace, name, &patch).await?;
             return Ok("rolled back");
         }
-        object.set(&["spec", "template"], template);
+        TEMPLATE.set(&mut object, template);
         session.client.update(resource, &object).await?;
         Ok("rolled back")
     })
@@ -80,7 +82,8 @@ mod tests {
         let selected = |sets: &[(i64, Object)], to_revision| {
             find_revision(sets, to_revision).map(history::template).map_err(|error| error.to_string())
         };
-        let expected = |n: i64| Ok(Some(json!({"metadata": {"labels": {"app": "web"}}, "spec": {"n": n}})));
+        let expected =
+            |n: i64| Ok(Some(json!({"metadata": {"labels": {"app": "web"}}, "spec": {"n": n}}).into()));
         assert_eq!(selected(&sets, 0), expected(7));
         assert_eq!(selected(&sets, 2), expected(2));
         assert_eq!(
@@ -97,7 +100,7 @@ mod tests {
     fn the_template_excludes_the_patch_directive() {
         let template = json!({"$patch": "replace", "spec": {"n": 1}});
         let revision = object(&json!({"data": {"spec": {"template": template}}, "revision": 1}));
-        assert_eq!(history::template(&revision), Some(json!({"spec": {"n": 1}})));
+        assert_eq!(history::template(&revision), Some(json!({"spec": {"n": 1}}).into()));
         assert_eq!(history::template(&object(&json!({"data": {}}))), None);
     }
 }

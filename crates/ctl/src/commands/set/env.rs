@@ -1,10 +1,11 @@
 //! `set env`: `NAME=VALUE` sets a variable, `NAME-` removes it.
 
 use anyhow::{Result, anyhow, bail};
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::{EnvVar, config_map, container, env_var, secret};
 
-use super::containers_mut;
+use super::for_each_container;
 use crate::output::Output;
 use crate::selection::object_selector::{self, ObjectSelector};
 use crate::selection::resource_arg;
@@ -15,7 +16,7 @@ pub(super) fn is_change(word: &str) -> bool {
 }
 
 /// A variable's name and its new entry in `env`. `None` removes the variable.
-pub(super) type EnvChange = (String, Option<Value>);
+pub(super) type EnvChange = (String, Option<EnvVar>);
 
 /// Parses `NAME=VALUE` and `NAME-` arguments.
 pub(super) fn parse_changes(changes: &[String]) -> Result<Vec<EnvChange>> {
@@ -24,7 +25,7 @@ pub(super) fn parse_changes(changes: &[String]) -> Result<Vec<EnvChange>> {
     }
     let read = |change: &String| match change.split_once('=') {
         Some((name, value)) if !name.is_empty() => {
-            Ok((name.to_owned(), Some(json!({"name": name, "value": value}))))
+            Ok((name.to_owned(), Some(json!({"name": name, "value": value}).into())))
         }
         None if change.len() > 1 => Ok((change.trim_end_matches('-').to_owned(), None)),
         _ => bail!("{change:?}: expected NAME=VALUE or NAME-"),
@@ -42,13 +43,13 @@ pub(super) async fn variables_from(
     let syntax_error = || anyhow!("--from {source}: expected configmap/NAME or secret/NAME");
     let (kind, name) = source.split_once('/').ok_or_else(syntax_error)?;
     let resource = resource_arg::resolve_kind(kind)?;
-    let reference = match (resource.group(), resource.kind()) {
-        ("", "ConfigMap") => "configMapKeyRef",
-        ("", "Secret") => "secretKeyRef",
+    let (reference, data) = match (resource.group(), resource.kind()) {
+        ("", "ConfigMap") => (env_var::value_from::CONFIG_MAP_KEY_REF.name(), config_map::DATA.untyped()),
+        ("", "Secret") => (env_var::value_from::SECRET_KEY_REF.name(), secret::DATA.untyped()),
         _ => bail!(syntax_error()),
     };
     let object = session.client.get(resource, &session.namespace, name).await?;
-    let data = object.get(&["data"]).and_then(Value::as_object).into_iter().flatten();
+    let data = data.get(&object).as_object().into_iter().flatten();
     let selected: Vec<&String> =
         data.map(|(key, _)| key).filter(|key| keys.is_empty() || keys.contains(key)).collect();
     if let Some(missing) = keys.iter().find(|key| !selected.contains(key)) {
@@ -58,7 +59,7 @@ pub(super) async fn variables_from(
         let variable = variable_name(prefix, key);
         let source = json!({reference: {"key": key, "name": name}});
         let entry = json!({"name": variable, "valueFrom": source});
-        (variable, Some(entry))
+        (variable, Some(entry.into()))
     };
     Ok(selected.into_iter().map(change).collect())
 }
@@ -71,11 +72,10 @@ fn variable_name(prefix: &str, key: &str) -> String {
 
 /// Applies the changes to the matching containers.
 pub(super) fn set(object: &mut Object, pattern: &str, changes: &[EnvChange]) -> Result<()> {
-    for container in containers_mut(object, pattern)? {
-        let mut env = container.get("env").and_then(Value::as_array).cloned().unwrap_or_default();
+    for_each_container(object, pattern, |container| {
+        let mut env: Vec<EnvVar> = container::ENV.get(container).cloned().collect();
         for (name, value) in changes {
-            let index =
-                env.iter().position(|variable| variable.get("name").and_then(Value::as_str) == Some(name));
+            let index = env.iter().position(|variable| env_var::NAME.get(variable) == name);
             match (value, index) {
                 (Some(value), Some(index)) => env[index] = value.clone(),
                 (Some(value), None) => env.push(value.clone()),
@@ -83,13 +83,8 @@ pub(super) fn set(object: &mut Object, pattern: &str, changes: &[EnvChange]) -> 
                 (None, None) => {}
             }
         }
-        if !env.is_empty() {
-            container["env"] = Value::Array(env);
-        } else if let Some(container) = container.as_object_mut() {
-            container.remove("env");
-        }
-    }
-    Ok(())
+        container::ENV.set_or_omit(container, env);
+    })
 }
 
 /// Prints the variables of each container. For Secrets, prints only the reference.
@@ -101,19 +96,20 @@ pub(super) async fn list(
 ) -> Result<()> {
     for (resource, mut object) in object_selector::fetch_objects(session, words, object_selector).await? {
         let name = reference(resource, object.name());
-        for container in containers_mut(&mut object, "*")? {
-            let text = |value: &Value, key: &str| {
-                value.get(key).and_then(Value::as_str).unwrap_or_default().to_owned()
-            };
-            out.line(format!("# {name}, container {}", text(container, "name")))?;
-            for variable in container.get("env").and_then(Value::as_array).into_iter().flatten() {
-                let name = text(variable, "name");
-                match variable.get("valueFrom") {
-                    Some(source) => out.line(format!("# {name} from {source}"))?,
-                    None => out.line(format!("{name}={}", text(variable, "value")))?,
-                }
-            }
-        }
+        let mut lines = Vec::new();
+        for_each_container(&mut object, "*", |container| {
+            lines.push(format!("# {name}, container {}", container::NAME.get(container)));
+            lines.extend(container::ENV.get(container).map(format_variable));
+        })?;
+        lines.into_iter().try_for_each(|line| out.line(line))?;
     }
     Ok(())
+}
+
+fn format_variable(variable: &EnvVar) -> String {
+    let name = env_var::NAME.get(variable);
+    match env_var::VALUE_FROM.json(variable) {
+        Some(source) => format!("# {name} from {source}"),
+        None => format!("{name}={}", env_var::VALUE.get(variable)),
+    }
 }

@@ -1,10 +1,10 @@
 //! `set image`: `CONTAINER=IMAGE`, or `*=IMAGE` for every container.
 
 use anyhow::{Result, bail};
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::container;
 
-use super::containers_mut;
+use super::for_each_container;
 
 pub(super) fn is_change(word: &str) -> bool {
     word.contains('=')
@@ -26,10 +26,8 @@ pub(super) fn parse_changes(changes: &[String]) -> Result<Vec<(String, String)>>
 
 /// Sets the images of the containers.
 pub(super) fn set(object: &mut Object, images: &[(String, String)]) -> Result<()> {
-    for (container, image) in images {
-        for container in containers_mut(object, container)? {
-            container["image"] = Value::String(image.clone());
-        }
+    for (pattern, image) in images {
+        for_each_container(object, pattern, |container| container::IMAGE.set(container, image))?;
     }
     Ok(())
 }

@@ -1,11 +1,12 @@
 //! `set resources`: sets requests and limits. A quantity of 0 removes the entry.
 
 use anyhow::{Result, anyhow, bail};
-use serde_json::{Map, Value};
+use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::container::{RESOURCES, resources};
 
-use super::containers_mut;
+use super::for_each_container;
 
 /// The requests and limits to set.
 #[derive(Debug, PartialEq, Eq)]
@@ -39,29 +40,21 @@ fn parse_amounts(option: &str, text: &str) -> Result<Vec<(String, Quantity, Stri
 
 /// Applies the changes to the matching containers.
 pub(super) fn set(object: &mut Object, pattern: &str, changes: &ResourceChanges) -> Result<()> {
-    for container in containers_mut(object, pattern)? {
-        let mut resources =
-            container.get("resources").and_then(Value::as_object).cloned().unwrap_or_default();
-        for (field, amounts) in [("requests", &changes.requests), ("limits", &changes.limits)] {
-            set_amounts(&mut resources, field, amounts);
+    for_each_container(object, pattern, |container| {
+        RESOURCES.ensure(container);
+        for (field, amounts) in
+            [(resources::REQUESTS, &changes.requests), (resources::LIMITS, &changes.limits)]
+        {
+            for (name, quantity, written) in amounts {
+                if quantity.is_zero() {
+                    field.remove_key(container, name);
+                } else {
+                    field.insert(container, name, json!(written));
+                }
+            }
+            if field.get(container).is_empty() {
+                field.remove(container);
+            }
         }
-        container["resources"] = Value::Object(resources);
-    }
-    Ok(())
-}
-
-fn set_amounts(resources: &mut Map<String, Value>, field: &str, amounts: &[(String, Quantity, String)]) {
-    let mut map = resources.get(field).and_then(Value::as_object).cloned().unwrap_or_default();
-    for (name, quantity, written) in amounts {
-        if quantity.is_zero() {
-            map.remove(name);
-        } else {
-            map.insert(name.clone(), Value::String(written.clone()));
-        }
-    }
-    if map.is_empty() {
-        resources.remove(field);
-    } else {
-        resources.insert(field.to_owned(), Value::Object(map));
-    }
+    })
 }

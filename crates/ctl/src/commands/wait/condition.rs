@@ -3,7 +3,8 @@
 use serde_json::Value;
 use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
+use xebec_model::condition::{OBSERVED_GENERATION, STATUS, TYPE};
+use xebec_model::object::status;
 
 /// What to wait for.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,13 +72,12 @@ impl WaitCondition {
 
 /// Checks a status condition. Conditions of an older generation are ignored.
 fn has_condition(object: &Object, kind: &str, value: &str) -> bool {
-    let conditions = object.get(&["status", "conditions"]).and_then(Value::as_array);
-    let mut types = conditions.into_iter().flatten().filter_map(|it| it.get("type")?.as_str());
-    let Some(kind) = types.find(|known| known.eq_ignore_ascii_case(kind)) else { return false };
-    let found = condition(object, kind).unwrap_or(&Value::Null);
-    let observed = found.get("observedGeneration").or_else(|| object.get(&["status", "observedGeneration"]));
-    let stale = observed.and_then(Value::as_i64).is_some_and(|observed| observed < object.generation());
-    !stale && found.get("status").and_then(Value::as_str).is_some_and(|it| it.eq_ignore_ascii_case(value))
+    let mut conditions = status::CONDITIONS.get(object);
+    let found = conditions.find(|it| TYPE.find(it).is_some_and(|known| known.eq_ignore_ascii_case(kind)));
+    let Some(found) = found else { return false };
+    let observed = OBSERVED_GENERATION.find(found).or(status::OBSERVED_GENERATION.find(object));
+    let stale = observed.is_some_and(|observed| observed < object.generation());
+    !stale && STATUS.json(found).and_then(Value::as_str).is_some_and(|it| it.eq_ignore_ascii_case(value))
 }
 
 #[cfg(test)]

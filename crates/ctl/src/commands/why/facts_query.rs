@@ -7,13 +7,14 @@ use xebec_api::object::Object;
 use xebec_client::{ApiError, ListParams, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::node_name;
+use xebec_model::api_service;
+use xebec_model::pod::node_name;
 use xebec_rpc::v1::LogsRequest;
 use xebec_why::{ClusterFacts, LogKey};
 
 use crate::commands::logs::request_logs;
 use crate::selection::resource_arg::{first_versions, resolve_kind};
-use crate::session::Session;
+use crate::session::{Session, with_kind};
 
 /// The limits for a container's log.
 const MAX_LOG_LINES: u32 = 20;
@@ -61,8 +62,8 @@ pub(super) async fn add_related(
         "CustomResourceDefinition" if object.is_terminating() => {
             return add_custom_kinds(session, "", |row| row.qualified_name() == object.name(), facts).await;
         }
-        "APIService" if object.get(&["spec", "service"]).is_some() => {
-            namespace = object.text(&["spec", "service", "namespace"]);
+        "APIService" if api_service::spec::SERVICE.is_set(object) => {
+            namespace = api_service::spec::service::NAMESPACE.get(object);
             vec![POD_KINDS, WORKLOAD_KINDS, SERVICE_KINDS]
         }
         _ => Vec::new(),
@@ -171,15 +172,6 @@ async fn add_kind(
         Err(error) if matches!(error.reason, Reason::Forbidden | Reason::NotFound) => Ok(false),
         Err(error) => Err(error.into()),
     }
-}
-
-/// Items of a list may lack `kind` and `apiVersion`.
-fn with_kind(resource: &Resource, mut object: Object) -> Object {
-    if object.kind().is_empty() {
-        object.set(&["kind"], resource.kind());
-        object.set(&["apiVersion"], resource.api_version());
-    }
-    object
 }
 
 /// Reads the last lines of a container's log.
