@@ -1,36 +1,28 @@
 //! Downloads manifests from URLs, with the rules of kubectl: redirects are followed, and temporary errors are
-//! retried. Servers are verified by the system's root certificates.
+//! retried. Servers are verified by the system's root certificates. Proxies come from the environment.
 
-use std::convert::Infallible;
-use std::sync::Arc;
+use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Empty};
-use hyper::client::conn::http1;
-use hyper::header::{ACCEPT, AUTHORIZATION, HOST, LOCATION, USER_AGENT};
-use hyper::{Request, StatusCode};
-use hyper_util::rt::TokioIo;
-use rustls::pki_types::ServerName;
+use anyhow::{Chain, Context as _, Result, anyhow, bail};
+use reqwest::header::LOCATION;
+use reqwest::{Client, StatusCode, Url, redirect};
 use rustls::{ClientConfig, RootCertStore};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
-use tokio_rustls::TlsConnector;
-use url::Url;
+use tokio::time::sleep;
 
 /// Maximum number of requests for one URL.
 const MAX_ATTEMPTS: usize = 3;
 /// Maximum number of followed redirects.
 const MAX_REDIRECTS: usize = 10;
+/// The read timeout also runs while connecting. It is this much longer than the connect timeout, so that an
+/// unreachable server is not reported as a silent one.
+const READ_TIMEOUT_MARGIN: Duration = Duration::from_millis(100);
 
 /// Downloads files over HTTP and HTTPS.
 pub(super) struct Downloader {
     /// The TLS configuration. It is created for the first HTTPS URL.
-    tls: Option<Arc<ClientConfig>>,
+    tls: Option<ClientConfig>,
     /// Maximum size of a file.
     max_bytes: usize,
     /// Maximum time without data from the server.
@@ -54,8 +46,8 @@ impl Default for Downloader {
 enum FetchResponse {
     File(Vec<u8>),
     Redirect(String),
-    /// A server error, which may be temporary.
-    ServerError(StatusCode),
+    /// An error of the server or of the connection, which another attempt may not have.
+    TemporaryFailure(anyhow::Error),
 }
 
 /// Returns whether a source is a URL and not a path.
@@ -73,7 +65,7 @@ impl Downloader {
         for _ in 0..=MAX_REDIRECTS {
             match self.request_with_retry(&url).await? {
                 FetchResponse::File(bytes) => return Ok(bytes),
-                FetchResponse::ServerError(status) => bail!("the server returned {status}: try again later"),
+                FetchResponse::TemporaryFailure(error) => return Err(error),
                 FetchResponse::Redirect(location) => {
                     let next = url.join(&location).ok().filter(|next| is_url(next.as_str()));
                     url = next.ok_or_else(|| {
@@ -88,8 +80,7 @@ impl Downloader {
     async fn request_with_retry(&mut self, url: &Url) -> Result<FetchResponse> {
         for _ in 1..MAX_ATTEMPTS {
             match self.request_once(url).await {
-                Ok(FetchResponse::ServerError(_)) => {}
-                Err(error) if is_connection_error(&error) => {}
+                Ok(FetchResponse::TemporaryFailure(_)) => {}
                 answer => return answer,
             }
             sleep(self.retry_delay).await;
@@ -98,85 +89,60 @@ impl Downloader {
     }
 
     async fn request_once(&mut self, url: &Url) -> Result<FetchResponse> {
-        let host = url.host_str().unwrap_or_default();
-        // IPv6 addresses in URLs are enclosed in brackets.
-        let name = host.trim_matches(['[', ']']);
-        let port = url.port_or_known_default().unwrap_or(443);
-        let request = build_request(url, host)?;
-        let connected = timeout(self.idle_timeout, TcpStream::connect((name, port))).await;
-        let stream = connected
-            .map_err(std::io::Error::from)
-            .flatten()
-            .with_context(|| format!("cannot connect to {name} port {port}"))?;
-        if url.scheme() == "http" {
-            return self.exchange(stream, request).await;
-        }
-        let server =
-            ServerName::try_from(name.to_owned()).with_context(|| format!("invalid host name {name:?}"))?;
-        let connector = TlsConnector::from(self.tls()?);
-        let stream = timeout(self.idle_timeout, connector.connect(server, stream)).await;
-        let stream = stream
-            .map_err(std::io::Error::from)
-            .flatten()
-            .with_context(|| format!("{name} did not present a certificate that this machine trusts"))?;
-        self.exchange(stream, request).await
-    }
-
-    /// Sends the request on a new connection and reads the response.
-    async fn exchange(
-        &self,
-        stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-        request: Request<Empty<Bytes>>,
-    ) -> Result<FetchResponse> {
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        let connection = async {
-            // The request reports errors of the connection.
-            let _ = connection.await;
-            std::future::pending::<Infallible>().await
+        let mut response = match self.client_for(url)?.get(url.clone()).send().await {
+            Ok(response) => response,
+            Err(error) if error.is_connect() => return connect_failure(url, &error),
+            Err(error) if error.is_timeout() => return Err(self.idle_error()),
+            Err(error) if error.is_builder() => return Err(error.into()),
+            Err(error) => return Ok(FetchResponse::TemporaryFailure(without_wrappers(&error))),
         };
-        let idle_error = || anyhow!("the server sent no data for {} s", self.idle_timeout.as_secs());
-        let answer = async {
-            let response = timeout(self.idle_timeout, sender.send_request(request))
-                .await
-                .map_err(|_| idle_error())??;
-            let status = response.status();
-            if status.is_server_error() {
-                return Ok(FetchResponse::ServerError(status));
-            }
-            if let Some(location) = response.headers().get(LOCATION).filter(|_| status.is_redirection()) {
-                return Ok(FetchResponse::Redirect(
-                    String::from_utf8_lossy(location.as_bytes()).into_owned(),
-                ));
-            }
-            if status != StatusCode::OK {
-                bail!("the server returned {status}: check the URL");
-            }
-            let (mut body, mut bytes) = (response.into_body(), Vec::new());
-            while let Some(frame) =
-                timeout(self.idle_timeout, body.frame()).await.map_err(|_| idle_error())?
-            {
-                let frame = frame.context("the download was interrupted")?;
-                if let Some(data) = frame.data_ref() {
-                    bytes.extend_from_slice(data);
-                }
-                if bytes.len() > self.max_bytes {
-                    bail!(
-                        "the file is larger than {} bytes: download it and pass its path to -f",
-                        self.max_bytes
-                    );
+        let status = response.status();
+        if status.is_server_error() {
+            let error = anyhow!("the server returned {status}: try again later");
+            return Ok(FetchResponse::TemporaryFailure(error));
+        }
+        if let Some(location) = response.headers().get(LOCATION).filter(|_| status.is_redirection()) {
+            return Ok(FetchResponse::Redirect(String::from_utf8_lossy(location.as_bytes()).into_owned()));
+        }
+        if status != StatusCode::OK {
+            bail!("the server returned {status}: check the URL");
+        }
+        let mut bytes = Vec::new();
+        while bytes.len() <= self.max_bytes {
+            match response.chunk().await {
+                Ok(Some(chunk)) => bytes.extend_from_slice(&chunk),
+                Ok(None) => return Ok(FetchResponse::File(bytes)),
+                Err(error) if error.is_timeout() => return Err(self.idle_error()),
+                Err(error) => {
+                    let error = without_wrappers(&error).context("the download was interrupted");
+                    return Ok(FetchResponse::TemporaryFailure(error));
                 }
             }
-            Ok::<_, anyhow::Error>(FetchResponse::File(bytes))
-        };
-        tokio::select! {
-            answer = answer => answer,
-            never = connection => match never {},
         }
+        bail!("the file is larger than {} bytes: download it and pass its path to -f", self.max_bytes)
     }
 
-    fn tls(&mut self) -> Result<Arc<ClientConfig>> {
+    fn idle_error(&self) -> anyhow::Error {
+        anyhow!("the server sent no data for {} s", self.idle_timeout.as_secs())
+    }
+
+    fn client_for(&mut self, url: &Url) -> Result<Client> {
+        let tls = if url.scheme() == "https" { self.tls()? } else { client_config(RootCertStore::empty())? };
+        let builder = Client::builder()
+            .tls_backend_preconfigured(tls)
+            .user_agent(concat!("xctl/", env!("CARGO_PKG_VERSION")))
+            .redirect(redirect::Policy::none())
+            .connect_timeout(self.idle_timeout)
+            .read_timeout(self.idle_timeout + READ_TIMEOUT_MARGIN);
+        // As in kubectl, no proxy is used for this host.
+        let host = host_name(url);
+        let is_loopback = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        Ok(if is_loopback { builder.no_proxy() } else { builder }.build()?)
+    }
+
+    fn tls(&mut self) -> Result<ClientConfig> {
         if let Some(tls) = &self.tls {
-            return Ok(Arc::clone(tls));
+            return Ok(tls.clone());
         }
         let found = rustls_native_certs::load_native_certs();
         let mut roots = RootCertStore::empty();
@@ -184,41 +150,43 @@ impl Downloader {
         if roots.is_empty() {
             bail!("this machine has no trusted root certificates: install the package ca-certificates");
         }
-        let tls = client_config(roots)?;
-        self.tls = Some(Arc::clone(&tls));
-        Ok(tls)
+        Ok(self.tls.insert(client_config(roots)?).clone())
     }
 }
 
-fn client_config(roots: RootCertStore) -> Result<Arc<ClientConfig>> {
+fn client_config(roots: RootCertStore) -> Result<ClientConfig> {
     let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider());
     let config = config.with_safe_default_protocol_versions()?;
-    Ok(Arc::new(config.with_root_certificates(roots).with_no_client_auth()))
+    Ok(config.with_root_certificates(roots).with_no_client_auth())
 }
 
-fn build_request(url: &Url, host: &str) -> Result<Request<Empty<Bytes>>> {
-    let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
-    let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
-    let mut request = Request::get(format!("{}{query}", url.path()))
-        .header(HOST, format!("{host}{port}"))
-        .header(USER_AGENT, concat!("xctl/", env!("CARGO_PKG_VERSION")))
-        .header(ACCEPT, "*/*");
-    if !url.username().is_empty() {
-        let [user, password] = [url.username(), url.password().unwrap_or_default()]
-            .map(|part| percent_encoding::percent_decode_str(part).decode_utf8_lossy());
-        let user = STANDARD.encode(format!("{user}:{password}"));
-        request = request.header(AUTHORIZATION, format!("Basic {user}"));
-    }
-    Ok(request.body(Empty::new())?)
+/// The host of a URL, without the brackets around an IPv6 address.
+fn host_name(url: &Url) -> &str {
+    url.host_str().unwrap_or_default().trim_matches(['[', ']'])
 }
 
-/// Returns whether the connection failed or broke, which may be temporary. An invalid certificate is
-/// permanent.
-fn is_connection_error(error: &anyhow::Error) -> bool {
-    error.chain().any(|cause| match cause.downcast_ref::<std::io::Error>() {
-        Some(error) => error.kind() != std::io::ErrorKind::InvalidData,
-        None => cause.is::<hyper::Error>(),
-    })
+/// A failed connection may be temporary. An invalid certificate is permanent.
+fn connect_failure(url: &Url, error: &reqwest::Error) -> Result<FetchResponse> {
+    let (host, port) = (host_name(url), url.port_or_known_default().unwrap_or(443));
+    let cause = Chain::new(error).last().unwrap_or(error);
+    let io_error = cause.downcast_ref::<io::Error>();
+    // Without a proxy, the error of a TLS handshake is wrapped in another `io::Error`.
+    let handshake = io_error.and_then(|error| error.get_ref()?.downcast_ref::<io::Error>());
+    let is_invalid = handshake.or(io_error).is_some_and(|error| error.kind() == io::ErrorKind::InvalidData);
+    let cause = if error.is_timeout() { anyhow!("timed out") } else { anyhow!("{cause}") };
+    let error = if is_invalid || handshake.is_some() {
+        cause.context(format!("{host} did not present a certificate that this machine trusts"))
+    } else {
+        cause.context(format!("cannot connect to {host} port {port}"))
+    };
+    if is_invalid { Err(error) } else { Ok(FetchResponse::TemporaryFailure(error)) }
+}
+
+/// The causes of an error, without the outer ones, which only say that a request or its body failed.
+fn without_wrappers(error: &reqwest::Error) -> anyhow::Error {
+    let causes = Chain::new(error).skip_while(|cause| cause.is::<reqwest::Error>());
+    let causes: Vec<String> = causes.skip(usize::from(error.is_request())).map(ToString::to_string).collect();
+    anyhow!(causes.join(": "))
 }
 
 #[cfg(test)]

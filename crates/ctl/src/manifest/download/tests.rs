@@ -1,11 +1,12 @@
 //! Downloads from local test servers.
 
-use std::sync::Mutex;
+use std::process::Command;
+use std::sync::{Arc, Mutex};
 
 use rcgen::{CertificateParams, KeyPair};
 use rustls::ServerConfig;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;
@@ -156,6 +157,48 @@ async fn rejects_large_files_and_silent_servers() {
     let short = WebServer::start(&["HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\na: 1\n"], None).await;
     let message = fetch(&short.address("/")).await;
     assert!(message.starts_with("the download was interrupted: "), "{message}");
+}
+
+#[tokio::test]
+async fn retries_a_broken_connection_but_not_a_silent_server() {
+    let interrupted = "the download was interrupted: error reading a body from connection: end of file \
+                       before message length reached";
+    for (answer, message) in [
+        ("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\na: 1\n", interrupted),
+        ("HTTP/1.1 200", "connection closed before message completed"),
+    ] {
+        let server = WebServer::start(&[answer], None).await;
+        assert_eq!(
+            (fetch(&server.address("/")).await.as_str(), server.requests().len()),
+            (message, MAX_ATTEMPTS)
+        );
+    }
+    let server = WebServer::start(&["", FILE], None).await;
+    let mut impatient = Downloader { idle_timeout: Duration::from_secs(1), ..downloader() };
+    let error = impatient.fetch(&server.address("/")).await.expect_err("server is silent");
+    assert_eq!(error.to_string(), "the server sent no data for 1 s");
+}
+
+/// The environment belongs to the whole process, so this test runs itself as a child with a proxy.
+#[tokio::test]
+async fn uses_the_proxy_of_the_environment_except_for_loopback() {
+    const PORT_VARIABLE: &str = "XCTL_TEST_PROXY_PORT";
+    // Both addresses lead to the test's server, but only the second one is a loopback address.
+    if let Ok(port) = std::env::var(PORT_VARIABLE) {
+        for host in ["0.0.0.0", "127.0.0.1"] {
+            assert_eq!(fetch(&format!("http://{host}:{port}/a")).await, "a: 1\n");
+        }
+        return;
+    }
+    let server = WebServer::start(&[FILE], None).await;
+    let mut child = Command::new(std::env::current_exe().expect("the test has a path"));
+    child.arg("uses_the_proxy_of_the_environment_except_for_loopback").env_clear();
+    child.env("HTTP_PROXY", server.address("")).env(PORT_VARIABLE, server.port.to_string());
+    let output = tokio::task::spawn_blocking(move || child.output()).await.expect("task ends");
+    assert!(output.as_ref().is_ok_and(|output| output.status.success()), "{output:?}");
+    let requests = server.requests();
+    let targets: Vec<&str> = requests.iter().filter_map(|request| request.split(' ').nth(1)).collect();
+    assert_eq!(targets, [&format!("http://0.0.0.0:{}/a", server.port), "/a"]);
 }
 
 #[tokio::test]
