@@ -30,6 +30,11 @@ pub(crate) enum DryRunMode {
 }
 
 impl DryRunArgs {
+    /// Returns whether nothing is stored.
+    pub(crate) fn is_enabled(self) -> bool {
+        self.dry_run != DryRunMode::None
+    }
+
     /// Returns whether no write request may be sent.
     pub(crate) fn is_client(self) -> bool {
         self.dry_run == DryRunMode::Client

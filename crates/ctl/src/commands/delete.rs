@@ -102,7 +102,7 @@ pub(crate) async fn run(session: &Session, args: &DeleteArgs, out: &mut Output) 
             }
         }
     }
-    if args.wait && args.dry_run.suffix().is_empty() {
+    if args.wait && !args.dry_run.is_enabled() {
         wait_for_deletion(session, args, &deleted_objects, out).await?;
     }
     Ok(code)

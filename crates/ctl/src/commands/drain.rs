@@ -120,7 +120,7 @@ async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> 
             Err(error) => return Err(error),
         }
     }
-    if args.dry_run.suffix().is_empty() {
+    if !args.dry_run.is_enabled() {
         while session
             .client
             .find(resource, pod.namespace(), pod.name())

@@ -32,27 +32,33 @@ pub(crate) struct EditArgs {
     pub(crate) words: Vec<String>,
 }
 
+enum EditOutcome {
+    Saved,
+    Cancelled,
+}
+
 /// Edits each named object.
 pub(crate) async fn run(session: &Session, args: &EditArgs, out: &mut Output) -> Result<()> {
     for (resource, name) in session.named_objects(&args.words).await? {
         let object = session.client.get(resource, session.namespace_for(resource), &name).await?;
         let message = match edit_object(session, resource, &object).await? {
-            true => format!("{} edited", reference(resource, &name)),
-            false => "Edit cancelled, no changes made.".to_owned(),
+            EditOutcome::Saved => format!("{} edited", reference(resource, &name)),
+            EditOutcome::Cancelled => "Edit cancelled, no changes made.".to_owned(),
         };
         out.line(message)?;
     }
     Ok(())
 }
 
-async fn edit_object(session: &Session, resource: &'static Resource, object: &Object) -> Result<bool> {
+async fn edit_object(session: &Session, resource: &'static Resource, object: &Object) -> Result<EditOutcome> {
     let original = printable_yaml(&without_managed_fields(object.clone()).into_value());
     let directory = private_dir::create("xctl-edit-")?;
     let file = format!("{}.yaml", object.name());
     let path = directory.path().join(&file);
     let mut text = original.clone();
-    let mut error_comment = String::new();
+    let mut refusal: Option<String> = None;
     loop {
+        let error_comment = refusal.as_ref().map(|reason| format!("# {reason}\n#\n")).unwrap_or_default();
         std::fs::write(&path, format!("{EDIT_INSTRUCTIONS}{error_comment}{text}"))
             .context("cannot write the temporary file")?;
         open_editor(&path)?;
@@ -60,10 +66,9 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
             std::fs::read(&path).and_then(text_file::decode).context("cannot read the temporary file")?;
         let edited = without_comments(&edited);
         if edited.trim().is_empty() || edited == original {
-            return Ok(false);
+            return Ok(EditOutcome::Cancelled);
         }
-        if edited == text && !error_comment.is_empty() {
-            let reason = error_comment.trim_start_matches("# ").trim_end_matches(['#', '\n']).trim();
+        if let Some(reason) = refusal.filter(|_| edited == text) {
             // Keep the user's text.
             let saved_path = directory.keep().join(file);
             bail!(
@@ -73,8 +78,8 @@ async fn edit_object(session: &Session, resource: &'static Resource, object: &Ob
             );
         }
         match update_from_text(session, resource, &edited).await {
-            Ok(()) => return Ok(true),
-            Err(reason) => error_comment = format!("# {}\n#\n", reason.replace('\n', " ")),
+            Ok(()) => return Ok(EditOutcome::Saved),
+            Err(reason) => refusal = Some(reason.replace('\n', " ").trim().to_owned()),
         }
         text = edited;
     }

@@ -76,7 +76,7 @@ pub(crate) async fn run(session: &Session, args: &PatchArgs, out: &mut Output) -
         let after =
             writing.client.patch_subresource(resource, namespace, name, &args.subresource, &patch).await?;
         // A dry run does not change the resource version, so it cannot show whether the object changes.
-        let unchanged = dry_run.suffix().is_empty() && is_unchanged(&before, &after);
+        let unchanged = !dry_run.is_enabled() && is_unchanged(&before, &after);
         let action = if unchanged { "patched (no change)" } else { "patched" };
         printer.print_change(&args.output_args, resource, after, action, out)?;
     }

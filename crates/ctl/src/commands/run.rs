@@ -90,8 +90,7 @@ pub(crate) async fn run(session: &Session, args: &RunArgs, out: &mut Output) -> 
     if args.rm && !attaches {
         bail!("--rm requires --attach or -i");
     }
-    let is_dry_run = !args.output_args.dry_run.suffix().is_empty();
-    if attaches && is_dry_run {
+    if attaches && args.output_args.dry_run.is_enabled() {
         bail!("--dry-run cannot be combined with --attach or -i");
     }
     let pods = resource_arg::resolve_kind("pods")?;

@@ -33,6 +33,11 @@ pub(crate) struct WaitArgs {
     pub(crate) object_selector: ObjectSelector,
 }
 
+enum WaitOutcome {
+    ConditionMet,
+    TimedOut,
+}
+
 /// The timeout for negative values, as in kubectl.
 const LONGEST_TIMEOUT: Duration = Duration::from_secs(7 * 86_400);
 
@@ -53,16 +58,17 @@ pub(crate) async fn run(session: &Session, args: &WaitArgs, out: &mut Output) ->
     let deadline = Instant::now() + args.timeout;
     for target in targets {
         let (resource, namespace, name) = target.map_err(|error| anyhow!(error))?;
-        if wait_for_object(session, &args.r#for, resource, &namespace, &name, deadline).await? {
-            out.line(format!("{} condition met", reference(resource, &name)))?;
-        } else {
-            timeouts.push(format!("timed out waiting for the condition on {}/{name}", resource.plural()));
+        match wait_for_object(session, &args.r#for, resource, &namespace, &name, deadline).await? {
+            WaitOutcome::ConditionMet => out.line(format!("{} condition met", reference(resource, &name)))?,
+            WaitOutcome::TimedOut => {
+                timeouts.push(format!("timed out waiting for the condition on {}/{name}", resource.plural()))
+            }
         }
     }
     if timeouts.is_empty() { Ok(()) } else { bail!("{}", timeouts.join("; ")) }
 }
 
-/// Returns whether the object meets the condition by the deadline. It is always checked at least once.
+/// Waits until the object meets the condition, or until the deadline. It is checked at least once.
 async fn wait_for_object(
     session: &Session,
     condition: &WaitCondition,
@@ -70,10 +76,10 @@ async fn wait_for_object(
     namespace: &str,
     name: &str,
     deadline: Instant,
-) -> Result<bool> {
+) -> Result<WaitOutcome> {
     let current = session.client.find(resource, namespace, name).await?;
     if condition.is_met(current.as_ref()) {
-        return Ok(true);
+        return Ok(WaitOutcome::ConditionMet);
     }
     if current.is_none() && !condition.allows_missing_object() {
         return Err(session.client.get(resource, namespace, name).await.map(drop).err().map_or_else(
@@ -91,14 +97,14 @@ async fn wait_for_object(
         cache.synced().await;
         loop {
             if condition.is_met(cache.get(namespace, name).as_deref()) {
-                break Ok(true);
+                break Ok(WaitOutcome::ConditionMet);
             }
             if let Err(RecvError::Closed) = changes.recv().await {
                 break Err(anyhow!("the watch ended: run the command again"));
             }
         }
     };
-    let outcome = timeout_at(deadline, watch).await.unwrap_or(Ok(false));
+    let outcome = timeout_at(deadline, watch).await.unwrap_or(Ok(WaitOutcome::TimedOut));
     cache.stop().await;
     outcome
 }

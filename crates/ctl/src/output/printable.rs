@@ -43,7 +43,9 @@ pub(crate) fn printable(text: &str) -> Cow<'_, str> {
     if !text.chars().any(needs_escape) {
         return Cow::Borrowed(text);
     }
-    Cow::Owned(text.chars().map(escape).collect())
+    let escaped: String = text.chars().map(escape).collect();
+    debug_assert!(!escaped.chars().any(needs_escape), "an escape consists of printable characters");
+    Cow::Owned(escaped)
 }
 
 /// Escapes the text of a table cell and keeps only its first line.
