@@ -7,14 +7,13 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::secret;
 use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, secret};
 use crate::namespace::is_namespace_terminating;
 use crate::plan::{Action, Plan};
 use crate::resources::{SECRETS, SERVICE_ACCOUNTS};
@@ -85,15 +84,15 @@ fn fill_in_token_data(view: &dyn ClusterView, secret: &Object, account: &Object,
         return;
     }
     let mut new = secret.clone();
-    object::ANNOTATIONS.insert(&mut new, ACCOUNT_UID, account.uid());
+    metadata::ANNOTATIONS.insert(&mut new, ACCOUNT_UID, account.uid());
     let pem = view.settings().ca_pem.as_str();
     if !pem.is_empty() {
-        secret::DATA.insert(&mut new, "ca.crt", STANDARD.encode(pem));
+        secret::DATA.insert(&mut new, "ca.crt", pem.as_bytes());
     }
-    if secret::DATA.get(secret, "namespace").is_empty() {
-        secret::DATA.insert(&mut new, "namespace", STANDARD.encode(secret.namespace()));
+    if secret::DATA.get(secret).text("namespace").is_empty() {
+        secret::DATA.insert(&mut new, "namespace", secret.namespace().as_bytes());
     }
-    if secret::DATA.get(secret, "token").is_empty() {
+    if secret::DATA.get(secret).text("token").is_empty() {
         // Written even without other changes: the API server adds the token on this write.
         plan.push(Action::Update(new));
     } else {
@@ -102,7 +101,7 @@ fn fill_in_token_data(view: &dyn ClusterView, secret: &Object, account: &Object,
 }
 
 fn delete_without_account(secret: &Object, now: Timestamp, plan: &mut Plan) {
-    let created = object::CREATION_TIMESTAMP.get(secret).unwrap_or(now);
+    let created = metadata::CREATION_TIMESTAMP.find(secret).unwrap_or(now);
     let age = Duration::try_from(now.duration_since(created)).unwrap_or_default();
     let had_account = secret.annotation(ACCOUNT_UID).is_some_and(|uid| !uid.is_empty());
     if !had_account && age < ACCOUNT_WAIT {

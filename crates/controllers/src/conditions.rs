@@ -2,69 +2,60 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-pub(crate) use xebec_model::untyped::pod::condition as find;
+use xebec_model::{ConditionStatus, condition, object};
 
-use crate::fields::condition;
 use crate::message::shorten;
-
-/// The status of a condition: `True`, `False` or `Unknown`.
-pub(crate) fn status<'a>(object: &'a Object, kind: &str) -> Option<&'a str> {
-    condition::STATUS.find(find(object, kind)?)
-}
 
 /// The reason of a condition. Empty if there is no such condition.
 pub(crate) fn reason<'a>(object: &'a Object, kind: &str) -> &'a str {
-    find(object, kind).map_or("", |entry| condition::REASON.get(entry))
+    condition::REASON.get(condition::get(object, kind))
 }
 
 /// When the status of a condition last changed.
 pub(crate) fn transition_time(object: &Object, kind: &str) -> Option<Timestamp> {
-    condition::LAST_TRANSITION_TIME.get(find(object, kind)?)
+    condition::LAST_TRANSITION_TIME.find(condition::get(object, kind))
 }
 
 /// A condition to write.
-pub(crate) struct Condition<'a> {
+pub(crate) struct NewCondition<'a> {
     pub(crate) kind: &'a str,
-    pub(crate) status: &'a str,
+    pub(crate) status: ConditionStatus,
     pub(crate) reason: &'a str,
     pub(crate) message: String,
 }
 
 /// Removes a condition, if it exists.
 pub(crate) fn remove(object: &mut Object, kind: &str) {
-    let mut list = condition::LIST.get(object).to_vec();
-    list.retain(|entry| condition::TYPE.get(entry) != kind);
-    condition::LIST.set_or_omit(object, list);
+    let others = object::status::CONDITIONS.get(object).filter(|entry| condition::TYPE.get(entry) != kind);
+    object::status::CONDITIONS.set_or_omit(object, others.cloned().collect::<Vec<_>>());
 }
 
 /// Sets a condition unless its status and reason are already as given. The transition time changes
 /// only with the status.
-pub(crate) fn set(object: &mut Object, condition: &Condition<'_>, now: Timestamp) {
-    let same = status(object, condition.kind) == Some(condition.status)
-        && reason(object, condition.kind) == condition.reason;
-    if !same {
-        replace(object, condition, now);
+pub(crate) fn set(object: &mut Object, new: &NewCondition<'_>, now: Timestamp) {
+    let stored = condition::find_with(object, new.kind, new.status);
+    if stored.is_none_or(|stored| condition::REASON.get(stored) != new.reason) {
+        replace(object, new, now);
     }
 }
 
 /// Sets a condition and updates its `lastUpdateTime`.
-pub(crate) fn replace(object: &mut Object, condition: &Condition<'_>, now: Timestamp) {
-    let unchanged = status(object, condition.kind) == Some(condition.status);
-    let mut entry = find(object, condition.kind).cloned().unwrap_or_default();
-    condition::TYPE.set(&mut entry, condition.kind);
-    condition::STATUS.set(&mut entry, condition.status);
-    condition::REASON.set(&mut entry, condition.reason);
-    condition::MESSAGE.set(&mut entry, shorten(&condition.message));
-    if !unchanged || condition::LAST_TRANSITION_TIME.get(&entry).is_none() {
+pub(crate) fn replace(object: &mut Object, new: &NewCondition<'_>, now: Timestamp) {
+    let mut entry = condition::get(object, new.kind).clone();
+    let unchanged = condition::STATUS.is(&entry, new.status);
+    condition::TYPE.set(&mut entry, new.kind);
+    condition::STATUS.set(&mut entry, new.status);
+    condition::REASON.set(&mut entry, new.reason);
+    condition::MESSAGE.set(&mut entry, shorten(&new.message));
+    if !unchanged || condition::LAST_TRANSITION_TIME.find(&entry).is_none() {
         condition::LAST_TRANSITION_TIME.set(&mut entry, now);
     }
-    if condition::LAST_UPDATE_TIME.get(&entry).is_some() || object.kind() == "Deployment" {
+    if condition::LAST_UPDATE_TIME.is_set(&entry) || object.kind() == "Deployment" {
         condition::LAST_UPDATE_TIME.set(&mut entry, now);
     }
-    let mut list = condition::LIST.get(object).to_vec();
-    match list.iter_mut().find(|stored| condition::TYPE.get(stored) == condition.kind) {
+    let stored = object::status::CONDITIONS.items_mut(object).find(|it| condition::TYPE.get(it) == new.kind);
+    match stored {
         Some(stored) => *stored = entry,
-        None => list.push(entry),
+        None => object::status::CONDITIONS.push(object, entry),
     }
-    condition::LIST.set(object, list);
 }

@@ -3,10 +3,11 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::well_known::CHANGE_CAUSE;
+use xebec_model::{controller_revision, workload};
 use xebec_schema::{equality, schema_table};
 
-use crate::fields::{controller_revision, object, pod_template, workload};
 use crate::hash::{Fnv, suffix};
 use crate::owner::{candidates, claim, set_dependent_metadata};
 use crate::plan::Plan;
@@ -20,9 +21,9 @@ pub(crate) const HASH_LABEL: &str = "controller-revision-hash";
 /// The hash of the set's template. It includes the collision count.
 pub(crate) fn template_hash(set: &Object) -> String {
     let mut hash = Fnv::default();
-    let template = workload::TEMPLATE.get(set).map(ToString::to_string).unwrap_or_default();
+    let template = workload::spec::TEMPLATE.json(set).map(ToString::to_string).unwrap_or_default();
     hash.write(template.as_bytes());
-    if let Some(count) = workload::COLLISION_COUNT.find(set) {
+    if let Some(count) = workload::status::COLLISION_COUNT.find(set) {
         hash.write(&count.to_be_bytes());
     }
     suffix(hash.finish(), 10)
@@ -30,7 +31,7 @@ pub(crate) fn template_hash(set: &Object) -> String {
 
 /// The template hash of a pod or revision.
 pub(crate) fn hash_label(object: &Object) -> String {
-    object::LABELS.get(object, HASH_LABEL).to_owned()
+    metadata::LABELS.get(object).text(HASH_LABEL).to_owned()
 }
 
 /// Ensures that the current template has the newest revision, and deletes unused revisions beyond
@@ -81,7 +82,7 @@ pub(crate) fn find_current(view: &dyn ClusterView, set: &Object) -> Option<Objec
 
 /// Whether a revision has this result of [`template_patch`], which has the fields of this kind.
 fn has_patch(revision: &Object, kind: &str, patch: &Value) -> bool {
-    match (schema_table::for_kind("apps/v1", kind), controller_revision::DATA.get(revision), patch) {
+    match (schema_table::for_kind("apps/v1", kind), controller_revision::DATA.json(revision), patch) {
         (Some(schema), Some(Value::Object(stored)), Value::Object(patch)) => {
             equality::is_equivalent(schema, stored, patch)
         }
@@ -95,7 +96,7 @@ fn revision_number(revision: &Object) -> i64 {
 
 /// The patch that restores this template.
 fn template_patch(set: &Object) -> Value {
-    let mut template = workload::TEMPLATE.cloned_or_empty(set);
+    let mut template = Value::from(workload::spec::TEMPLATE.find(set).cloned().unwrap_or_default());
     if let Value::Object(template) = &mut template {
         template.insert("$patch".to_owned(), "replace".into());
     }
@@ -108,10 +109,8 @@ fn new_revision(set: &Object, hash: &str, data: Value, number: i64) -> Object {
     let stem: String = set.name().chars().take(max_length - 1 - hash.len()).collect();
     let mut revision = Object::default();
     set_dependent_metadata(&mut revision, "apps/v1", "ControllerRevision", &format!("{stem}-{hash}"), set);
-    if let Some(template) = workload::TEMPLATE.get(set) {
-        pod_template::LABELS.copy_to(template, &object::LABELS, &mut revision);
-    }
-    object::LABELS.insert(&mut revision, HASH_LABEL, hash);
+    workload::spec::template::metadata::LABELS.copy_to(set, metadata::LABELS, &mut revision);
+    metadata::LABELS.insert(&mut revision, HASH_LABEL, hash);
     controller_revision::DATA.set(&mut revision, data);
     controller_revision::REVISION.set(&mut revision, number);
     with_change_cause(set, revision)
@@ -127,7 +126,7 @@ fn with_newest_number(set: &Object, mut revision: Object, newest: i64) -> Object
 
 fn with_change_cause(set: &Object, mut revision: Object) -> Object {
     if let Some(cause) = set.annotation(CHANGE_CAUSE) {
-        object::ANNOTATIONS.insert(&mut revision, CHANGE_CAUSE, cause);
+        metadata::ANNOTATIONS.insert(&mut revision, CHANGE_CAUSE, cause);
     }
     revision
 }

@@ -12,9 +12,10 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_kinds::batch::{CronSchedule, SCHEDULED_SINCE, handled_until};
+use xebec_model::cron_job::spec;
+use xebec_model::object::metadata;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{cron_job, object};
 use crate::namespace::is_namespace_terminating;
 use crate::owner::controller_name;
 use crate::plan::Plan;
@@ -63,7 +64,7 @@ impl Controller for CronJob {
 fn sync(view: &dyn ClusterView, cron_job: &Object, now: Timestamp, plan: &mut Plan) {
     let Some(previous) = handled_until(cron_job) else {
         let mut new = cron_job.clone();
-        object::ANNOTATIONS.insert(&mut new, SCHEDULED_SINCE, rfc3339(now));
+        metadata::ANNOTATIONS.insert(&mut new, SCHEDULED_SINCE, rfc3339(now));
         return plan.update(cron_job, new);
     };
     let mut jobs = view.candidate_dependents(JOBS, cron_job.namespace(), cron_job.uid(), None);
@@ -74,7 +75,7 @@ fn sync(view: &dyn ClusterView, cron_job: &Object, now: Timestamp, plan: &mut Pl
         return;
     }
     job_history::prune(cron_job, &jobs, plan);
-    if cron_job::SUSPEND.get(cron_job) || is_namespace_terminating(view, cron_job.namespace()) {
+    if spec::SUSPEND.get(cron_job) || is_namespace_terminating(view, cron_job.namespace()) {
         return;
     }
     let schedule = match CronSchedule::from_cron_job(cron_job) {

@@ -17,10 +17,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::daemon_set::status;
+use xebec_model::pod;
+use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_AFFINITY;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::controller_revisions::{self, hash_label, template_hash};
-use crate::fields::{daemon_set, pod, workload};
 use crate::object_update::ObjectUpdate;
 use crate::owner::{candidates, claim, controller_name};
 use crate::plan::Plan;
@@ -46,7 +48,7 @@ impl Controller for DaemonSet {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let (namespace, owner) = (object.namespace(), controller_name(object, "DaemonSet"));
         match (resource, owner) {
-            (DAEMON_SETS, _) if workload::OBSERVED_GENERATION.get(object) == object.generation() => {
+            (DAEMON_SETS, _) if status::OBSERVED_GENERATION.get(object) == object.generation() => {
                 vec![ObjectKey::from_object(DAEMON_SETS, object)]
             }
             (DAEMON_SETS, _) => set_keys(namespace, object.name(), view.names(NODES)),
@@ -89,8 +91,7 @@ fn keys_for_pod(view: &dyn ClusterView, pod: &Object, owner: Option<&str>) -> Ve
     let keys_of = |set: &str| set_keys(pod.namespace(), set, target_node(pod));
     let mut keys = owner.map_or_else(|| owner_keys(view, pod, "DaemonSet", DAEMON_SETS), keys_of);
     // Every pod that a set has created has a node affinity.
-    let previous =
-        pod::REQUIRED_NODE_AFFINITY.get(pod).and_then(|_| view.previous(PODS, pod.namespace(), pod.name()));
+    let previous = REQUIRED_AFFINITY.json(pod).and_then(|_| view.previous(PODS, pod.namespace(), pod.name()));
     let former_set = previous.as_ref().and_then(|previous| controller_name(previous, "DaemonSet"));
     keys.extend(former_set.filter(|set| Some(*set) != owner).into_iter().flat_map(keys_of));
     keys
@@ -123,7 +124,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     // Pods that ran on deleted nodes are removed by the pod garbage collector.
     pods_of_deleted_nodes
         .iter()
-        .filter(|pod| pod::NODE_NAME.get(pod).is_empty() && !pod.is_terminating())
+        .filter(|pod| pod::node_name(pod).is_none() && !pod.is_terminating())
         .for_each(|pod| delete_pod(set, pod, plan));
     let rollout = RolloutContext::new(set, hash_label(&revision), now);
     for node_pods in nodes_by_name.values_mut() {
@@ -207,14 +208,14 @@ fn update_status(
         available += i64::from(wait.is_some_and(|wait| wait.is_zero()));
         wait.filter(|wait| !wait.is_zero()).into_iter().for_each(|wait| plan.requeue(wait));
     }
-    daemon_set::CURRENT_NUMBER_SCHEDULED.set(&mut new, current);
-    daemon_set::NUMBER_MISSCHEDULED.set(&mut new, misscheduled);
-    daemon_set::DESIRED_NUMBER_SCHEDULED.set(&mut new, desired);
-    daemon_set::NUMBER_READY.set(&mut new, ready);
-    workload::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
-    daemon_set::UPDATED_NUMBER_SCHEDULED.set_or_omit(&mut new, updated);
-    daemon_set::NUMBER_AVAILABLE.set_or_omit(&mut new, available);
-    daemon_set::NUMBER_UNAVAILABLE.set_or_omit(&mut new, desired - available);
+    status::CURRENT_NUMBER_SCHEDULED.set(&mut new, current);
+    status::NUMBER_MISSCHEDULED.set(&mut new, misscheduled);
+    status::DESIRED_NUMBER_SCHEDULED.set(&mut new, desired);
+    status::NUMBER_READY.set(&mut new, ready);
+    status::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
+    status::UPDATED_NUMBER_SCHEDULED.set_or_omit(&mut new, updated);
+    status::NUMBER_AVAILABLE.set_or_omit(&mut new, available);
+    status::NUMBER_UNAVAILABLE.set_or_omit(&mut new, desired - available);
     plan.update_status(set, new);
 }
 

@@ -4,10 +4,12 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::custom::{self, CLEANUP_FINALIZER, DEFINITIONS};
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::custom_resource_definition as crd;
+use xebec_model::object::metadata;
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{definition, object};
 use crate::garbage_collector::without_finalizer;
 use crate::plan::Plan;
 use crate::view::ClusterView;
@@ -33,7 +35,7 @@ impl Controller for DefinitionCleanup {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let found = view.get(DEFINITIONS, "", &key.name).filter(Object::is_terminating);
-        if let Some(old) = found.filter(|found| object::FINALIZERS.contains(found, CLEANUP_FINALIZER)) {
+        if let Some(old) = found.filter(|found| metadata::FINALIZERS.get(found).contains(CLEANUP_FINALIZER)) {
             clean_up(view, &old, now, &mut plan);
         }
         plan
@@ -51,16 +53,16 @@ fn clean_up(view: &dyn ClusterView, old: &Object, now: Timestamp, plan: &mut Pla
     let resource = custom::storage_name(old).unwrap_or_default();
     let mut remaining = view.list(&resource, None);
     // An earlier definition that was removed by force can leave objects that no request reaches.
-    remaining.retain(|object| object.namespace().is_empty() == (definition::SCOPE.get(old) == "Cluster"));
+    remaining.retain(|object| object.namespace().is_empty() == (crd::spec::SCOPE.get(old) == "Cluster"));
     let (status, reason, message) = if remaining.is_empty() {
-        ("False", "InstanceDeletionCompleted", "removed all instances")
+        (False, "InstanceDeletionCompleted", "removed all instances")
     } else {
-        ("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress")
+        (True, "InstanceDeletionInProgress", "CustomResource deletion is in progress")
     };
     let mut new = old.clone();
     conditions::set(
         &mut new,
-        &Condition { kind: "Terminating", status, reason, message: message.into() },
+        &NewCondition { kind: "Terminating", status, reason, message: message.into() },
         now,
     );
     plan.update_status(old, new);

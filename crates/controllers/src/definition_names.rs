@@ -13,11 +13,13 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS, is_established};
 use xebec_kinds::resource_table;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::custom_resource_definition as crd;
+use xebec_model::field::Part;
 
 use self::name_claims::NameClaims;
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::definition;
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -33,7 +35,7 @@ impl Controller for DefinitionNames {
     }
 
     fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        (resource == DEFINITIONS).then(|| group_key(definition::GROUP.get(object))).into_iter().collect()
+        (resource == DEFINITIONS).then(|| group_key(crd::spec::GROUP.get(object))).into_iter().collect()
     }
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
@@ -70,9 +72,9 @@ fn read_group(view: &dyn ClusterView, group: &str) -> (NameClaims, Vec<Object>) 
         if let Some(settled) =
             kinds.by_definition(name).map(CustomKind::definition).filter(|it| it.has_all_names)
         {
-            claims.add(name, &settled.accepted_names);
+            claims.add(name, Part::from_json(&settled.accepted_names));
         } else if let Some(object) = view.get(DEFINITIONS, "", name) {
-            claims.add(name, &definition::ACCEPTED_NAMES.cloned_or_empty(&object));
+            claims.add(name, crd::status::ACCEPTED_NAMES.get(&object));
             pending.push(object);
         }
     }
@@ -80,25 +82,25 @@ fn read_group(view: &dyn ClusterView, group: &str) -> (NameClaims, Vec<Object>) 
 }
 
 fn write_status(object: &mut Object, claims: &mut NameClaims, now: Timestamp) {
-    let set = |object: &mut Object, kind: &str, status: &str, reason: &str, message: &str| {
-        conditions::replace(object, &Condition { kind, status, reason, message: message.to_owned() }, now);
+    let set = |object: &mut Object, kind: &str, status, reason: &str, message: &str| {
+        conditions::replace(object, &NewCondition { kind, status, reason, message: message.to_owned() }, now);
     };
     let was_established = is_established(object);
     if !was_established && let Some(FieldError { field, message, .. }) = first_violation(object) {
-        return set(object, ESTABLISHED, "False", "InvalidDefinition", &format!("{field}: {message}"));
+        return set(object, ESTABLISHED, False, "InvalidDefinition", &format!("{field}: {message}"));
     }
-    let requested = definition::NAMES.cloned_or_empty(object);
+    let requested = crd::spec::NAMES.find(object).cloned().unwrap_or_default();
     if let Some((reason, name)) = claims.find_conflict(object.name(), &requested) {
-        set(object, NAMES_ACCEPTED, "False", reason, &format!("{name:?} is already in use"));
+        set(object, NAMES_ACCEPTED, False, reason, &format!("{name:?} is already in use"));
         if !was_established {
-            set(object, ESTABLISHED, "False", "NotAccepted", "not all names are accepted");
+            set(object, ESTABLISHED, False, "NotAccepted", "not all names are accepted");
         }
         return;
     }
     claims.add(object.name(), &requested);
-    definition::ACCEPTED_NAMES.set(object, requested);
-    set(object, NAMES_ACCEPTED, "True", "NoConflicts", "no conflicts found");
-    set(object, ESTABLISHED, "True", "InitialNamesAccepted", "the initial names have been accepted");
+    crd::status::ACCEPTED_NAMES.set(object, requested);
+    set(object, NAMES_ACCEPTED, True, "NoConflicts", "no conflicts found");
+    set(object, ESTABLISHED, True, "InitialNamesAccepted", "the initial names have been accepted");
 }
 
 /// Earlier releases stored definitions that are refused today.

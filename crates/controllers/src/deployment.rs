@@ -18,10 +18,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::well_known;
+use xebec_model::deployment::spec::strategy;
+use xebec_model::object::metadata;
+use xebec_model::{DeploymentUpdateType, deployment, well_known};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{deployment, object};
 use crate::owner::{candidates, claim, controller_name};
 use crate::plan::Plan;
 use crate::replica_set::owner_keys;
@@ -72,11 +73,11 @@ fn owner_with_recreate(view: &dyn ClusterView, pod: &Object) -> Option<ObjectKey
 }
 
 fn uses_recreate(deployment: &Object) -> bool {
-    deployment::STRATEGY_TYPE.get(deployment) == "Recreate"
+    strategy::TYPE.is(deployment, DeploymentUpdateType::Recreate)
 }
 
 fn is_paused(deployment: &Object) -> bool {
-    deployment::PAUSED.get(deployment)
+    deployment::spec::PAUSED.get(deployment)
 }
 
 /// The replica limits of a rollout.
@@ -95,8 +96,9 @@ impl RolloutBounds {
         if uses_recreate(deployment) {
             return Self { replicas, max_surge: 0, max_unavailable: 0 };
         }
-        let max_surge = limit(deployment::MAX_SURGE.get(deployment), true);
-        let mut max_unavailable = limit(deployment::MAX_UNAVAILABLE.get(deployment), false).min(replicas);
+        let max_surge = limit(strategy::rolling_update::MAX_SURGE.find(deployment), true);
+        let mut max_unavailable =
+            limit(strategy::rolling_update::MAX_UNAVAILABLE.find(deployment), false).min(replicas);
         if max_surge == 0 && max_unavailable == 0 {
             max_unavailable = 1;
         }
@@ -159,7 +161,7 @@ fn write_deployment(deployment: &Object, sets: &ReplicaSets, new: Object, now: T
     }
     if let Some(revision) = sets.revision() {
         let mut annotated = deployment.clone();
-        object::ANNOTATIONS.insert(&mut annotated, well_known::REVISION, revision);
+        metadata::ANNOTATIONS.insert(&mut annotated, well_known::REVISION, revision);
         plan.update(deployment, annotated);
     }
 }

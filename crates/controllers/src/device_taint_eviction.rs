@@ -6,19 +6,24 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::resource_slice::spec;
 use xebec_model::taint::{Taint, Toleration};
+use xebec_model::{
+    Device, DeviceRequestAllocationResult, DeviceTaint, DeviceTaintSelector, DeviceToleration,
+    ResourceClaimConsumerReference, TaintEffect, device, device_request_allocation_result as allocation,
+    device_taint, device_taint_rule, device_taint_selector, device_toleration, pod, resource_claim,
+    resource_claim_consumer_reference as consumer,
+};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{device, resource_claim};
 use crate::plan::Plan;
 use crate::resources::{DEVICE_TAINT_RULES, PODS, RESOURCE_CLAIMS, RESOURCE_SLICES};
 use crate::view::ClusterView;
 use crate::{conditions, pods};
 
 const COMPONENT: &str = "device-taint-eviction";
-const NO_EXECUTE: &str = "NoExecute";
+const NO_EXECUTE: &str = TaintEffect::NoExecute.as_str();
 /// No index leads from a claim to the taints of its devices, so each taint looks for new claims.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -50,7 +55,7 @@ impl Controller for DeviceTaintEviction {
         let mut needs_taint_times = false;
         for claim in view.scan(RESOURCE_CLAIMS, None) {
             for (taint, seconds) in limiting_taints(&claim, &taints) {
-                let added = device::TIME_ADDED.get(taint);
+                let added = device_taint::TIME_ADDED.find(taint);
                 needs_taint_times |= seconds > 0 && added.is_none();
                 for pod in consumers(view, &claim) {
                     match eviction_time(&pod, added.unwrap_or(now), seconds) {
@@ -77,9 +82,9 @@ impl Controller for DeviceTaintEviction {
 /// Whether the driver has published a newer generation of the slice's pool. The scheduler reads only that.
 fn is_outdated(view: &dyn ClusterView, slice: &Object) -> bool {
     view.list(RESOURCE_SLICES, None).iter().any(|other| {
-        device::SLICE_DRIVER.get(other) == device::SLICE_DRIVER.get(slice)
-            && device::SLICE_POOL.get(other) == device::SLICE_POOL.get(slice)
-            && device::SLICE_GENERATION.get(other) > device::SLICE_GENERATION.get(slice)
+        spec::DRIVER.get(other) == spec::DRIVER.get(slice)
+            && spec::pool::NAME.get(other) == spec::pool::NAME.get(slice)
+            && spec::pool::GENERATION.get(other) > spec::pool::GENERATION.get(slice)
     })
 }
 
@@ -87,37 +92,39 @@ fn is_outdated(view: &dyn ClusterView, slice: &Object) -> bool {
 struct EvictingTaint<'a> {
     /// The driver, the pool and the device. `None` stands for all.
     selector: [Option<&'a str>; 3],
-    taint: &'a Value,
+    taint: &'a DeviceTaint,
 }
 
 fn evicting_taints<'a>(resource: &str, source: &'a Object) -> Vec<EvictingTaint<'a>> {
-    let of_device = |device: &'a Value| {
-        let (driver, pool) = (device::SLICE_DRIVER.get(source), device::SLICE_POOL.get(source));
+    let of_device = |device: &'a Device| {
+        let (driver, pool) = (spec::DRIVER.get(source), spec::pool::NAME.get(source));
         let selector = [driver, pool, device::NAME.get(device)].map(Some);
-        device::TAINTS.get(device).iter().map(move |taint| EvictingTaint { selector, taint })
+        device::TAINTS.get(device).map(move |taint| EvictingTaint { selector, taint })
     };
     let mut taints: Vec<EvictingTaint<'a>> = match resource {
-        RESOURCE_SLICES => device::SLICE_DEVICES.get(source).iter().flat_map(of_device).collect(),
+        RESOURCE_SLICES => spec::DEVICES.get(source).flat_map(of_device).collect(),
         // A rule without a selector selects nothing.
-        DEVICE_TAINT_RULES => (device::RULE_SELECTOR.get(source).into_iter())
-            .zip(device::RULE_TAINT.get(source))
-            .map(|(selector, taint)| EvictingTaint { selector: device_id(selector), taint })
+        DEVICE_TAINT_RULES => (device_taint_rule::spec::DEVICE_SELECTOR.find(source).into_iter())
+            .zip(device_taint_rule::spec::TAINT.find(source))
+            .map(|(selector, taint)| EvictingTaint { selector: selected_devices(selector), taint })
             .collect(),
         _ => Vec::new(),
     };
-    taints.retain(|it| device::EFFECT.get(it.taint) == NO_EXECUTE);
+    taints.retain(|it| device_taint::EFFECT.get(it.taint) == NO_EXECUTE);
     taints
 }
 
-fn device_id(holder: &Value) -> [Option<&str>; 3] {
-    [device::DRIVER.find(holder), device::POOL.find(holder), device::DEVICE.find(holder)]
+fn selected_devices(selector: &DeviceTaintSelector) -> [Option<&str>; 3] {
+    [device_taint_selector::DRIVER, device_taint_selector::POOL, device_taint_selector::DEVICE]
+        .map(|field| field.find(selector))
 }
 
 /// The taints on a claim's devices that it does not tolerate forever, each with the tolerated seconds.
-fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a Value, u64)> {
+fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a DeviceTaint, u64)> {
     let mut limiting = Vec::new();
-    for allocated in resource_claim::ALLOCATED_DEVICES.get(claim) {
-        let id = device_id(allocated);
+    for allocated in resource_claim::status::allocation::devices::RESULTS.get(claim) {
+        let id =
+            [allocation::DRIVER, allocation::POOL, allocation::DEVICE].map(|field| field.find(allocated));
         for EvictingTaint { selector, taint } in taints {
             if selector.iter().zip(id).all(|(wanted, own)| wanted.is_none() || *wanted == own) {
                 limiting.extend(tolerated_seconds(allocated, taint).map(|seconds| (*taint, seconds)));
@@ -128,17 +135,17 @@ fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a
 }
 
 /// `None` means forever. The shortest time of the matching tolerations counts, unless one has no limit.
-fn tolerated_seconds(allocated: &Value, taint: &Value) -> Option<u64> {
-    let value = device::VALUE.get(taint).to_owned();
-    let taint = Taint { value, ..Taint::new(device::KEY.get(taint), NO_EXECUTE) };
-    let parse = |toleration: &Value| Toleration {
-        key: device::KEY.get(toleration).to_owned(),
-        operator: device::OPERATOR.get(toleration).to_owned(),
-        value: device::VALUE.get(toleration).to_owned(),
-        effect: device::EFFECT.get(toleration).to_owned(),
-        seconds: device::TOLERATION_SECONDS.find(toleration),
+fn tolerated_seconds(allocated: &DeviceRequestAllocationResult, taint: &DeviceTaint) -> Option<u64> {
+    let value = device_taint::VALUE.get(taint).to_owned();
+    let taint = Taint { value, ..Taint::new(device_taint::KEY.get(taint), NO_EXECUTE) };
+    let parse = |toleration: &DeviceToleration| Toleration {
+        key: device_toleration::KEY.get(toleration).to_owned(),
+        operator: device_toleration::OPERATOR.get(toleration).to_owned(),
+        value: device_toleration::VALUE.get(toleration).to_owned(),
+        effect: device_toleration::EFFECT.get(toleration).to_owned(),
+        seconds: device_toleration::TOLERATION_SECONDS.find(toleration),
     };
-    let tolerations = device::TOLERATIONS.get(allocated).iter().map(parse);
+    let tolerations = allocation::TOLERATIONS.get(allocated).map(parse);
     let matching = tolerations.filter(|toleration| toleration.tolerates(&taint));
     let seconds = matching.map(|toleration| toleration.seconds).min().unwrap_or(Some(0))?;
     Some(u64::try_from(seconds).unwrap_or_default())
@@ -146,11 +153,11 @@ fn tolerated_seconds(allocated: &Value, taint: &Value) -> Option<u64> {
 
 /// The active pods for which a claim is reserved.
 fn consumers(view: &dyn ClusterView, claim: &Object) -> Vec<Object> {
-    let find = |consumer: &Value| {
-        let pod = view.get(PODS, claim.namespace(), resource_claim::CONSUMER_NAME.get(consumer))?;
-        (pod.uid() == resource_claim::CONSUMER_UID.get(consumer) && pods::is_active(&pod)).then_some(pod)
+    let find = |consumer: &ResourceClaimConsumerReference| {
+        let pod = view.get(PODS, claim.namespace(), consumer::NAME.get(consumer))?;
+        (pod.uid() == consumer::UID.get(consumer) && pod::is_active(&pod)).then_some(pod)
     };
-    resource_claim::RESERVED_FOR.get(claim).iter().filter_map(find).collect()
+    resource_claim::status::RESERVED_FOR.get(claim).filter_map(find).collect()
 }
 
 /// The time of a pod that came after the taint starts with its binding, or replacements would not run at all.
@@ -168,23 +175,14 @@ fn evict(pod: &Object, now: Timestamp, plan: &mut Plan) {
 
 /// Sets `timeAdded` on the taints without it, or a toleration's time would start again with each reconcile.
 fn with_taint_times(mut source: Object, now: Timestamp) -> Object {
-    let stamp = |taint: &Value| {
-        let mut taint = taint.clone();
-        if device::TIME_ADDED.get(&taint).is_none() {
-            device::TIME_ADDED.set(&mut taint, now);
+    let stamp = |taint: &mut DeviceTaint| {
+        if device_taint::TIME_ADDED.find(taint).is_none() {
+            device_taint::TIME_ADDED.set(taint, now);
         }
-        taint
     };
-    if let Some(taint) = device::RULE_TAINT.get(&source).map(stamp) {
-        device::RULE_TAINT.set(&mut source, taint);
-        return source;
-    }
-    let mut devices = device::SLICE_DEVICES.get(&source).to_vec();
-    for device in &mut devices {
-        let taints = device::TAINTS.get(device).iter().map(stamp).collect();
-        device::TAINTS.set_or_omit(device, taints);
-    }
-    device::SLICE_DEVICES.set(&mut source, devices);
+    device_taint_rule::spec::TAINT.find_mut(&mut source).into_iter().for_each(stamp);
+    let devices = spec::DEVICES.items_mut(&mut source);
+    devices.flat_map(|device| device::TAINTS.items_mut(device)).for_each(stamp);
     source
 }
 

@@ -3,12 +3,12 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 use xebec_kinds::admission::disruption;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::{LabelSelectorSpec, pod_disruption_budget as pdb};
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::workload;
 use crate::object_link::{ObjectLink, candidate_selectors};
 use crate::object_update::ObjectUpdate;
 use crate::plan::Plan;
@@ -73,20 +73,20 @@ fn affected_budgets(view: &dyn ClusterView, resource: &str, object: &Object) -> 
 
 /// The budget with an up-to-date status.
 fn with_current_status(view: &dyn ClusterView, budget: &Object, now: Timestamp) -> Object {
-    let selector = workload::SELECTOR.get(budget).map(LabelSelector::from_object);
+    let selector = pdb::spec::SELECTOR.find(budget).map(LabelSelectorSpec::parse);
     let mut pods =
         selector.map(|selector| view.candidate_pods(budget.namespace(), &selector)).unwrap_or_default();
     pods.retain(|pod| disruption::covers(budget, pod));
     let find = |resource: &str, name: &str| view.get(resource, budget.namespace(), name);
     let counts = disruption::compute_status(budget, &pods, find);
     let (status, reason, message) = match &counts {
-        Ok(counts) if counts.allowed() > 0 => ("True", "SufficientPods", String::new()),
-        Ok(_) => ("False", "InsufficientPods", String::new()),
-        Err(error) => ("False", "SyncFailed", error.clone()),
+        Ok(counts) if counts.allowed() > 0 => (True, "SufficientPods", String::new()),
+        Ok(_) => (False, "InsufficientPods", String::new()),
+        Err(error) => (False, "SyncFailed", error.clone()),
     };
     let mut updated = budget.clone();
     counts.unwrap_or_default().write_to(&mut updated);
-    conditions::set(&mut updated, &Condition { kind: "DisruptionAllowed", status, reason, message }, now);
+    conditions::set(&mut updated, &NewCondition { kind: "DisruptionAllowed", status, reason, message }, now);
     updated
 }
 

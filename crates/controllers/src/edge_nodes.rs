@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_dataplane::HostPortRoute;
 use xebec_dataplane::load_balancer::{TransportPort, claim_order, declared_ports};
+use xebec_model::{node, node_address, service};
 
-use crate::fields::{node, service};
 use crate::node_health;
 use crate::object_update::ObjectUpdate;
 use crate::resources::NODES;
@@ -28,7 +28,7 @@ impl<'a> EdgeNode<'a> {
     /// All nodes, ordered by address.
     pub(crate) fn list(view: &dyn ClusterView, services: &'a [Object]) -> Vec<Self> {
         let external: Vec<&Object> =
-            services.iter().filter(|service| service::EXTERNAL_IPS.first(service).is_some()).collect();
+            services.iter().filter(|service| !service::spec::EXTERNAL_IPS.get(service).is_empty()).collect();
         let mut nodes: Vec<Self> =
             view.list(NODES, None).iter().filter_map(|node| Self::from_node(node, &external)).collect();
         nodes.sort_by_key(|node| node.address);
@@ -37,11 +37,13 @@ impl<'a> EdgeNode<'a> {
     }
 
     fn from_node(node: &Object, services: &[&'a Object]) -> Option<Self> {
-        let mut addresses = node::ADDRESSES.get(node).iter();
-        let text = node::ADDRESS.get(addresses.find(|entry| node::ADDRESS_TYPE.get(entry) == "InternalIP")?);
+        let mut addresses = node::status::ADDRESSES.get(node);
+        let text =
+            node_address::ADDRESS.get(addresses.find(|entry| node_address::TYPE.get(entry) == "InternalIP")?);
         let address = text.parse().ok()?;
         let routes = HostPortRoute::for_node(node).into_iter().filter(|route| route.covers(address));
-        let external = services.iter().filter(|service| service::EXTERNAL_IPS.contains(service, text));
+        let external =
+            services.iter().filter(|service| service::spec::EXTERNAL_IPS.get(service).contains(text));
         Some(Self {
             name: node.name().to_owned(),
             address,

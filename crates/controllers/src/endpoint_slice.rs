@@ -10,14 +10,15 @@ mod slices;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{ServiceType, service};
 
-pub(crate) use endpoint::{copy_target, endpoint_for_pod};
+pub(crate) use endpoint::endpoint_for_pod;
 pub(crate) use port_groups::{PortGroup, PortGroups};
 use slices::{SliceContents, SliceSet};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, service};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
 use crate::view::ClusterView;
@@ -60,11 +61,11 @@ impl Controller for EndpointSlice {
 }
 
 fn is_managed(slice: &Object) -> bool {
-    object::LABELS.get(slice, MANAGED_BY) == MANAGER
+    metadata::LABELS.get(slice).text(MANAGED_BY) == MANAGER
 }
 
 fn service_key(slice: &Object) -> Option<ObjectKey> {
-    let service = object::LABELS.get(slice, SERVICE_NAME);
+    let service = metadata::LABELS.get(slice).text(SERVICE_NAME);
     (is_managed(slice) && !service.is_empty()).then(|| ObjectKey::new(SERVICES, slice.namespace(), service))
 }
 
@@ -84,13 +85,13 @@ fn affected_services(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
 
 /// A Service's selector. `None` for a Service without selector, or of the type `ExternalName`.
 pub(crate) fn selector(service: &Object) -> Option<LabelSelector> {
-    let selector = LabelSelector::from_pairs(service::SELECTOR.iter(service));
-    (!selector.is_empty() && service::TYPE.get(service) != "ExternalName").then_some(selector)
+    let selector = LabelSelector::from_pairs(service::spec::SELECTOR.get(service));
+    (!selector.is_empty() && !service::spec::TYPE.is(service, ServiceType::ExternalName)).then_some(selector)
 }
 
 fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan: &mut Plan) {
     let pods = view.candidate_pods(service.namespace(), selector);
-    let headless = service::CLUSTER_IP.get(service) == "None";
+    let headless = service::spec::CLUSTER_IP.get(service) == "None";
     let slices = SliceSet { manager: MANAGER, owner: service, service: service.name(), headless };
     let mut contents = SliceContents::new();
     for family in ip_families(service) {
@@ -112,7 +113,7 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
 }
 
 fn ip_families(service: &Object) -> Vec<&'static str> {
-    let known = service::IP_FAMILIES.iter(service).filter_map(|family| match family {
+    let known = service::spec::IP_FAMILIES.get(service).filter_map(|family| match family {
         "IPv6" => Some("IPv6"),
         "IPv4" => Some("IPv4"),
         _ => None,

@@ -2,12 +2,16 @@
 //! cluster reads them. They exist for users and older clients.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::{
+    Endpoint, EndpointAddress, EndpointSubset, endpoint, endpoint_address, endpoint_port, endpoint_subset,
+    endpoints,
+};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::endpoint_slice::{EndpointSlice, PortGroup, PortGroups, copy_target, endpoint_for_pod, selector};
-use crate::fields::{endpoint, endpoints, object, port};
+use crate::endpoint_slice::{EndpointSlice, PortGroup, PortGroups, endpoint_for_pod, selector};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, ENDPOINTS, PODS, SERVICES};
@@ -59,25 +63,25 @@ impl Controller for Endpoints {
 
 /// Whether this controller wrote the object, rather than a user.
 pub(crate) fn is_generated(endpoints: &Object) -> bool {
-    object::LABELS.get(endpoints, MANAGED_BY) == MANAGER
+    metadata::LABELS.get(endpoints).text(MANAGED_BY) == MANAGER
 }
 
 fn build_endpoints(view: &dyn ClusterView, service: &Object, mut endpoints: Object) -> Object {
     set_dependent_metadata(&mut endpoints, "v1", "Endpoints", service.name(), service);
-    object::LABELS.copy(service, &mut endpoints);
-    object::LABELS.insert(&mut endpoints, MANAGED_BY, MANAGER);
+    metadata::LABELS.copy(service, &mut endpoints);
+    metadata::LABELS.insert(&mut endpoints, MANAGED_BY, MANAGER);
     let (subsets, truncated) = subsets(view, service);
     if truncated {
-        object::ANNOTATIONS.insert(&mut endpoints, OVER_CAPACITY, "truncated");
+        metadata::ANNOTATIONS.insert(&mut endpoints, OVER_CAPACITY, "truncated");
     } else {
-        object::ANNOTATIONS.remove_key(&mut endpoints, OVER_CAPACITY);
+        metadata::ANNOTATIONS.remove_key(&mut endpoints, OVER_CAPACITY);
     }
     endpoints::SUBSETS.set_or_omit(&mut endpoints, subsets);
     endpoints
 }
 
 /// The subsets, grouped by port numbers, and whether addresses were left out.
-fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<Value>, bool) {
+fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<EndpointSubset>, bool) {
     let Some(selector) = selector(service) else { return (Vec::new(), false) };
     let mut pods = view.candidate_pods(service.namespace(), &selector);
     pods.retain(|pod| selector.matches(pod));
@@ -87,36 +91,32 @@ fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<Value>, bool) {
     (by_ports.values().map(to_subset).collect(), is_truncated || listed.next().is_some())
 }
 
-fn to_subset(group: &PortGroup) -> Value {
-    let mut subset = json!({"ports": without_empty_names(&group.ports)});
+fn to_subset(group: &PortGroup) -> EndpointSubset {
+    let mut subset = json!({"ports": group.ports}).into();
+    // Endpoints omit the name of an unnamed port, while EndpointSlices have an empty name.
+    for port in endpoint_subset::PORTS.items_mut(&mut subset) {
+        if endpoint_port::NAME.get(port).is_empty() {
+            endpoint_port::NAME.remove(port);
+        }
+    }
     for endpoint in &group.endpoints {
-        let ready = endpoint::READY.get(endpoint);
-        let field = if ready { endpoints::SUBSET_ADDRESSES } else { endpoints::SUBSET_NOT_READY_ADDRESSES };
+        let ready = endpoint::conditions::READY.get(endpoint);
+        let field = if ready { endpoint_subset::ADDRESSES } else { endpoint_subset::NOT_READY_ADDRESSES };
         field.push(&mut subset, to_address(endpoint));
     }
     subset
 }
 
 /// Terminating pods are listed only if they count as ready.
-fn is_listed(endpoint: &Value) -> bool {
-    !endpoint::TERMINATING.get(endpoint) || endpoint::READY.get(endpoint)
+fn is_listed(endpoint: &Endpoint) -> bool {
+    !endpoint::conditions::TERMINATING.get(endpoint) || endpoint::conditions::READY.get(endpoint)
 }
 
-/// Endpoints omit the name of an unnamed port, while EndpointSlices have an empty name.
-fn without_empty_names(ports: &Value) -> Value {
-    let list = ports.as_array().into_iter().flatten().map(|port| {
-        let mut port = port.clone();
-        if port::NAME.get(&port).is_empty() {
-            port::NAME.remove(&mut port);
-        }
-        port
-    });
-    list.collect()
-}
-
-fn to_address(endpoint: &Value) -> Value {
-    let mut address = json!({"ip": endpoint::ADDRESSES.first(endpoint)});
-    copy_target(endpoint, &mut address);
+fn to_address(endpoint: &Endpoint) -> EndpointAddress {
+    let mut address = json!({"ip": endpoint::ADDRESSES.get(endpoint).next()}).into();
+    endpoint::HOSTNAME.copy_to(endpoint, endpoint_address::HOSTNAME, &mut address);
+    endpoint::NODE_NAME.copy_to(endpoint, endpoint_address::NODE_NAME, &mut address);
+    endpoint::TARGET_REF.copy_to(endpoint, endpoint_address::TARGET_REF, &mut address);
     address
 }
 

@@ -6,16 +6,18 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{node_name, requests};
+use xebec_model::object::metadata;
+use xebec_model::pod::node_name;
+use xebec_model::resources::requests;
+use xebec_model::{container, device_class, pod, resource_claim};
 
+use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{container, device, object, pod, resource_claim};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resource_claim::generated_name;
 use crate::resources::{DEVICE_CLASSES, PODS, RESOURCE_CLAIMS};
 use crate::view::ClusterView;
-use crate::{conditions, pods};
 
 const COMPONENT: &str = "extended-resources";
 const FAILURE_REASON: &str = "FailedResourceClaimCreation";
@@ -71,7 +73,7 @@ impl Controller for ExtendedResources {
 fn is_waiting(pod: &Object) -> bool {
     node_name(pod).is_none()
         && conditions::reason(pod, "PodScheduled") == "Unschedulable"
-        && pods::is_active(pod)
+        && pod::is_active(pod)
         && requests(pod).other.keys().any(|name| name.contains('/'))
 }
 
@@ -80,15 +82,15 @@ fn provide(view: &dyn ClusterView, pod: &Object, wanted: DeviceRequests, plan: &
     if view.get(RESOURCE_CLAIMS, pod.namespace(), &name).is_none() {
         let mut claim = Object::default();
         set_dependent_metadata(&mut claim, "resource.k8s.io/v1", "ResourceClaim", &name, pod);
-        object::ANNOTATIONS.insert(&mut claim, EXTENDED_CLAIM, "true");
-        resource_claim::REQUESTS.set(&mut claim, wanted.requests);
+        metadata::ANNOTATIONS.insert(&mut claim, EXTENDED_CLAIM, "true");
+        resource_claim::spec::devices::REQUESTS.set(&mut claim, wanted.requests);
         plan.create(claim);
-    } else if resource_claim::POD_EXTENDED_CLAIM.get(pod).is_some() {
+    } else if pod::status::EXTENDED_RESOURCE_CLAIM_STATUS.is_set(pod) {
         return;
     }
     let mut new = pod.clone();
     let status = json!({"resourceClaimName": name, "requestMappings": wanted.mappings});
-    resource_claim::POD_EXTENDED_CLAIM.set(&mut new, status);
+    pod::status::EXTENDED_RESOURCE_CLAIM_STATUS.set(&mut new, status);
     plan.update_status(pod, new);
 }
 
@@ -113,12 +115,13 @@ impl DeviceRequests {
 
     fn add_resource(&mut self, pod: &Object, resource: &str, class: &str) -> Option<()> {
         let mut first_free = self.requests.len();
-        let init_containers = pod::INIT_CONTAINERS.get(pod).iter();
-        let init_containers = init_containers.map(|it| (it, container::RESTART_POLICY.get(it) == "Always"));
+        let init_containers = pod::spec::INIT_CONTAINERS.get(pod);
+        let init_containers = init_containers.map(|it| (it, container::is_sidecar(it)));
         for (user, keeps_devices) in
-            init_containers.chain(pod::CONTAINERS.get(pod).iter().map(|it| (it, true)))
+            init_containers.chain(pod::spec::CONTAINERS.get(pod).map(|it| (it, true)))
         {
-            let count = container::REQUESTS.find(user, resource).map_or(0, |amount| amount.value());
+            let count =
+                container::resources::REQUESTS.get(user).get(resource).map_or(0, |amount| amount.value());
             let end =
                 first_free.checked_add(usize::try_from(count).ok()?).filter(|end| *end <= MAX_DEVICES)?;
             for number in first_free..end {
@@ -143,10 +146,10 @@ impl DeviceRequests {
 /// Of several classes for one resource, the newest counts, and then the first by name.
 fn find_class<'a>(classes: &'a [Object], resource: &str) -> Option<&'a Object> {
     let provides = |class: &&Object| {
-        device::EXTENDED_RESOURCE_NAME.get(*class) == resource
+        device_class::spec::EXTENDED_RESOURCE_NAME.get(class) == resource
             || resource.strip_prefix(IMPLICIT_PREFIX) == Some(class.name())
     };
-    classes.iter().rev().filter(provides).max_by_key(|class| object::CREATION_TIMESTAMP.get(*class))
+    classes.iter().rev().filter(provides).max_by_key(|class| metadata::CREATION_TIMESTAMP.find(class))
 }
 
 #[cfg(test)]
@@ -189,10 +192,11 @@ mod tests {
             (cluster.list(PODS, None).remove(0), cluster.list(RESOURCE_CLAIMS, None).remove(0));
         assert_eq!(pod.text(&["status", "extendedResourceClaimStatus", "resourceClaimName"]), claim.name());
         assert_eq!(
-            (resource_claim::REQUESTS.get(&claim).len(), claim.controller_uid()),
+            (resource_claim::spec::devices::REQUESTS.get(&claim).len(), claim.controller_uid()),
             (3, Some(pod.uid()))
         );
-        let mappings = xebec_model::untyped::pod::extended_resource_mappings(&pod);
+        let mappings =
+            pod::status::extended_resource_claim_status::REQUEST_MAPPINGS.get(&pod).map(|it| it.json());
         let mappings: Vec<_> =
             mappings.map(|it| format!("{}={}", it["containerName"], it["requestName"])).collect();
         expect![[

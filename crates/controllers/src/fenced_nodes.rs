@@ -6,10 +6,11 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::fencing::{FENCED, has_ordinal_identity, is_of_stateful_set};
+use xebec_model::object::metadata;
 use xebec_model::taint::taints;
+use xebec_model::{node, pod, taint_spec};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{node, object, pod};
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -29,7 +30,7 @@ impl Controller for FencedNodes {
         let key = match resource {
             NODES => marked_key(object),
             PODS if is_of_stateful_set(object) => {
-                view.get(NODES, "", pod::NODE_NAME.get(object)).as_ref().and_then(marked_key)
+                view.get(NODES, "", pod::spec::NODE_NAME.get(object)).as_ref().and_then(marked_key)
             }
             _ => None,
         };
@@ -57,18 +58,18 @@ fn marked_key(node: &Object) -> Option<ObjectKey> {
 }
 
 fn without_mark(mut node: Object) -> Object {
-    let mut list = node::TAINTS.get(&node).to_vec();
-    list.retain(|taint| node::TAINT_KEY.get(taint) != FENCED);
-    node::TAINTS.set_or_omit(&mut node, list);
+    let others = node::spec::TAINTS.get(&node).filter(|taint| taint_spec::KEY.get(taint) != FENCED);
+    let others: Vec<_> = others.cloned().collect();
+    node::spec::TAINTS.set_or_omit(&mut node, others);
     node
 }
 
 fn delete_pods(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
-    let mark = node::TAINTS.get(node).iter().find(|taint| node::TAINT_KEY.get(*taint) == FENCED);
-    let fenced_at = mark.and_then(|mark| node::TAINT_TIME_ADDED.get(mark));
+    let mark = node::spec::TAINTS.get(node).find(|taint| taint_spec::KEY.get(taint) == FENCED);
+    let fenced_at = mark.and_then(|mark| taint_spec::TIME_ADDED.find(mark));
     for pod in view.pods_on(node.name()) {
         // A replacement that insists on this node waits for it, or it would be replaced without end.
-        let is_replacement = !pod.is_terminating() && object::CREATION_TIMESTAMP.get(&pod) >= fenced_at;
+        let is_replacement = !pod.is_terminating() && metadata::CREATION_TIMESTAMP.find(&pod) >= fenced_at;
         let has_ended = is_of_stateful_set(&pod) && has_ordinal_identity(&pod);
         if has_ended && !is_replacement && !pods::is_force_deleted(&pod) {
             let message = format!("Node {} has fenced itself, so this pod no longer runs", node.name());

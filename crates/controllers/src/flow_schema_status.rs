@@ -2,10 +2,11 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::flow_schema;
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::flow_schema;
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -31,16 +32,16 @@ impl Controller for FlowSchemaStatus {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(schema) = view.get(SCHEMAS, "", &key.name) else { return plan };
-        let level = flow_schema::PRIORITY_LEVEL.get(&schema);
+        let level = flow_schema::spec::priority_level_configuration::NAME.get(&schema);
         let (status, reason, ending) = match view.get(LEVELS, "", level) {
-            Some(_) => ("False", "Found", "and it exists"),
-            None => ("True", "NotFound", "but there is no such object"),
+            Some(_) => (False, "Found", "and it exists"),
+            None => (True, "NotFound", "but there is no such object"),
         };
         let message = format!(
             "This FlowSchema references the PriorityLevelConfiguration object named {level:?} {ending}"
         );
         let mut new = schema.clone();
-        conditions::replace(&mut new, &Condition { kind: "Dangling", status, reason, message }, now);
+        conditions::replace(&mut new, &NewCondition { kind: "Dangling", status, reason, message }, now);
         plan.update_status(&schema, new);
         plan
     }

@@ -14,11 +14,11 @@
 mod owners;
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::{OwnerReference, owner_reference};
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, owner_reference};
 use crate::owner::{owner_references, without_owner};
 use crate::plan::Plan;
 use crate::view::ClusterView;
@@ -51,7 +51,7 @@ impl Controller for GarbageCollector {
                 view.owned_by(object.uid()).iter().filter_map(|dependent| object_key(view, dependent)),
             );
         }
-        if gone || owner_references(object).iter().any(|reference| !blocks_owner_deletion(reference)) {
+        if gone || owner_references(object).any(|reference| !blocks_owner_deletion(reference)) {
             keys.extend(waiting_owners(view, object));
         }
         keys
@@ -86,8 +86,7 @@ fn object_key(view: &dyn ClusterView, object: &Object) -> Option<ObjectKey> {
 }
 
 fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
-    let owners = owner_references(object);
-    let keys = owners.iter().filter_map(|reference| {
+    let keys = owner_references(object).filter_map(|reference| {
         let (resource, namespaced) = referenced_resource(view, reference)?;
         let namespace = if namespaced { object.namespace() } else { "" };
         let owner = view.get(&resource, namespace, owner_reference::NAME.find(reference)?)?;
@@ -97,13 +96,13 @@ fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
 }
 
 fn has_finalizer(object: &Object, finalizer: &str) -> bool {
-    object::FINALIZERS.contains(object, finalizer)
+    metadata::FINALIZERS.get(object).contains(finalizer)
 }
 
 pub(crate) fn without_finalizer(object: &Object, finalizer: &str) -> Object {
-    let others = object::FINALIZERS.iter(object).filter(|other| *other != finalizer).collect();
+    let others = metadata::FINALIZERS.get(object).filter(|other| *other != finalizer);
     let mut updated = object.clone();
-    object::FINALIZERS.set_or_omit(&mut updated, others);
+    metadata::FINALIZERS.set_or_omit(&mut updated, others.collect::<Vec<_>>());
     updated
 }
 
@@ -115,8 +114,8 @@ fn delete_if_unowned(view: &dyn ClusterView, resource: &str, object: &Object, pl
         return;
     }
     let states: Vec<OwnerState> =
-        references.iter().map(|reference| owners::owner_state(view, object, reference)).collect();
-    for (reference, state) in references.iter().zip(&states) {
+        references.clone().map(|reference| owners::owner_state(view, object, reference)).collect();
+    for (reference, state) in references.clone().zip(&states) {
         warn_if_invalid(view, object, reference, *state, plan);
     }
     let keeps_dependent = |state: &OwnerState| {
@@ -124,7 +123,7 @@ fn delete_if_unowned(view: &dyn ClusterView, resource: &str, object: &Object, pl
     };
     if states.iter().any(keeps_dependent) {
         let mut kept = object.clone();
-        for (reference, state) in references.iter().zip(&states) {
+        for (reference, state) in references.clone().zip(&states) {
             if !keeps_dependent(state) {
                 kept = without_owner(kept, owner_reference::UID.get(reference));
             }
@@ -145,7 +144,7 @@ fn delete_if_unowned(view: &dyn ClusterView, resource: &str, object: &Object, pl
 fn warn_if_invalid(
     view: &dyn ClusterView,
     object: &Object,
-    reference: &Value,
+    reference: &OwnerReference,
     state: OwnerState,
     plan: &mut Plan,
 ) {
@@ -180,14 +179,14 @@ fn has_blocking_dependents(view: &dyn ClusterView, object: &Object) -> bool {
 fn blocks(dependent: &Object, owner: &Object) -> bool {
     let in_scope = owner.namespace().is_empty() || owner.namespace() == dependent.namespace();
     in_scope
-        && owner_references(dependent).iter().any(|reference| {
+        && owner_references(dependent).any(|reference| {
             let names_owner = owner_reference::UID.find(reference) == Some(owner.uid());
             names_owner && blocks_owner_deletion(reference)
         })
 }
 
 /// Whether the reference has `blockOwnerDeletion`.
-fn blocks_owner_deletion(reference: &Value) -> bool {
+fn blocks_owner_deletion(reference: &OwnerReference) -> bool {
     owner_reference::BLOCK_OWNER_DELETION.get(reference)
 }
 
@@ -198,9 +197,9 @@ fn waits_for_dependents(object: &Object) -> bool {
 
 /// The object with `blockOwnerDeletion` turned off in all its references.
 fn without_blocking(mut object: Object) -> Object {
-    let mut owners = owner_references(&object).to_vec();
-    owners.iter_mut().for_each(|reference| owner_reference::BLOCK_OWNER_DELETION.set(reference, false));
-    object::OWNER_REFERENCES.set(&mut object, owners);
+    for reference in metadata::OWNER_REFERENCES.items_mut(&mut object) {
+        owner_reference::BLOCK_OWNER_DELETION.set(reference, false);
+    }
     object
 }
 

@@ -4,9 +4,10 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::{HOST_PORTS, HostPortRoute};
 use xebec_model::host_port::host_ports;
+use xebec_model::object::metadata;
+use xebec_model::pod;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, pod};
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -26,7 +27,7 @@ impl Controller for HostPorts {
     fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let node = match resource {
             NODES => Some(object.name()),
-            PODS if !host_ports(object).is_empty() => pod::NODE_NAME.find(object),
+            PODS if !host_ports(object).is_empty() => pod::spec::NODE_NAME.find(object),
             _ => None,
         };
         node.map(|name| ObjectKey::new(NODES, "", name)).into_iter().collect()
@@ -44,9 +45,10 @@ impl Controller for HostPorts {
             plan.warn_once(view, COMPONENT, &node, "TooManyHostPorts", message);
         }
         let mut new = node.clone();
-        match routes.is_empty() {
-            true => object::ANNOTATIONS.remove_key(&mut new, HOST_PORTS),
-            false => object::ANNOTATIONS.insert(&mut new, HOST_PORTS, routes.join(", ")),
+        if routes.is_empty() {
+            metadata::ANNOTATIONS.remove_key(&mut new, HOST_PORTS);
+        } else {
+            metadata::ANNOTATIONS.insert(&mut new, HOST_PORTS, routes.join(", "));
         }
         plan.update(&node, new);
         plan
@@ -60,7 +62,7 @@ impl Controller for HostPorts {
 /// Pods that bypass the scheduler may ask for the same port. The proxy serves the first route.
 fn routes_by_precedence(mut pods: Vec<Object>) -> Vec<String> {
     pods.sort_by_cached_key(|pod| {
-        (pod.is_terminating(), object::CREATION_TIMESTAMP.get(pod), pod.uid().to_owned())
+        (pod.is_terminating(), metadata::CREATION_TIMESTAMP.find(pod), pod.uid().to_owned())
     });
     pods.iter().flat_map(HostPortRoute::for_pod).map(|route| route.to_string()).collect()
 }

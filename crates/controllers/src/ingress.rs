@@ -15,11 +15,12 @@ use xebec_dataplane::ingress::{
     IngressProblem, IngressSources, build_ingress_table, has_status_from, is_served,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_model::object::metadata;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::{ingress, ingress_tls, secret};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::edge_nodes::is_edge_change;
-use crate::fields::{ingress, object, secret};
 use crate::load_balancer::PORT_CONFLICT;
 use crate::plan::Plan;
 use crate::resources::{INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
@@ -60,7 +61,7 @@ impl Controller for Ingress {
         let entry_points = EntryPoints::new(view, &services);
         for ingress in served {
             let mut new = ingress.clone();
-            ingress::LOAD_BALANCER.set(&mut new, entry_points.status());
+            ingress::status::LOAD_BALANCER.set(&mut new, entry_points.status());
             plan.update_status(ingress, new);
             for message in entry_points.conflicts.values() {
                 plan.warn_once(view, COMPONENT, ingress, PORT_CONFLICT, message.clone());
@@ -69,7 +70,7 @@ impl Controller for Ingress {
         // After a change of class, our addresses would pass for those of the new controller.
         for ingress in others.into_iter().filter(|ingress| has_status_from(ingress, self.name())) {
             let mut new = ingress.clone();
-            ingress::LOAD_BALANCER.set(&mut new, serde_json::json!({}));
+            ingress::status::LOAD_BALANCER.set(&mut new, serde_json::json!({}));
             plan.update_status(ingress, new);
         }
         for problem in problems(view, &ingresses, &classes, &services) {
@@ -92,9 +93,9 @@ fn record_use(view: &dyn ClusterView, in_use: bool, now: Timestamp, plan: &mut P
     let Some(service) = ingress_service(view) else { return };
     let mut new = service.clone();
     if !in_use {
-        object::ANNOTATIONS.remove_key(&mut new, IN_USE_SINCE);
+        metadata::ANNOTATIONS.remove_key(&mut new, IN_USE_SINCE);
     } else if service.annotation(IN_USE_SINCE).is_none() {
-        object::ANNOTATIONS.insert(&mut new, IN_USE_SINCE, format!("{now:.0}"));
+        metadata::ANNOTATIONS.insert(&mut new, IN_USE_SINCE, format!("{now:.0}"));
     }
     plan.update(&service, new);
 }
@@ -124,7 +125,7 @@ fn is_tls_secret(secret: &Object) -> bool {
 
 /// The Secrets that an Ingress refers to, by namespace and name.
 fn secret_names(ingress: &Object) -> BTreeSet<(&str, &str)> {
-    let names = ingress::TLS.get(ingress).iter().filter_map(|tls| ingress::TLS_SECRET_NAME.find(tls));
+    let names = ingress::spec::TLS.get(ingress).filter_map(|tls| ingress_tls::SECRET_NAME.find(tls));
     names.map(|name| (ingress.namespace(), name)).collect()
 }
 

@@ -6,11 +6,12 @@ use std::net::Ipv4Addr;
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
+use xebec_model::{ServiceType, ip_address, service};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure;
-use crate::fields::{object, service, service_cidr};
 use crate::plan::Plan;
 use crate::resources::{IP_ADDRESSES, SERVICES};
 use crate::view::ClusterView;
@@ -29,12 +30,12 @@ impl Controller for IpAddress {
     fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             // It may have had an address, which the changed Service no longer names.
-            SERVICES if service::TYPE.get(object) == "ExternalName" => {
+            SERVICES if service::spec::TYPE.is(object, ServiceType::ExternalName) => {
                 vec![ObjectKey::new(IP_ADDRESSES, "", ALL_ADDRESSES)]
             }
             SERVICES if cluster_ip(object).is_some() => {
                 vec![
-                    ObjectKey::new(IP_ADDRESSES, "", service::CLUSTER_IP.get(object)),
+                    ObjectKey::new(IP_ADDRESSES, "", service::spec::CLUSTER_IP.get(object)),
                     ObjectKey::from_object(SERVICES, object),
                 ]
             }
@@ -66,7 +67,7 @@ impl Controller for IpAddress {
 }
 
 pub(crate) fn cluster_ip(service: &Object) -> Option<Ipv4Addr> {
-    service::CLUSTER_IP.get(service).parse().ok()
+    service::spec::CLUSTER_IP.get(service).parse().ok()
 }
 
 fn address_keys(view: &dyn ClusterView) -> impl Iterator<Item = ObjectKey> {
@@ -74,21 +75,22 @@ fn address_keys(view: &dyn ClusterView) -> impl Iterator<Item = ObjectKey> {
 }
 
 fn is_managed(address: &Object) -> bool {
-    object::LABELS.get(address, IP_MANAGED_BY) == IP_ALLOCATOR
+    metadata::LABELS.get(address).text(IP_MANAGED_BY) == IP_ALLOCATOR
 }
 
 fn parent_key(address: &Object) -> ObjectKey {
     ObjectKey::new(
         SERVICES,
-        service_cidr::PARENT_NAMESPACE.get(address),
-        service_cidr::PARENT_NAME.get(address),
+        ip_address::spec::parent_ref::NAMESPACE.get(address),
+        ip_address::spec::parent_ref::NAME.get(address),
     )
 }
 
 fn is_stale(view: &dyn ClusterView, address: &Object) -> bool {
     let parent = parent_key(address);
     let service = view.get(SERVICES, &parent.namespace, &parent.name);
-    is_managed(address) && service.is_none_or(|service| service::CLUSTER_IP.get(&service) != address.name())
+    is_managed(address)
+        && service.is_none_or(|service| service::spec::CLUSTER_IP.get(&service) != address.name())
 }
 
 fn publish(view: &dyn ClusterView, service: &Object, plan: &mut Plan) {

@@ -24,12 +24,12 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_kinds::batch::{external_controller, final_condition};
+use xebec_model::job::spec;
 
 use self::job_pod::JobPod;
 use self::progress::JobProgress;
 use self::verdict::JobVerdict;
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::job;
 use crate::namespace::is_namespace_terminating;
 use crate::owner::{candidates, claim, owner_selector};
 use crate::plan::Plan;
@@ -62,7 +62,10 @@ impl Controller for Job {
         let job = view.get(JOBS, &key.namespace, &key.name);
         let Some(job) = job.filter(|job| !job.is_terminating()) else { return plan };
         if let Some(kind) = final_condition(&job) {
-            match add_seconds(conditions::transition_time(&job, kind), job::TTL_SECONDS.find(&job)) {
+            match add_seconds(
+                conditions::transition_time(&job, kind),
+                spec::TTL_SECONDS_AFTER_FINISHED.find(&job),
+            ) {
                 Some(expiry) if expiry <= now => plan.delete_in_foreground(JOBS, &job),
                 Some(expiry) => plan.requeue_at(expiry, now),
                 None => {}

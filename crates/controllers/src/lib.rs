@@ -9,7 +9,7 @@
 //! - It is idempotent: once its plans are executed, there is nothing left to write.
 //! - A status update preserves the fields of other writers.
 
-// Product code accesses fields through `fields`. Tests spell out paths, as an independent check.
+// Product code accesses fields through the model. Tests spell out paths, as an independent check.
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
 mod account_secrets;
@@ -30,7 +30,6 @@ mod endpoints;
 mod ensure;
 mod extended_resources;
 mod fenced_nodes;
-mod fields;
 mod flow_schema_status;
 mod garbage_collector;
 mod hash;
@@ -123,7 +122,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(cron_job::CronJob),
         Box::new(storage::LocalPathClass),
         Box::new(storage::ClaimBinder),
-        Box::new(storage::VolumePhase),
+        Box::new(storage::VolumePhases),
         Box::new(storage::StorageProtection),
         Box::new(storage::EphemeralClaims),
         Box::new(storage::AttachDetach),

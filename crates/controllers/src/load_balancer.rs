@@ -12,11 +12,12 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::is_ingress_service;
 use xebec_dataplane::load_balancer::{claim_order, wants_node_addresses};
+use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{TrafficPolicy, service};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::edge_nodes::{EdgeNode, is_edge_change};
-use crate::fields::{object, service};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
 use crate::view::ClusterView;
@@ -45,7 +46,7 @@ impl Controller for LoadBalancer {
                     || is_ingress_service(object)
             }
             ENDPOINT_SLICES => view
-                .get(SERVICES, object.namespace(), object::LABELS.get(object, SERVICE_NAME))
+                .get(SERVICES, object.namespace(), metadata::LABELS.get(object).text(SERVICE_NAME))
                 .is_some_and(|service| has_local_policy(&service)),
             _ => false,
         };
@@ -83,7 +84,7 @@ impl Controller for LoadBalancer {
 }
 
 fn has_local_policy(service: &Object) -> bool {
-    service::EXTERNAL_TRAFFIC_POLICY.get(service) == "Local"
+    service::spec::EXTERNAL_TRAFFIC_POLICY.is(service, TrafficPolicy::Local)
 }
 
 #[cfg(test)]

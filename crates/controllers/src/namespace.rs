@@ -9,9 +9,10 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
+use xebec_model::namespace;
+use xebec_model::object::metadata;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{namespace, object};
 use crate::plan::{Action, Plan};
 use crate::resources::{NAMESPACES, PODS};
 use crate::view::ClusterView;
@@ -63,10 +64,10 @@ pub(crate) fn is_namespace_terminating(view: &dyn ClusterView, namespace: &str) 
 /// Writes the namespace once: either the conditions, or the removal of the finalizer.
 fn sync(view: &dyn ClusterView, namespace: &Object, now: Timestamp, plan: &mut Plan) {
     let Some(remaining) = delete_content(view, namespace, plan) else { return };
-    if remaining.is_empty() && namespace::FINALIZERS.contains(namespace, FINALIZER) {
-        let others = namespace::FINALIZERS.iter(namespace).filter(|other| *other != FINALIZER).collect();
+    if remaining.is_empty() && namespace::spec::FINALIZERS.get(namespace).contains(FINALIZER) {
+        let others = namespace::spec::FINALIZERS.get(namespace).filter(|other| *other != FINALIZER);
         let mut finalized = namespace.clone();
-        namespace::FINALIZERS.set(&mut finalized, others);
+        namespace::spec::FINALIZERS.set(&mut finalized, others.collect::<Vec<_>>());
         plan.push(Action::UpdateSubresource("finalize", finalized));
     } else {
         let mut updated = namespace.clone();
@@ -112,7 +113,7 @@ fn delete_content_of_kind(
 ) {
     let resource = row.storage_name();
     for object in view.scan(&resource, Some(namespace.name())) {
-        if object.is_terminating() || object::FINALIZERS.first(&object).is_some() || resource == PODS {
+        if object.is_terminating() || !metadata::FINALIZERS.get(&object).is_empty() || resource == PODS {
             remaining.count(row.group(), row.plural(), &object);
         }
         plan.delete(&resource, &object);

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::condition;
 use xebec_model::fencing::FENCED;
+use xebec_model::object::metadata;
 use xebec_model::taint::taints;
 
 use crate::conditions;
-use crate::fields::object;
 use crate::resources::NODES;
 use crate::view::ClusterView;
 
@@ -25,7 +26,7 @@ const BOOT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time since the last heartbeat of a node, limited by the time for which this leader has
 /// listened and by the age of the node.
 pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: Timestamp) -> Duration {
-    let created = object::CREATION_TIMESTAMP.get(node);
+    let created = metadata::CREATION_TIMESTAMP.find(node);
     let times = [Some(view.listening_since()), view.last_seen(node.name()), created];
     let latest = times.into_iter().flatten().max().unwrap_or(now);
     time_since(latest, now)
@@ -81,7 +82,7 @@ pub(crate) fn is_fenced(node: &Object) -> bool {
 /// Whether the node's `Ready` condition is true.
 #[must_use]
 pub fn is_ready(node: &Object) -> bool {
-    conditions::status(node, "Ready") == Some("True")
+    condition::is_true(node, "Ready")
 }
 
 /// How many nodes are not ready. This determines how fast pods are evicted from lost nodes.

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use ipnet::Ipv4Net;
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::node;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::node;
 use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::NODES;
@@ -49,8 +49,8 @@ impl Controller for NodeIpam {
                 continue;
             };
             let mut new = node.clone();
-            node::POD_CIDR.set(&mut new, cidr.to_string());
-            node::POD_CIDRS.set(&mut new, vec![&cidr.to_string()]);
+            node::spec::POD_CIDR.set(&mut new, cidr.to_string());
+            node::spec::POD_CIDRS.set(&mut new, [cidr.to_string()]);
             plan.update(node, new);
         }
         plan
@@ -70,8 +70,8 @@ fn cidrs_of_other_sizes(view: &dyn ClusterView) -> Vec<Ipv4Net> {
 }
 
 pub(crate) fn pod_cidrs(node: &Object) -> BTreeSet<&str> {
-    let primary = node::POD_CIDR.find(node).filter(|cidr| !cidr.is_empty());
-    node::POD_CIDRS.iter(node).chain(primary).collect()
+    let primary = node::spec::POD_CIDR.non_empty(node);
+    node::spec::POD_CIDRS.get(node).chain(primary).collect()
 }
 
 #[cfg(test)]

@@ -10,15 +10,17 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_model::ConditionStatus::{False, True, Unknown};
+use xebec_model::object::metadata;
 use xebec_model::taint::{NOT_READY, Taint, UNREACHABLE, taints};
+use xebec_model::{TaintEffect, condition, node, pod};
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{node, object};
+use crate::node_health;
 use crate::plan::Plan;
 use crate::resources::NODES;
 use crate::view::ClusterView;
-use crate::{node_health, pods};
 
 const COMPONENT: &str = "node-controller";
 /// The reason of a `Ready` condition that this controller wrote.
@@ -81,7 +83,7 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
     } else {
         update_taints_and_labels(node, now, plan);
     }
-    if conditions::status(node, "Ready") == Some("Unknown") && elapsed >= timeout {
+    if condition::STATUS.is(condition::get(node, "Ready"), Unknown) && elapsed >= timeout {
         mark_pods_not_ready(view, node, now, plan);
     }
 }
@@ -89,16 +91,16 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
 /// Sets `Ready` to `Unknown` after a missed heartbeat, and back to `True` when the heartbeats
 /// resume. The agent then reports its actual status.
 fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, timed_out: bool, now: Timestamp) {
-    let unknown = conditions::status(node, "Ready") == Some("Unknown");
+    let unknown = condition::STATUS.is(condition::get(node, "Ready"), Unknown);
     if timed_out && !unknown {
         let message = "Kubelet stopped posting node status.".to_owned();
-        let condition = Condition { kind: "Ready", status: "Unknown", reason: HEARTBEAT_LOST, message };
+        let condition = NewCondition { kind: "Ready", status: Unknown, reason: HEARTBEAT_LOST, message };
         conditions::set(node, &condition, now);
     }
     let marked = unknown && conditions::reason(node, "Ready") == HEARTBEAT_LOST;
     if !timed_out && marked && node_health::is_heard(view, node, now) {
         let message = "the node's agent resumed its heartbeats".to_owned();
-        let condition = Condition { kind: "Ready", status: "True", reason: "KubeletReady", message };
+        let condition = NewCondition { kind: "Ready", status: True, reason: "KubeletReady", message };
         conditions::set(node, &condition, now);
     }
 }
@@ -106,8 +108,8 @@ fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, timed_out: 
 /// Copies label values to the legacy names.
 fn copy_legacy_labels(node: &mut Object) {
     for (name, legacy_name) in LEGACY_LABELS {
-        if let Some(value) = object::LABELS.find(node, name).map(str::to_owned) {
-            object::LABELS.insert(node, legacy_name, value);
+        if let Some(value) = metadata::LABELS.get(node).get(name).map(str::to_owned) {
+            metadata::LABELS.insert(node, legacy_name, value);
         }
     }
 }
@@ -121,7 +123,7 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
         keys.chain([UNREACHABLE, NOT_READY, UNSCHEDULABLE]).any(|key| key == taint.key)
     };
     let same = |a: &Taint, b: &Taint| a.key == b.key && a.effect == b.effect;
-    let mut list = node::TAINTS.get(node).to_vec();
+    let mut list: Vec<_> = node::spec::TAINTS.get(node).cloned().collect();
     let mut stored = taints(node).into_iter();
     list.retain(|_| {
         stored
@@ -130,30 +132,33 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
     });
     let stored = taints(node);
     for taint in desired.iter().filter(|taint| !stored.iter().any(|other| same(other, taint))) {
-        list.push(json!({"key": taint.key, "effect": taint.effect, "timeAdded": rfc3339(now)}));
+        list.push(json!({"key": taint.key, "effect": taint.effect, "timeAdded": rfc3339(now)}).into());
     }
     let mut new = node.clone();
     copy_legacy_labels(&mut new);
-    node::TAINTS.set_or_omit(&mut new, list);
+    node::spec::TAINTS.set_or_omit(&mut new, list);
     plan.update(node, new);
 }
 
 /// The taints that follow from the node's status. A node that has not reported its status gets no
 /// new pods. A node that is not ready or not reachable also loses its pods after some time.
 fn expected_taints(node: &Object) -> Vec<Taint> {
-    let mut desired = match conditions::status(node, "Ready") {
-        Some("True") => Vec::new(),
-        Some("False") => vec![Taint::new(NOT_READY, "NoSchedule"), Taint::new(NOT_READY, "NoExecute")],
-        Some(_) => vec![Taint::new(UNREACHABLE, "NoSchedule"), Taint::new(UNREACHABLE, "NoExecute")],
-        None => vec![Taint::new(NOT_READY, "NoSchedule")],
+    let taint = |key, effect: TaintEffect| Taint::new(key, effect.as_str());
+    let both = |key| vec![taint(key, TaintEffect::NoSchedule), taint(key, TaintEffect::NoExecute)];
+    let ready = condition::get(node, "Ready");
+    let mut desired = match condition::STATUS.find(ready) {
+        Some(True) => Vec::new(),
+        Some(False) => both(NOT_READY),
+        _ if condition::STATUS.is_set(ready) => both(UNREACHABLE),
+        _ => vec![taint(NOT_READY, TaintEffect::NoSchedule)],
     };
     for (condition, key) in CONDITION_TAINTS {
-        if conditions::status(node, condition) == Some("True") {
-            desired.push(Taint::new(key, "NoSchedule"));
+        if condition::is_true(node, condition) {
+            desired.push(taint(key, TaintEffect::NoSchedule));
         }
     }
-    if node::UNSCHEDULABLE.get(node) {
-        desired.push(Taint::new(UNSCHEDULABLE, "NoSchedule"));
+    if node::spec::UNSCHEDULABLE.get(node) {
+        desired.push(taint(UNSCHEDULABLE, TaintEffect::NoSchedule));
     }
     desired
 }
@@ -162,7 +167,7 @@ fn expected_taints(node: &Object) -> Vec<Taint> {
 /// While no other node is healthy they stay: they may still serve, and nothing else does.
 fn mark_pods_not_ready(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
     let mut ready = view.pods_on(node.name());
-    ready.retain(pods::is_ready);
+    ready.retain(pod::is_ready);
     if !ready.is_empty() && node_health::healthy_peers(view, node, now).next().is_none() {
         plan.requeue(Duration::from_secs(1));
         return;
@@ -170,7 +175,7 @@ fn mark_pods_not_ready(view: &dyn ClusterView, node: &Object, now: Timestamp, pl
     for pod in &ready {
         let mut marked = pod.clone();
         let message = "the pod's node stopped sending heartbeats".to_owned();
-        let condition = Condition { kind: "Ready", status: "False", reason: "NodeNotReady", message };
+        let condition = NewCondition { kind: "Ready", status: False, reason: "NodeNotReady", message };
         conditions::set(&mut marked, &condition, now);
         plan.update_status(pod, marked);
         plan.warn(COMPONENT, pod, "NodeNotReady", "Node is not ready".to_owned());

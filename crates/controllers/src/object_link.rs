@@ -5,9 +5,9 @@ use ipnet::Ipv4Net;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::taint::{UNREACHABLE, taints};
+use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb};
 
 use crate::daemon_set::target_node;
-use crate::fields::{event, workload};
 use crate::node_health;
 use crate::node_ipam::pod_cidrs;
 use crate::owner::{controller_name, owner_selector};
@@ -50,10 +50,10 @@ impl ObjectLink {
             PODS => daemon_pod_link(object).into_iter().collect(),
             NODES => node_links(object),
             EVENTS if event::TYPE.get(object) != "Normal" => {
-                vec![Self::WarningsOfObject(event::INVOLVED_UID.get(object).into())]
+                vec![Self::WarningsOfObject(event::involved_object::UID.get(object).into())]
             }
             DISRUPTION_BUDGETS => {
-                let selector = workload::SELECTOR.get(object).map(LabelSelector::from_object);
+                let selector = pdb::spec::SELECTOR.find(object).map(LabelSelectorSpec::parse);
                 let in_namespace = Self::BudgetsOfNamespace(object.namespace().into());
                 selector.map(by_selector).into_iter().chain([in_namespace]).collect()
             }

@@ -3,8 +3,10 @@
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::field::Items;
+use xebec_model::object::metadata;
+use xebec_model::{OwnerReference, object, owner_reference, replication_controller, workload};
 
-use crate::fields::{object, owner_reference, replication_controller, workload};
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -27,14 +29,14 @@ pub(crate) fn set_dependent_metadata(
 ) {
     object::API_VERSION.set(dependent, api_version);
     object::KIND.set(dependent, kind);
-    object::NAME.set(dependent, name);
-    object::NAMESPACE.set(dependent, owner.namespace());
-    object::OWNER_REFERENCES.set(dependent, vec![controller_reference(owner)]);
+    metadata::NAME.set(dependent, name);
+    metadata::NAMESPACE.set(dependent, owner.namespace());
+    metadata::OWNER_REFERENCES.set(dependent, [controller_reference(owner)]);
 }
 
 /// The owner reference of an object's controller.
-pub(crate) fn find_controller(object: &Object) -> Option<&Value> {
-    owner_references(object).iter().find(|reference| owner_reference::CONTROLLER.get(reference))
+pub(crate) fn find_controller(object: &Object) -> Option<&OwnerReference> {
+    owner_references(object).find(|reference| owner_reference::CONTROLLER.get(reference))
 }
 
 /// The name of an object's controller, if it has this kind.
@@ -47,9 +49,9 @@ pub(crate) fn controller_name<'a>(object: &'a Object, kind: &str) -> Option<&'a 
 /// selector would match the whole namespace.
 pub(crate) fn owner_selector(owner: &Object) -> Option<LabelSelector> {
     let selector = if owner.kind() == "ReplicationController" {
-        LabelSelector::from_pairs(replication_controller::SELECTOR.iter(owner))
+        LabelSelector::from_pairs(replication_controller::spec::SELECTOR.get(owner))
     } else {
-        LabelSelector::from_object(workload::SELECTOR.get(owner)?)
+        workload::spec::SELECTOR.find(owner)?.parse()
     };
     (!selector.is_empty()).then_some(selector)
 }
@@ -89,22 +91,20 @@ pub(crate) fn claim(owner: &Object, candidates: Vec<Object>, plan: &mut Plan) ->
 
 /// The object with `owner` as its controller.
 pub(crate) fn with_owner(mut object: Object, owner: &Object) -> Object {
-    let mut owners = owner_references(&object).to_vec();
-    owners.retain(|reference| owner_reference::UID.find(reference) != Some(owner.uid()));
-    owners.push(controller_reference(owner));
-    object::OWNER_REFERENCES.set(&mut object, owners);
+    metadata::OWNER_REFERENCES.retain(&mut object, |it| owner_reference::UID.find(it) != Some(owner.uid()));
+    metadata::OWNER_REFERENCES.push(&mut object, controller_reference(owner));
     object
 }
 
 /// The object without its reference to this owner.
 pub(crate) fn without_owner(mut object: Object, owner_uid: &str) -> Object {
-    let mut owners = owner_references(&object).to_vec();
-    owners.retain(|reference| owner_reference::UID.find(reference) != Some(owner_uid));
-    object::OWNER_REFERENCES.set_or_omit(&mut object, owners);
+    let others = owner_references(&object).filter(|it| owner_reference::UID.find(it) != Some(owner_uid));
+    let others: Vec<_> = others.cloned().collect();
+    metadata::OWNER_REFERENCES.set_or_omit(&mut object, others);
     object
 }
 
 /// All owner references of an object.
-pub(crate) fn owner_references(object: &Object) -> &[Value] {
-    object::OWNER_REFERENCES.get(object)
+pub(crate) fn owner_references(object: &Object) -> Items<'_, OwnerReference> {
+    metadata::OWNER_REFERENCES.get(object)
 }

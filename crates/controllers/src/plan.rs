@@ -7,12 +7,12 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::{event, object};
 
 pub use self::budget::MAX_PLAN_BYTES;
 use self::budget::PlanBudget;
 pub(crate) use self::budget::take_for_one_plan;
 use crate::autoscaler::AutoscalerTask;
-use crate::fields::{event, object};
 use crate::message::shorten;
 use crate::object_link::ObjectLink;
 use crate::view::ClusterView;
@@ -203,7 +203,7 @@ impl Plan {
 
     /// Updates the status of an object, unless it is unchanged.
     pub(crate) fn update_status(&mut self, old: &Object, new: Object) {
-        if object::STATUS.get(&new) != object::STATUS.get(old) && !is_same_field("status", old, &new) {
+        if object::STATUS.json(&new) != object::STATUS.json(old) && !is_same_field("status", old, &new) {
             self.push(Action::UpdateSubresource("status", new));
         }
     }

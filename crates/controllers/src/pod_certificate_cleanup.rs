@@ -3,9 +3,9 @@
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::object;
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -27,7 +27,10 @@ impl Controller for PodCertificateCleanup {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(request) = view.get(REQUESTS, &key.namespace, &key.name) else { return plan };
-        match object::CREATION_TIMESTAMP.get(&request).and_then(|created| created.checked_add(MAX_AGE).ok()) {
+        match metadata::CREATION_TIMESTAMP
+            .find(&request)
+            .and_then(|created| created.checked_add(MAX_AGE).ok())
+        {
             Some(end) if now < end => plan.requeue_at(end, now),
             _ => plan.delete(REQUESTS, &request),
         }

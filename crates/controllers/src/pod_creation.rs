@@ -2,11 +2,10 @@
 
 use xebec_api::json_size::object_tree_bytes;
 use xebec_api::object::Object;
+use xebec_model::pod;
 
 use crate::controller::ObjectKey;
-use crate::fields::pod;
 use crate::plan::Plan;
-use crate::pods;
 use crate::view::ClusterView;
 
 /// The maximum number of pods to create, to delete or to record in one plan.
@@ -24,7 +23,7 @@ pub(crate) fn allowed_count<'a>(
     owned: impl IntoIterator<Item = &'a Object>,
     plan: &mut Plan,
 ) -> usize {
-    let waiting = owned.into_iter().filter(|pod| pods::is_active(pod) && pod::NODE_NAME.get(pod).is_empty());
+    let waiting = owned.into_iter().filter(|pod| pod::is_active(pod) && pod::node_name(pod).is_none());
     let (count, bytes) =
         waiting.fold((0, 0), |(count, bytes), pod| (count + 1, bytes + object_tree_bytes(pod)));
     if count >= MAX_WAITING_PODS || bytes >= MAX_WAITING_BYTES {

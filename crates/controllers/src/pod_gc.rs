@@ -10,9 +10,10 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::pod;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, pod};
 use crate::job::tracking;
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
@@ -37,10 +38,10 @@ impl Controller for PodGc {
         let mut keys = tracking::abandoned_keys(view, resource, object);
         let node = match resource {
             NODES => object.name(),
-            PODS => pod::NODE_NAME.get(object),
+            PODS => pod::spec::NODE_NAME.get(object),
             _ => "",
         };
-        if resource == PODS && pods::is_terminal(object) && has_too_many_terminated(view) {
+        if resource == PODS && pod::is_terminal(object) && has_too_many_terminated(view) {
             keys.push(terminated_pods_key());
         } else if !node.is_empty() && node_presence(view, node) != NodePresence::Present {
             keys.push(ObjectKey::new(NODES, "", node));
@@ -65,7 +66,7 @@ impl Controller for PodGc {
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let (mut nodes, mut abandoned) = (BTreeSet::new(), Vec::new());
         for pod in view.scan(PODS, None) {
-            nodes.insert(pod::NODE_NAME.get(&pod).to_owned());
+            nodes.insert(pod::spec::NODE_NAME.get(&pod).to_owned());
             abandoned.extend(tracking::abandoned_keys(view, PODS, &pod));
         }
         nodes.retain(|node: &String| !node.is_empty() && node_presence(view, node) != NodePresence::Present);
@@ -103,7 +104,7 @@ fn delete_oldest_terminated(view: &dyn ClusterView, plan: &mut Plan) {
         return;
     }
     let mut terminated = view.terminated_pods();
-    terminated.sort_by_cached_key(|pod| Reverse(object::CREATION_TIMESTAMP.get(pod)));
+    terminated.sort_by_cached_key(|pod| Reverse(metadata::CREATION_TIMESTAMP.find(pod)));
     terminated.iter().skip(MAX_TERMINATED_PODS).for_each(|pod| plan.delete(PODS, pod));
 }
 

@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_kinds::admission::disruption;
-pub(crate) use xebec_model::untyped::pod::{is_active, is_ready, is_terminal, restart_count};
+use xebec_model::object::metadata;
+use xebec_model::pod::{is_ready, is_terminal};
+use xebec_model::{ContainerStatus, PodTemplateSpec, condition, pod, pod_template_spec, workload};
 
 use crate::conditions;
-use crate::fields::{object, pod, pod_template, workload};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -20,7 +20,7 @@ const FAILED_POD_DELAY: Duration = Duration::from_secs(10);
 
 /// How long a failed pod still stays, so that pods that fail at once are not replaced in a tight loop.
 pub(crate) fn replacement_delay(pod: &Object, now: Timestamp) -> Option<Duration> {
-    let created = object::CREATION_TIMESTAMP.get(pod).unwrap_or(now);
+    let created = metadata::CREATION_TIMESTAMP.find(pod).unwrap_or(now);
     let age = Duration::try_from(now.duration_since(created)).unwrap_or_default();
     FAILED_POD_DELAY.checked_sub(age).filter(|wait| !wait.is_zero())
 }
@@ -48,19 +48,19 @@ pub(crate) fn time_until_available(pod: &Object, min_ready: Duration, now: Times
 
 /// Whether a pod is deleted and no longer waits for its node, so that only finalizers hold it.
 pub(crate) fn is_force_deleted(pod: &Object) -> bool {
-    object::DELETION_GRACE_SECONDS.find(pod) == Some(0)
+    metadata::DELETION_GRACE_PERIOD_SECONDS.find(pod) == Some(0)
 }
 
 /// The statuses of a pod's containers, then those of its init containers.
-pub(crate) fn container_statuses(pod: &Object) -> impl Iterator<Item = &Value> {
-    pod::CONTAINER_STATUSES.get(pod).iter().chain(pod::INIT_CONTAINER_STATUSES.get(pod))
+pub(crate) fn container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
+    pod::status::CONTAINER_STATUSES.get(pod).chain(pod::status::INIT_CONTAINER_STATUSES.get(pod))
 }
 
 /// Records why a pod is about to be deleted. Only a pod with a finalizer is worth this write: its
 /// owner waits to read how it ended.
 pub(crate) fn mark_disrupted(pod: &Object, reason: &str, message: &str, now: Timestamp, plan: &mut Plan) {
-    let is_marked = conditions::status(pod, "DisruptionTarget") == Some("True");
-    if !is_marked && !is_terminal(pod) && object::FINALIZERS.first(pod).is_some() {
+    let is_marked = condition::is_true(pod, "DisruptionTarget");
+    if !is_marked && !is_terminal(pod) && !metadata::FINALIZERS.get(pod).is_empty() {
         let mut new = pod.clone();
         disruption::mark_target(&mut new, reason, message, now);
         plan.update_status(pod, new);
@@ -83,21 +83,21 @@ pub(crate) fn from_template_with_infix(owner: &Object, infix: &str, now: Timesta
     let stem: String = owner.name().chars().take(57 - infix.len()).chain(infix.chars()).collect();
     let name = format!("{stem}-{}", suffix(hash.finish(), 5));
     set_dependent_metadata(&mut pod, "v1", "Pod", &name, owner);
-    object::GENERATE_NAME.set(&mut pod, format!("{stem}-"));
+    metadata::GENERATE_NAME.set(&mut pod, format!("{stem}-"));
     pod
 }
 
 /// The metadata and spec of the owner's template as an object, without a type or name.
 pub(crate) fn template_object(owner: &Object) -> Object {
-    instantiate(workload::TEMPLATE.get(owner).unwrap_or(&Value::Null))
+    instantiate(workload::spec::TEMPLATE.get(owner))
 }
 
 /// The metadata and spec of a template as an object, without a type or name.
-pub(crate) fn instantiate(template: &Value) -> Object {
+pub(crate) fn instantiate(template: &PodTemplateSpec) -> Object {
     let mut pod = Object::default();
-    pod_template::LABELS.copy_to(template, &object::LABELS, &mut pod);
-    pod_template::ANNOTATIONS.copy_to(template, &object::ANNOTATIONS, &mut pod);
-    pod_template::FINALIZERS.copy_to(template, &object::FINALIZERS, &mut pod);
-    object::SPEC.set(&mut pod, pod_template::SPEC.cloned_or_empty(template));
+    pod_template_spec::metadata::LABELS.copy_to(template, metadata::LABELS, &mut pod);
+    pod_template_spec::metadata::ANNOTATIONS.copy_to(template, metadata::ANNOTATIONS, &mut pod);
+    pod_template_spec::metadata::FINALIZERS.copy_to(template, metadata::FINALIZERS, &mut pod);
+    pod::SPEC.set(&mut pod, pod_template_spec::SPEC.find(template).cloned().unwrap_or_default());
     pod
 }

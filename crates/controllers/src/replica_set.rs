@@ -10,10 +10,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::ConditionStatus::True;
+use xebec_model::object::metadata;
+use xebec_model::replica_set::status;
+use xebec_model::{pod, workload};
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, pod_template, workload};
 use crate::namespace::is_namespace_terminating;
 use crate::object_link::candidate_selectors;
 use crate::owner::{candidates, claim, controller_name, owner_selector};
@@ -80,7 +83,7 @@ pub(crate) fn sync(
     plan: &mut Plan,
 ) {
     let mut candidates = candidates(view, PODS, set);
-    candidates.retain(pods::is_active);
+    candidates.retain(pod::is_active);
     let mut active = claim(set, candidates, plan);
     let desired = usize::try_from(workloads::replicas(set)).unwrap_or_default();
     if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
@@ -126,15 +129,15 @@ fn update_status(
     let labeled = active.iter().filter(|pod| has_template_labels(set, pod)).count();
     let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
     let mut new = set.clone();
-    workload::STATUS_REPLICAS.set(&mut new, count(active.len()));
-    workload::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labeled));
-    workload::READY_REPLICAS.set_or_omit(&mut new, count(waits.len()));
-    workload::AVAILABLE_REPLICAS.set_or_omit(&mut new, count(available));
-    workload::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
+    status::REPLICAS.set(&mut new, count(active.len()));
+    status::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labeled));
+    status::READY_REPLICAS.set_or_omit(&mut new, count(waits.len()));
+    status::AVAILABLE_REPLICAS.set_or_omit(&mut new, count(available));
+    status::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
     match create_error {
         Some(message) => {
             let failure =
-                Condition { kind: REPLICA_FAILURE, status: "True", reason: "FailedCreate", message };
+                NewCondition { kind: REPLICA_FAILURE, status: True, reason: "FailedCreate", message };
             conditions::set(&mut new, &failure, now);
         }
         None => conditions::remove(&mut new, REPLICA_FAILURE),
@@ -143,8 +146,9 @@ fn update_status(
 }
 
 fn has_template_labels(set: &Object, pod: &Object) -> bool {
-    let Some(template) = workload::TEMPLATE.get(set) else { return true };
-    pod_template::LABELS.iter(template).all(|(key, value)| object::LABELS.get(pod, key) == value)
+    workload::spec::template::metadata::LABELS
+        .get(set)
+        .all(|(key, value)| metadata::LABELS.get(pod).text(key) == value)
 }
 
 #[cfg(test)]

@@ -6,17 +6,18 @@
 mod generated_claims;
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{device_claims, node_name};
+use xebec_model::object::metadata;
+use xebec_model::pod::{device_claims, node_name};
 use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
+use xebec_model::{
+    ResourceClaimConsumerReference, pod, resource_claim, resource_claim_consumer_reference as consumer,
+};
 
 pub(crate) use self::generated_claims::generated_name;
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{object, resource_claim};
 use crate::owner::controller_name;
 use crate::plan::Plan;
-use crate::pods;
 use crate::resources::{PODS, RESOURCE_CLAIMS};
 use crate::view::ClusterView;
 
@@ -47,7 +48,7 @@ impl Controller for ResourceClaim {
         let mut plan = Plan::empty();
         match view.get(&key.resource, &key.namespace, &key.name) {
             Some(claim) if key.resource == RESOURCE_CLAIMS => release(view, &claim, &mut plan),
-            Some(pod) if !pod.is_terminating() && !pods::is_terminal(&pod) => {
+            Some(pod) if !pod.is_terminating() && !pod::is_terminal(&pod) => {
                 generated_claims::provide(view, key, &pod, &mut plan);
             }
             _ => {}
@@ -63,24 +64,24 @@ impl Controller for ResourceClaim {
 
 /// Takes the next step of freeing a claim. Each write wakes the claim again.
 fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
-    let reserved = resource_claim::RESERVED_FOR.get(claim);
-    let remaining: Vec<Value> = reserved.iter().filter(|it| is_in_use_by(view, claim, it)).cloned().collect();
-    let has_finalizer = object::FINALIZERS.contains(claim, DEVICE_CLAIM_FINALIZER);
+    let reserved = resource_claim::status::RESERVED_FOR.get(claim);
+    let remaining: Vec<_> = reserved.clone().filter(|it| is_in_use_by(view, claim, it)).collect();
+    let has_finalizer = metadata::FINALIZERS.get(claim).contains(DEVICE_CLAIM_FINALIZER);
     let mut new = claim.clone();
     // Without the finalizer, another than the scheduler has allocated the claim.
     if remaining.is_empty() && has_finalizer && (!reserved.is_empty() || claim.is_terminating()) {
-        resource_claim::ALLOCATION.remove(&mut new);
-        resource_claim::DEVICE_STATUSES.remove(&mut new);
+        resource_claim::status::ALLOCATION.remove(&mut new);
+        resource_claim::status::DEVICES.remove(&mut new);
     }
     let is_unused = remaining.is_empty();
-    resource_claim::RESERVED_FOR.set_or_omit(&mut new, remaining);
+    resource_claim::status::RESERVED_FOR.set_or_omit(&mut new, remaining);
     plan.update_status(claim, new.clone());
     if !plan.actions.is_empty() || !is_unused {
         return;
     }
     if claim.is_terminating() {
-        let others = object::FINALIZERS.iter(claim).filter(|name| *name != DEVICE_CLAIM_FINALIZER);
-        object::FINALIZERS.set_or_omit(&mut new, others.collect());
+        let others = metadata::FINALIZERS.get(claim).filter(|name| *name != DEVICE_CLAIM_FINALIZER);
+        metadata::FINALIZERS.set_or_omit(&mut new, others.collect::<Vec<_>>());
         plan.update(claim, new);
     } else if let Some((name, uid)) = controller_name(claim, "Pod").zip(claim.controller_uid())
         && !may_still_run(view, claim.namespace(), name, uid)
@@ -90,16 +91,14 @@ fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
 }
 
 /// Consumers other than pods remove their reservations themselves.
-fn is_in_use_by(view: &dyn ClusterView, claim: &Object, consumer: &Value) -> bool {
-    let is_pod = resource_claim::CONSUMER_GROUP.get(consumer).is_empty()
-        && resource_claim::CONSUMER_RESOURCE.get(consumer) == PODS;
-    let (name, uid) =
-        (resource_claim::CONSUMER_NAME.get(consumer), resource_claim::CONSUMER_UID.get(consumer));
+fn is_in_use_by(view: &dyn ClusterView, claim: &Object, consumer: &ResourceClaimConsumerReference) -> bool {
+    let is_pod = consumer::API_GROUP.get(consumer).is_empty() && consumer::RESOURCE.get(consumer) == PODS;
+    let (name, uid) = (consumer::NAME.get(consumer), consumer::UID.get(consumer));
     !is_pod || may_still_run(view, claim.namespace(), name, uid)
 }
 
 fn may_still_run(view: &dyn ClusterView, namespace: &str, name: &str, uid: &str) -> bool {
-    let pod = view.get(PODS, namespace, name).filter(|pod| pod.uid() == uid && !pods::is_terminal(pod));
+    let pod = view.get(PODS, namespace, name).filter(|pod| pod.uid() == uid && !pod::is_terminal(pod));
     pod.is_some_and(|pod| !pod.is_terminating() || node_name(&pod).is_some())
 }
 

@@ -3,9 +3,11 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::role_aggregation::{COPIED_RULES, effective_rules, is_pure_aggregate};
+use xebec_model::cluster_role;
+use xebec_model::field::Part;
+use xebec_model::object::metadata;
 
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{cluster_role, object};
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -26,10 +28,10 @@ impl Controller for RoleAggregation {
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
         let (mut plan, roles) = (Plan::empty(), view.list(CLUSTER_ROLES, None));
         for (role, rules) in effective_rules(&roles).filter(|(role, _)| is_pure_aggregate(role)) {
-            if !cluster_role::RULES.get(role).iter().eq(rules.iter().copied()) {
+            if !cluster_role::RULES.get(role).map(Part::json).eq(rules.iter().copied()) {
                 let mut new = role.clone();
-                object::ANNOTATIONS.insert(&mut new, COPIED_RULES, "true");
-                cluster_role::RULES.set_or_omit(&mut new, rules.into_iter().cloned().collect());
+                metadata::ANNOTATIONS.insert(&mut new, COPIED_RULES, "true");
+                cluster_role::RULES.set_or_omit(&mut new, rules.into_iter().cloned().collect::<Vec<_>>());
                 plan.update(role, new);
             }
         }

@@ -7,10 +7,12 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::object::metadata;
+use xebec_model::{node, node_address, service_cidr};
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{node, object, service_cidr};
 use crate::ip_address::cluster_ip;
 use crate::plan::Plan;
 use crate::resources::{IP_ADDRESSES, NODES, SERVICE_CIDRS, SERVICES};
@@ -46,11 +48,13 @@ impl Controller for ServiceCidr {
         let mut plan = Plan::empty();
         let Some(cidr) = view.get(SERVICE_CIDRS, "", &key.name) else { return plan };
         let mut new = cidr.clone();
-        let others = object::FINALIZERS.iter(&cidr).filter(|name| *name != FINALIZER);
-        match (cidr.is_terminating(), object::FINALIZERS.contains(&cidr, FINALIZER)) {
-            (false, false) => object::FINALIZERS.set(&mut new, others.chain([FINALIZER]).collect()),
+        let others = metadata::FINALIZERS.get(&cidr).filter(|name| *name != FINALIZER);
+        match (cidr.is_terminating(), metadata::FINALIZERS.get(&cidr).contains(FINALIZER)) {
+            (false, false) => {
+                metadata::FINALIZERS.set(&mut new, others.chain([FINALIZER]).collect::<Vec<_>>())
+            }
             (true, true) if !is_needed(view, &cidr) => {
-                object::FINALIZERS.set_or_omit(&mut new, others.collect())
+                metadata::FINALIZERS.set_or_omit(&mut new, others.collect::<Vec<_>>())
             }
             _ => {
                 conditions::replace(&mut new, &readiness(view, &cidr), now);
@@ -68,12 +72,13 @@ impl Controller for ServiceCidr {
 }
 
 fn ipv4_range(cidr: &Object) -> Option<Ipv4Net> {
-    service_cidr::CIDRS.iter(cidr).find_map(|text| text.parse().ok())
+    service_cidr::spec::CIDRS.get(cidr).find_map(|text| text.parse().ok())
 }
 
 fn has_address_in(node: &Object, range: Ipv4Net) -> bool {
-    let mut addresses =
-        node::ADDRESSES.get(node).iter().filter_map(|it| node::ADDRESS.get(it).parse::<Ipv4Addr>().ok());
+    let mut addresses = node::status::ADDRESSES
+        .get(node)
+        .filter_map(|it| node_address::ADDRESS.get(it).parse::<Ipv4Addr>().ok());
     addresses.any(|address| range.contains(&address))
 }
 
@@ -88,12 +93,12 @@ fn is_needed(view: &dyn ClusterView, cidr: &Object) -> bool {
     addresses.any(|address| range.contains(&address) && !others.iter().any(|other| other.contains(&address)))
 }
 
-fn readiness(view: &dyn ClusterView, cidr: &Object) -> Condition<'static> {
+fn readiness(view: &dyn ClusterView, cidr: &Object) -> NewCondition<'static> {
     match find_obstacle(view, cidr) {
-        Some((reason, message)) => Condition { kind: READY, status: "False", reason, message },
-        None => Condition {
+        Some((reason, message)) => NewCondition { kind: READY, status: False, reason, message },
+        None => NewCondition {
             kind: READY,
-            status: "True",
+            status: True,
             reason: READY,
             message: "Kubernetes Service CIDR is ready".into(),
         },

@@ -14,6 +14,7 @@ mod volume_claims;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::ordinals::split_ordinal;
+use xebec_model::pod;
 
 use self::members::SetMembers;
 use self::pod_changes::PodChanges;
@@ -97,7 +98,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
 }
 
 fn delete_pod(set: &Object, pod: &Object, now: Timestamp, plan: &mut Plan) {
-    if let Some(wait) = pods::replacement_delay(pod, now).filter(|_| pods::is_terminal(pod)) {
+    if let Some(wait) = pods::replacement_delay(pod, now).filter(|_| pod::is_terminal(pod)) {
         return plan.requeue(wait);
     }
     plan.delete(PODS, pod);

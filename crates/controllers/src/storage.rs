@@ -20,8 +20,10 @@ mod provisioning;
 mod tests;
 mod volume_phase;
 
+use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::claim_names;
+use xebec_model::storage::claim_names;
+use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc};
 
 pub(crate) use attach_detach::AttachDetach;
 pub(crate) use attached_volumes::AttachedVolumes;
@@ -29,31 +31,39 @@ pub(crate) use claim_binder::ClaimBinder;
 pub(crate) use ephemeral_claims::EphemeralClaims;
 pub(crate) use local_path::LocalPathClass;
 pub(crate) use protection::StorageProtection;
-pub(crate) use volume_phase::VolumePhase;
+pub(crate) use volume_phase::VolumePhases;
 
 use crate::controller::ObjectKey;
-use crate::fields::{claim, volume};
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
 use crate::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// Whether a volume is reserved for this claim. A user may leave out the uid.
 fn is_reserved_for(volume: &Object, claim: &Object) -> bool {
-    volume::CLAIM_NAMESPACE.get(volume) == claim.namespace()
-        && volume::CLAIM_NAME.get(volume) == claim.name()
-        && ["", claim.uid()].contains(&volume::CLAIM_UID.get(volume))
+    pv::spec::claim_ref::NAMESPACE.get(volume) == claim.namespace()
+        && pv::spec::claim_ref::NAME.get(volume) == claim.name()
+        && ["", claim.uid()].contains(&pv::spec::claim_ref::UID.get(volume))
+}
+
+/// The size that a claim requests, as it is written.
+fn requested_size(claim: &Object) -> Value {
+    pvc::spec::resources::REQUESTS.get(claim).json("storage").cloned().unwrap_or_default()
 }
 
 /// The claim for which a volume is reserved, if it exists.
 fn claim_of_volume(view: &dyn ClusterView, volume: &Object) -> Option<Object> {
-    let claim =
-        view.get(VOLUME_CLAIMS, volume::CLAIM_NAMESPACE.get(volume), volume::CLAIM_NAME.get(volume))?;
+    let claim = view.get(
+        VOLUME_CLAIMS,
+        pv::spec::claim_ref::NAMESPACE.get(volume),
+        pv::spec::claim_ref::NAME.get(volume),
+    )?;
     is_reserved_for(volume, &claim).then_some(claim)
 }
 
 /// The pods that use the claim of a volume, if that claim names the volume too.
 fn pods_of_volume(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
-    let claim = claim_of_volume(view, volume).filter(|claim| claim::VOLUME_NAME.get(claim) == volume.name());
+    let claim =
+        claim_of_volume(view, volume).filter(|claim| pvc::spec::VOLUME_NAME.get(claim) == volume.name());
     claim.map(|claim| pods_of_claim(view, &claim)).unwrap_or_default()
 }
 

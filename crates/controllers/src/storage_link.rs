@@ -1,9 +1,11 @@
 //! The relations by which the storage controllers find objects without a scan. The driver indexes them.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{SELECTED_NODE, claim_names, class_name};
+use xebec_model::storage::{SELECTED_NODE, claim_names, class_name};
+use xebec_model::{
+    event, persistent_volume as pv, persistent_volume_claim as pvc, volume_attachment as attachment,
+};
 
-use crate::fields::{attachment, claim, event, volume};
 use crate::resources::{EVENTS, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 
 /// A set of objects that refer to the same thing.
@@ -39,14 +41,16 @@ impl StorageLink {
             PODS => {
                 claim_names(object).map(|claim| Self::PodsOfClaim(object.namespace().into(), claim)).collect()
             }
-            EVENTS if event::INVOLVED_KIND.get(object) == "PersistentVolumeClaim" => {
-                vec![Self::EventsOfClaim(event::INVOLVED_UID.get(object).into())]
+            EVENTS if event::involved_object::KIND.get(object) == "PersistentVolumeClaim" => {
+                vec![Self::EventsOfClaim(event::involved_object::UID.get(object).into())]
             }
             VOLUME_CLAIMS => claim_links(object),
             VOLUMES => volume_links(object),
             VOLUME_ATTACHMENTS => vec![
-                Self::AttachmentsOfVolume(attachment::VOLUME_NAME.get(object).into()),
-                Self::AttachmentsOnNode(attachment::NODE_NAME.get(object).into()),
+                Self::AttachmentsOfVolume(
+                    attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object).into(),
+                ),
+                Self::AttachmentsOnNode(attachment::spec::NODE_NAME.get(object).into()),
             ],
             _ => Vec::new(),
         }
@@ -54,9 +58,13 @@ impl StorageLink {
 }
 
 fn claim_links(claim: &Object) -> Vec<StorageLink> {
-    let classes = [claim::ATTRIBUTES_CLASS, claim::CURRENT_ATTRIBUTES_CLASS, claim::TARGET_ATTRIBUTES_CLASS];
+    let classes = [
+        pvc::spec::VOLUME_ATTRIBUTES_CLASS_NAME,
+        pvc::status::CURRENT_VOLUME_ATTRIBUTES_CLASS_NAME,
+        pvc::status::modify_volume_status::TARGET_VOLUME_ATTRIBUTES_CLASS_NAME,
+    ];
     let mut links: Vec<_> = classes.iter().filter_map(|field| attributes_link(field.get(claim))).collect();
-    match claim::VOLUME_NAME.get(claim) {
+    match pvc::spec::VOLUME_NAME.get(claim) {
         "" => {
             links.push(StorageLink::UnboundClaims(class_name(claim).unwrap_or_default().into()));
             links.extend(
@@ -69,11 +77,11 @@ fn claim_links(claim: &Object) -> Vec<StorageLink> {
 }
 
 fn volume_links(volume: &Object) -> Vec<StorageLink> {
-    let binding = match volume::CLAIM_NAME.get(volume) {
+    let binding = match pv::spec::claim_ref::NAME.get(volume) {
         "" => StorageLink::FreeVolumes(class_name(volume).unwrap_or_default().into()),
-        name => StorageLink::VolumesOfClaim(volume::CLAIM_NAMESPACE.get(volume).into(), name.into()),
+        name => StorageLink::VolumesOfClaim(pv::spec::claim_ref::NAMESPACE.get(volume).into(), name.into()),
     };
-    [binding].into_iter().chain(attributes_link(volume::ATTRIBUTES_CLASS.get(volume))).collect()
+    [binding].into_iter().chain(attributes_link(pv::spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(volume))).collect()
 }
 
 fn attributes_link(class: &str) -> Option<StorageLink> {

@@ -9,10 +9,13 @@ use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_kinds::custom::DEFINITIONS;
 use xebec_kinds::resource::Resource;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::object::metadata;
+use xebec_model::storage_version_migration::spec::resource;
+use xebec_model::{condition, custom_resource_definition as crd};
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{definition, object, storage_migration};
 use crate::plan::{Action, Plan};
 use crate::view::ClusterView;
 
@@ -39,17 +42,14 @@ impl Controller for StorageMigration {
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        let has_ended = |it: &Object| {
-            ["Succeeded", "Failed"].iter().any(|end| conditions::status(it, end) == Some("True"))
-        };
+        let has_ended = |it: &Object| ["Succeeded", "Failed"].iter().any(|end| condition::is_true(it, end));
         let Some(migration) = view.get(MIGRATIONS, "", &key.name).filter(|it| !has_ended(it)) else {
             return plan;
         };
-        let (group, plural) =
-            (storage_migration::GROUP.get(&migration), storage_migration::RESOURCE.get(&migration));
+        let (group, plural) = (resource::GROUP.get(&migration), resource::RESOURCE.get(&migration));
         let row = view.kinds().stored().find(|row| row.group() == group && row.plural() == plural).cloned();
-        let is_new = object::CREATION_TIMESTAMP
-            .get(&migration)
+        let is_new = metadata::CREATION_TIMESTAMP
+            .find(&migration)
             .is_some_and(|at| now.duration_since(at) < DEFINITION_WAIT);
         let mut new = migration.clone();
         match (row, view.last_rejection(key)) {
@@ -58,7 +58,8 @@ impl Controller for StorageMigration {
                 end(&mut new, "Failed", format!("resource {plural} does not exist in group \"{group}\""), now)
             }
             (Some(_), Some(message)) => {
-                let refused = Condition { kind: "Running", status: "True", reason: "UpdateRefused", message };
+                let refused =
+                    NewCondition { kind: "Running", status: True, reason: "UpdateRefused", message };
                 conditions::set(&mut new, &refused, now);
                 plan.requeue(RETRY_INTERVAL);
             }
@@ -86,7 +87,7 @@ fn migrate(view: &dyn ClusterView, row: &Resource, migration: &mut Object, now: 
     let message = format!("objects are being rewritten as {current}");
     conditions::set(
         migration,
-        &Condition { kind: "Running", status: "True", reason: "MigrationRunning", message },
+        &NewCondition { kind: "Running", status: True, reason: "MigrationRunning", message },
         now,
     );
     // An update stores the object in the current version, even if it changes nothing else.
@@ -98,7 +99,7 @@ fn migrate(view: &dyn ClusterView, row: &Resource, migration: &mut Object, now: 
 fn forget_earlier_versions(view: &dyn ClusterView, row: &Resource, plan: &mut Plan) {
     if let Some(stored) = view.get(DEFINITIONS, "", &row.qualified_name()) {
         let mut new = stored.clone();
-        definition::STORED_VERSIONS.set(&mut new, vec![row.version()]);
+        crd::status::STORED_VERSIONS.set(&mut new, vec![row.version()]);
         plan.update_status(&stored, new);
     }
 }
@@ -107,8 +108,8 @@ fn end(migration: &mut Object, kind: &str, message: String, now: Timestamp) {
     let reason = &format!("StorageVersionMigration{kind}");
     conditions::set(
         migration,
-        &Condition { kind: "Running", status: "False", reason, message: String::new() },
+        &NewCondition { kind: "Running", status: False, reason, message: String::new() },
         now,
     );
-    conditions::set(migration, &Condition { kind, status: "True", reason, message }, now);
+    conditions::set(migration, &NewCondition { kind, status: True, reason, message }, now);
 }

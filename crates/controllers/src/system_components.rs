@@ -15,11 +15,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::ensure;
-use crate::fields::object;
 use crate::plan::Plan;
 use crate::resources::{
     CONFIG_MAPS, DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, ENDPOINTS, NAMESPACES, SERVICE_ACCOUNTS,
@@ -89,7 +89,7 @@ impl Controller for SystemComponents {
 }
 
 fn belongs_to_kubernetes_service(object: &Object) -> bool {
-    let service = object::LABELS.get(object, SERVICE_NAME);
+    let service = metadata::LABELS.get(object).text(SERVICE_NAME);
     object.name() == manifests::KUBERNETES || service == manifests::KUBERNETES
 }
 

@@ -18,12 +18,13 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::ConditionStatus::True;
+use xebec_model::object::metadata;
 use xebec_model::taint::{NOT_READY, Taint, Toleration, UNREACHABLE, taints, tolerations};
+use xebec_model::{TaintEffect, condition, node, owner_reference, pod, taint_spec};
 
 use self::destinations::DestinationNodes;
-use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{node, object, owner_reference, pod};
 use crate::node_health::{self, DisruptionState, time_since_heartbeat};
 use crate::object_link::ObjectLink;
 use crate::owner::find_controller;
@@ -48,7 +49,7 @@ impl Controller for TaintEviction {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let node = match resource {
             NODES => object.name(),
-            PODS => pod::NODE_NAME.get(object),
+            PODS => pod::spec::NODE_NAME.get(object),
             _ => return Vec::new(),
         };
         let node = view.get(NODES, "", node).filter(|node| !evicting_taints(node).is_empty());
@@ -71,7 +72,7 @@ impl Controller for TaintEviction {
 }
 
 fn evicting_taints(node: &Object) -> Vec<Taint> {
-    taints(node).into_iter().filter(|taint| taint.effect == "NoExecute").collect()
+    taints(node).into_iter().filter(|taint| taint.effect == TaintEffect::NoExecute.as_str()).collect()
 }
 
 /// What the eviction of each pod needs to know about its node.
@@ -112,7 +113,7 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
     }
     let facts = NodeFacts::from_view(view, node, now);
     let mut active = view.pods_on(node.name());
-    active.retain(pods::is_active);
+    active.retain(pod::is_active);
     if active.iter().any(|pod| needs_taint_time(pod, &taints)) {
         plan.update(node, with_taint_times(node.clone(), now));
     }
@@ -147,13 +148,13 @@ fn needs_taint_time(pod: &Object, taints: &[Taint]) -> bool {
 /// Sets `timeAdded` on taints without it. Taints that are added by hand lack it, and the time limit
 /// of a toleration would start again with each reconcile.
 fn with_taint_times(mut node: Object, now: Timestamp) -> Object {
-    let mut list = node::TAINTS.get(&node).to_vec();
-    for taint in &mut list {
-        if node::TAINT_EFFECT.get(taint) == "NoExecute" && node::TAINT_TIME_ADDED.get(taint).is_none() {
-            node::TAINT_TIME_ADDED.set(taint, now);
+    for taint in node::spec::TAINTS.items_mut(&mut node) {
+        if taint_spec::EFFECT.is(taint, TaintEffect::NoExecute)
+            && taint_spec::TIME_ADDED.find(taint).is_none()
+        {
+            taint_spec::TIME_ADDED.set(taint, now);
         }
     }
-    node::TAINTS.set(&mut node, list);
     node
 }
 
@@ -218,7 +219,7 @@ fn untolerated_eviction(
         UNREACHABLE | NOT_READY if node.is_out_of_service => EvictionTime::At(now),
         UNREACHABLE | NOT_READY if !allows_overlap(pod) => EvictionTime::Never,
         UNREACHABLE => node.eviction_time.map_or(EvictionTime::Undecided, EvictionTime::At),
-        NOT_READY if node.is_shutting_down && !pods::is_ready(pod) => EvictionTime::At(now),
+        NOT_READY if node.is_shutting_down && !pod::is_ready(pod) => EvictionTime::At(now),
         NOT_READY => evict_after(start, NOT_READY_TOLERATION),
         _ => EvictionTime::At(now),
     }
@@ -226,9 +227,9 @@ fn untolerated_eviction(
 
 /// The time at which a pod was bound to its node.
 fn bound_at(pod: &Object) -> Option<Timestamp> {
-    match conditions::status(pod, "PodScheduled") {
-        Some("True") => conditions::transition_time(pod, "PodScheduled"),
-        _ => object::CREATION_TIMESTAMP.get(pod),
+    match condition::find_with(pod, "PodScheduled", True) {
+        Some(scheduled) => condition::LAST_TRANSITION_TIME.find(scheduled),
+        None => metadata::CREATION_TIMESTAMP.find(pod),
     }
 }
 

@@ -12,7 +12,7 @@ use xebec_api::object::Object;
 pub(crate) use cluster::TestCluster;
 
 /// A count in the status, 0 if absent. Tests spell out field names so that they do not depend on
-/// the declarations in `fields`.
+/// the model.
 pub(crate) fn status_count(object: &Object, field: &str) -> i64 {
     object.get(&["status", field]).and_then(Value::as_i64).unwrap_or_default()
 }

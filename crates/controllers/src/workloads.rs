@@ -3,28 +3,28 @@
 use std::time::Duration;
 
 use xebec_api::object::Object;
-
-use crate::fields::{IntOrString, workload};
+use xebec_model::field::IntOrString;
+use xebec_model::workload;
 
 /// `spec.replicas`. 1 if absent.
 pub(crate) fn replicas(workload: &Object) -> i64 {
-    workload::SPEC_REPLICAS.find(workload).unwrap_or(1)
+    workload::spec::REPLICAS.find(workload).unwrap_or(1)
 }
 
 /// How long a pod must be ready to count as available.
 pub(crate) fn min_ready(workload: &Object) -> Duration {
-    Duration::from_secs(u64::try_from(workload::MIN_READY_SECONDS.get(workload)).unwrap_or_default())
+    Duration::from_secs(u64::try_from(workload::spec::MIN_READY_SECONDS.get(workload)).unwrap_or_default())
 }
 
 /// The number of old revisions to keep. 10 if absent, and all if negative.
 pub(crate) fn revision_history_limit(workload: &Object) -> usize {
-    usize::try_from(workload::REVISION_HISTORY_LIMIT.find(workload).unwrap_or(10)).unwrap_or(usize::MAX)
+    usize::try_from(workload::spec::REVISION_HISTORY_LIMIT.find(workload).unwrap_or(10)).unwrap_or(usize::MAX)
 }
 
 /// Counts a name collision, which changes the hash of the template.
 pub(crate) fn increase_collision_count(workload: &mut Object) {
-    let count = workload::COLLISION_COUNT.get(workload);
-    workload::COLLISION_COUNT.set(workload, count + 1);
+    let count = workload::status::COLLISION_COUNT.get(workload);
+    workload::status::COLLISION_COUNT.set(workload, count + 1);
 }
 
 /// Resolves an int-or-percent value. A percentage refers to `total` and is rounded up or down.

@@ -1,11 +1,14 @@
 //! `spec.behavior`: how soon and how fast the replicas follow a recommendation.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::horizontal_pod_autoscaler::spec::behavior;
+use xebec_model::{
+    HpaScalingPolicy, HpaScalingRules, horizontal_pod_autoscaler as hpa, hpa_scaling_policy,
+    hpa_scaling_rules,
+};
 
 use super::memory::{ScalingHistory, is_within};
-use crate::fields::autoscaler;
 
 const DEFAULT_SCALE_DOWN_WINDOW_SECONDS: i64 = 300;
 /// Without a behavior, one round at most doubles the replicas, or raises them to this number.
@@ -32,18 +35,18 @@ pub(super) struct ScalingBehavior<'a> {
 
 /// `spec.minReplicas` and `spec.maxReplicas`.
 pub(super) fn replica_bounds(owner: &Object) -> (i64, i64) {
-    (autoscaler::MIN_REPLICAS.find(owner).unwrap_or(1), autoscaler::MAX_REPLICAS.get(owner))
+    (hpa::spec::MIN_REPLICAS.find(owner).unwrap_or(1), hpa::spec::MAX_REPLICAS.get(owner))
 }
 
 impl ScalingBehavior<'_> {
     /// The replicas go only as far as every recommendation in the direction's window agrees.
     pub(super) fn stabilize(&self, recommended: i64) -> i64 {
-        let recent = |rules: Option<&Value>, default| {
-            let seconds = rules.and_then(|rules| autoscaler::WINDOW_SECONDS.find(rules)).unwrap_or(default);
+        let recent = |rules: &HpaScalingRules, default| {
+            let seconds = hpa_scaling_rules::STABILIZATION_WINDOW_SECONDS.find(rules).unwrap_or(default);
             self.history.recommendations_within(seconds, self.now)
         };
-        let lowest = recent(autoscaler::SCALE_UP.get(self.autoscaler), 0).fold(recommended, i64::min);
-        let highest = recent(autoscaler::SCALE_DOWN.get(self.autoscaler), DEFAULT_SCALE_DOWN_WINDOW_SECONDS)
+        let lowest = recent(behavior::SCALE_UP.get(self.autoscaler), 0).fold(recommended, i64::min);
+        let highest = recent(behavior::SCALE_DOWN.get(self.autoscaler), DEFAULT_SCALE_DOWN_WINDOW_SECONDS)
             .fold(recommended, i64::max);
         self.current.clamp(lowest, highest)
     }
@@ -67,23 +70,23 @@ impl ScalingBehavior<'_> {
     }
 
     fn scale_up_limit(&self) -> i64 {
-        match autoscaler::SCALE_UP.get(self.autoscaler) {
+        match behavior::SCALE_UP.find(self.autoscaler) {
             Some(rules) => self.current + self.allowed_change(rules, 1),
             None => MIN_DEFAULT_SCALE_UP_LIMIT.max(2 * self.current),
         }
     }
 
     fn scale_down_limit(&self) -> i64 {
-        autoscaler::SCALE_DOWN
-            .get(self.autoscaler)
+        behavior::SCALE_DOWN
+            .find(self.autoscaler)
             .map_or(0, |rules| self.current - self.allowed_change(rules, -1))
     }
 
     /// How many replicas the rules allow to add (`sign` is 1) or to remove (-1) now.
-    fn allowed_change(&self, rules: &Value, sign: i64) -> i64 {
+    fn allowed_change(&self, rules: &HpaScalingRules, sign: i64) -> i64 {
         let changes =
-            autoscaler::POLICIES.get(rules).iter().map(|policy| self.change_by_policy(policy, sign));
-        let selected = match autoscaler::SELECT_POLICY.get(rules) {
+            hpa_scaling_rules::POLICIES.get(rules).map(|policy| self.change_by_policy(policy, sign));
+        let selected = match hpa_scaling_rules::SELECT_POLICY.get(rules) {
             "Disabled" => None,
             "Min" => changes.min(),
             _ => changes.max(),
@@ -91,17 +94,17 @@ impl ScalingBehavior<'_> {
         selected.unwrap_or_default().clamp(0, i32::MAX.into())
     }
 
-    fn change_by_policy(&self, policy: &Value, sign: i64) -> i64 {
-        let period = autoscaler::POLICY_PERIOD_SECONDS.get(policy);
+    fn change_by_policy(&self, policy: &HpaScalingPolicy, sign: i64) -> i64 {
+        let period = hpa_scaling_policy::PERIOD_SECONDS.get(policy);
         // An earlier leader scaled within the period, and may have used all that the policy allows.
-        let last_scaled = autoscaler::LAST_SCALE_TIME.get(self.autoscaler);
+        let last_scaled = hpa::status::LAST_SCALE_TIME.find(self.autoscaler);
         let is_foreign = |time: &Timestamp| time.as_second() < self.history.since.as_second();
         if last_scaled.filter(is_foreign).is_some_and(|time| is_within(time, period, self.now)) {
             return 0;
         }
         let growth = self.history.growth_within(period, self.now);
-        let value = autoscaler::POLICY_VALUE.get(policy);
-        let per_period = match autoscaler::POLICY_TYPE.get(policy) {
+        let value = hpa_scaling_policy::VALUE.get(policy);
+        let per_period = match hpa_scaling_policy::TYPE.get(policy) {
             "Percent" => (self.current - growth).saturating_mul(value).saturating_add(99) / 100,
             _ => value,
         };

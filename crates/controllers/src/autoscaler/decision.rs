@@ -4,6 +4,8 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::pod::is_terminal;
+use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 
 use super::behavior::{ScalingBehavior, replica_bounds};
 use super::memory::{MetricMeasurement, ScalingHistory};
@@ -13,8 +15,6 @@ use super::scale_target::ScaleTarget;
 use super::status_report::{ABLE_TO_SCALE, SCALED_TO_ZERO, SCALING_ACTIVE, SCALING_LIMITED, StatusReport};
 use crate::conditions;
 use crate::controller::ObjectKey;
-use crate::fields::autoscaler;
-use crate::pods::is_terminal;
 use crate::view::ClusterView;
 
 /// A number of replicas, and the reason for the event.
@@ -42,8 +42,8 @@ impl ScalingRound<'_> {
         report: &mut StatusReport<'_>,
     ) -> Option<ScalingDecision> {
         let current = self.target.replicas();
-        autoscaler::CURRENT_REPLICAS.set(&mut report.updated, current);
-        autoscaler::DESIRED_REPLICAS.set(&mut report.updated, current);
+        hpa::status::CURRENT_REPLICAS.set(&mut report.updated, current);
+        hpa::status::DESIRED_REPLICAS.set(&mut report.updated, current);
         report.note_replicas(current);
         if matches!(conditions::reason(report.autoscaler, ABLE_TO_SCALE), "" | "FailedGetScale") {
             let message = "the HPA controller was able to get the target's current scale";
@@ -53,7 +53,7 @@ impl ScalingRound<'_> {
         let outside = |replicas, side| {
             Some(ScalingDecision { replicas, reason: format!("Current number of replicas {side}") })
         };
-        if current == 0 && conditions::status(report.autoscaler, SCALED_TO_ZERO) != Some("True") {
+        if current == 0 && !condition::is_true(report.autoscaler, SCALED_TO_ZERO) {
             let message = "scaling is disabled since the replica count of the target is zero";
             report.set(SCALING_ACTIVE, false, "ScalingDisabled", message);
             None
@@ -118,7 +118,7 @@ impl ScalingRound<'_> {
                 }
                 Err(error) => {
                     // Readers find a metric's status by its position.
-                    statuses.push(json!({"type": ""}));
+                    statuses.push(json!({"type": ""}).into());
                     let reason = format!("FailedGet{}Metric", metric.kind);
                     report.warn(&reason, error.clone());
                     failure.get_or_insert((
@@ -128,7 +128,7 @@ impl ScalingRound<'_> {
                 }
             }
         }
-        autoscaler::CURRENT_METRICS.set_or_omit(&mut report.updated, statuses);
+        hpa::status::CURRENT_METRICS.set_or_omit(&mut report.updated, statuses);
         match (proposals.into_iter().rev().max_by_key(|(replicas, _)| *replicas), failure) {
             (Some(highest), None) => Ok(highest),
             (Some(highest), Some(_)) if highest.0 >= self.target.replicas() => Ok(highest),

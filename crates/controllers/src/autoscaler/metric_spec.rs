@@ -3,11 +3,16 @@
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_api::selector::LabelSelector;
 use xebec_kinds::metric_query::{MetricQuery, MetricSubject};
+use xebec_model::field::{Field, Json};
+use xebec_model::object_metric_status::current;
+use xebec_model::{
+    CrossVersionObjectReference, MetricStatus, container_resource_metric_source as resource_source,
+    cross_version_object_reference as reference, horizontal_pod_autoscaler as hpa, metric_spec,
+    metric_target, object_metric_source as object_source,
+};
 
 use super::scale_target::{ScaleTarget, versions_of_kind};
-use crate::fields::{Field, Struct, autoscaler};
 use crate::view::ClusterView;
 
 /// The value that the autoscaler steers a metric to. It is positive.
@@ -32,6 +37,7 @@ pub(super) struct MetricValue {
 pub(super) struct MetricSpec<'a> {
     /// Such as `Resource`.
     pub(super) kind: &'a str,
+    /// Plain JSON, because one code path reads all five types of sources, which share their field names.
     source: &'a Value,
     pub(super) query: Result<MetricQuery, String>,
 }
@@ -39,22 +45,19 @@ pub(super) struct MetricSpec<'a> {
 impl<'a> MetricSpec<'a> {
     pub(super) fn list(view: &dyn ClusterView, owner: &'a Object, target: &ScaleTarget) -> Vec<Self> {
         let pods = target.selector().unwrap_or_default().to_string();
-        let parse = |entry: &'a Value| {
-            let kind = autoscaler::METRIC_TYPE.get(entry);
-            let source = source_field(kind).and_then(|field| field.get(entry)).unwrap_or(&Value::Null);
+        let parse = |entry: &'a xebec_model::MetricSpec| {
+            let kind = metric_spec::TYPE.get(entry);
+            let source =
+                source_field(kind).and_then(|field| field.find(entry.json())).unwrap_or(&Value::Null);
             let query = subject(view, kind, source, pods.clone()).map(|subject| MetricQuery {
                 namespace: owner.namespace().to_owned(),
                 metric: metric_name(source).to_owned(),
-                series: autoscaler::METRIC_SELECTOR
-                    .get(source)
-                    .map(LabelSelector::from_object)
-                    .unwrap_or_default()
-                    .to_string(),
+                series: object_source::metric::SELECTOR.in_json().get(source).parse().to_string(),
                 subject,
             });
             Self { kind, source, query }
         };
-        autoscaler::METRICS.get(owner).iter().map(parse).collect()
+        hpa::spec::METRICS.get(owner).map(parse).collect()
     }
 
     /// Whether the metric has one value for all pods, and so also has one without pods.
@@ -63,15 +66,15 @@ impl<'a> MetricSpec<'a> {
     }
 
     pub(super) fn target(&self) -> Result<MetricTarget, String> {
+        let target = object_source::TARGET.in_json().get(self.source);
         let positive = |amount: Option<i128>| amount.filter(|amount| *amount > 0);
-        let average = positive(autoscaler::TARGET_AVERAGE.get(self.source).map(|it| it.millis()))
-            .map(MetricTarget::Average);
-        let total = positive(autoscaler::TARGET_VALUE.get(self.source).map(|it| it.millis()))
-            .map(MetricTarget::Total);
-        let utilization = positive(autoscaler::TARGET_UTILIZATION.find(self.source).map(i128::from));
+        let millis = |amount: Option<Quantity>| positive(amount.map(|it| it.millis()));
+        let average = millis(metric_target::AVERAGE_VALUE.find(target)).map(MetricTarget::Average);
+        let total = millis(metric_target::VALUE.find(target)).map(MetricTarget::Total);
+        let utilization = positive(metric_target::AVERAGE_UTILIZATION.find(target).map(i128::from));
         let target = match self.kind {
             "Pods" => average,
-            "Object" if autoscaler::TARGET_TYPE.get(self.source) == "Value" => total,
+            "Object" if metric_target::TYPE.get(target) == "Value" => total,
             "Object" | "External" => average.or(total),
             _ => average.or(utilization.map(MetricTarget::Utilization)),
         };
@@ -86,7 +89,7 @@ impl<'a> MetricSpec<'a> {
             ("Pods", _) => format!("pods metric {name}"),
             ("External", _) => format!("external metric {name}"),
             ("Object", _) => {
-                format!("{} metric {name}", autoscaler::REFERENCE_KIND.get(described_object(self.source)))
+                format!("{} metric {name}", reference::KIND.get(described_object(self.source)))
             }
             ("Resource", Ok(MetricTarget::Utilization(_))) => {
                 format!("{name} resource utilization (percentage of request)")
@@ -99,50 +102,51 @@ impl<'a> MetricSpec<'a> {
     }
 
     /// The entry in `status.currentMetrics`.
-    pub(super) fn status(&self, value: &MetricValue) -> Value {
+    pub(super) fn status(&self, value: &MetricValue) -> MetricStatus {
         let mut source = self.source.clone();
-        autoscaler::METRIC_TARGET.remove(&mut source);
+        object_source::TARGET.in_json().remove(&mut source);
         if let Some(percent) = value.utilization {
-            autoscaler::CURRENT_UTILIZATION
-                .set(&mut source, i32::try_from(percent).unwrap_or(i32::MAX).into());
+            current::AVERAGE_UTILIZATION
+                .in_json()
+                .set(&mut source, i32::try_from(percent).unwrap_or(i32::MAX));
         }
-        for (field, millis) in
-            [(autoscaler::CURRENT_AVERAGE, value.average), (autoscaler::CURRENT_VALUE, value.total)]
-        {
+        for (field, millis) in [(current::AVERAGE_VALUE, value.average), (current::VALUE, value.total)] {
             if let Some(millis) = millis {
-                field.set(&mut source, self.quantity(i64::try_from(millis).unwrap_or(i64::MAX)));
+                field.in_json().set(&mut source, self.quantity(i64::try_from(millis).unwrap_or(i64::MAX)));
             }
         }
         let mut entry = json!({"type": self.kind});
         if let Some(field) = source_field(self.kind) {
             field.set(&mut entry, source);
         }
-        entry
+        entry.into()
     }
 
     fn quantity(&self, millis: i64) -> Quantity {
-        let is_memory = autoscaler::RESOURCE_NAME.get(self.source) == "memory";
+        let is_memory = resource_source::NAME.in_json().get(self.source) == "memory";
         if is_memory { Quantity::from_bytes(millis / 1000) } else { Quantity::from_millis(millis) }
     }
 }
 
-fn source_field(kind: &str) -> Option<Field<Value, Struct>> {
-    match kind {
-        "Resource" => Some(autoscaler::RESOURCE),
-        "ContainerResource" => Some(autoscaler::CONTAINER_RESOURCE),
-        "Pods" => Some(autoscaler::PODS),
-        "Object" => Some(autoscaler::OBJECT),
-        "External" => Some(autoscaler::EXTERNAL),
-        _ => None,
-    }
+fn source_field(kind: &str) -> Option<Field<Value, Json>> {
+    let field = match kind {
+        "Resource" => metric_spec::RESOURCE.untyped(),
+        "ContainerResource" => metric_spec::CONTAINER_RESOURCE.untyped(),
+        "Pods" => metric_spec::PODS.untyped(),
+        "Object" => metric_spec::OBJECT.untyped(),
+        "External" => metric_spec::EXTERNAL.untyped(),
+        _ => return None,
+    };
+    Some(field.in_json())
 }
 
 fn metric_name(source: &Value) -> &str {
-    autoscaler::RESOURCE_NAME.find(source).unwrap_or_else(|| autoscaler::METRIC_NAME.get(source))
+    let resource = resource_source::NAME.in_json().find(source);
+    resource.unwrap_or_else(|| object_source::metric::NAME.in_json().get(source))
 }
 
-fn described_object(source: &Value) -> &Value {
-    autoscaler::DESCRIBED_OBJECT.get(source).unwrap_or(&Value::Null)
+fn described_object(source: &Value) -> &CrossVersionObjectReference {
+    object_source::DESCRIBED_OBJECT.in_json().get(source)
 }
 
 fn subject(
@@ -162,14 +166,14 @@ fn subject(
             match versions_of_kind(&view.kinds(), reference)?[0].qualified_name() {
                 // An autoscaler sees no other namespace than its own, whatever the name.
                 resource if resource == "namespaces" => MetricSubject::Namespace,
-                resource => MetricSubject::Object {
-                    resource,
-                    name: autoscaler::REFERENCE_NAME.get(reference).to_owned(),
-                },
+                resource => {
+                    MetricSubject::Object { resource, name: reference::NAME.get(reference).to_owned() }
+                }
             }
         }
-        _ => {
-            MetricSubject::PodUsage { pods, container: autoscaler::CONTAINER.find(source).map(str::to_owned) }
-        }
+        _ => MetricSubject::PodUsage {
+            pods,
+            container: resource_source::CONTAINER.in_json().find(source).map(str::to_owned),
+        },
     })
 }

@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::metric_query::{MetricQuery, MetricSample, MetricSubject};
-use xebec_model::untyped::pod::{is_sidecar, phase};
+use xebec_model::ConditionStatus::False;
+use xebec_model::{PodPhase, condition, container, pod};
 
 use super::memory::is_within;
 use super::metric_spec::{MetricTarget, MetricValue};
 use super::proposal::{ProposalInput, ReplicaProposal, UsageRatio};
 use crate::conditions;
-use crate::fields::{autoscaler, pod};
 
 pub(super) const NO_PODS: &str = "no pods returned by selector while calculating replica count";
 /// For this time after its start, a pod's CPU use counts only if all of it was measured while it was ready.
@@ -130,7 +130,7 @@ fn group_pods(
     let mut groups = PodGroups::default();
     for pod in input.pods.iter().filter(|pod| !pod.is_terminating()) {
         let (group, usage) = match samples.get(pod.name()) {
-            _ if phase(pod) == "Pending" => (&mut groups.unready, 0),
+            _ if pod::phase(pod) == PodPhase::Pending => (&mut groups.unready, 0),
             None => (&mut groups.missing, 0),
             Some(sample) if is_cpu && is_warming_up(pod, sample, input.now) => (&mut groups.unready, 0),
             Some(sample) => (&mut groups.measured, sample.millis.into()),
@@ -144,11 +144,11 @@ fn group_pods(
 /// Whether a pod's CPU use may be that of its start, which says nothing about the load.
 fn is_warming_up(pod: &Object, sample: &MetricSample, now: Timestamp) -> bool {
     let (Some(started), Some(changed)) =
-        (autoscaler::POD_START_TIME.get(pod), conditions::transition_time(pod, "Ready"))
+        (pod::status::START_TIME.find(pod), conditions::transition_time(pod, "Ready"))
     else {
         return true;
     };
-    let is_unready = conditions::status(pod, "Ready") == Some("False");
+    let is_unready = condition::STATUS.is(condition::get(pod, "Ready"), False);
     if is_within(started, CPU_INITIALIZATION_SECONDS, now) {
         is_unready || sample.since.is_some_and(|since| since < changed)
     } else {
@@ -158,17 +158,16 @@ fn is_warming_up(pod: &Object, sample: &MetricSample, now: Timestamp) -> bool {
 
 /// The request of one container, or else that of the pod or of all its running containers.
 fn request_millis(pod: &Object, resource: &str, only: Option<&str>) -> Result<i128, String> {
-    if let Some(request) = autoscaler::POD_REQUESTS.find(pod, resource).filter(|_| only.is_none()) {
+    if let Some(request) = pod::spec::resources::REQUESTS.get(pod).get(resource).filter(|_| only.is_none()) {
         return Ok(request.millis());
     }
-    let sidecars = pod::INIT_CONTAINERS.get(pod).iter().filter(|container| is_sidecar(container));
     let mut total = None;
-    for container in pod::CONTAINERS.get(pod).iter().chain(sidecars) {
-        let name = autoscaler::CONTAINER_NAME.get(container);
+    for container in pod::long_running_containers(pod) {
+        let name = container::NAME.get(container);
         if only.is_none_or(|only| only == name) {
             let missing =
                 || format!("missing request for {resource} in container {name} of Pod {}", pod.name());
-            let request = autoscaler::CONTAINER_REQUESTS.find(container, resource).ok_or_else(missing)?;
+            let request = container::resources::REQUESTS.get(container).get(resource).ok_or_else(missing)?;
             total = Some(request.millis().saturating_add(total.unwrap_or_default()));
         }
     }

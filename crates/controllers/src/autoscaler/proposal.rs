@@ -3,13 +3,12 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::metric_query::MetricSample;
+use xebec_model::{horizontal_pod_autoscaler as hpa, hpa_scaling_rules, pod};
 
 use super::memory::MetricMeasurement;
 use super::metric_spec::{MetricSpec, MetricTarget, MetricValue};
 use super::pod_average;
 use super::scale_target::ScaleTarget;
-use crate::fields::autoscaler;
-use crate::pods;
 
 const DEFAULT_TOLERANCE_MILLIS: i128 = 100;
 
@@ -65,8 +64,12 @@ impl ProposalInput<'_> {
 
     /// Whether a ratio is so close to 1 that the replicas stay.
     pub(super) fn tolerates(&self, ratio: UsageRatio) -> bool {
-        let rules = if ratio.value > ratio.target { autoscaler::SCALE_UP } else { autoscaler::SCALE_DOWN };
-        let tolerance = rules.get(self.autoscaler).and_then(|rules| autoscaler::TOLERANCE.get(rules));
+        let rules = if ratio.value > ratio.target {
+            hpa::spec::behavior::SCALE_UP
+        } else {
+            hpa::spec::behavior::SCALE_DOWN
+        };
+        let tolerance = hpa_scaling_rules::TOLERANCE.find(rules.get(self.autoscaler));
         let millis = tolerance.map_or(DEFAULT_TOLERANCE_MILLIS, |tolerance| tolerance.millis());
         ratio.value.saturating_sub(ratio.target).saturating_abs().saturating_mul(1000)
             <= ratio.target.saturating_mul(millis)
@@ -78,7 +81,7 @@ impl ProposalInput<'_> {
             0 => ratio.of_pods(1),
             current if self.tolerates(ratio) => current,
             _ if self.pods.is_empty() => return Err(pod_average::NO_PODS.to_owned()),
-            _ => ratio.of_pods(self.pods.iter().filter(|pod| pods::is_ready(pod)).count()),
+            _ => ratio.of_pods(self.pods.iter().filter(|pod| pod::is_ready(pod)).count()),
         };
         Ok(ReplicaProposal { replicas, value: MetricValue { total: Some(total), ..MetricValue::default() } })
     }

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::scale;
+use xebec_model::scale::{spec, status};
+use xebec_model::{
+    CrossVersionObjectReference, cross_version_object_reference as reference,
+    horizontal_pod_autoscaler as hpa,
+};
 
-use crate::fields::autoscaler;
 use crate::plan::Action;
 use crate::view::ClusterView;
 
@@ -20,9 +23,9 @@ pub(super) struct ScaleTarget {
 
 impl ScaleTarget {
     pub(super) fn find(view: &dyn ClusterView, owner: &Object) -> Result<Self, String> {
-        let reference = autoscaler::TARGET.get(owner).unwrap_or(&Value::Null);
+        let reference = hpa::spec::SCALE_TARGET_REF.get(owner);
         let rows = versions_of_kind(&view.kinds(), reference)?;
-        let (resource, name) = (rows[0].qualified_name(), autoscaler::REFERENCE_NAME.get(reference));
+        let (resource, name) = (rows[0].qualified_name(), reference::NAME.get(reference));
         let object = view.get(&rows[0].storage_name(), owner.namespace(), name);
         let object = object.ok_or_else(|| format!("{resource} \"{name}\" not found"))?;
         // The paths of a custom kind's Scale may differ between its versions.
@@ -38,16 +41,16 @@ impl ScaleTarget {
 
     /// The desired replicas.
     pub(super) fn replicas(&self) -> i64 {
-        autoscaler::SCALE_SPEC_REPLICAS.get(&self.scale).clamp(0, i32::MAX.into())
+        spec::REPLICAS.get(&self.scale).clamp(0, i32::MAX.into())
     }
 
     pub(super) fn observed_replicas(&self) -> i64 {
-        autoscaler::SCALE_STATUS_REPLICAS.get(&self.scale).clamp(0, i32::MAX.into())
+        status::REPLICAS.get(&self.scale).clamp(0, i32::MAX.into())
     }
 
     /// The selector of the target's pods.
     pub(super) fn selector(&self) -> Result<LabelSelector, String> {
-        match LabelSelector::parse(autoscaler::SCALE_SELECTOR.get(&self.scale)) {
+        match LabelSelector::parse(status::SELECTOR.get(&self.scale)) {
             Ok(selector) if selector.is_empty() => Err("the HPA target's scale is missing a selector".into()),
             parsed => parsed.map_err(|error| error.to_string()),
         }
@@ -55,7 +58,7 @@ impl ScaleTarget {
 
     pub(super) fn scale_to(&self, replicas: i64) -> Action {
         let mut scale = self.scale.clone();
-        autoscaler::SCALE_SPEC_REPLICAS.set(&mut scale, replicas);
+        spec::REPLICAS.set(&mut scale, replicas);
         Action::Scale { api_version: self.row.api_version(), kind: self.row.kind().to_owned(), scale }
     }
 }
@@ -64,11 +67,10 @@ impl ScaleTarget {
 /// reference's own version does not matter.
 pub(super) fn versions_of_kind(
     kinds: &KindRegistry,
-    reference: &Value,
+    reference: &CrossVersionObjectReference,
 ) -> Result<Vec<Arc<Resource>>, String> {
-    let group =
-        autoscaler::REFERENCE_API_VERSION.get(reference).split_once('/').map_or("", |(group, _)| group);
-    let kind = autoscaler::REFERENCE_KIND.get(reference);
+    let group = reference::API_VERSION.get(reference).split_once('/').map_or("", |(group, _)| group);
+    let kind = reference::KIND.get(reference);
     let rows: Vec<_> =
         kinds.all_versions().filter(|row| row.group() == group && row.kind() == kind).cloned().collect();
     if rows.is_empty() {

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::{condition, horizontal_pod_autoscaler as hpa};
 
-use crate::conditions::{self, Condition};
-use crate::fields::autoscaler;
+use crate::conditions::{self, NewCondition};
 use crate::plan::Plan;
 
 pub(super) const COMPONENT: &str = "horizontal-pod-autoscaler";
@@ -26,18 +26,14 @@ pub(super) struct StatusReport<'a> {
 impl<'a> StatusReport<'a> {
     pub(super) fn new(stored: &'a Object, now: Timestamp) -> Self {
         let mut updated = stored.clone();
-        autoscaler::OBSERVED_GENERATION.set(&mut updated, stored.generation());
-        autoscaler::DESIRED_REPLICAS.set(&mut updated, autoscaler::DESIRED_REPLICAS.get(stored));
+        hpa::status::OBSERVED_GENERATION.set(&mut updated, stored.generation());
+        hpa::status::DESIRED_REPLICAS.set(&mut updated, hpa::status::DESIRED_REPLICAS.get(stored));
         Self { autoscaler: stored, updated, now, warnings: Vec::new() }
     }
 
     pub(super) fn set(&mut self, kind: &str, holds: bool, reason: &str, message: impl Into<String>) {
-        let status = if holds { "True" } else { "False" };
-        conditions::replace(
-            &mut self.updated,
-            &Condition { kind, status, reason, message: message.into() },
-            self.now,
-        );
+        let condition = NewCondition { kind, status: holds.into(), reason, message: message.into() };
+        conditions::replace(&mut self.updated, &condition, self.now);
     }
 
     pub(super) fn warn(&mut self, reason: &str, message: String) {
@@ -45,8 +41,8 @@ impl<'a> StatusReport<'a> {
     }
 
     pub(super) fn rescale_begins(&mut self, replicas: i64) {
-        autoscaler::DESIRED_REPLICAS.set(&mut self.updated, replicas);
-        autoscaler::LAST_SCALE_TIME.set(&mut self.updated, self.now);
+        hpa::status::DESIRED_REPLICAS.set(&mut self.updated, replicas);
+        hpa::status::LAST_SCALE_TIME.set(&mut self.updated, self.now);
         if replicas == 0 {
             self.set(SCALED_TO_ZERO, true, SCALED_TO_ZERO, "the HPA controller scaled the workload to zero");
         }
@@ -59,7 +55,7 @@ impl<'a> StatusReport<'a> {
     }
 
     pub(super) fn rescale_failed(&mut self, error: &str) {
-        let replicas = autoscaler::DESIRED_REPLICAS.get(self.autoscaler);
+        let replicas = hpa::status::DESIRED_REPLICAS.get(self.autoscaler);
         self.warn("FailedRescale", format!("New size: {replicas}; error: {error}"));
         let message = format!("the HPA controller was unable to update the target scale: {error}");
         self.set(ABLE_TO_SCALE, false, "FailedUpdateScale", message);
@@ -67,7 +63,7 @@ impl<'a> StatusReport<'a> {
 
     /// Ends `ScaledToZero` once the target has replicas again.
     pub(super) fn note_replicas(&mut self, replicas: i64) {
-        if replicas > 0 && conditions::status(&self.updated, SCALED_TO_ZERO) == Some("True") {
+        if replicas > 0 && condition::is_true(&self.updated, SCALED_TO_ZERO) {
             let message = "the HPA controller did not scale the workload to zero";
             self.set(SCALED_TO_ZERO, false, "NotScaledToZero", message);
         }

@@ -3,10 +3,12 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_model::cron_job::{spec, status};
+use xebec_model::object::metadata;
+use xebec_model::{ConcurrencyPolicy, job};
 
 use super::{COMPONENT, SCHEDULED_AT, job_history};
 use crate::controller::ObjectKey;
-use crate::fields::{cron_job, object};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resources::{CRON_JOBS, JOBS};
@@ -28,14 +30,14 @@ pub(super) fn start(
         if let Some(error) = view.last_rejection(&ObjectKey::from_object(CRON_JOBS, cron_job)) {
             plan.warn(COMPONENT, cron_job, "FailedCreate", format!("Error creating job: {error}"));
         }
-        if cron_job::CONCURRENCY_POLICY.get(cron_job) == "Replace" {
+        if spec::CONCURRENCY_POLICY.is(cron_job, ConcurrencyPolicy::Replace) {
             job_history::active(jobs).for_each(|job| job_history::delete(cron_job, job, plan));
         }
         plan.create(build_job(cron_job, &name, due));
         plan.record(COMPONENT, cron_job, "SuccessfulCreate", format!("Created job {name}"));
     }
     let mut new = cron_job.clone();
-    cron_job::LAST_SCHEDULE_TIME.set(&mut new, due);
+    status::LAST_SCHEDULE_TIME.set(&mut new, due);
     plan.update_status(cron_job, new);
 }
 
@@ -47,11 +49,11 @@ fn find_obstacle(
     now: Timestamp,
 ) -> Option<(&'static str, String)> {
     let delay_seconds = now.as_second() - due.as_second();
-    if cron_job::STARTING_DEADLINE_SECONDS.find(cron_job).is_some_and(|max| delay_seconds > max) {
+    if spec::STARTING_DEADLINE_SECONDS.find(cron_job).is_some_and(|max| delay_seconds > max) {
         return Some(("MissSchedule", format!("Missed scheduled time to start a job: {}", rfc3339(due))));
     }
-    let is_blocked =
-        cron_job::CONCURRENCY_POLICY.get(cron_job) == "Forbid" && job_history::active(jobs).next().is_some();
+    let is_blocked = spec::CONCURRENCY_POLICY.is(cron_job, ConcurrencyPolicy::Forbid)
+        && job_history::active(jobs).next().is_some();
     let message = "Not starting job because prior execution is running and concurrency policy is Forbid";
     is_blocked.then(|| ("JobAlreadyActive", message.to_owned()))
 }
@@ -59,9 +61,9 @@ fn find_obstacle(
 fn build_job(cron_job: &Object, name: &str, due: Timestamp) -> Object {
     let mut job = Object::default();
     set_dependent_metadata(&mut job, "batch/v1", "Job", name, cron_job);
-    cron_job::JOB_LABELS.copy_to(cron_job, &object::LABELS, &mut job);
-    cron_job::JOB_ANNOTATIONS.copy_to(cron_job, &object::ANNOTATIONS, &mut job);
-    cron_job::JOB_SPEC.copy_to(cron_job, &object::SPEC, &mut job);
-    object::ANNOTATIONS.insert(&mut job, SCHEDULED_AT, rfc3339(due));
+    spec::job_template::metadata::LABELS.copy_to(cron_job, metadata::LABELS, &mut job);
+    spec::job_template::metadata::ANNOTATIONS.copy_to(cron_job, metadata::ANNOTATIONS, &mut job);
+    spec::job_template::SPEC.copy_to(cron_job, job::SPEC, &mut job);
+    metadata::ANNOTATIONS.insert(&mut job, SCHEDULED_AT, rfc3339(due));
     job
 }

@@ -7,9 +7,11 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_kinds::batch::final_condition;
+use xebec_model::cron_job::{spec, status};
+use xebec_model::object::metadata;
+use xebec_model::{job, object_reference};
 
 use super::{COMPONENT, SCHEDULED_AT};
-use crate::fields::{cron_job, job, object};
 use crate::plan::Plan;
 use crate::resources::JOBS;
 
@@ -21,20 +23,19 @@ pub(super) fn active(jobs: &[Object]) -> impl Iterator<Item = &Object> {
 pub(super) fn update_status(cron_job: &Object, jobs: &[Object], plan: &mut Plan) {
     let mut new = cron_job.clone();
     let reference = |job: &Object| json!({"apiVersion": "batch/v1", "kind": "Job", "namespace": job.namespace(), "name": job.name(), "uid": job.uid()});
-    cron_job::ACTIVE.set_or_omit(&mut new, active(jobs).map(reference).collect());
+    status::ACTIVE.set_or_omit(&mut new, active(jobs).map(reference).collect::<Vec<_>>());
     // A plan may have ended between the creation of a Job and its record.
     let scheduled = jobs.iter().filter_map(|job| time::parse(job.annotation(SCHEDULED_AT)?)).max();
-    let succeeded = jobs.iter().filter_map(|job| job::COMPLETION_TIME.get(job)).max();
-    for (field, seen) in
-        [(cron_job::LAST_SCHEDULE_TIME, scheduled), (cron_job::LAST_SUCCESSFUL_TIME, succeeded)]
+    let succeeded = jobs.iter().filter_map(|job| job::status::COMPLETION_TIME.find(job)).max();
+    for (field, seen) in [(status::LAST_SCHEDULE_TIME, scheduled), (status::LAST_SUCCESSFUL_TIME, succeeded)]
     {
-        if let Some(latest) = seen.max(field.get(cron_job)) {
+        if let Some(latest) = seen.max(field.find(cron_job)) {
             field.set(&mut new, latest);
         }
     }
     plan.update_status(cron_job, new);
     let listed: BTreeSet<&str> =
-        cron_job::ACTIVE.get(cron_job).iter().map(|entry| cron_job::ACTIVE_UID.get(entry)).collect();
+        status::ACTIVE.get(cron_job).map(|entry| object_reference::UID.get(entry)).collect();
     for job in jobs.iter().filter(|job| listed.contains(job.uid())) {
         if let Some(kind) = final_condition(job) {
             let message = format!("Saw completed job: {}, condition: {kind}", job.name());
@@ -46,14 +47,14 @@ pub(super) fn update_status(cron_job: &Object, jobs: &[Object], plan: &mut Plan)
 /// Deletes the oldest finished Jobs beyond the history limits.
 pub(super) fn prune(cron_job: &Object, jobs: &[Object], plan: &mut Plan) {
     for (kind, limit) in
-        [("Complete", cron_job::SUCCESSFUL_HISTORY_LIMIT), ("Failed", cron_job::FAILED_HISTORY_LIMIT)]
+        [("Complete", spec::SUCCESSFUL_JOBS_HISTORY_LIMIT), ("Failed", spec::FAILED_JOBS_HISTORY_LIMIT)]
     {
         let Some(limit) = limit.find(cron_job).and_then(|limit| usize::try_from(limit).ok()) else {
             continue;
         };
         let mut finished: Vec<&Object> =
             jobs.iter().filter(|job| final_condition(job) == Some(kind)).collect();
-        finished.sort_by_cached_key(|job| Reverse(object::CREATION_TIMESTAMP.get(job)));
+        finished.sort_by_cached_key(|job| Reverse(metadata::CREATION_TIMESTAMP.find(job)));
         finished.iter().skip(limit).for_each(|job| delete(cron_job, job, plan));
     }
 }

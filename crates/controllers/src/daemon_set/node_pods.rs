@@ -3,12 +3,13 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::pod;
 
 use super::placement::{self, Placement, PlacementRules};
 use super::{COMPONENT, RolloutContext, delete_pod, rolling_update};
 use crate::controller::ObjectKey;
 use crate::controller_revisions::{self, hash_label};
-use crate::fields::object;
 use crate::namespace::is_namespace_terminating;
 use crate::object_link::ObjectLink;
 use crate::owner::owner_selector;
@@ -26,18 +27,18 @@ pub(super) struct NodePods {
 
 impl NodePods {
     pub(super) fn new(placement: Placement, mut pods: Vec<Object>) -> Self {
-        pods.sort_by_key(|pod| object::CREATION_TIMESTAMP.get(pod));
+        pods.sort_by_key(|pod| metadata::CREATION_TIMESTAMP.find(pod));
         Self { placement, pods }
     }
 
     /// The oldest pod that is active.
     pub(super) fn active_pod(&self) -> Option<&Object> {
-        self.pods.iter().find(|pod| pods::is_active(pod))
+        self.pods.iter().find(|pod| pod::is_active(pod))
     }
 
     /// Takes out the active pods that are too many, or that may not run on the node.
     pub(super) fn take_surplus(&mut self, rollout: &RolloutContext<'_>) -> Vec<Object> {
-        let active = || self.pods.iter().filter(|pod| pods::is_active(pod));
+        let active = || self.pods.iter().filter(|pod| pod::is_active(pod));
         let surplus: Vec<Object> = if self.placement == Placement::Evict {
             active().cloned().collect()
         } else if rolling_update::uses_surge(rollout.set) {
@@ -106,7 +107,7 @@ pub(super) fn create_pods(
 
 fn delete_failed_pods(rollout: &RolloutContext<'_>, node: &str, node_pods: &NodePods, plan: &mut Plan) {
     let set = rollout.set;
-    for failed in node_pods.pods.iter().filter(|pod| pods::is_terminal(pod) && !pod.is_terminating()) {
+    for failed in node_pods.pods.iter().filter(|pod| pod::is_terminal(pod) && !pod.is_terminating()) {
         if let Some(wait) = pods::replacement_delay(failed, rollout.now) {
             plan.requeue(wait);
             continue;

@@ -3,12 +3,16 @@
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::object::metadata;
+use xebec_model::pod::is_host_network;
+use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_AFFINITY;
 use xebec_model::taint::{Toleration, taints, tolerations};
-use xebec_model::untyped::pod::is_host_network;
+use xebec_model::{
+    TaintEffect, TolerationSpec, node_selector, node_selector_requirement, node_selector_term, pod,
+};
 
 use super::RolloutContext;
 use crate::controller_revisions::HASH_LABEL;
-use crate::fields::{node_selector, object, pod};
 use crate::pods;
 
 /// Whether a DaemonSet runs a pod on a node.
@@ -23,13 +27,13 @@ pub(super) enum Placement {
 }
 
 /// Tolerations that every daemon pod has, as in Kubernetes.
-const DEFAULT_TOLERATIONS: [(&str, &str); 6] = [
-    ("node.kubernetes.io/not-ready", "NoExecute"),
-    ("node.kubernetes.io/unreachable", "NoExecute"),
-    ("node.kubernetes.io/disk-pressure", "NoSchedule"),
-    ("node.kubernetes.io/memory-pressure", "NoSchedule"),
-    ("node.kubernetes.io/pid-pressure", "NoSchedule"),
-    ("node.kubernetes.io/unschedulable", "NoSchedule"),
+const DEFAULT_TOLERATIONS: [(&str, TaintEffect); 6] = [
+    ("node.kubernetes.io/not-ready", TaintEffect::NoExecute),
+    ("node.kubernetes.io/unreachable", TaintEffect::NoExecute),
+    ("node.kubernetes.io/disk-pressure", TaintEffect::NoSchedule),
+    ("node.kubernetes.io/memory-pressure", TaintEffect::NoSchedule),
+    ("node.kubernetes.io/pid-pressure", TaintEffect::NoSchedule),
+    ("node.kubernetes.io/unschedulable", TaintEffect::NoSchedule),
 ];
 
 /// What a set's template asks of a node, parsed once for many nodes.
@@ -44,7 +48,7 @@ impl PlacementRules {
         let mut pod = pods::template_object(set);
         add_default_tolerations(&mut pod);
         Self {
-            required_node: pod::NODE_NAME.get(&pod).to_owned(),
+            required_node: pod::spec::NODE_NAME.get(&pod).to_owned(),
             affinity: NodeAffinity::from_pod(&pod),
             tolerations: tolerations(&pod),
         }
@@ -63,9 +67,11 @@ impl PlacementRules {
             if self.tolerations.iter().any(|toleration| toleration.tolerates(&taint)) {
                 continue;
             }
-            match taint.effect.as_str() {
-                "NoExecute" => return Placement::Evict,
-                "NoSchedule" if !is_readiness_taint(&taint.key) => placement = Placement::Keep,
+            match TaintEffect::parse(&taint.effect) {
+                Some(TaintEffect::NoExecute) => return Placement::Evict,
+                Some(TaintEffect::NoSchedule) if !is_readiness_taint(&taint.key) => {
+                    placement = Placement::Keep
+                }
                 _ => {}
             }
         }
@@ -78,28 +84,26 @@ fn is_readiness_taint(key: &str) -> bool {
 }
 
 fn add_default_tolerations(pod: &mut Object) {
-    let mut list = pod::TOLERATIONS.get(pod).to_vec();
     let host_network = is_host_network(pod);
-    let network = ("node.kubernetes.io/network-unavailable", "NoSchedule");
+    let network = ("node.kubernetes.io/network-unavailable", TaintEffect::NoSchedule);
     for (key, effect) in DEFAULT_TOLERATIONS.into_iter().chain(host_network.then_some(network)) {
-        let toleration = json!({"key": key, "operator": "Exists", "effect": effect});
-        if !list.contains(&toleration) {
-            list.push(toleration);
+        let toleration = TolerationSpec::from(json!({"key": key, "operator": "Exists", "effect": effect}));
+        if !pod::spec::TOLERATIONS.get(pod).contains(&toleration) {
+            pod::spec::TOLERATIONS.push(pod, toleration);
         }
     }
-    pod::TOLERATIONS.set(pod, list);
 }
 
 /// The node that a daemon pod runs on or is assigned to by its affinity.
 pub(crate) fn target_node(pod: &Object) -> Option<String> {
-    let bound = pod::NODE_NAME.get(pod);
-    if !bound.is_empty() {
+    if let Some(bound) = pod::node_name(pod) {
         return Some(bound.to_owned());
     }
-    let terms = node_selector::TERMS.get(pod::REQUIRED_NODE_AFFINITY.get(pod)?);
-    let mut requirements = terms.iter().flat_map(|term| node_selector::MATCH_FIELDS.get(term));
-    let by_name = requirements.find(|requirement| node_selector::KEY.get(requirement) == "metadata.name")?;
-    node_selector::VALUES.first(by_name).map(str::to_owned)
+    let terms = node_selector::NODE_SELECTOR_TERMS.get(REQUIRED_AFFINITY.find(pod)?);
+    let mut requirements = terms.flat_map(|term| node_selector_term::MATCH_FIELDS.get(term));
+    let by_name = requirements
+        .find(|requirement| node_selector_requirement::KEY.get(requirement) == "metadata.name")?;
+    node_selector_requirement::VALUES.get(by_name).next().map(str::to_owned)
 }
 
 /// Builds the pod for a node. Its node affinity replaces that of the template, which was checked
@@ -108,10 +112,10 @@ pub(super) fn new_daemon_pod(rollout: &RolloutContext<'_>, node: &str) -> Object
     let set = rollout.set;
     let mut pod = pods::from_template_with_infix(set, "", rollout.now, node.as_bytes());
     add_default_tolerations(&mut pod);
-    object::LABELS.insert(&mut pod, HASH_LABEL, rollout.hash.as_str());
-    object::LABELS.insert(&mut pod, "pod-template-generation", set.generation().to_string());
+    metadata::LABELS.insert(&mut pod, HASH_LABEL, rollout.hash.as_str());
+    metadata::LABELS.insert(&mut pod, "pod-template-generation", set.generation().to_string());
     let field = json!({"key": "metadata.name", "operator": "In", "values": [node]});
     let required = json!({"nodeSelectorTerms": [{"matchFields": [field]}]});
-    pod::REQUIRED_NODE_AFFINITY.set(&mut pod, required);
+    REQUIRED_AFFINITY.set(&mut pod, required);
     pod
 }

@@ -7,21 +7,22 @@
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
+use xebec_model::daemon_set::spec;
+use xebec_model::{DaemonSetUpdateType, pod};
 
 use super::node_pods::NodePods;
 use super::placement::Placement;
 use super::{RolloutContext, delete_pod};
-use crate::fields::daemon_set;
 use crate::plan::Plan;
-use crate::{pods, workloads};
+use crate::workloads;
 
 fn is_rolling(set: &Object) -> bool {
-    daemon_set::STRATEGY_TYPE.get(set) != "OnDelete"
+    !spec::update_strategy::TYPE.is(set, DaemonSetUpdateType::OnDelete)
 }
 
 /// The number of nodes that may run an old and a new pod at the same time.
 fn max_surge(set: &Object, nodes: i64) -> i64 {
-    let limit = daemon_set::MAX_SURGE.get(set);
+    let limit = spec::update_strategy::rolling_update::MAX_SURGE.find(set);
     workloads::int_or_percent(limit, "0", nodes, true)
 }
 
@@ -63,7 +64,7 @@ fn delete_then_create(
     plan: &mut Plan,
 ) {
     let nodes = eligible_nodes(nodes_by_name);
-    let limit = daemon_set::MAX_UNAVAILABLE.get(rollout.set);
+    let limit = spec::update_strategy::rolling_update::MAX_UNAVAILABLE.find(rollout.set);
     let unavailable = nodes
         .iter()
         .filter(|(_, node_pods)| !node_pods.active_pod().is_some_and(|pod| rollout.is_available(pod)));
@@ -94,7 +95,7 @@ fn create_then_delete(
     let mut surge_left = max_surge(rollout.set, to_i64(nodes.len()));
     let (mut to_create, mut waiting) = (Vec::new(), Vec::new());
     for (node, node_pods) in nodes {
-        let active = || node_pods.pods.iter().filter(|pod| pods::is_active(pod));
+        let active = || node_pods.pods.iter().filter(|pod| pod::is_active(pod));
         let new = active().find(|pod| rollout.is_current(pod)).cloned();
         let Some(old) = active().find(|pod| !rollout.is_current(pod)).cloned() else { continue };
         match new {

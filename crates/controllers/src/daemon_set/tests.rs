@@ -3,6 +3,7 @@
 use expect_test::expect;
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use xebec_model::pod;
 
 use super::*;
 use crate::tests::{TestCluster, status_count};
@@ -309,7 +310,7 @@ proptest! {
             }
             for node in ["n1", "n2", "n3"] {
                 let pods = cluster.pods_on(node);
-                let available = pods.iter().filter(|pod| pods::is_active(pod) && pods::is_ready(pod)).count();
+                let available = pods.iter().filter(|pod| pod::is_active(pod) && pod::is_ready(pod)).count();
                 prop_assert!(available >= 1, "{node} has no available pod:\n{}", cluster.pods());
             }
         }

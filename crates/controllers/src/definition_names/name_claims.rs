@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use xebec_kinds::resource_table;
-
-use crate::fields::definition;
+use xebec_model::{CustomResourceDefinitionNames, custom_resource_definition_names as names};
 
 /// Names conflict only within their class.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,7 +26,7 @@ impl NameClaims {
     }
 
     /// Gives `holder` those of `names` that are free.
-    pub(super) fn add(&mut self, holder: &str, names: &Value) {
+    pub(super) fn add(&mut self, holder: &str, names: &CustomResourceDefinitionNames) {
         for (class, name, _) in each_name(names) {
             self.0.entry((class, name.to_owned())).or_insert_with(|| holder.to_owned());
         }
@@ -38,7 +36,7 @@ impl NameClaims {
     pub(super) fn find_conflict<'a>(
         &self,
         holder: &str,
-        names: &'a Value,
+        names: &'a CustomResourceDefinitionNames,
     ) -> Option<(&'static str, &'a str)> {
         each_name(names).find_map(|(class, name, reason)| {
             let other = self.0.get(&(class, name.to_owned()))?;
@@ -48,14 +46,13 @@ impl NameClaims {
 }
 
 /// Each name with its class and the reason for a conflict over it.
-fn each_name(names: &Value) -> impl Iterator<Item = (NameClass, &str, &'static str)> {
+fn each_name(names: &CustomResourceDefinitionNames) -> impl Iterator<Item = (NameClass, &str, &'static str)> {
     let single = [
-        (NameClass::Resource, definition::PLURAL.get(names), "PluralConflict"),
-        (NameClass::Kind, definition::KIND.get(names), "KindConflict"),
-        (NameClass::Kind, definition::LIST_KIND.get(names), "ListKindConflict"),
-        (NameClass::Resource, definition::SINGULAR.get(names), "SingularConflict"),
+        (NameClass::Resource, names::PLURAL.get(names), "PluralConflict"),
+        (NameClass::Kind, names::KIND.get(names), "KindConflict"),
+        (NameClass::Kind, names::LIST_KIND.get(names), "ListKindConflict"),
+        (NameClass::Resource, names::SINGULAR.get(names), "SingularConflict"),
     ];
-    let short =
-        definition::SHORT_NAMES.iter(names).map(|name| (NameClass::Resource, name, "ShortNamesConflict"));
+    let short = names::SHORT_NAMES.get(names).map(|name| (NameClass::Resource, name, "ShortNamesConflict"));
     single.into_iter().chain(short).filter(|(_, name, _)| !name.is_empty())
 }

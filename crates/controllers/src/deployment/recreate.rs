@@ -1,8 +1,9 @@
 //! The strategy `Recreate`: all old pods terminate before new ones are created.
 
+use xebec_model::pod;
+
 use super::RolloutBounds;
 use super::replica_sets::ReplicaSets;
-use crate::pods;
 use crate::view::ClusterView;
 
 /// Scales the old ReplicaSets to zero. Once their pods have terminated, scales the current one up.
@@ -12,7 +13,7 @@ pub(super) fn advance(view: &dyn ClusterView, bounds: &RolloutBounds, sets: &mut
     }
     let has_running_pods = |uid: &str| {
         let owned = view.owned_by(uid);
-        owned.iter().any(|object| object.kind() == "Pod" && !pods::is_terminal(object))
+        owned.iter().any(|object| object.kind() == "Pod" && !pod::is_terminal(object))
     };
     if sets.old.iter().any(|set| has_running_pods(set.object.uid())) {
         return;

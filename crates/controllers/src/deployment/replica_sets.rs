@@ -3,10 +3,10 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::well_known;
+use xebec_model::object::metadata;
+use xebec_model::{well_known, workload};
 
 use super::{COMPONENT, RolloutBounds, status, template};
-use crate::fields::{object, workload};
 use crate::plan::Plan;
 use crate::resources::REPLICA_SETS;
 use crate::view::ClusterView;
@@ -34,12 +34,12 @@ impl ReplicaSetState {
 
     /// The number of available replicas, at most the desired number.
     pub(super) fn available(&self) -> i64 {
-        workload::AVAILABLE_REPLICAS.get(&self.object).min(self.replicas())
+        workload::status::AVAILABLE_REPLICAS.get(&self.object).min(self.replicas())
     }
 
     /// Changes the desired number of replicas.
     pub(super) fn scale(&mut self, replicas: i64) {
-        workload::SPEC_REPLICAS.set(&mut self.object, replicas.max(0));
+        workload::spec::REPLICAS.set(&mut self.object, replicas.max(0));
         self.was_scaled = true;
     }
 
@@ -49,7 +49,7 @@ impl ReplicaSetState {
     }
 
     fn creation_order(&self) -> (Option<Timestamp>, &str) {
-        (object::CREATION_TIMESTAMP.get(&self.object), self.object.name())
+        (metadata::CREATION_TIMESTAMP.find(&self.object), self.object.name())
     }
 }
 
@@ -70,8 +70,9 @@ impl ReplicaSets {
         old.sort_by(|a, b| a.creation_order().cmp(&b.creation_order()));
         let hash = template::hash(deployment);
         let by_template = old.iter().position(|set| template::matches(deployment, &set.object));
-        let by_hash =
-            || old.iter().position(|set| object::LABELS.get(&set.object, template::HASH_LABEL) == hash);
+        let by_hash = || {
+            old.iter().position(|set| metadata::LABELS.get(&set.object).text(template::HASH_LABEL) == hash)
+        };
         // Earlier releases rolled out equivalent templates. The last of those has the pods.
         let by_meaning = || {
             let equivalent =
@@ -138,12 +139,12 @@ impl ReplicaSets {
         for set in self.current.iter_mut().chain(&mut self.old) {
             let before = set.stored.as_ref().map_or(0, workloads::replicas);
             if set.was_scaled || set.replicas() > 0 {
-                object::ANNOTATIONS.insert(
+                metadata::ANNOTATIONS.insert(
                     &mut set.object,
                     template::DESIRED_REPLICAS,
                     bounds.replicas.to_string(),
                 );
-                object::ANNOTATIONS.insert(
+                metadata::ANNOTATIONS.insert(
                     &mut set.object,
                     template::MAX_REPLICAS,
                     bounds.max_total().to_string(),

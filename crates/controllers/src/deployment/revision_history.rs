@@ -1,10 +1,10 @@
 //! Keeps up to `revisionHistoryLimit` (default 10) old ReplicaSets for rollbacks.
 
 use xebec_api::object::Object;
+use xebec_model::workload;
 
 use super::replica_sets::ReplicaSets;
 use super::{is_paused, status, template};
-use crate::fields::workload;
 use crate::plan::Plan;
 use crate::resources::REPLICA_SETS;
 use crate::workloads;
@@ -17,8 +17,8 @@ pub(super) fn delete_old(deployment: &Object, new: &Object, sets: &ReplicaSets, 
     let limit = workloads::revision_history_limit(deployment);
     let mut empty: Vec<&Object> = sets.old.iter().map(|set| &set.object).collect();
     empty.retain(|set| {
-        let observed = workload::OBSERVED_GENERATION.get(set) >= set.generation();
-        let unused = workloads::replicas(set) == 0 && workload::STATUS_REPLICAS.get(set) == 0;
+        let observed = workload::status::OBSERVED_GENERATION.get(set) >= set.generation();
+        let unused = workloads::replicas(set) == 0 && workload::status::REPLICAS.get(set) == 0;
         observed && unused && !set.is_terminating()
     });
     empty.sort_by_key(|set| template::revision(set));

@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::well_known::REVISION;
+use xebec_model::{pod_template_spec, workload};
 use xebec_schema::equality::is_same_template;
 
-use crate::fields::{object, pod_template, workload};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 
@@ -27,8 +28,9 @@ const NOT_COPIED: [&str; 6] = [
 
 /// The pod template without the hash label, for comparison.
 fn template_without_hash(owner: &Object) -> Value {
-    let mut template = workload::TEMPLATE.get(owner).cloned().unwrap_or_default();
-    pod_template::LABELS.remove_key(&mut template, HASH_LABEL);
+    let mut template = workload::spec::TEMPLATE.get(owner).clone();
+    pod_template_spec::metadata::LABELS.remove_key(&mut template, HASH_LABEL);
+    let mut template = Value::from(template);
     remove_nulls(&mut template);
     template
 }
@@ -59,7 +61,7 @@ pub(super) fn is_equivalent(deployment: &Object, set: &Object) -> bool {
 pub(super) fn hash(deployment: &Object) -> String {
     let mut hash = Fnv::default();
     hash.write(template_without_hash(deployment).to_string().as_bytes());
-    if let Some(count) = workload::COLLISION_COUNT.find(deployment) {
+    if let Some(count) = workload::status::COLLISION_COUNT.find(deployment) {
         hash.write(&count.to_be_bytes());
     }
     suffix(hash.finish(), 10)
@@ -67,17 +69,17 @@ pub(super) fn hash(deployment: &Object) -> String {
 
 /// Builds the ReplicaSet of the current template with zero replicas.
 pub(super) fn new_replica_set(deployment: &Object, hash: &str, revision: i64) -> Object {
-    let mut template = workload::TEMPLATE.cloned_or_empty(deployment);
-    pod_template::LABELS.insert(&mut template, HASH_LABEL, hash);
+    let mut template = workload::spec::TEMPLATE.get(deployment).clone();
+    pod_template_spec::metadata::LABELS.insert(&mut template, HASH_LABEL, hash);
     let mut set = Object::default();
     set_dependent_metadata(&mut set, "apps/v1", "ReplicaSet", &name(deployment, hash), deployment);
-    pod_template::LABELS.copy_to(&template, &object::LABELS, &mut set);
-    workload::SPEC_REPLICAS.set(&mut set, 0);
-    workload::SELECTOR.copy(deployment, &mut set);
-    workload::MATCH_LABELS.insert(&mut set, HASH_LABEL, hash);
-    workload::TEMPLATE.set(&mut set, template);
+    pod_template_spec::metadata::LABELS.copy_to(&template, metadata::LABELS, &mut set);
+    workload::spec::REPLICAS.set(&mut set, 0);
+    workload::spec::SELECTOR.copy(deployment, &mut set);
+    workload::spec::selector::MATCH_LABELS.insert(&mut set, HASH_LABEL, hash);
+    workload::spec::TEMPLATE.set(&mut set, template);
     copy_settings(deployment, &mut set);
-    object::ANNOTATIONS.insert(&mut set, REVISION, revision.to_string());
+    metadata::ANNOTATIONS.insert(&mut set, REVISION, revision.to_string());
     set
 }
 
@@ -89,9 +91,9 @@ pub(super) fn name(deployment: &Object, hash: &str) -> String {
 
 /// Copies settings that may change without a new template: `minReadySeconds` and annotations.
 pub(super) fn copy_settings(deployment: &Object, set: &mut Object) {
-    workload::MIN_READY_SECONDS.copy(deployment, set);
+    workload::spec::MIN_READY_SECONDS.copy(deployment, set);
     for (key, value) in deployment.annotations().filter(|(key, _)| !NOT_COPIED.contains(key)) {
-        object::ANNOTATIONS.insert(set, key, value);
+        metadata::ANNOTATIONS.insert(set, key, value);
     }
 }
 
@@ -109,7 +111,7 @@ pub(super) fn raise_revision(set: &mut Object, revision: i64) {
             None | Some("") => old,
             Some(history) => format!("{history},{old}"),
         };
-        object::ANNOTATIONS.insert(set, REVISION_HISTORY, history);
+        metadata::ANNOTATIONS.insert(set, REVISION_HISTORY, history);
     }
-    object::ANNOTATIONS.insert(set, REVISION, revision.to_string());
+    metadata::ANNOTATIONS.insert(set, REVISION, revision.to_string());
 }

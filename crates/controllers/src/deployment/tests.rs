@@ -3,6 +3,7 @@
 use expect_test::expect;
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use xebec_model::{condition, pod};
 
 use super::*;
 use crate::replica_set::ReplicaSet;
@@ -57,7 +58,7 @@ fn sets(cluster: &TestCluster) -> String {
 
 fn condition(cluster: &TestCluster, kind: &str) -> String {
     let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists");
-    let status = crate::conditions::status(&stored, kind).unwrap_or_default();
+    let status = condition::STATUS.text(condition::get(&stored, kind));
     format!("{status} {}", crate::conditions::reason(&stored, kind))
 }
 
@@ -244,7 +245,7 @@ fn status_fields_of_other_writers_are_kept() {
     });
     cluster.reconcile_until_stable(&CONTROLLERS);
     let stored = cluster.get(DEPLOYMENTS, "default", "web").expect("the object exists");
-    assert_eq!(crate::conditions::status(&stored, "Mine"), Some("True"));
+    assert!(condition::is_true(&stored, "Mine"));
     assert_eq!(status_count(&stored, "mine"), 7);
 }
 
@@ -295,8 +296,8 @@ fn replica_failure_is_copied_from_the_replica_set() {
 
 fn active(cluster: &TestCluster) -> (i64, i64) {
     let pods = cluster.list(PODS, None);
-    let active: Vec<&Object> = pods.iter().filter(|pod| crate::pods::is_active(pod)).collect();
-    let ready = active.iter().filter(|pod| crate::pods::is_ready(pod)).count();
+    let active: Vec<&Object> = pods.iter().filter(|pod| pod::is_active(pod)).collect();
+    let ready = active.iter().filter(|pod| pod::is_ready(pod)).count();
     (i64::try_from(active.len()).expect("the count fits"), i64::try_from(ready).expect("the count fits"))
 }
 

@@ -1,6 +1,7 @@
 //! Which pods a device taint evicts, and when.
 
-use serde_json::json;
+use serde_json::{Value, json};
+use xebec_model::pod;
 
 use super::*;
 use crate::tests::TestCluster;
@@ -29,7 +30,7 @@ fn put_rule(cluster: &mut TestCluster, name: &str, selector: Value, effect: &str
 fn survivors_after(cluster: &mut TestCluster, seconds: u64) -> Vec<String> {
     cluster.advance(seconds);
     cluster.run_controllers(&[&DeviceTaintEviction]);
-    let active = cluster.list(PODS, None).into_iter().filter(pods::is_active);
+    let active = cluster.list(PODS, None).into_iter().filter(pod::is_active);
     active.map(|pod| pod.name().to_owned()).collect()
 }
 

@@ -7,13 +7,18 @@ use std::net::IpAddr;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{
+    Endpoint, EndpointAddress, EndpointPort, endpoint, endpoint_address, endpoint_port, endpoint_subset,
+    endpoints, service,
+};
 
+use super::MANAGED_BY;
+use super::port_groups::protocol_or_tcp;
 use super::slices::{SliceContents, SliceSet};
-use super::{MANAGED_BY, copy_target};
 use crate::controller::{Controller, ObjectKey};
 use crate::endpoints::is_generated;
-use crate::fields::{endpoint, endpoints, object, port, service};
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, ENDPOINTS, SERVICES};
 use crate::view::ClusterView;
@@ -36,8 +41,8 @@ impl Controller for EndpointSliceMirroring {
             // Generated from slices by the Endpoints controller.
             ENDPOINTS if is_generated(object) => Vec::new(),
             ENDPOINTS | SERVICES => key(object.name()),
-            ENDPOINT_SLICES if object::LABELS.get(object, MANAGED_BY) == MANAGER => {
-                key(object::LABELS.get(object, SERVICE_NAME))
+            ENDPOINT_SLICES if metadata::LABELS.get(object).text(MANAGED_BY) == MANAGER => {
+                key(metadata::LABELS.get(object).text(SERVICE_NAME))
             }
             _ => Vec::new(),
         }
@@ -48,7 +53,8 @@ impl Controller for EndpointSliceMirroring {
         let get = |resource| view.get(resource, &key.namespace, &key.name);
         if let Some(endpoints) = get(ENDPOINTS).filter(|endpoints| !endpoints.is_terminating()) {
             let service = get(SERVICES).filter(|service| is_mirrored(service, &endpoints));
-            let headless = service.as_ref().is_some_and(|service| service::CLUSTER_IP.get(service) == "None");
+            let headless =
+                service.as_ref().is_some_and(|service| service::spec::CLUSTER_IP.get(service) == "None");
             let contents = service.map(|_| slice_contents(&endpoints)).unwrap_or_default();
             let slices = SliceSet { manager: MANAGER, owner: &endpoints, service: &key.name, headless };
             slices.write(view, contents, &mut plan);
@@ -62,17 +68,17 @@ impl Controller for EndpointSliceMirroring {
 }
 
 fn is_mirrored(service: &Object, endpoints: &Object) -> bool {
-    let has_selector = service::SELECTOR.iter(service).next().is_some();
-    !has_selector && !service.is_terminating() && object::LABELS.get(endpoints, SKIP_LABEL) != "true"
+    let has_selector = service::spec::SELECTOR.get(service).next().is_some();
+    !has_selector && !service.is_terminating() && metadata::LABELS.get(endpoints).text(SKIP_LABEL) != "true"
 }
 
 fn slice_contents(endpoints: &Object) -> SliceContents {
     let mut contents = SliceContents::new();
     for subset in endpoints::SUBSETS.get(endpoints) {
-        let ports: Value = endpoints::SUBSET_PORTS.get(subset).iter().map(to_slice_port).collect();
-        let mut by_family: BTreeMap<&'static str, Vec<Value>> = BTreeMap::new();
+        let ports: Value = endpoint_subset::PORTS.get(subset).map(to_slice_port).collect();
+        let mut by_family: BTreeMap<&'static str, Vec<Endpoint>> = BTreeMap::new();
         for (field, ready) in
-            [(endpoints::SUBSET_ADDRESSES, true), (endpoints::SUBSET_NOT_READY_ADDRESSES, false)]
+            [(endpoint_subset::ADDRESSES, true), (endpoint_subset::NOT_READY_ADDRESSES, false)]
         {
             for address in field.get(subset) {
                 let Some(family) = ip_family(address) else { continue };
@@ -87,24 +93,27 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
     contents
 }
 
-fn ip_family(address: &Value) -> Option<&'static str> {
-    match endpoint::IP.get(address).parse().ok()? {
+fn ip_family(address: &EndpointAddress) -> Option<&'static str> {
+    match endpoint_address::IP.get(address).parse().ok()? {
         IpAddr::V4(_) => Some("IPv4"),
         IpAddr::V6(_) => Some("IPv6"),
     }
 }
 
-fn to_slice_port(port: &Value) -> Value {
-    let protocol = port::PROTOCOL.find(port).unwrap_or("TCP");
-    let mut entry =
-        json!({"name": port::NAME.get(port), "port": port::NUMBER.find(port), "protocol": protocol});
-    port::APP_PROTOCOL.copy(port, &mut entry);
-    entry
+fn to_slice_port(port: &EndpointPort) -> Value {
+    let (name, number) = (endpoint_port::NAME.get(port), endpoint_port::PORT.find(port));
+    let protocol = protocol_or_tcp(endpoint_port::PROTOCOL, port);
+    let mut entry = json!({"name": name, "port": number, "protocol": protocol}).into();
+    endpoint_port::APP_PROTOCOL.copy(port, &mut entry);
+    entry.into()
 }
 
-fn to_endpoint(address: &Value, ready: bool) -> Value {
-    let mut endpoint = json!({"addresses": [endpoint::IP.get(address)], "conditions": {"ready": ready}});
-    copy_target(address, &mut endpoint);
+fn to_endpoint(address: &EndpointAddress, ready: bool) -> Endpoint {
+    let ip = endpoint_address::IP.get(address);
+    let mut endpoint = json!({"addresses": [ip], "conditions": {"ready": ready}}).into();
+    endpoint_address::HOSTNAME.copy_to(address, endpoint::HOSTNAME, &mut endpoint);
+    endpoint_address::NODE_NAME.copy_to(address, endpoint::NODE_NAME, &mut endpoint);
+    endpoint_address::TARGET_REF.copy_to(address, endpoint::TARGET_REF, &mut endpoint);
     endpoint
 }
 

@@ -8,8 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 use xebec_api::json_size::tree_bytes;
 use xebec_api::object::Object;
-
-use crate::fields::{IntOrString, container, pod, port, service};
+use xebec_model::field::{Field, IntOrString, Parent};
+use xebec_model::{
+    Endpoint, Protocol, ServicePort, container, container_port, endpoint_port, pod, service, service_port,
+};
 
 /// The memory of the ports of all groups. The last group may exceed it.
 const MAX_PORTS_BYTES: usize = 16 << 20;
@@ -20,7 +22,7 @@ type NamedPorts<'a> = BTreeMap<(&'a str, &'a str), i64>;
 /// Endpoints with the same ports.
 pub(crate) struct PortGroup {
     pub(crate) ports: Value,
-    pub(crate) endpoints: Vec<Value>,
+    pub(crate) endpoints: Vec<Endpoint>,
 }
 
 /// The groups by the text of their ports.
@@ -32,8 +34,8 @@ pub(crate) struct PortGroups {
 
 impl PortGroups {
     /// Takes pods, each with its endpoint.
-    pub(crate) fn new<'a>(service: &Object, members: impl Iterator<Item = (&'a Object, Value)>) -> Self {
-        let targets: BTreeSet<_> = service::PORTS.get(service).iter().filter_map(named_target).collect();
+    pub(crate) fn new<'a>(service: &Object, members: impl Iterator<Item = (&'a Object, Endpoint)>) -> Self {
+        let targets: BTreeSet<_> = service::spec::PORTS.get(service).filter_map(named_target).collect();
         let (mut groups, mut bytes, mut is_truncated) =
             (BTreeMap::<NamedPorts<'a>, PortGroup>::new(), 0, false);
         for (pod, endpoint) in members {
@@ -59,18 +61,20 @@ pub(super) fn numbered_ports(service: &Object) -> Value {
     resolve(service, &NamedPorts::new())
 }
 
-fn named_target(port: &Value) -> Option<(&str, &str)> {
-    let IntOrString::String(name) = port::TARGET_PORT.get(port)? else { return None };
-    Some((name, port::PROTOCOL.find(port).unwrap_or("TCP")))
+fn named_target(port: &ServicePort) -> Option<(&str, &str)> {
+    let IntOrString::String(name) = service_port::TARGET_PORT.find(port)? else { return None };
+    Some((name, protocol_or_tcp(service_port::PROTOCOL, port)))
 }
 
 /// Of several ports with one name, the first counts.
 fn named_ports(pod: &Object) -> NamedPorts<'_> {
-    let containers = pod::CONTAINERS.get(pod).iter().chain(pod::INIT_CONTAINERS.get(pod));
+    let containers = pod::spec::CONTAINERS.get(pod).chain(pod::spec::INIT_CONTAINERS.get(pod));
     let mut numbers = NamedPorts::new();
     for port in containers.flat_map(|container| container::PORTS.get(container)) {
-        if let Some((name, number)) = container::PORT_NAME.find(port).zip(container::PORT_NUMBER.find(port)) {
-            numbers.entry((name, container::PORT_PROTOCOL.find(port).unwrap_or("TCP"))).or_insert(number);
+        if let Some((name, number)) =
+            container_port::NAME.find(port).zip(container_port::CONTAINER_PORT.find(port))
+        {
+            numbers.entry((name, protocol_or_tcp(container_port::PROTOCOL, port))).or_insert(number);
         }
     }
     numbers
@@ -78,16 +82,22 @@ fn named_ports(pod: &Object) -> NamedPorts<'_> {
 
 /// The Service's ports with their target numbers.
 fn resolve(service: &Object, numbers: &NamedPorts<'_>) -> Value {
-    let resolved = service::PORTS.get(service).iter().filter_map(|port| {
-        let protocol = port::PROTOCOL.find(port).unwrap_or("TCP");
-        let number = match port::TARGET_PORT.get(port) {
+    let resolved = service::spec::PORTS.get(service).filter_map(|port| {
+        let protocol = protocol_or_tcp(service_port::PROTOCOL, port);
+        let number = match service_port::TARGET_PORT.find(port) {
             Some(IntOrString::String(name)) => *numbers.get(&(name, protocol))?,
             Some(IntOrString::Int(number)) if number > 0 => number,
-            _ => port::NUMBER.find(port)?,
+            _ => service_port::PORT.find(port)?,
         };
-        let mut entry = json!({"name": port::NAME.get(port), "port": number, "protocol": protocol});
-        port::APP_PROTOCOL.copy(port, &mut entry);
+        let mut entry =
+            json!({"name": service_port::NAME.get(port), "port": number, "protocol": protocol}).into();
+        service_port::APP_PROTOCOL.copy_to(port, endpoint_port::APP_PROTOCOL, &mut entry);
         Some(entry)
     });
     resolved.collect()
+}
+
+/// The protocol of a port as it is written, even an unknown one.
+pub(super) fn protocol_or_tcp<P: Parent>(field: Field<P, Protocol>, port: &P) -> &str {
+    field.json(port).and_then(Value::as_str).unwrap_or(Protocol::Tcp.as_str())
 }

@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use xebec_api::json_size::{object_tree_bytes, tree_bytes};
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{Endpoint, endpoint, endpoint_slice};
 
 use super::MANAGED_BY;
-use crate::fields::{endpoint, endpoint_slice, object};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -31,7 +32,7 @@ type EndpointIdentity = (String, String);
 
 /// The desired endpoints. The key is the IP family and the ports as text. The value is the ports
 /// and the endpoints.
-pub(super) type SliceContents = BTreeMap<(&'static str, String), (Value, Vec<Value>)>;
+pub(super) type SliceContents = BTreeMap<(&'static str, String), (Value, Vec<Endpoint>)>;
 
 /// The EndpointSlices of one owner.
 pub(super) struct SliceSet<'a> {
@@ -50,7 +51,7 @@ impl SliceSet<'_> {
         // Selected by label, as clients do. This includes slices of a deleted Service with the same
         // name.
         let labeled = view.slices_for_service(self.owner.namespace(), self.service).into_iter();
-        let managed = labeled.filter(|slice| object::LABELS.get(slice, MANAGED_BY) == self.manager);
+        let managed = labeled.filter(|slice| metadata::LABELS.get(slice).text(MANAGED_BY) == self.manager);
         let mut stored: BTreeMap<String, Object> =
             managed.map(|slice| (slice.name().to_owned(), slice)).collect();
         let metadata_bytes = object_tree_bytes(&self.slice_metadata(None, ""));
@@ -74,7 +75,7 @@ impl SliceSet<'_> {
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
                 endpoint_slice::ADDRESS_TYPE.set(&mut new, family);
-                endpoint_slice::PORTS.set(&mut new, ports.as_array().cloned().unwrap_or_default());
+                endpoint_slice::PORTS.set(&mut new, ports.clone());
                 endpoint_slice::ENDPOINTS.set(&mut new, endpoints);
                 match old {
                     Some(old) if !old.is_terminating() => plan.update(&old, new),
@@ -107,23 +108,23 @@ impl SliceSet<'_> {
         let mut slice = old.cloned().unwrap_or_default();
         set_dependent_metadata(&mut slice, "discovery.k8s.io/v1", "EndpointSlice", name, self.owner);
         // Replaces all labels with those of the owner, which also removes outdated ones.
-        object::LABELS.copy(self.owner, &mut slice);
+        metadata::LABELS.copy(self.owner, &mut slice);
         if self.headless {
-            object::LABELS.insert(&mut slice, "service.kubernetes.io/headless", "");
+            metadata::LABELS.insert(&mut slice, "service.kubernetes.io/headless", "");
         }
-        object::LABELS.insert(&mut slice, SERVICE_NAME, self.service);
-        object::LABELS.insert(&mut slice, MANAGED_BY, self.manager);
+        metadata::LABELS.insert(&mut slice, SERVICE_NAME, self.service);
+        metadata::LABELS.insert(&mut slice, MANAGED_BY, self.manager);
         slice
     }
 }
 
-fn identity(endpoint: &Value) -> EndpointIdentity {
-    let address = endpoint::ADDRESSES.first(endpoint).unwrap_or_default();
-    (address.to_owned(), endpoint::TARGET_UID.get(endpoint).to_owned())
+fn identity(endpoint: &Endpoint) -> EndpointIdentity {
+    let address = endpoint::ADDRESSES.get(endpoint).next().unwrap_or_default();
+    (address.to_owned(), endpoint::target_ref::UID.get(endpoint).to_owned())
 }
 
 fn identities(slice: &Object) -> BTreeSet<EndpointIdentity> {
-    endpoint_slice::ENDPOINTS.get(slice).iter().map(identity).collect()
+    endpoint_slice::ENDPOINTS.get(slice).map(identity).collect()
 }
 
 /// Distributes endpoints over slices and returns them by slice index. An endpoint stays in its
@@ -131,13 +132,13 @@ fn identities(slice: &Object) -> BTreeSet<EndpointIdentity> {
 /// the necessary slices, all endpoints are redistributed. Without endpoints there is one empty
 /// slice.
 fn assign_to_slices(
-    endpoints: Vec<Value>,
+    endpoints: Vec<Endpoint>,
     members: &BTreeMap<usize, BTreeSet<EndpointIdentity>>,
-) -> BTreeMap<usize, Vec<Value>> {
-    let mut unassigned: Vec<(EndpointIdentity, Value)> =
+) -> BTreeMap<usize, Vec<Endpoint>> {
+    let mut unassigned: Vec<(EndpointIdentity, Endpoint)> =
         endpoints.into_iter().map(|endpoint| (identity(&endpoint), endpoint)).collect();
     let needed = unassigned.len().div_ceil(MAX_ENDPOINTS);
-    let mut slices: BTreeMap<usize, Vec<(EndpointIdentity, Value)>> = BTreeMap::new();
+    let mut slices: BTreeMap<usize, Vec<(EndpointIdentity, Endpoint)>> = BTreeMap::new();
     for (index, members) in members {
         let (mut kept, others): (Vec<_>, Vec<_>) =
             unassigned.into_iter().partition(|(identity, _)| members.contains(identity));
@@ -163,7 +164,7 @@ fn assign_to_slices(
     slices.into_iter().map(|(index, slice)| (index, sort_endpoints(slice))).collect()
 }
 
-fn sort_endpoints(mut endpoints: Vec<(EndpointIdentity, Value)>) -> Vec<Value> {
+fn sort_endpoints(mut endpoints: Vec<(EndpointIdentity, Endpoint)>) -> Vec<Endpoint> {
     endpoints.sort_by(|(a, _), (b, _)| a.cmp(b));
     endpoints.into_iter().map(|(_, endpoint)| endpoint).collect()
 }
@@ -174,18 +175,21 @@ mod tests {
 
     use super::*;
 
-    fn endpoints(numbers: impl IntoIterator<Item = usize>) -> Vec<Value> {
+    fn endpoints(numbers: impl IntoIterator<Item = usize>) -> Vec<Endpoint> {
         let endpoint =
-            |number: usize| json!({"addresses": [format!("10.42.{}.{}", number / 100, number % 100)]});
+            |number: usize| json!({"addresses": [format!("10.42.{}.{}", number / 100, number % 100)]}).into();
         numbers.into_iter().map(endpoint).collect()
     }
 
-    fn members(slices: &BTreeMap<usize, Vec<Value>>) -> BTreeMap<usize, BTreeSet<EndpointIdentity>> {
+    fn members(slices: &BTreeMap<usize, Vec<Endpoint>>) -> BTreeMap<usize, BTreeSet<EndpointIdentity>> {
         slices.iter().map(|(index, slice)| (*index, slice.iter().map(identity).collect())).collect()
     }
 
     /// Returns the indices of changed slices and the new sizes of all slices.
-    fn reassign(slices: &mut BTreeMap<usize, Vec<Value>>, desired: Vec<Value>) -> (Vec<usize>, Vec<usize>) {
+    fn reassign(
+        slices: &mut BTreeMap<usize, Vec<Endpoint>>,
+        desired: Vec<Endpoint>,
+    ) -> (Vec<usize>, Vec<usize>) {
         let count = desired.len();
         let new = assign_to_slices(desired, &members(slices));
         assert_eq!(new.values().map(Vec::len).sum::<usize>(), count);

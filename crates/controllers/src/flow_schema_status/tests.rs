@@ -1,6 +1,7 @@
 //! Tests for the status of FlowSchemas.
 
 use serde_json::json;
+use xebec_model::condition;
 
 use super::*;
 use crate::tests::TestCluster;
@@ -16,6 +17,6 @@ fn schema_dangles_until_its_level_exists() {
             "metadata": {"name": "exempt"}, "spec": spec}));
         cluster.run_controllers(&[&FlowSchemaStatus]);
         let schema = cluster.get(SCHEMAS, "", "exempt").expect("the schema exists");
-        assert_eq!(conditions::status(&schema, "Dangling"), Some(dangling));
+        assert_eq!(condition::STATUS.text(condition::get(&schema, "Dangling")), dangling);
     }
 }

@@ -1,11 +1,10 @@
 //! Determines whether the owner in a reference still exists.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::{OwnerReference, api_service, owner_reference};
 
 use super::waits_for_dependents;
-use crate::fields::{api_service, owner_reference};
 use crate::resources::API_SERVICES;
 use crate::view::ClusterView;
 
@@ -27,7 +26,11 @@ pub(super) enum OwnerState {
 }
 
 /// Returns the state of the owner that `reference` in `dependent` names.
-pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference: &Value) -> OwnerState {
+pub(super) fn owner_state(
+    view: &dyn ClusterView,
+    dependent: &Object,
+    reference: &OwnerReference,
+) -> OwnerState {
     let (name, uid) = (owner_reference::NAME.get(reference), owner_reference::UID.get(reference));
     if name.is_empty() || uid.is_empty() {
         return OwnerState::Incomplete;
@@ -48,18 +51,21 @@ pub(super) fn owner_state(view: &dyn ClusterView, dependent: &Object, reference:
 }
 
 /// Whether another server keeps the owner. A definition may have the same group and kind.
-fn is_aggregated(view: &dyn ClusterView, reference: &Value) -> bool {
+fn is_aggregated(view: &dyn ClusterView, reference: &OwnerReference) -> bool {
     let Some((group, version)) = owner_reference::API_VERSION.get(reference).split_once('/') else {
         return false;
     };
     !resource_table::serves_version(group, version)
         && view
             .get(API_SERVICES, "", &format!("{version}.{group}"))
-            .is_some_and(|api| api_service::SERVICE_NAME.find(&api).is_some())
+            .is_some_and(|api| api_service::spec::service::NAME.is_set(&api))
 }
 
 /// The storage name of the referenced kind, and whether it is namespaced.
-pub(super) fn referenced_resource(view: &dyn ClusterView, reference: &Value) -> Option<(String, bool)> {
+pub(super) fn referenced_resource(
+    view: &dyn ClusterView,
+    reference: &OwnerReference,
+) -> Option<(String, bool)> {
     resource_for_kind(view, owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
 }
 

@@ -65,7 +65,7 @@ fn orphaned_dependents_are_kept() {
     "#]]
     .assert_eq(&cluster.run_controllers(&[&GarbageCollector]));
     let set = cluster.get(REPLICA_SETS, "default", "s").expect("the object is kept");
-    assert_eq!(owner_references(&set), Vec::<Value>::new());
+    assert_eq!(owner_references(&set).len(), 0);
 }
 
 #[test]
@@ -98,7 +98,8 @@ fn reference_without_uid_keeps_the_dependent() {
         let mut reference = crate::owner::controller_reference(&owner);
         reference.as_object_mut().expect("the value is a map").remove(field);
         cluster.edit_unchecked(PODS, "default", pod, |pod| {
-            let owners = owner_references(pod).iter().cloned().chain([reference]).collect::<Vec<Value>>();
+            let owners =
+                owner_references(pod).map(|it| it.json().clone()).chain([reference]).collect::<Vec<Value>>();
             pod.set(&["metadata", "ownerReferences"], owners);
         });
     }

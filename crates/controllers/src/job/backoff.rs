@@ -2,11 +2,12 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::container_status;
+use xebec_model::object::metadata;
 
 use super::indexed_pods::IndexFailures;
 use super::job_pod::{JobPod, PodOutcome};
 use super::{add_seconds, count};
-use crate::fields::{container, object};
 use crate::{conditions, pods};
 
 /// The delay after one failure. It doubles with each further one.
@@ -33,9 +34,10 @@ fn delay_seconds(failures: i64) -> Option<i64> {
 }
 
 fn end_time(pod: &Object) -> Option<Timestamp> {
-    let last_exit =
-        pods::container_statuses(pod).filter_map(|status| container::FINISHED_AT.get(status)).max();
+    let last_exit = pods::container_statuses(pod)
+        .filter_map(|status| container_status::state::terminated::FINISHED_AT.find(status))
+        .max();
     last_exit
         .or_else(|| conditions::transition_time(pod, "Ready"))
-        .or_else(|| object::CREATION_TIMESTAMP.get(pod))
+        .or_else(|| metadata::CREATION_TIMESTAMP.find(pod))
 }

@@ -1,10 +1,13 @@
 //! Applies a Job's `podFailurePolicy` to a failed pod. The first rule that matches decides.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::job::spec;
+use xebec_model::{
+    ConditionStatus, PodFailureAction, PodFailurePolicyRule, condition, container_status,
+    pod_failure_policy_on_pod_conditions_pattern as pattern, pod_failure_policy_rule as rule,
+};
 
-use crate::fields::{container, job};
-use crate::{conditions, pods};
+use crate::pods;
 
 /// The effect of a pod's failure.
 #[derive(PartialEq, Eq)]
@@ -16,28 +19,28 @@ pub(super) enum FailureAction {
 }
 
 pub(super) fn find_action(job: &Object, pod: &Object) -> FailureAction {
-    let action = job::FAILURE_RULES.get(job).iter().enumerate().find_map(|(position, rule)| {
+    let action = spec::pod_failure_policy::RULES.get(job).enumerate().find_map(|(position, rule)| {
         let cause = match_exit_code(rule, pod).or_else(|| match_condition(rule, pod))?;
-        match job::RULE_ACTION.get(rule) {
-            "Count" => Some(FailureAction::Count),
-            "Ignore" => Some(FailureAction::Ignore),
-            "FailIndex" => Some(FailureAction::FailIndex),
-            "FailJob" => Some(FailureAction::FailJob {
+        Some(match rule::ACTION.find(rule)? {
+            PodFailureAction::Count => FailureAction::Count,
+            PodFailureAction::Ignore => FailureAction::Ignore,
+            PodFailureAction::FailIndex => FailureAction::FailIndex,
+            PodFailureAction::FailJob => FailureAction::FailJob {
                 message: format!("{cause} matching FailJob rule at index {position}"),
-            }),
-            _ => None,
-        }
+            },
+        })
     });
     action.unwrap_or(FailureAction::Count)
 }
 
-fn match_exit_code(rule: &Value, pod: &Object) -> Option<String> {
+fn match_exit_code(rule: &PodFailurePolicyRule, pod: &Object) -> Option<String> {
     pods::container_statuses(pod).find_map(|status| {
-        let (name, code) = (container::STATUS_NAME.get(status), container::EXIT_CODE.get(status));
-        let operator = if job::RULE_EXIT_CODES.contains(rule, code) { "In" } else { "NotIn" };
+        let (name, code) =
+            (container_status::NAME.get(status), container_status::state::terminated::EXIT_CODE.get(status));
+        let operator = if rule::on_exit_codes::VALUES.get(rule).contains(code) { "In" } else { "NotIn" };
         let matches = code != 0
-            && job::RULE_OPERATOR.get(rule) == operator
-            && job::RULE_CONTAINER.find(rule).is_none_or(|only| only == name);
+            && rule::on_exit_codes::OPERATOR.get(rule) == operator
+            && rule::on_exit_codes::CONTAINER_NAME.find(rule).is_none_or(|only| only == name);
         matches.then(|| {
             format!(
                 "Container {name} for pod {}/{} failed with exit code {code}",
@@ -48,12 +51,12 @@ fn match_exit_code(rule: &Value, pod: &Object) -> Option<String> {
     })
 }
 
-fn match_condition(rule: &Value, pod: &Object) -> Option<String> {
-    job::RULE_PATTERNS.get(rule).iter().find_map(|pattern| {
-        let kind = job::PATTERN_TYPE.get(pattern);
+fn match_condition(rule: &PodFailurePolicyRule, pod: &Object) -> Option<String> {
+    rule::ON_POD_CONDITIONS.get(rule).find_map(|pattern| {
+        let kind = pattern::TYPE.get(pattern);
         // An earlier release did not set this default.
-        let status = job::PATTERN_STATUS.find(pattern).filter(|status| !status.is_empty()).unwrap_or("True");
-        (conditions::status(pod, kind) == Some(status))
+        let status = pattern::STATUS.non_empty(pattern).unwrap_or(ConditionStatus::True.as_str());
+        (condition::STATUS.text(condition::get(pod, kind)) == status)
             .then(|| format!("Pod {}/{} has condition {kind}", pod.namespace(), pod.name()))
     })
 }

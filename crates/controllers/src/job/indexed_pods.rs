@@ -1,11 +1,13 @@
 //! The pods of an indexed Job. Each carries its index, and how often that index has failed before.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::job::spec;
+use xebec_model::object::metadata;
+use xebec_model::{CompletionMode, Container, container, env_var, pod};
 
 use super::job_pod::JobPod;
-use crate::fields::{container, job, object, pod};
 use crate::pods;
 
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
@@ -14,12 +16,12 @@ const IGNORED_FAILURES: &str = "batch.kubernetes.io/job-index-ignored-failure-co
 const INDEX_VARIABLE: &str = "JOB_COMPLETION_INDEX";
 
 pub(super) fn is_indexed(job: &Object) -> bool {
-    job::COMPLETION_MODE.get(job) == "Indexed"
+    spec::COMPLETION_MODE.is(job, CompletionMode::Indexed)
 }
 
 /// The pod's index, if the Job has it.
 pub(super) fn index(job: &Object, pod: &Object) -> Option<i64> {
-    annotated_number(pod, INDEX).filter(|index| is_indexed(job) && *index < job::COMPLETIONS.get(job))
+    annotated_number(pod, INDEX).filter(|index| is_indexed(job) && *index < spec::COMPLETIONS.get(job))
 }
 
 fn annotated_number(pod: &Object, key: &str) -> Option<i64> {
@@ -52,30 +54,24 @@ impl IndexFailures {
 pub(super) fn build(job: &Object, index: i64, failures: IndexFailures, now: Timestamp) -> Object {
     let salt = usize::try_from(index).unwrap_or_default();
     let mut pod = pods::from_template_with_infix(job, &format!("-{index}"), now, &salt.to_be_bytes());
-    pod::HOSTNAME.set(&mut pod, format!("{}-{index}", job.name()));
-    object::LABELS.insert(&mut pod, INDEX, index.to_string());
-    object::ANNOTATIONS.insert(&mut pod, INDEX, index.to_string());
-    if job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some() {
-        object::ANNOTATIONS.insert(&mut pod, COUNTED_FAILURES, failures.counted.to_string());
+    pod::spec::HOSTNAME.set(&mut pod, format!("{}-{index}", job.name()));
+    metadata::LABELS.insert(&mut pod, INDEX, index.to_string());
+    metadata::ANNOTATIONS.insert(&mut pod, INDEX, index.to_string());
+    if spec::BACKOFF_LIMIT_PER_INDEX.is_set(job) {
+        metadata::ANNOTATIONS.insert(&mut pod, COUNTED_FAILURES, failures.counted.to_string());
     }
     if failures.ignored > 0 {
-        object::ANNOTATIONS.insert(&mut pod, IGNORED_FAILURES, failures.ignored.to_string());
+        metadata::ANNOTATIONS.insert(&mut pod, IGNORED_FAILURES, failures.ignored.to_string());
     }
-    for list in [pod::INIT_CONTAINERS, pod::CONTAINERS] {
-        let containers = list.get(&pod).iter().cloned().map(with_index_variable).collect();
-        list.set_or_omit(&mut pod, containers);
+    for list in [pod::spec::INIT_CONTAINERS, pod::spec::CONTAINERS] {
+        list.items_mut(&mut pod).for_each(add_index_variable);
     }
     pod
 }
 
-fn with_index_variable(mut container: Value) -> Value {
-    if container::ENV
-        .get(&container)
-        .iter()
-        .all(|variable| container::ENV_NAME.get(variable) != INDEX_VARIABLE)
-    {
+fn add_index_variable(container: &mut Container) {
+    if container::ENV.get(container).all(|variable| env_var::NAME.get(variable) != INDEX_VARIABLE) {
         let source = json!({"fieldRef": {"fieldPath": format!("metadata.labels['{INDEX}']")}});
-        container::ENV.push(&mut container, json!({"name": INDEX_VARIABLE, "valueFrom": source}));
+        container::ENV.push(container, json!({"name": INDEX_VARIABLE, "valueFrom": source}));
     }
-    container
 }

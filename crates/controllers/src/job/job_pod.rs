@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use xebec_api::object::Object;
+use xebec_model::job::{spec, status};
+use xebec_model::{PodPhase, pod};
 
 use super::failure_policy::{self, FailureAction};
 use super::{indexed_pods, tracking};
-use crate::fields::{job, pod};
 use crate::pods;
 
 /// A pod of a Job.
@@ -30,8 +31,10 @@ pub(super) enum PodOutcome {
 
 impl<'a> JobPod<'a> {
     pub(super) fn from_pods(job: &Object, pods: &'a [Object]) -> Vec<Self> {
-        let listed: BTreeSet<&str> =
-            job::UNCOUNTED_SUCCEEDED.iter(job).chain(job::UNCOUNTED_FAILED.iter(job)).collect();
+        let listed: BTreeSet<&str> = status::uncounted_terminated_pods::SUCCEEDED
+            .get(job)
+            .chain(status::uncounted_terminated_pods::FAILED.get(job))
+            .collect();
         let read = |object: &'a Object| {
             let (index, is_tracked) = (indexed_pods::index(job, object), tracking::is_tracked(object));
             let has_work = index.is_some() || !indexed_pods::is_indexed(job);
@@ -42,14 +45,12 @@ impl<'a> JobPod<'a> {
     }
 
     pub(super) fn is_active(&self) -> bool {
-        pods::is_active(self.object)
+        pod::is_active(self.object)
     }
 
     /// Whether the pod is deleted and its node has yet to stop it.
     pub(super) fn is_stopping(&self) -> bool {
-        self.object.is_terminating()
-            && !pods::is_terminal(self.object)
-            && !pods::is_force_deleted(self.object)
+        self.object.is_terminating() && !pod::is_terminal(self.object) && !pods::is_force_deleted(self.object)
     }
 
     pub(super) fn has_failed(&self) -> bool {
@@ -64,13 +65,11 @@ impl<'a> JobPod<'a> {
 
 /// A force-deleted pod has failed in any phase: it may have no node that could report its end.
 fn outcome(job: &Object, pod: &Object) -> PodOutcome {
-    let waits_for_end =
-        job::REPLACEMENT_POLICY.get(job) == "Failed" || !job::FAILURE_RULES.get(job).is_empty();
-    if pod::PHASE.get(pod) == "Succeeded" {
+    let waits_for_end = spec::POD_REPLACEMENT_POLICY.get(job) == "Failed"
+        || !spec::pod_failure_policy::RULES.get(job).is_empty();
+    if pod::status::PHASE.is(pod, PodPhase::Succeeded) {
         PodOutcome::Succeeded
-    } else if pods::is_terminal(pod)
-        || pods::is_force_deleted(pod)
-        || (pod.is_terminating() && !waits_for_end)
+    } else if pod::is_terminal(pod) || pods::is_force_deleted(pod) || (pod.is_terminating() && !waits_for_end)
     {
         PodOutcome::Failed(failure_policy::find_action(job, pod))
     } else {

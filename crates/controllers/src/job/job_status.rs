@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_kinds::batch::has_condition;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::job::{spec, status};
+use xebec_model::{condition, pod};
 
 use super::indexed_pods::is_indexed;
 use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
 use super::verdict::JobVerdict;
 use super::{COMPONENT, MAX_PODS_PER_PLAN, count};
-use crate::conditions::{self, Condition};
-use crate::fields::job;
+use crate::conditions::{self, NewCondition};
 use crate::plan::Plan;
-use crate::pods;
 
 /// Plans the write, and returns the pods that need no finalizer after it.
 pub(super) fn update<'a>(
@@ -27,10 +27,10 @@ pub(super) fn update<'a>(
     let recorded = pods_to_record(progress, verdict.is_some());
     record_outcomes(progress, &recorded, verdict.is_some_and(|verdict| !verdict.is_success), &mut new);
     record_indexes(progress, &mut new);
-    job::ACTIVE.set_or_omit(&mut new, count(progress.active()));
-    job::READY.set(&mut new, count(progress.active().filter(|pod| pods::is_ready(pod.object))));
-    job::TERMINATING.set(&mut new, count(progress.pods.iter().filter(|pod| pod.is_stopping())));
-    job::START_TIME.set(&mut new, job::START_TIME.get(job).unwrap_or(now));
+    status::ACTIVE.set_or_omit(&mut new, count(progress.active()));
+    status::READY.set(&mut new, count(progress.active().filter(|pod| pod::is_ready(pod.object))));
+    status::TERMINATING.set(&mut new, count(progress.pods.iter().filter(|pod| pod.is_stopping())));
+    status::START_TIME.set(&mut new, status::START_TIME.find(job).unwrap_or(now));
     match verdict {
         Some(verdict) => write_ending(progress, verdict, new, now, plan),
         None => write_ongoing(job, new, now, plan),
@@ -64,10 +64,10 @@ fn record_outcomes(progress: &JobProgress<'_>, recorded: &[&JobPod<'_>], is_fail
     let tracked: BTreeSet<&str> =
         progress.pods.iter().filter(|pod| pod.is_tracked).map(|pod| pod.object.uid()).collect();
     for (counter, list, added) in [
-        (job::SUCCEEDED, job::UNCOUNTED_SUCCEEDED, successes),
-        (job::FAILED, job::UNCOUNTED_FAILED, failures),
+        (status::SUCCEEDED, status::uncounted_terminated_pods::SUCCEEDED, successes),
+        (status::FAILED, status::uncounted_terminated_pods::FAILED, failures),
     ] {
-        let (held, released): (Vec<_>, Vec<_>) = list.iter(job).partition(|uid| tracked.contains(uid));
+        let (held, released): (Vec<_>, Vec<_>) = list.get(job).partition(|uid| tracked.contains(uid));
         counter.set_or_omit(new, counter.get(job) + count(released.iter()));
         list.set_or_omit(new, [held, added].concat());
     }
@@ -77,30 +77,30 @@ fn record_indexes(progress: &JobProgress<'_>, new: &mut Object) {
     if !is_indexed(progress.job) {
         return;
     }
-    job::SUCCEEDED.set_or_omit(new, progress.succeeded);
-    job::COMPLETED_INDEXES.set(new, progress.completed_indexes.to_string());
-    if job::BACKOFF_LIMIT_PER_INDEX.find(progress.job).is_some() {
-        job::FAILED_INDEXES.set(new, progress.failed_indexes.to_string());
+    status::SUCCEEDED.set_or_omit(new, progress.succeeded);
+    status::COMPLETED_INDEXES.set(new, progress.completed_indexes.to_string());
+    if spec::BACKOFF_LIMIT_PER_INDEX.is_set(progress.job) {
+        status::FAILED_INDEXES.set(new, progress.failed_indexes.to_string());
     }
 }
 
 fn write_ongoing(job: &Object, mut new: Object, now: Timestamp, plan: &mut Plan) {
-    let is_suspended = job::SUSPEND.get(job);
+    let is_suspended = spec::SUSPEND.get(job);
     if is_suspended {
         // The deadline starts anew when the Job resumes.
-        job::START_TIME.remove(&mut new);
+        status::START_TIME.remove(&mut new);
     }
-    if is_suspended == has_condition(job, "Suspended") {
+    if is_suspended == condition::is_true(job, "Suspended") {
         return plan.update_status(job, new);
     }
     let (status, reason, event, message) = if is_suspended {
-        ("True", "JobSuspended", "Suspended", "Job suspended")
+        (True, "JobSuspended", "Suspended", "Job suspended")
     } else {
-        ("False", "JobResumed", "Resumed", "Job resumed")
+        (False, "JobResumed", "Resumed", "Job resumed")
     };
     conditions::set(
         &mut new,
-        &Condition { kind: "Suspended", status, reason, message: message.to_owned() },
+        &NewCondition { kind: "Suspended", status, reason, message: message.to_owned() },
         now,
     );
     plan.update_status(job, new);
@@ -121,7 +121,7 @@ fn write_ending(
     }
     conditions::set(&mut new, &verdict.final_condition(), now);
     if verdict.is_success {
-        job::COMPLETION_TIME.set(&mut new, now);
+        status::COMPLETION_TIME.set(&mut new, now);
         plan.update_status(job, new);
         plan.record(COMPONENT, job, "Completed", "Job completed".to_owned());
     } else {

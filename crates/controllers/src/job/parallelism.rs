@@ -5,19 +5,21 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::job::spec;
+use xebec_model::object::metadata;
+use xebec_model::{PodPhase, pod};
 
 use super::indexed_pods::{self, IndexFailures, is_indexed};
 use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
 use super::{MAX_PODS_PER_PLAN, backoff, count};
-use crate::fields::{job, object, pod};
 use crate::plan::Plan;
 use crate::pods;
 
 fn desired_active(progress: &JobProgress<'_>) -> usize {
-    let parallelism = job::PARALLELISM.find(progress.job).unwrap_or(1);
-    let desired = match job::COMPLETIONS.find(progress.job) {
-        _ if job::SUSPEND.get(progress.job) => 0,
+    let parallelism = spec::PARALLELISM.find(progress.job).unwrap_or(1);
+    let desired = match spec::COMPLETIONS.find(progress.job) {
+        _ if spec::SUSPEND.get(progress.job) => 0,
         Some(completions) => parallelism.min(completions - progress.succeeded),
         // The first success says that the work queue is empty. The other pods finish their items.
         None if progress.succeeded > 0 => count(progress.active()),
@@ -30,9 +32,12 @@ fn desired_active(progress: &JobProgress<'_>) -> usize {
 pub(super) fn split_active<'a>(progress: &JobProgress<'a>) -> (Vec<&'a JobPod<'a>>, Vec<&'a JobPod<'a>>) {
     let mut active: Vec<_> = progress.active().collect();
     active.sort_by_cached_key(|&&JobPod { object: pod, .. }| {
-        let stage =
-            (!pod::NODE_NAME.get(pod).is_empty(), pod::PHASE.get(pod) == "Running", pods::is_ready(pod));
-        (Reverse(stage), object::CREATION_TIMESTAMP.get(pod))
+        let stage = (
+            pod::node_name(pod).is_some(),
+            pod::status::PHASE.is(pod, PodPhase::Running),
+            pod::is_ready(pod),
+        );
+        (Reverse(stage), metadata::CREATION_TIMESTAMP.find(pod))
     });
     let mut taken = BTreeSet::new();
     let (mut kept, mut surplus): (Vec<_>, Vec<_>) = active.into_iter().partition(|pod| {
@@ -63,7 +68,7 @@ pub(super) fn missing_pods<'a>(
     let mut must_wait = |retry_time: Option<Timestamp>| {
         retry_time.filter(|time| *time > now).inspect(|time| plan.requeue_at(*time, now)).is_some()
     };
-    let backs_off_by_index = is_indexed(job) && job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some();
+    let backs_off_by_index = is_indexed(job) && spec::BACKOFF_LIMIT_PER_INDEX.is_set(job);
     if !backs_off_by_index && must_wait(backoff::job_retry_time(progress.pods)) {
         return Box::new(std::iter::empty());
     }
@@ -77,7 +82,7 @@ pub(super) fn missing_pods<'a>(
         let failures = latest.map(IndexFailures::from_pod).unwrap_or_default();
         (!must_wait(latest.and_then(backoff::index_retry_time))).then_some((index, failures))
     };
-    let due = taken.missing(job::COMPLETIONS.get(job)).take(missing).filter_map(if_due);
+    let due = taken.missing(spec::COMPLETIONS.get(job)).take(missing).filter_map(if_due);
     let due: Vec<_> = due.take(allowed).collect();
     Box::new(due.into_iter().map(move |(index, failures)| indexed_pods::build(job, index, failures, now)))
 }

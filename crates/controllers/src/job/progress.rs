@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
 use xebec_kinds::batch::IndexSet;
+use xebec_model::job::{spec, status};
 
 use super::count;
 use super::failure_policy::FailureAction;
 use super::indexed_pods::{IndexFailures, is_indexed};
 use super::job_pod::{JobPod, PodOutcome};
-use crate::fields::job;
 
 /// A Job, its pods and their totals.
 pub(super) struct JobProgress<'a> {
@@ -25,16 +25,16 @@ pub(super) struct JobProgress<'a> {
 
 impl<'a> JobProgress<'a> {
     pub(super) fn new(job: &'a Object, pods: &'a [JobPod<'a>]) -> Self {
-        let stored = |text| IndexSet::from_stored(text, job::COMPLETIONS.get(job));
+        let stored = |text| IndexSet::from_stored(text, spec::COMPLETIONS.get(job));
         let unrecorded = pods.iter().filter(|pod| pod.awaits_record);
         let successes = unrecorded.clone().filter(|pod| pod.outcome == PodOutcome::Succeeded);
         let failures = unrecorded.filter(|pod| pod.is_counted_failure());
 
         // An index keeps its first result, so the two sets never overlap.
-        let failed_before = stored(job::FAILED_INDEXES.get(job));
+        let failed_before = stored(status::FAILED_INDEXES.get(job));
         let completed =
             successes.clone().filter_map(|pod| pod.index).filter(|index| !failed_before.contains(*index));
-        let completed_indexes = stored(job::COMPLETED_INDEXES.get(job)).union(&completed.collect());
+        let completed_indexes = stored(status::COMPLETED_INDEXES.get(job)).union(&completed.collect());
         let exhausted = failures.clone().filter(|pod| fails_index(job, pod)).filter_map(|pod| pod.index);
         let failed_indexes =
             failed_before.union(&exhausted.filter(|index| !completed_indexes.contains(*index)).collect());
@@ -42,9 +42,13 @@ impl<'a> JobProgress<'a> {
         let succeeded = if is_indexed(job) {
             completed_indexes.count()
         } else {
-            job::SUCCEEDED.get(job) + count(job::UNCOUNTED_SUCCEEDED.iter(job)) + count(successes)
+            status::SUCCEEDED.get(job)
+                + count(status::uncounted_terminated_pods::SUCCEEDED.get(job))
+                + count(successes)
         };
-        let failed = job::FAILED.get(job) + count(job::UNCOUNTED_FAILED.iter(job)) + count(failures);
+        let failed = status::FAILED.get(job)
+            + count(status::uncounted_terminated_pods::FAILED.get(job))
+            + count(failures);
         let latest_attempts = latest_attempts(job, pods);
         Self { job, pods, succeeded, failed, completed_indexes, failed_indexes, latest_attempts }
     }
@@ -67,7 +71,7 @@ impl<'a> JobProgress<'a> {
 }
 
 fn fails_index(job: &Object, pod: &JobPod<'_>) -> bool {
-    job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some_and(|limit| {
+    spec::BACKOFF_LIMIT_PER_INDEX.find(job).is_some_and(|limit| {
         pod.outcome == PodOutcome::Failed(FailureAction::FailIndex)
             || IndexFailures::from_pod(pod).counted > limit
     })
@@ -75,7 +79,7 @@ fn fails_index(job: &Object, pod: &JobPod<'_>) -> bool {
 
 fn latest_attempts<'a>(job: &Object, pods: &'a [JobPod<'a>]) -> BTreeMap<i64, &'a JobPod<'a>> {
     let mut latest = BTreeMap::new();
-    if job::BACKOFF_LIMIT_PER_INDEX.find(job).is_some() {
+    if spec::BACKOFF_LIMIT_PER_INDEX.is_set(job) {
         // A pod that the controller stopped was no attempt.
         let mut attempts: Vec<_> =
             pods.iter().filter(|pod| pod.is_tracked || !pod.object.is_terminating()).collect();

@@ -4,6 +4,7 @@ use proptest::collection::vec;
 use proptest::{prop_assert_eq, proptest};
 use serde_json::{Value, json};
 use xebec_api::time::rfc3339;
+use xebec_model::pod;
 
 use super::*;
 use crate::garbage_collector::GarbageCollector;
@@ -68,7 +69,7 @@ impl JobRun {
 
     /// The active pods by name, and so by index.
     fn active(&self) -> Vec<Object> {
-        self.0.list(PODS, None).into_iter().filter(pods::is_active).collect()
+        self.0.list(PODS, None).into_iter().filter(pod::is_active).collect()
     }
 
     fn report_exit(&mut self, pod: &Object, code: i64) {

@@ -2,9 +2,10 @@
 
 use xebec_api::object::Object;
 use xebec_kinds::batch::{external_controller, final_condition};
+use xebec_model::object::metadata;
+use xebec_model::owner_reference;
 
 use crate::controller::ObjectKey;
-use crate::fields::{object, owner_reference};
 use crate::namespace::is_namespace_terminating;
 use crate::owner::find_controller;
 use crate::plan::Plan;
@@ -14,24 +15,24 @@ use crate::view::ClusterView;
 const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 
 pub(super) fn is_tracked(pod: &Object) -> bool {
-    object::FINALIZERS.contains(pod, FINALIZER)
+    metadata::FINALIZERS.get(pod).contains(FINALIZER)
 }
 
 pub(super) fn with_finalizer(pod: &Object) -> Object {
     let mut new = pod.clone();
-    object::FINALIZERS.set(&mut new, other_finalizers(pod).chain([FINALIZER]).collect());
+    metadata::FINALIZERS.set(&mut new, other_finalizers(pod).chain([FINALIZER]).collect::<Vec<_>>());
     new
 }
 
 /// Removes the finalizer, if the pod has it.
 pub(crate) fn release(pod: &Object, plan: &mut Plan) {
     let mut new = pod.clone();
-    object::FINALIZERS.set_or_omit(&mut new, other_finalizers(pod).collect());
+    metadata::FINALIZERS.set_or_omit(&mut new, other_finalizers(pod).collect::<Vec<_>>());
     plan.update(pod, new);
 }
 
 fn other_finalizers(pod: &Object) -> impl Iterator<Item = &str> {
-    object::FINALIZERS.iter(pod).filter(|finalizer| *finalizer != FINALIZER)
+    metadata::FINALIZERS.get(pod).filter(|finalizer| *finalizer != FINALIZER)
 }
 
 /// Whether the finalizer holds a pod that no Job will count.

@@ -1,17 +1,18 @@
 //! Whether a Job succeeds or fails. A verdict in the status is final; until then, failure comes first.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_kinds::batch::{IndexSet, has_condition};
+use xebec_kinds::batch::IndexSet;
+use xebec_model::ConditionStatus::True;
+use xebec_model::job::{spec, status};
+use xebec_model::{RestartPolicy, SuccessPolicyRule, condition, container_status, success_policy_rule};
 
 use super::add_seconds;
 use super::failure_policy::FailureAction;
 use super::indexed_pods::is_indexed;
 use super::job_pod::PodOutcome;
 use super::progress::JobProgress;
-use crate::conditions::{self, Condition};
-use crate::fields::{condition, container, job};
+use crate::conditions::NewCondition;
 use crate::pods;
 
 const SUCCESS_CRITERIA_MET: &str = "SuccessCriteriaMet";
@@ -33,25 +34,26 @@ impl<'a> JobVerdict<'a> {
     }
 
     /// The condition that announces the verdict while pods still run.
-    pub(super) fn interim_condition(&self) -> Condition<'a> {
+    pub(super) fn interim_condition(&self) -> NewCondition<'a> {
         let kind = if self.is_success { SUCCESS_CRITERIA_MET } else { FAILURE_TARGET };
-        Condition { kind, status: "True", reason: self.reason, message: self.message.clone() }
+        NewCondition { kind, status: True, reason: self.reason, message: self.message.clone() }
     }
 
-    pub(super) fn final_condition(&self) -> Condition<'a> {
-        Condition { kind: if self.is_success { "Complete" } else { "Failed" }, ..self.interim_condition() }
+    pub(super) fn final_condition(&self) -> NewCondition<'a> {
+        NewCondition { kind: if self.is_success { "Complete" } else { "Failed" }, ..self.interim_condition() }
     }
 }
 
 /// When the Job fails for having run too long.
 pub(super) fn deadline(job: &Object) -> Option<Timestamp> {
-    add_seconds(job::START_TIME.get(job), job::ACTIVE_DEADLINE_SECONDS.find(job))
-        .filter(|_| !job::SUSPEND.get(job))
+    add_seconds(status::START_TIME.find(job), spec::ACTIVE_DEADLINE_SECONDS.find(job))
+        .filter(|_| !spec::SUSPEND.get(job))
 }
 
 fn stored_verdict(job: &Object) -> Option<JobVerdict<'_>> {
-    let kind = [SUCCESS_CRITERIA_MET, FAILURE_TARGET].into_iter().find(|kind| has_condition(job, kind))?;
-    let entry = conditions::find(job, kind)?;
+    let kind =
+        [SUCCESS_CRITERIA_MET, FAILURE_TARGET].into_iter().find(|kind| condition::is_true(job, kind))?;
+    let entry = condition::find(job, kind)?;
     let (reason, message) = (condition::REASON.get(entry), condition::MESSAGE.get(entry).to_owned());
     Some(JobVerdict { is_success: kind == SUCCESS_CRITERIA_MET, reason, message })
 }
@@ -68,9 +70,9 @@ fn find_failure<'a>(progress: &JobProgress<'a>, now: Timestamp) -> Option<JobVer
         ("BackoffLimitExceeded", "Job has reached the specified backoff limit")
     } else if deadline(job).is_some_and(|deadline| deadline <= now) {
         ("DeadlineExceeded", "Job was active longer than specified deadline")
-    } else if job::MAX_FAILED_INDEXES.find(job).is_some_and(|max| failed_indexes > max) {
+    } else if spec::MAX_FAILED_INDEXES.find(job).is_some_and(|max| failed_indexes > max) {
         ("MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes")
-    } else if failed_indexes > 0 && failed_indexes + progress.succeeded >= job::COMPLETIONS.get(job) {
+    } else if failed_indexes > 0 && failed_indexes + progress.succeeded >= spec::COMPLETIONS.get(job) {
         ("FailedIndexes", "Job has failed indexes")
     } else {
         return None;
@@ -80,19 +82,20 @@ fn find_failure<'a>(progress: &JobProgress<'a>, now: Timestamp) -> Option<JobVer
 
 /// Failed pods and restarts in place are each compared with the limit.
 fn exceeds_backoff_limit(progress: &JobProgress<'_>) -> bool {
-    let Some(limit) = job::BACKOFF_LIMIT.find(progress.job) else { return false };
+    let Some(limit) = spec::BACKOFF_LIMIT.find(progress.job) else { return false };
     let statuses = progress.active().flat_map(|pod| pods::container_statuses(pod.object));
-    let restarts: i64 = statuses.map(|status| container::RESTART_COUNT.get(status)).sum();
+    let restarts: i64 = statuses.map(|status| container_status::RESTART_COUNT.get(status)).sum();
     progress.failed > limit
-        || (job::RESTART_POLICY.get(progress.job) == "OnFailure" && restarts >= limit.max(1))
+        || (spec::template::spec::RESTART_POLICY.is(progress.job, RestartPolicy::OnFailure)
+            && restarts >= limit.max(1))
 }
 
 fn find_success<'a>(progress: &JobProgress<'a>) -> Option<JobVerdict<'a>> {
     let job = progress.job;
-    let rule = job::SUCCESS_RULES.get(job).iter().position(|rule| meets_rule(progress, rule));
+    let rule = spec::success_policy::RULES.get(job).position(|rule| meets_rule(progress, rule));
     let (reason, message) = if let Some(position) = rule {
         ("SuccessPolicy", format!("Matched rules at index {position}"))
-    } else if progress.succeeded >= job::COMPLETIONS.find(job).unwrap_or(1)
+    } else if progress.succeeded >= spec::COMPLETIONS.find(job).unwrap_or(1)
         && progress.active().next().is_none()
     {
         ("CompletionsReached", "Reached expected number of succeeded pods".to_owned())
@@ -102,14 +105,14 @@ fn find_success<'a>(progress: &JobProgress<'a>) -> Option<JobVerdict<'a>> {
     Some(JobVerdict { is_success: true, reason, message })
 }
 
-fn meets_rule(progress: &JobProgress<'_>, rule: &Value) -> bool {
+fn meets_rule(progress: &JobProgress<'_>, rule: &SuccessPolicyRule) -> bool {
     if !is_indexed(progress.job) || progress.succeeded == 0 {
         return false;
     }
-    let needed = job::RULE_COUNT.find(rule);
-    let Some(text) = job::RULE_INDEXES.find(rule) else {
+    let needed = success_policy_rule::SUCCEEDED_COUNT.find(rule);
+    let Some(text) = success_policy_rule::SUCCEEDED_INDEXES.find(rule) else {
         return needed.is_some_and(|needed| progress.succeeded >= needed);
     };
-    let named = IndexSet::from_stored(text, job::COMPLETIONS.get(progress.job));
+    let named = IndexSet::from_stored(text, spec::COMPLETIONS.get(progress.job));
     named.count() > 0 && named.count_shared(&progress.completed_indexes) >= needed.unwrap_or(named.count())
 }

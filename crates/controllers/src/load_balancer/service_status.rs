@@ -6,13 +6,14 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_dataplane::load_balancer::{SERVED_BY_NODES, has_foreign_addresses};
+use xebec_model::ConditionStatus::True;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
+use xebec_model::{condition, endpoint, endpoint_slice, service};
 
 use super::port_grants::PortGrant;
 use super::{PORT_CONFLICT, has_local_policy};
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::edge_nodes::{EdgeNode, port_status};
-use crate::fields::{endpoint, endpoint_slice, service};
 use crate::view::ClusterView;
 
 /// The limit for addresses times ports in a status. Nodes that it leaves out answer all the same.
@@ -20,7 +21,7 @@ const MAX_STATUS_PORTS: usize = 1024;
 
 /// Whether the status has anything that this controller wrote.
 pub(super) fn is_written(service: &Object) -> bool {
-    conditions::find(service, SERVED_BY_NODES).is_some() || has_conflict(service)
+    condition::find(service, SERVED_BY_NODES).is_some() || has_conflict(service)
 }
 
 fn has_conflict(service: &Object) -> bool {
@@ -31,7 +32,7 @@ fn has_conflict(service: &Object) -> bool {
 pub(super) fn without_grant(service: &Object) -> Object {
     let mut new = service.clone();
     if !has_foreign_addresses(service) {
-        service::LOAD_BALANCER_INGRESS.remove(&mut new);
+        service::status::load_balancer::INGRESS.remove(&mut new);
     }
     if has_conflict(service) {
         conditions::remove(&mut new, LOAD_BALANCER_PORTS_ERROR);
@@ -51,10 +52,10 @@ pub(super) fn with_grant(
     let addresses = published_addresses(view, service, grant);
     let ports: Vec<Value> = grant.ports.iter().map(port_status).collect();
     let entries = addresses.iter().map(|address| json!({"ip": address, "ipMode": "VIP", "ports": ports}));
-    service::LOAD_BALANCER_INGRESS.set_or_omit(&mut new, entries.collect());
+    service::status::load_balancer::INGRESS.set_or_omit(&mut new, entries.collect::<Vec<_>>());
     let mut set_condition = |kind, reason, message| match message {
         Some(message) => {
-            conditions::replace(&mut new, &Condition { kind, status: "True", reason, message }, now)
+            conditions::replace(&mut new, &NewCondition { kind, status: True, reason, message }, now)
         }
         None if conditions::reason(service, kind) == reason => conditions::remove(&mut new, kind),
         None => {}
@@ -74,7 +75,7 @@ fn published_addresses(view: &dyn ClusterView, service: &Object, grant: &PortGra
     if has_local_policy(service) {
         let slices = view.slices_for_service(service.namespace(), service.name());
         let endpoints = slices.iter().flat_map(|slice| endpoint_slice::ENDPOINTS.get(slice));
-        let ready = endpoints.filter(|entry| endpoint::READY.get(entry));
+        let ready = endpoints.filter(|entry| endpoint::conditions::READY.get(entry));
         let names: BTreeSet<&str> = ready.map(|entry| endpoint::NODE_NAME.get(entry)).collect();
         prefer(&mut nodes, |node| names.contains(node.name.as_str()));
     }

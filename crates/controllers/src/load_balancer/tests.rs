@@ -1,12 +1,11 @@
 //! Tests for who gets a port of the nodes, and for what the status says about it.
 
 use serde_json::{Value, json};
-use xebec_api::object::list;
 use xebec_dataplane::HOST_PORTS;
+use xebec_model::condition;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 
 use super::*;
-use crate::conditions;
 use crate::ingress::Ingress;
 use crate::resources::INGRESSES;
 use crate::system_components::SystemComponents;
@@ -56,12 +55,12 @@ fn change(cluster: &mut TestCluster, resource: &str, name: &str, path: &[&str], 
 /// The addresses and ports in a status, and the cause of a conflict.
 fn summary(cluster: &TestCluster, resource: &str, name: &str) -> String {
     let object = cluster.get(resource, "default", name).expect("the object exists");
-    let entries = list(&object, ENTRIES).map(|entry| {
+    let entries = object.get(ENTRIES).and_then(Value::as_array).into_iter().flatten().map(|entry| {
         let ports = entry["ports"].as_array().into_iter().flatten().filter_map(|port| port["port"].as_u64());
         format!("{}{:?}", entry["ip"].as_str().expect("an address"), ports.collect::<Vec<_>>())
     });
-    let conflict = conditions::find(&object, LOAD_BALANCER_PORTS_ERROR)
-        .and_then(|entry| Some(entry["message"].as_str()?.split_once(':')?.0.to_owned()));
+    let conflict = condition::find(&object, LOAD_BALANCER_PORTS_ERROR)
+        .and_then(|entry| Some(condition::MESSAGE.find(entry)?.split_once(':')?.0.to_owned()));
     entries.chain(conflict).collect::<Vec<_>>().join(" ")
 }
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
 
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 
 /// The reason and the message of a condition that is true.
 type DeletionProblem = (&'static str, String);
@@ -14,9 +14,9 @@ type DeletionProblem = (&'static str, String);
 /// Writes the conditions to the namespace.
 pub(super) fn write(namespace: &mut Object, remaining: &RemainingContent, now: Timestamp) {
     let mut set = |kind, (reason, message): (&'static str, &str), problem: Option<DeletionProblem>| {
-        let status = if problem.is_some() { "True" } else { "False" };
+        let status = problem.is_some().into();
         let (reason, message) = problem.unwrap_or_else(|| (reason, message.to_owned()));
-        conditions::replace(namespace, &Condition { kind, status, reason, message }, now);
+        conditions::replace(namespace, &NewCondition { kind, status, reason, message }, now);
     };
     set(
         "NamespaceDeletionDiscoveryFailure",

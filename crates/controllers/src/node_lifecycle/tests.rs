@@ -2,6 +2,7 @@
 
 use expect_test::expect;
 use serde_json::json;
+use xebec_model::condition;
 
 use super::*;
 use crate::tests::TestCluster;
@@ -10,8 +11,8 @@ fn node(cluster: &TestCluster) -> String {
     let node = cluster.get(NODES, "", "n1").expect("the object exists");
     let taints: Vec<String> =
         taints(&node).iter().map(|taint| format!(" {}:{}", taint.key, taint.effect)).collect();
-    let ready = conditions::find(&node, "Ready")
-        .map_or("none", |ready| ready["status"].as_str().expect("the status is a string"));
+    let ready = condition::find(&node, "Ready")
+        .map_or("none", |ready| ready.json()["status"].as_str().expect("the status is a string"));
     format!("Ready {ready}{}\n", taints.concat())
 }
 

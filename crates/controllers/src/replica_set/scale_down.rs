@@ -5,8 +5,9 @@ use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::{PodPhase, pod};
 
-use crate::fields::{object, pod};
 use crate::pods;
 use crate::view::ClusterView;
 
@@ -27,10 +28,10 @@ fn pods_per_node(view: &dyn ClusterView, set: &Object, active: &[Object]) -> BTr
     let siblings = set.controller_uid().map(|owner| view.owned_by(owner)).unwrap_or_default();
     let siblings = siblings.iter().filter(|sibling| sibling.uid() != set.uid());
     let others: Vec<Object> = siblings.flat_map(|sibling| view.owned_by(sibling.uid())).collect();
-    let others = others.iter().filter(|object| object.kind() == "Pod" && pods::is_active(object));
+    let others = others.iter().filter(|object| object.kind() == "Pod" && pod::is_active(object));
     let mut pods_per_node = BTreeMap::new();
     for pod in active.iter().chain(others) {
-        *pods_per_node.entry(pod::NODE_NAME.get(pod).to_owned()).or_default() += 1;
+        *pods_per_node.entry(pod::spec::NODE_NAME.get(pod).to_owned()).or_default() += 1;
     }
     pods_per_node
 }
@@ -38,24 +39,24 @@ fn pods_per_node(view: &dyn ClusterView, set: &Object, active: &[Object]) -> BTr
 /// Pods that compare as less are deleted first.
 fn deletion_order(a: &Object, b: &Object, pods_per_node: &BTreeMap<String, usize>) -> Ordering {
     let key = |pod: &Object| {
-        let node = pod::NODE_NAME.get(pod);
+        let node = pod::spec::NODE_NAME.get(pod);
         let neighbors = pods_per_node.get(node).copied().unwrap_or_default();
-        (!node.is_empty(), phase_rank(pod), pods::is_ready(pod), deletion_cost(pod), Reverse(neighbors))
+        (!node.is_empty(), phase_rank(pod), pod::is_ready(pod), deletion_cost(pod), Reverse(neighbors))
     };
-    let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
+    let created = |pod: &Object| metadata::CREATION_TIMESTAMP.find(pod);
     let ready = |pod: &Object| Reverse(pods::ready_since(pod));
     key(a)
         .cmp(&key(b))
         .then_with(|| ready(a).cmp(&ready(b)))
-        .then_with(|| pods::restart_count(b).cmp(&pods::restart_count(a)))
+        .then_with(|| pod::restart_count(b).cmp(&pod::restart_count(a)))
         .then_with(|| created(b).cmp(&created(a)))
         .then_with(|| a.name().cmp(b.name()))
 }
 
 fn phase_rank(pod: &Object) -> u8 {
-    match pod::PHASE.get(pod) {
-        "" | "Pending" => 0,
-        "Unknown" => 1,
+    match pod::phase(pod) {
+        PodPhase::Pending => 0,
+        _ if pod::status::PHASE.is(pod, PodPhase::Unknown) => 1,
         _ => 2,
     }
 }

@@ -2,6 +2,7 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_model::condition;
 
 use super::*;
 use crate::tests::{TestCluster, status_count};
@@ -160,7 +161,7 @@ fn rejected_pods_set_replica_failure_until_they_are_created() {
     cluster.reconcile_until_stable(&[&ReplicaSet]);
     let stored = cluster.get(REPLICA_SETS, "default", "web").expect("the object exists");
     assert_eq!(
-        (status_count(&stored, "readyReplicas"), conditions::find(&stored, REPLICA_FAILURE)),
+        (status_count(&stored, "readyReplicas"), condition::find(&stored, REPLICA_FAILURE)),
         (2, None)
     );
 }

@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{DeviceClaimEntry, device_claims, node_name};
+use xebec_model::object::metadata;
+use xebec_model::pod::{DeviceClaimEntry, device_claims, node_name};
+use xebec_model::{
+    pod, resource_claim, resource_claim_consumer_reference as consumer, resource_claim_template,
+};
 
 use crate::controller::ObjectKey;
-use crate::fields::{object, resource_claim};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -40,7 +43,7 @@ pub(super) fn provide(view: &dyn ClusterView, key: &ObjectKey, pod: &Object, pla
             None => create(view, pod, &entry, &name, plan),
         };
         if exists && entry.claim.is_none() {
-            resource_claim::POD_CLAIM_STATUSES
+            pod::status::RESOURCE_CLAIM_STATUSES
                 .push(&mut new, json!({"name": entry.name, "resourceClaimName": name}));
         }
     }
@@ -72,10 +75,14 @@ fn create(
         return false;
     };
     let mut claim = Object::default();
-    resource_claim::TEMPLATE_LABELS.copy_to(&template, &object::LABELS, &mut claim);
-    resource_claim::TEMPLATE_ANNOTATIONS.copy_to(&template, &object::ANNOTATIONS, &mut claim);
-    resource_claim::TEMPLATE_SPEC.copy_to(&template, &object::SPEC, &mut claim);
-    object::ANNOTATIONS.insert(&mut claim, POD_CLAIM_NAME, entry.name);
+    resource_claim_template::spec::metadata::LABELS.copy_to(&template, metadata::LABELS, &mut claim);
+    resource_claim_template::spec::metadata::ANNOTATIONS.copy_to(
+        &template,
+        metadata::ANNOTATIONS,
+        &mut claim,
+    );
+    resource_claim_template::spec::SPEC.copy_to(&template, resource_claim::SPEC, &mut claim);
+    metadata::ANNOTATIONS.insert(&mut claim, POD_CLAIM_NAME, entry.name);
     set_dependent_metadata(&mut claim, "resource.k8s.io/v1", "ResourceClaim", name, pod);
     plan.create(claim);
     true
@@ -83,15 +90,15 @@ fn create(
 
 /// A pod with `spec.nodeName` passes no scheduler. It may still share a claim that is allocated.
 fn reserve_if_bound(pod: &Object, claim: &Object, plan: &mut Plan) {
-    let mut consumers = resource_claim::RESERVED_FOR.get(claim).iter();
-    if node_name(pod).is_none() || consumers.any(|it| resource_claim::CONSUMER_UID.get(it) == pod.uid()) {
+    let mut consumers = resource_claim::status::RESERVED_FOR.get(claim);
+    if node_name(pod).is_none() || consumers.any(|it| consumer::UID.get(it) == pod.uid()) {
         return;
     }
-    if resource_claim::ALLOCATION.get(claim).is_none() || claim.is_terminating() {
+    if resource_claim::status::ALLOCATION.find(claim).is_none() || claim.is_terminating() {
         return plan.requeue(RETRY_INTERVAL);
     }
     let mut new = claim.clone();
-    resource_claim::RESERVED_FOR
+    resource_claim::status::RESERVED_FOR
         .push(&mut new, json!({"resource": "pods", "name": pod.name(), "uid": pod.uid()}));
     plan.update_status(claim, new);
 }

@@ -1,7 +1,8 @@
 //! The life of claims in a simulated cluster. The tests allocate as the scheduler does.
 
 use expect_test::expect;
-use serde_json::json;
+use serde_json::{Value, json};
+use xebec_model::resource_claim;
 
 use super::*;
 use crate::tests::TestCluster;
@@ -58,7 +59,10 @@ fn a_shared_claim_keeps_its_devices_until_the_last_pod_is_gone() {
     let state = |cluster: &mut TestCluster| {
         cluster.run_controllers(&[&ResourceClaim]);
         let claim = cluster.get(RESOURCE_CLAIMS, "default", "gpu").expect("the claim stays");
-        (resource_claim::RESERVED_FOR.get(&claim).len(), resource_claim::ALLOCATION.get(&claim).is_some())
+        (
+            resource_claim::status::RESERVED_FOR.get(&claim).len(),
+            resource_claim::status::ALLOCATION.find(&claim).is_some(),
+        )
     };
     assert_eq!(state(&mut cluster), (2, true));
     cluster.delete(PODS, "default", "a", Some(0));

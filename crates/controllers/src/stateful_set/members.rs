@@ -7,8 +7,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::ordinals::{desired_ordinals, split_ordinal};
+use xebec_model::{PodPhase, pod};
 
-use crate::fields::pod;
 use crate::owner::{candidates, claim};
 use crate::plan::Plan;
 use crate::resources::PODS;
@@ -54,7 +54,7 @@ impl<'a> SetMembers<'a> {
 
     /// The replicas that have yet to start.
     pub(super) fn pending(&self) -> impl Iterator<Item = &Object> {
-        self.replicas().filter(|pod| pod::PHASE.get(pod) == "Pending" && !pod.is_terminating())
+        self.replicas().filter(|pod| pod::status::PHASE.is(pod, PodPhase::Pending) && !pod.is_terminating())
     }
 
     /// `None` if the pod is not ready.
@@ -64,6 +64,6 @@ impl<'a> SetMembers<'a> {
 
     /// Whether the pod is available and stays.
     pub(super) fn is_available(&self, pod: &Object) -> bool {
-        pods::is_active(pod) && self.time_until_available(pod) == Some(Duration::ZERO)
+        pod::is_active(pod) && self.time_until_available(pod) == Some(Duration::ZERO)
     }
 }

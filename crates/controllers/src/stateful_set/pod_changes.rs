@@ -3,12 +3,13 @@
 
 use xebec_api::object::Object;
 use xebec_model::ordinals::updated_ordinals;
+use xebec_model::stateful_set::spec;
+use xebec_model::{PodManagementPolicy, StatefulSetUpdateType, pod};
 
 use super::members::SetMembers;
 use crate::controller_revisions::hash_label;
-use crate::fields::stateful_set;
 use crate::pod_creation::MAX_PODS_PER_PLAN;
-use crate::{pods, workloads};
+use crate::workloads;
 
 /// The next step of a set.
 #[derive(Default)]
@@ -21,8 +22,8 @@ pub(super) struct PodChanges<'a> {
 impl<'a> PodChanges<'a> {
     /// `revision` names the revision of the set's template.
     pub(super) fn decide(members: &'a SetMembers<'_>, revision: &str) -> Self {
-        let mut changes = match stateful_set::POD_MANAGEMENT_POLICY.get(members.set) {
-            "Parallel" => Self::parallel(members, revision),
+        let mut changes = match spec::POD_MANAGEMENT_POLICY.find(members.set) {
+            Some(PodManagementPolicy::Parallel) => Self::parallel(members, revision),
             _ => Self::ordered(members, revision),
         };
         changes.delete.retain(|pod| !pod.is_terminating());
@@ -35,7 +36,7 @@ impl<'a> PodChanges<'a> {
         for ordinal in members.desired.clone() {
             match members.pods.get(&ordinal) {
                 None => return Self { create: vec![ordinal], delete: Vec::new() },
-                Some(pod) if pods::is_terminal(pod) => return Self::deleting(vec![pod]),
+                Some(pod) if pod::is_terminal(pod) => return Self::deleting(vec![pod]),
                 Some(pod) if !members.is_available(pod) => return Self::default(),
                 Some(_) => {}
             }
@@ -50,9 +51,9 @@ impl<'a> PodChanges<'a> {
     }
 
     fn parallel(members: &'a SetMembers<'_>, revision: &str) -> Self {
-        let objects_per_pod = 1 + stateful_set::CLAIM_TEMPLATES.get(members.set).len();
+        let objects_per_pod = 1 + spec::VOLUME_CLAIM_TEMPLATES.get(members.set).len();
         let missing = members.desired.clone().filter(|ordinal| !members.pods.contains_key(ordinal));
-        let failed = members.replicas().filter(|pod| pods::is_terminal(pod));
+        let failed = members.replicas().filter(|pod| pod::is_terminal(pod));
         Self {
             create: missing.take(MAX_PODS_PER_PLAN.div_ceil(objects_per_pod)).collect(),
             delete: members.surplus().chain(failed).chain(pods_to_update(members, revision)).collect(),
@@ -67,17 +68,18 @@ impl<'a> PodChanges<'a> {
 /// The outdated pods to replace now: those that are unavailable anyway, and the highest of the others as
 /// far as `maxUnavailable` allows.
 fn pods_to_update<'a>(members: &'a SetMembers<'_>, revision: &str) -> Vec<&'a Object> {
-    if stateful_set::STRATEGY_TYPE.get(members.set) == "OnDelete" {
+    if spec::update_strategy::TYPE.is(members.set, StatefulSetUpdateType::OnDelete) {
         return Vec::new();
     }
     let eligible = members.pods.range(updated_ordinals(members.set)).rev().map(|(_, pod)| pod);
-    let outdated = eligible.filter(|pod| pods::is_active(pod) && hash_label(pod) != revision);
+    let outdated = eligible.filter(|pod| pod::is_active(pod) && hash_label(pod) != revision);
     let (available, unavailable): (Vec<&Object>, _) = outdated.partition(|pod| members.is_available(pod));
     unavailable.into_iter().chain(available.into_iter().take(allowed_disruptions(members))).collect()
 }
 
 fn allowed_disruptions(members: &SetMembers<'_>) -> usize {
-    let (limit, desired) = (stateful_set::MAX_UNAVAILABLE.get(members.set), members.desired_count());
+    let (limit, desired) =
+        (spec::update_strategy::rolling_update::MAX_UNAVAILABLE.find(members.set), members.desired_count());
     let max_unavailable = workloads::int_or_percent(limit, "1", desired, false).max(1);
     let required = usize::try_from(desired - max_unavailable).unwrap_or_default();
     members.replicas().filter(|pod| members.is_available(pod)).count().saturating_sub(required)

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use xebec_api::object::Object;
+use xebec_model::stateful_set::status;
 
 use super::members::SetMembers;
 use crate::controller_revisions::hash_label;
-use crate::fields::{stateful_set, workload};
 use crate::plan::Plan;
 
 /// Writes the status. `new` names the revisions already.
@@ -16,18 +16,18 @@ pub(super) fn update(members: &SetMembers<'_>, mut new: Object, plan: &mut Plan)
     waits.iter().filter(|wait| !wait.is_zero()).for_each(|wait| plan.requeue(*wait));
     let count_revision =
         |name: &str| count(pods().filter(|pod| !pod.is_terminating() && hash_label(pod) == name));
-    let update_revision = stateful_set::UPDATE_REVISION.get(&new).to_owned();
+    let update_revision = status::UPDATE_REVISION.get(&new).to_owned();
     let (total, ready, updated) = (count(pods()), count(waits.iter()), count_revision(&update_revision));
     if [total, ready, updated] == [members.desired_count(); 3] {
-        stateful_set::CURRENT_REVISION.set(&mut new, update_revision);
+        status::CURRENT_REVISION.set(&mut new, update_revision);
     }
-    let current = count_revision(stateful_set::CURRENT_REVISION.get(&new));
-    workload::STATUS_REPLICAS.set(&mut new, total);
-    workload::READY_REPLICAS.set_or_omit(&mut new, ready);
-    workload::AVAILABLE_REPLICAS.set(&mut new, count(waits.iter().filter(|wait| wait.is_zero())));
-    stateful_set::CURRENT_REPLICAS.set_or_omit(&mut new, current);
-    stateful_set::UPDATED_REPLICAS.set_or_omit(&mut new, updated);
-    workload::OBSERVED_GENERATION.set_or_omit(&mut new, members.set.generation());
+    let current = count_revision(status::CURRENT_REVISION.get(&new));
+    status::REPLICAS.set(&mut new, total);
+    status::READY_REPLICAS.set_or_omit(&mut new, ready);
+    status::AVAILABLE_REPLICAS.set(&mut new, count(waits.iter().filter(|wait| wait.is_zero())));
+    status::CURRENT_REPLICAS.set_or_omit(&mut new, current);
+    status::UPDATED_REPLICAS.set_or_omit(&mut new, updated);
+    status::OBSERVED_GENERATION.set_or_omit(&mut new, members.set.generation());
     plan.update_status(members.set, new);
 }
 

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use xebec_api::object::Object;
 use xebec_model::ordinals::updated_ordinals;
+use xebec_model::stateful_set::status;
 
 use super::members::SetMembers;
 use crate::controller_revisions::{self, hash_label};
-use crate::fields::stateful_set;
 use crate::plan::Plan;
 use crate::resources::CONTROLLER_REVISIONS;
 use crate::view::ClusterView;
@@ -29,7 +29,7 @@ impl RevisionPair {
         plan: &mut Plan,
     ) -> Option<Self> {
         let set = members.set;
-        let current_name = stateful_set::CURRENT_REVISION.get(set);
+        let current_name = status::CURRENT_REVISION.get(set);
         let names: BTreeSet<String> = members.pods.values().map(hash_label).collect();
         let in_use = |revision: &Object| revision.name() == current_name || names.contains(revision.name());
         let update = controller_revisions::sync(view, new, &in_use, plan)?;
@@ -37,8 +37,8 @@ impl RevisionPair {
             .get(CONTROLLER_REVISIONS, set.namespace(), current_name)
             .filter(|revision| revision.controller_uid() == Some(set.uid()))
             .unwrap_or_else(|| update.clone());
-        stateful_set::CURRENT_REVISION.set(new, current.name());
-        stateful_set::UPDATE_REVISION.set(new, update.name());
+        status::CURRENT_REVISION.set(new, current.name());
+        status::UPDATE_REVISION.set(new, update.name());
         Some(Self { current, update })
     }
 

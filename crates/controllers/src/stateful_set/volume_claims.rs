@@ -5,20 +5,24 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
 use xebec_model::ordinals::split_ordinal;
+use xebec_model::stateful_set::spec;
+use xebec_model::{
+    PersistentVolumeClaimTemplate, Volume, persistent_volume_claim as pvc,
+    persistent_volume_claim_template as claim_template, pod, volume, workload,
+};
 
 use super::members::SetMembers;
-use crate::fields::stateful_set::{self, CLAIM_NAME, CLAIM_TEMPLATES};
-use crate::fields::{object, pod, workload};
 use crate::owner::{controller_name, with_owner, without_owner};
 use crate::plan::Plan;
 use crate::resources::VOLUME_CLAIMS;
 use crate::view::ClusterView;
 
-fn claim_name(template: &Value, pod: &Object) -> String {
-    format!("{}-{}", CLAIM_NAME.get(template), pod.name())
+fn claim_name(template: &PersistentVolumeClaimTemplate, pod: &Object) -> String {
+    format!("{}-{}", claim_template::metadata::NAME.get(template), pod.name())
 }
 
 /// The names of all sets that a claim could be named after.
@@ -31,49 +35,54 @@ pub(super) fn possible_sets(claim: &Object) -> impl Iterator<Item = &str> {
 pub(super) fn ordinal(set: &Object, claim: &Object) -> Option<i64> {
     let (stem, ordinal) = split_ordinal(claim.name())?;
     let name = stem.strip_suffix(set.name())?.strip_suffix('-')?;
-    CLAIM_TEMPLATES.get(set).iter().any(|template| CLAIM_NAME.get(template) == name).then_some(ordinal)
+    spec::VOLUME_CLAIM_TEMPLATES
+        .get(set)
+        .any(|template| claim_template::metadata::NAME.get(template) == name)
+        .then_some(ordinal)
 }
 
 /// Gives the pod a volume for each template. It replaces a volume of the same name.
 pub(super) fn add_volumes(set: &Object, pod: &mut Object) {
     let mut names = BTreeSet::new();
-    let templates = CLAIM_TEMPLATES.get(set).iter().filter(|template| names.insert(CLAIM_NAME.get(template)));
-    let volume = |template: &Value| {
+    let templates = spec::VOLUME_CLAIM_TEMPLATES
+        .get(set)
+        .filter(|template| names.insert(claim_template::metadata::NAME.get(template)));
+    let volume = |template: &PersistentVolumeClaimTemplate| {
         let source = json!({"claimName": claim_name(template, pod)});
-        json!({"name": CLAIM_NAME.get(template), "persistentVolumeClaim": source})
+        json!({"name": claim_template::metadata::NAME.get(template), "persistentVolumeClaim": source}).into()
     };
-    let mut volumes: Vec<Value> = templates.map(volume).collect();
-    let others = pod::VOLUMES.get(pod).iter().filter(|volume| !names.contains(pod::VOLUME_NAME.get(volume)));
+    let mut volumes: Vec<Volume> = templates.map(volume).collect();
+    let others = pod::spec::VOLUMES.get(pod).filter(|volume| !names.contains(volume::NAME.get(volume)));
     volumes.extend(others.cloned());
-    pod::VOLUMES.set_or_omit(pod, volumes);
+    pod::spec::VOLUMES.set_or_omit(pod, volumes);
 }
 
-fn find(view: &dyn ClusterView, template: &Value, pod: &Object) -> Option<Object> {
+fn find(view: &dyn ClusterView, template: &PersistentVolumeClaimTemplate, pod: &Object) -> Option<Object> {
     view.get(VOLUME_CLAIMS, pod.namespace(), &claim_name(template, pod))
 }
 
 fn stored(view: &dyn ClusterView, set: &Object, pod: &Object) -> impl Iterator<Item = Object> {
-    CLAIM_TEMPLATES.get(set).iter().filter_map(move |template| find(view, template, pod))
+    spec::VOLUME_CLAIM_TEMPLATES.get(set).filter_map(move |template| find(view, template, pod))
 }
 
 /// Builds the claims that the pod lacks.
 pub(super) fn missing(view: &dyn ClusterView, set: &Object, pod: &Object) -> impl Iterator<Item = Object> {
     let templates =
-        CLAIM_TEMPLATES.get(set).iter().filter(move |template| find(view, template, pod).is_none());
+        spec::VOLUME_CLAIM_TEMPLATES.get(set).filter(move |template| find(view, template, pod).is_none());
     templates.map(move |template| new_claim(set, template, pod))
 }
 
-fn new_claim(set: &Object, template: &Value, pod: &Object) -> Object {
+fn new_claim(set: &Object, template: &PersistentVolumeClaimTemplate, pod: &Object) -> Object {
     let mut claim = crate::ensure::object(json!({
         "apiVersion": "v1", "kind": "PersistentVolumeClaim",
         "metadata": {"namespace": set.namespace(), "name": claim_name(template, pod)},
     }));
-    stateful_set::CLAIM_LABELS.copy_to(template, &object::LABELS, &mut claim);
-    stateful_set::CLAIM_ANNOTATIONS.copy_to(template, &object::ANNOTATIONS, &mut claim);
-    stateful_set::CLAIM_FINALIZERS.copy_to(template, &object::FINALIZERS, &mut claim);
-    stateful_set::CLAIM_SPEC.copy_to(template, &object::SPEC, &mut claim);
-    for (key, value) in workload::MATCH_LABELS.iter(set) {
-        object::LABELS.insert(&mut claim, key, value);
+    claim_template::metadata::LABELS.copy_to(template, metadata::LABELS, &mut claim);
+    claim_template::metadata::ANNOTATIONS.copy_to(template, metadata::ANNOTATIONS, &mut claim);
+    claim_template::metadata::FINALIZERS.copy_to(template, metadata::FINALIZERS, &mut claim);
+    claim_template::SPEC.copy_to(template, pvc::SPEC, &mut claim);
+    for (key, value) in workload::spec::selector::MATCH_LABELS.get(set) {
+        metadata::LABELS.insert(&mut claim, key, value);
     }
     if owns_claims(set) { with_owner(claim, set) } else { claim }
 }
@@ -90,13 +99,13 @@ pub(super) fn find_expiring(view: &dyn ClusterView, set: &Object, pod: &Object) 
 }
 
 fn owns_claims(set: &Object) -> bool {
-    stateful_set::CLAIMS_WHEN_DELETED.get(set) == "Delete"
+    spec::persistent_volume_claim_retention_policy::WHEN_DELETED.get(set) == "Delete"
 }
 
 /// Gives each claim the owner that the retention policy asks for, unless it has a foreign controller.
 pub(super) fn apply_retention(view: &dyn ClusterView, members: &SetMembers<'_>, plan: &mut Plan) {
     let set = members.set;
-    let deletes_surplus = stateful_set::CLAIMS_WHEN_SCALED.get(set) == "Delete";
+    let deletes_surplus = spec::persistent_volume_claim_retention_policy::WHEN_SCALED.get(set) == "Delete";
     for (ordinal, pod) in &members.pods {
         let ends_with_pod = deletes_surplus && !members.desired.contains(ordinal);
         let owner = if ends_with_pod { Some(pod) } else { owns_claims(set).then_some(set) };

@@ -9,15 +9,16 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::fencing::is_of_stateful_set;
-use xebec_model::untyped::pod::node_name;
-use xebec_model::untyped::storage;
+use xebec_model::pod::{is_terminal, node_name};
+use xebec_model::{
+    AccessMode, csi_driver, node, persistent_volume as pv, persistent_volume_claim as pvc, storage,
+    volume_attachment as attachment,
+};
 
 use super::{claim_keys, pods_of_volume, volume_key};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{attachment, claim, volume};
 use crate::node_health::{is_fenced, is_out_of_service};
 use crate::plan::Plan;
-use crate::pods::is_terminal;
 use crate::resources::{CSI_DRIVERS, NODES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 use crate::storage_link::StorageLink;
 use crate::view::ClusterView;
@@ -33,10 +34,12 @@ impl Controller for AttachDetach {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let of_attachment = |attachment: &Object| volume_key(attachment::VOLUME_NAME.get(attachment));
+        let of_attachment = |attachment: &Object| {
+            volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(attachment))
+        };
         match resource {
             VOLUMES => vec![ObjectKey::from_object(resource, object)],
-            VOLUME_CLAIMS => volume_key(claim::VOLUME_NAME.get(object)).into_iter().collect(),
+            VOLUME_CLAIMS => volume_key(pvc::spec::VOLUME_NAME.get(object)).into_iter().collect(),
             VOLUME_ATTACHMENTS => of_attachment(object).into_iter().collect(),
             PODS if node_name(object).is_some() => volume_keys(view, object),
             NODES => {
@@ -55,13 +58,14 @@ impl Controller for AttachDetach {
         let existing = attachments(view, &volume);
         let pods = if needs_attachment(view, &volume) { running_pods(view, &volume) } else { Vec::new() };
         for attachment in &existing {
-            let node = attachment::NODE_NAME.get(attachment);
+            let node = attachment::spec::NODE_NAME.get(attachment);
             let is_wanted = pods.iter().any(|pod| node_name(pod) == Some(node));
             if !is_wanted && (!is_mounted(view, &volume, node) || is_freed_by_fencing(view, &pods, node)) {
                 plan.delete(VOLUME_ATTACHMENTS, attachment);
             }
         }
-        let mut nodes: BTreeSet<&str> = existing.iter().map(|it| attachment::NODE_NAME.get(it)).collect();
+        let mut nodes: BTreeSet<&str> =
+            existing.iter().map(|it| attachment::spec::NODE_NAME.get(it)).collect();
         for (pod, node) in pods.iter().filter_map(|pod| Some((pod, node_name(pod)?))) {
             match nodes.first() {
                 _ if nodes.contains(node) => {}
@@ -88,7 +92,7 @@ impl Controller for AttachDetach {
 
 fn volume_keys(view: &dyn ClusterView, pod: &Object) -> Vec<ObjectKey> {
     let claims = claim_keys(pod).filter_map(|key| view.get(VOLUME_CLAIMS, &key.namespace, &key.name));
-    claims.filter_map(|claim| volume_key(claim::VOLUME_NAME.get(&claim))).collect()
+    claims.filter_map(|claim| volume_key(pvc::spec::VOLUME_NAME.get(&claim))).collect()
 }
 
 /// The VolumeAttachments of a volume that this controller manages. It knows them by their names.
@@ -99,19 +103,21 @@ pub(super) fn attachments(view: &dyn ClusterView, volume: &Object) -> Vec<Object
 }
 
 pub(super) fn is_managed(attachment: &Object, volume: &Object) -> bool {
-    attachment.name() == attachment_name(volume, attachment::NODE_NAME.get(attachment))
+    attachment.name() == attachment_name(volume, attachment::spec::NODE_NAME.get(attachment))
 }
 
 /// The name of a volume in a Node's `volumesInUse` and `volumesAttached`.
 pub(super) fn unique_name(volume: &Object) -> String {
-    storage::csi_volume_name(volume::CSI_DRIVER.get(volume), volume::CSI_HANDLE.get(volume))
+    storage::csi_volume_name(pv::spec::csi::DRIVER.get(volume), pv::spec::csi::VOLUME_HANDLE.get(volume))
 }
 
 /// A driver without a CSIDriver object attaches its volumes.
 fn needs_attachment(view: &dyn ClusterView, volume: &Object) -> bool {
-    let driver = volume::CSI_DRIVER.get(volume);
+    let driver = pv::spec::csi::DRIVER.get(volume);
     !driver.is_empty()
-        && view.get(CSI_DRIVERS, "", driver).is_none_or(|driver| attachment::DRIVER_ATTACHES.get(&driver))
+        && view
+            .get(CSI_DRIVERS, "", driver)
+            .is_none_or(|driver| csi_driver::spec::ATTACH_REQUIRED.get(&driver))
 }
 
 fn running_pods(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
@@ -124,7 +130,7 @@ fn running_pods(view: &dyn ClusterView, volume: &Object) -> Vec<Object> {
 
 fn is_mounted(view: &dyn ClusterView, volume: &Object, node: &str) -> bool {
     node_in_service(view, node)
-        .is_some_and(|node| attachment::NODE_VOLUMES_IN_USE.contains(&node, &unique_name(volume)))
+        .is_some_and(|node| node::status::VOLUMES_IN_USE.get(&node).contains(&unique_name(volume)))
 }
 
 /// A node that has fenced itself has unmounted the volumes of StatefulSets, and no others.
@@ -137,18 +143,24 @@ fn node_in_service(view: &dyn ClusterView, name: &str) -> Option<Object> {
 }
 
 fn allows_many_nodes(volume: &Object) -> bool {
-    volume::ACCESS_MODES.iter(volume).any(|mode| matches!(mode, "ReadWriteMany" | "ReadOnlyMany"))
+    pv::spec::ACCESS_MODES
+        .get(volume)
+        .any(|mode| matches!(mode, AccessMode::ReadWriteMany | AccessMode::ReadOnlyMany))
 }
 
 fn attachment_name(volume: &Object, node: &str) -> String {
-    storage::attachment_name(volume::CSI_DRIVER.get(volume), volume::CSI_HANDLE.get(volume), node)
+    storage::attachment_name(
+        pv::spec::csi::DRIVER.get(volume),
+        pv::spec::csi::VOLUME_HANDLE.get(volume),
+        node,
+    )
 }
 
 fn new_attachment(volume: &Object, node: &str) -> Object {
     crate::ensure::object(json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
         "metadata": {"name": attachment_name(volume, node)},
-        "spec": {"attacher": volume::CSI_DRIVER.get(volume), "nodeName": node,
+        "spec": {"attacher": pv::spec::csi::DRIVER.get(volume), "nodeName": node,
             "source": {"persistentVolumeName": volume.name()}},
     }))
 }

@@ -6,16 +6,17 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
-use xebec_model::untyped::pod::node_name;
-use xebec_model::untyped::storage::{
-    BIND_COMPLETED, BOUND_BY_CONTROLLER, capacity_bytes, class_name, find_mismatch,
+use xebec_model::object::metadata;
+use xebec_model::pod::node_name;
+use xebec_model::storage::{BIND_COMPLETED, BOUND_BY_CONTROLLER, capacity_bytes, class_name, find_mismatch};
+use xebec_model::{
+    ClaimPhase, VolumeBindingMode, VolumePhase, event, persistent_volume as pv,
+    persistent_volume_claim as pvc, storage_class,
 };
 
 use super::claim_events::{COMPONENT, warn};
 use super::{claim_keys, expansion, is_reserved_for, object_keys, provisioning};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{claim, event, object, storage_class, volume};
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
 use crate::storage_link::StorageLink;
@@ -36,12 +37,14 @@ impl Controller for ClaimBinder {
             VOLUME_CLAIMS => vec![ObjectKey::from_object(resource, object)],
             VOLUMES => {
                 let class = class_name(object).unwrap_or_default();
-                let takers = match volume::CLAIM_NAME.get(object) {
+                let takers = match pv::spec::claim_ref::NAME.get(object) {
                     "" if view.get(STORAGE_CLASSES, "", class).as_ref().is_some_and(waits_for_consumer) => {
                         Vec::new()
                     }
                     "" => linked(StorageLink::UnboundClaims(class.into())),
-                    name => vec![ObjectKey::new(VOLUME_CLAIMS, volume::CLAIM_NAMESPACE.get(object), name)],
+                    name => {
+                        vec![ObjectKey::new(VOLUME_CLAIMS, pv::spec::claim_ref::NAMESPACE.get(object), name)]
+                    }
                 };
                 [takers, linked(StorageLink::ClaimsOfVolume(name()))].concat()
             }
@@ -53,7 +56,11 @@ impl Controller for ClaimBinder {
                 [of_pods, linked(StorageLink::UnboundClaimsOnNode(name()))].concat()
             }
             EVENTS if is_expired_claim_event(view, object) => {
-                vec![ObjectKey::new(VOLUME_CLAIMS, object.namespace(), event::INVOLVED_NAME.get(object))]
+                vec![ObjectKey::new(
+                    VOLUME_CLAIMS,
+                    object.namespace(),
+                    event::involved_object::NAME.get(object),
+                )]
             }
             _ => Vec::new(),
         }
@@ -62,7 +69,7 @@ impl Controller for ClaimBinder {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(claim) = view.get(VOLUME_CLAIMS, &key.namespace, &key.name) else { return plan };
-        match claim::VOLUME_NAME.get(&claim) {
+        match pvc::spec::VOLUME_NAME.get(&claim) {
             name if claim.annotation(BIND_COMPLETED).is_some() => {
                 follow_volume(view, &claim, view.get(VOLUMES, "", name), &mut plan);
             }
@@ -85,7 +92,7 @@ impl Controller for ClaimBinder {
 
 /// A claim that still waits says so again.
 fn is_expired_claim_event(view: &dyn ClusterView, event: &Object) -> bool {
-    event::INVOLVED_KIND.get(event) == "PersistentVolumeClaim"
+    event::involved_object::KIND.get(event) == "PersistentVolumeClaim"
         && view.get(EVENTS, event.namespace(), event.name()).is_none()
 }
 
@@ -102,11 +109,11 @@ fn find_volume(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
 }
 
 pub(super) fn waits_for_consumer(class: &Object) -> bool {
-    storage_class::BINDING_MODE.get(class) == "WaitForFirstConsumer"
+    storage_class::VOLUME_BINDING_MODE.is(class, VolumeBindingMode::WaitForFirstConsumer)
 }
 
 fn find_free_volume(view: &dyn ClusterView, claim: &Object) -> Option<Object> {
-    let selector = LabelSelector::from_object(claim::SELECTOR.get(claim).unwrap_or(&Value::Null));
+    let selector = pvc::spec::SELECTOR.get(claim).parse();
     let free = view.linked(&StorageLink::FreeVolumes(class_name(claim).unwrap_or_default().into()));
     smallest_fit(claim, free.into_iter().filter(|volume| selector.matches(volume)))
 }
@@ -114,7 +121,7 @@ fn find_free_volume(view: &dyn ClusterView, claim: &Object) -> Option<Object> {
 /// Volumes with more access modes are left for the claims that need them.
 fn smallest_fit(claim: &Object, volumes: impl Iterator<Item = Object>) -> Option<Object> {
     let fitting = volumes.filter(|volume| find_mismatch(volume, claim).is_none());
-    fitting.min_by_key(|volume| (volume::ACCESS_MODES.iter(volume).count(), capacity_bytes(volume)))
+    fitting.min_by_key(|volume| (pv::spec::ACCESS_MODES.get(volume).len(), capacity_bytes(volume)))
 }
 
 fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &mut Plan) {
@@ -122,7 +129,7 @@ fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &
     if is_reserved_for(&volume, claim) {
         return bind(claim, &volume, plan);
     }
-    if !volume::CLAIM_NAME.get(&volume).is_empty() {
+    if !pv::spec::claim_ref::NAME.get(&volume).is_empty() {
         let message = format!("volume {name:?} already bound to a different claim.");
         return warn(view, claim, "FailedBinding", message, plan);
     }
@@ -140,23 +147,23 @@ fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &
 fn bind(claim: &Object, volume: &Object, plan: &mut Plan) {
     reserve(volume, claim, plan);
     let mut bound = claim.clone();
-    if claim::VOLUME_NAME.get(claim).is_empty() {
-        claim::VOLUME_NAME.set(&mut bound, volume.name());
-        object::ANNOTATIONS.insert(&mut bound, BOUND_BY_CONTROLLER, "yes");
+    if pvc::spec::VOLUME_NAME.get(claim).is_empty() {
+        pvc::spec::VOLUME_NAME.set(&mut bound, volume.name());
+        metadata::ANNOTATIONS.insert(&mut bound, BOUND_BY_CONTROLLER, "yes");
     }
-    object::ANNOTATIONS.insert(&mut bound, BIND_COMPLETED, "yes");
+    metadata::ANNOTATIONS.insert(&mut bound, BIND_COMPLETED, "yes");
     plan.update(claim, bound);
 }
 
 fn reserve(volume: &Object, claim: &Object, plan: &mut Plan) {
-    if volume::CLAIM_UID.get(volume) == claim.uid() && is_reserved_for(volume, claim) {
+    if pv::spec::claim_ref::UID.get(volume) == claim.uid() && is_reserved_for(volume, claim) {
         return;
     }
     let mut reserved = volume.clone();
-    if volume::CLAIM_NAME.get(volume).is_empty() {
-        object::ANNOTATIONS.insert(&mut reserved, BOUND_BY_CONTROLLER, "yes");
+    if pv::spec::claim_ref::NAME.get(volume).is_empty() {
+        metadata::ANNOTATIONS.insert(&mut reserved, BOUND_BY_CONTROLLER, "yes");
     }
-    volume::CLAIM_REF.set(&mut reserved, claim_reference(claim));
+    pv::spec::CLAIM_REF.set(&mut reserved, claim_reference(claim));
     plan.update(volume, reserved);
 }
 
@@ -172,33 +179,37 @@ fn follow_volume(view: &dyn ClusterView, claim: &Object, volume: Option<Object>,
         let message = "Bound claim has lost its PersistentVolume. Data on the volume is lost!";
         return report_lost(claim, "ClaimLost", message, plan);
     };
-    if !volume::CLAIM_NAME.get(&volume).is_empty() && !is_reserved_for(&volume, claim) {
+    if !pv::spec::claim_ref::NAME.get(&volume).is_empty() && !is_reserved_for(&volume, claim) {
         let message = "Two claims are bound to the same volume, this one is bound incorrectly";
         return report_lost(claim, "ClaimMisbound", message, plan);
     }
     reserve(&volume, claim, plan);
-    if claim::PHASE.get(claim) == "Bound" {
+    if pvc::status::PHASE.is(claim, ClaimPhase::Bound) {
         expansion::reconcile(view, claim, &volume, plan);
-    } else if volume::PHASE.get(&volume) == "Bound" {
+    } else if pv::status::PHASE.is(&volume, VolumePhase::Bound) {
         report_bound(claim, &volume, plan);
     }
 }
 
 fn report_bound(claim: &Object, volume: &Object, plan: &mut Plan) {
     let mut bound = claim.clone();
-    claim::PHASE.set(&mut bound, "Bound");
-    volume::ACCESS_MODES.copy_to(volume, &claim::BOUND_ACCESS_MODES, &mut bound);
-    volume::CAPACITY.copy_to(volume, &claim::CAPACITY, &mut bound);
-    volume::ATTRIBUTES_CLASS.copy_to(volume, &claim::CURRENT_ATTRIBUTES_CLASS, &mut bound);
+    pvc::status::PHASE.set(&mut bound, ClaimPhase::Bound);
+    pv::spec::ACCESS_MODES.copy_to(volume, pvc::status::ACCESS_MODES, &mut bound);
+    pv::spec::CAPACITY.copy_to(volume, pvc::status::CAPACITY, &mut bound);
+    pv::spec::VOLUME_ATTRIBUTES_CLASS_NAME.copy_to(
+        volume,
+        pvc::status::CURRENT_VOLUME_ATTRIBUTES_CLASS_NAME,
+        &mut bound,
+    );
     plan.update_status(claim, bound);
 }
 
 fn report_lost(claim: &Object, reason: &str, message: &str, plan: &mut Plan) {
-    if claim::PHASE.get(claim) != "Lost" {
+    if !pvc::status::PHASE.is(claim, ClaimPhase::Lost) {
         let mut lost = claim.clone();
-        claim::PHASE.set(&mut lost, "Lost");
-        claim::BOUND_ACCESS_MODES.remove(&mut lost);
-        claim::CAPACITY.remove(&mut lost);
+        pvc::status::PHASE.set(&mut lost, ClaimPhase::Lost);
+        pvc::status::ACCESS_MODES.remove(&mut lost);
+        pvc::status::CAPACITY.remove(&mut lost);
         plan.update_status(claim, lost);
         plan.warn(COMPONENT, claim, reason, message.to_owned());
     }

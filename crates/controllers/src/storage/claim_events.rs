@@ -2,8 +2,8 @@
 //! only while the claim lacks it.
 
 use xebec_api::object::Object;
+use xebec_model::event;
 
-use crate::fields::event;
 use crate::plan::Plan;
 use crate::storage_link::StorageLink;
 use crate::view::ClusterView;

@@ -20,6 +20,8 @@ mod secrets;
 mod task;
 
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::{persistent_volume as pv, volume_attachment as attachment};
 
 pub use self::call::{
     AccessMode, CallFailure, CreatedVolume, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind,
@@ -29,7 +31,6 @@ pub use self::secrets::CallSecrets;
 pub use self::task::{CsiTask, PreparedCall};
 use super::volume_key;
 use crate::controller::ObjectKey;
-use crate::fields::{attachment, object, volume};
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, STORAGE_CLASSES, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 
@@ -67,7 +68,7 @@ pub fn affected_keys(view: &dyn CsiView, resource: &str, object: &Object) -> Vec
         CSI_DRIVERS => {
             return [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|all| view.keys(all)).concat();
         }
-        VOLUME_ATTACHMENTS => volume_key(attachment::VOLUME_NAME.get(object)),
+        VOLUME_ATTACHMENTS => volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)),
         STORAGE_CLASSES => return view.keys(VOLUME_CLAIMS),
         VOLUME_CLAIMS => clone_source::key(object),
         VOLUMES => Some(claim_key(object)),
@@ -98,7 +99,11 @@ fn is_called(view: &dyn CsiView, driver: &str) -> bool {
 }
 
 fn claim_key(volume: &Object) -> ObjectKey {
-    ObjectKey::new(VOLUME_CLAIMS, volume::CLAIM_NAMESPACE.get(volume), volume::CLAIM_NAME.get(volume))
+    ObjectKey::new(
+        VOLUME_CLAIMS,
+        pv::spec::claim_ref::NAMESPACE.get(volume),
+        pv::spec::claim_ref::NAME.get(volume),
+    )
 }
 
 /// The newest version of an object, unless it is gone or replaced.
@@ -109,9 +114,10 @@ fn find_again(view: &dyn CsiView, resource: &str, old: &Object) -> Option<Object
 /// A copy of an object that has a finalizer, or that lacks it.
 fn with_finalizer(object: &Object, finalizer: &str, is_present: bool) -> Object {
     let mut changed = object.clone();
-    if object::FINALIZERS.contains(object, finalizer) != is_present {
-        let others = object::FINALIZERS.iter(object).filter(|other| *other != finalizer);
-        object::FINALIZERS.set_or_omit(&mut changed, others.chain(is_present.then_some(finalizer)).collect());
+    if metadata::FINALIZERS.get(object).contains(finalizer) != is_present {
+        let others = metadata::FINALIZERS.get(object).filter(|other| *other != finalizer);
+        metadata::FINALIZERS
+            .set_or_omit(&mut changed, others.chain(is_present.then_some(finalizer)).collect::<Vec<_>>());
     }
     changed
 }

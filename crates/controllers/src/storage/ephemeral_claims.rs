@@ -2,16 +2,19 @@
 //! collector deletes it with the pod.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::claim_name;
+use xebec_model::object::metadata;
+use xebec_model::pod::is_active;
+use xebec_model::storage::claim_name;
+use xebec_model::{
+    PersistentVolumeClaimTemplate, persistent_volume_claim as pvc,
+    persistent_volume_claim_template as claim_template, pod, volume,
+};
 
 use super::pods_of_claim;
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{claim, object, pod};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
-use crate::pods::is_active;
 use crate::resources::{PODS, VOLUME_CLAIMS};
 use crate::view::ClusterView;
 
@@ -70,18 +73,18 @@ fn has_templates(pod: &Object) -> bool {
 }
 
 /// The name and template of each claim that a pod brings.
-fn templates(pod: &Object) -> impl Iterator<Item = (String, &Value)> {
-    pod::VOLUMES.get(pod).iter().filter_map(|volume| {
-        let template = claim::TEMPLATE.get(volume)?;
+fn templates(pod: &Object) -> impl Iterator<Item = (String, &PersistentVolumeClaimTemplate)> {
+    pod::spec::VOLUMES.get(pod).filter_map(|volume| {
+        let template = volume::ephemeral::VOLUME_CLAIM_TEMPLATE.find(volume)?;
         Some((claim_name(pod, volume)?, template))
     })
 }
 
-fn new_claim(pod: &Object, name: &str, template: &Value) -> Object {
+fn new_claim(pod: &Object, name: &str, template: &PersistentVolumeClaimTemplate) -> Object {
     let mut claim = Object::default();
     set_dependent_metadata(&mut claim, "v1", "PersistentVolumeClaim", name, pod);
-    claim::TEMPLATE_LABELS.copy_to(template, &object::LABELS, &mut claim);
-    claim::TEMPLATE_ANNOTATIONS.copy_to(template, &object::ANNOTATIONS, &mut claim);
-    claim::TEMPLATE_SPEC.copy_to(template, &object::SPEC, &mut claim);
+    claim_template::metadata::LABELS.copy_to(template, metadata::LABELS, &mut claim);
+    claim_template::metadata::ANNOTATIONS.copy_to(template, metadata::ANNOTATIONS, &mut claim);
+    claim_template::SPEC.copy_to(template, pvc::SPEC, &mut claim);
     claim
 }

@@ -4,13 +4,11 @@
 //! driver's controller and by its node.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{
-    LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes,
-};
+use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY, capacity_bytes, requested_bytes};
+use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc};
 
 use super::claim_events::{COMPONENT, inform};
-use super::csi;
-use crate::fields::{claim, volume};
+use super::{csi, requested_size};
 use crate::plan::Plan;
 use crate::resources::CSI_DRIVERS;
 use crate::view::ClusterView;
@@ -19,7 +17,7 @@ pub(super) fn reconcile(view: &dyn ClusterView, claim: &Object, volume: &Object,
     if requested_bytes(claim) <= capacity_bytes(claim) {
         return;
     }
-    if view.get(CSI_DRIVERS, "", volume::CSI_DRIVER.get(volume)).as_ref().is_some_and(csi::wants_calls) {
+    if view.get(CSI_DRIVERS, "", pv::spec::csi::DRIVER.get(volume)).as_ref().is_some_and(csi::wants_calls) {
         return;
     }
     if volume.annotation(PROVISIONED_BY) != Some(LOCAL_PATH_PROVISIONER) {
@@ -28,10 +26,10 @@ pub(super) fn reconcile(view: &dyn ClusterView, claim: &Object, volume: &Object,
     }
     let mut larger = volume.clone();
     if capacity_bytes(volume) < requested_bytes(claim) {
-        volume::CAPACITY.set_storage(&mut larger, claim::REQUESTS.storage(claim));
+        pv::spec::CAPACITY.insert(&mut larger, "storage", requested_size(claim));
     }
     let mut expanded = claim.clone();
-    volume::CAPACITY.copy_to(&larger, &claim::CAPACITY, &mut expanded);
+    pv::spec::CAPACITY.copy_to(&larger, pvc::status::CAPACITY, &mut expanded);
     plan.update(volume, larger);
     plan.update_status(claim, expanded);
     plan.record(COMPONENT, claim, "VolumeResizeSuccessful", format!("Resized volume {}", volume.name()));

@@ -7,19 +7,20 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::local_path::find_unmet_demand;
-use xebec_model::untyped::pod::{is_active, node_name};
-use xebec_model::untyped::storage::{
+use xebec_model::object::metadata;
+use xebec_model::pod::{is_active, node_name};
+use xebec_model::storage::{
     IS_DEFAULT_CLASS, LOCAL_PATH_CLASS, LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY,
     SELECTED_NODE, default_class, local_path_node_label,
 };
 use xebec_model::well_known::LOCAL_PATH_ROOT;
+use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc, storage_class};
 
 use super::claim_binder::claim_reference;
 use super::claim_events::{COMPONENT, warn};
-use super::pods_of_claim;
 use super::provisioning::wait_for_consumer;
+use super::{pods_of_claim, requested_size};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{claim, object, storage_class, volume};
 use crate::plan::Plan;
 use crate::resources::{NODES, STORAGE_CLASSES, VOLUMES};
 use crate::view::ClusterView;
@@ -67,7 +68,7 @@ pub(super) fn provision(view: &dyn ClusterView, claim: &Object, class: &Object, 
         warn(view, claim, "ProvisioningFailed", message, plan);
         // The scheduler then chooses again.
         let mut unselected = claim.clone();
-        object::ANNOTATIONS.remove_key(&mut unselected, SELECTED_NODE);
+        metadata::ANNOTATIONS.remove_key(&mut unselected, SELECTED_NODE);
         return plan.update(claim, unselected);
     };
     let volume = new_volume(claim, class, &node, root);
@@ -99,8 +100,8 @@ fn new_volume(claim: &Object, class: &Object, node: &str, root: &str) -> Object 
             "local": {"path": format!("{}/{name}", root.trim_end_matches('/'))},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [on_node]}}},
     }));
-    claim::ACCESS_MODES.copy_to(claim, &volume::ACCESS_MODES, &mut volume);
-    volume::CAPACITY.set_storage(&mut volume, claim::REQUESTS.storage(claim));
-    storage_class::RECLAIM_POLICY.copy_to(class, &volume::RECLAIM_POLICY, &mut volume);
+    pvc::spec::ACCESS_MODES.copy_to(claim, pv::spec::ACCESS_MODES, &mut volume);
+    pv::spec::CAPACITY.insert(&mut volume, "storage", requested_size(claim));
+    storage_class::RECLAIM_POLICY.copy_to(class, pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY, &mut volume);
     volume
 }

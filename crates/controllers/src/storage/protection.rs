@@ -4,13 +4,14 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::node_name;
-use xebec_model::untyped::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
+use xebec_model::object::metadata;
+use xebec_model::pod::node_name;
+use xebec_model::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
+use xebec_model::{VolumePhase, persistent_volume as pv, volume_attachment as attachment};
 
 use super::attach_detach::attachments;
 use super::{claim_keys, pods_of_claim, volume_key};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{attachment, object, volume};
 use crate::plan::Plan;
 use crate::pods::is_force_deleted;
 use crate::resources::{ATTRIBUTES_CLASSES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
@@ -28,7 +29,9 @@ impl Controller for StorageProtection {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             PODS => claim_keys(object).collect(),
-            VOLUME_ATTACHMENTS => volume_key(attachment::VOLUME_NAME.get(object)).into_iter().collect(),
+            VOLUME_ATTACHMENTS => {
+                volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)).into_iter().collect()
+            }
             // The class that an object has stopped using is not known, and classes are few.
             VOLUME_CLAIMS | VOLUMES | ATTRIBUTES_CLASSES => {
                 let classes = view.names(ATTRIBUTES_CLASSES).into_iter();
@@ -47,7 +50,7 @@ impl Controller for StorageProtection {
             VOLUMES => VOLUME_PROTECTION,
             _ => ATTRIBUTES_CLASS_PROTECTION,
         };
-        let mut finalizers: Vec<&str> = object::FINALIZERS.iter(&object).collect();
+        let mut finalizers: Vec<&str> = metadata::FINALIZERS.get(&object).collect();
         match (object.is_terminating(), finalizers.contains(&finalizer)) {
             (false, false) => finalizers.push(finalizer),
             (true, true) if !is_used(view, &key.resource, &object) => {
@@ -56,7 +59,7 @@ impl Controller for StorageProtection {
             _ => return plan,
         }
         let mut changed = object.clone();
-        object::FINALIZERS.set_or_omit(&mut changed, finalizers);
+        metadata::FINALIZERS.set_or_omit(&mut changed, finalizers);
         plan.update(&object, changed);
         plan
     }
@@ -82,9 +85,9 @@ fn is_claim_used(view: &dyn ClusterView, claim: &Object) -> bool {
 
 /// The phase lags behind a new binding, so a reference to a claim counts until the volume is released.
 fn is_volume_used(view: &dyn ClusterView, volume: &Object) -> bool {
-    let is_bound = match volume::PHASE.get(volume) {
-        "Released" | "Failed" => false,
-        _ => !volume::CLAIM_UID.get(volume).is_empty(),
+    let is_bound = match pv::status::PHASE.find(volume) {
+        Some(VolumePhase::Released | VolumePhase::Failed) => false,
+        _ => !pv::spec::claim_ref::UID.get(volume).is_empty(),
     };
     is_bound || !attachments(view, volume).is_empty()
 }

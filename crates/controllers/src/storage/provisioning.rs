@@ -2,14 +2,15 @@
 //! that an external one watches for.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{
+use xebec_model::object::metadata;
+use xebec_model::storage::{
     LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, class_name, default_class,
 };
+use xebec_model::{persistent_volume_claim as pvc, storage_class};
 
 use super::claim_binder::waits_for_consumer;
 use super::claim_events::{inform, warn};
 use super::{csi, local_path};
-use crate::fields::{claim, object, storage_class};
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, STORAGE_CLASSES};
 use crate::view::ClusterView;
@@ -54,7 +55,7 @@ fn wait_for_class(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
         && let Some(default) = default_class(view.list(STORAGE_CLASSES, None))
     {
         let mut classified = claim.clone();
-        claim::CLASS.set(&mut classified, default.name());
+        pvc::spec::STORAGE_CLASS_NAME.set(&mut classified, default.name());
         plan.update(claim, classified);
     } else {
         let message = "no persistent volumes available for this claim and no storage class is set";
@@ -65,7 +66,7 @@ fn wait_for_class(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
 fn ask_external(view: &dyn ClusterView, claim: &Object, provisioner: &str, plan: &mut Plan) {
     let mut annotated = claim.clone();
     for key in PROVISIONER_ANNOTATIONS {
-        object::ANNOTATIONS.insert(&mut annotated, key, provisioner);
+        metadata::ANNOTATIONS.insert(&mut annotated, key, provisioner);
     }
     plan.update(claim, annotated);
     if view.get(CSI_DRIVERS, "", provisioner).as_ref().is_some_and(csi::wants_calls) {

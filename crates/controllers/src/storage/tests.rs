@@ -17,7 +17,7 @@ use crate::tests::TestCluster;
 fn settle(cluster: &mut TestCluster) {
     let controllers: Vec<Box<dyn Controller>> = vec![
         Box::new(ClaimBinder),
-        Box::new(VolumePhase),
+        Box::new(VolumePhases),
         Box::new(StorageProtection),
         Box::new(EphemeralClaims),
         Box::new(AttachDetach),

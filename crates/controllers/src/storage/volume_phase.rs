@@ -5,21 +5,22 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
+use xebec_model::object::metadata;
+use xebec_model::storage::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
+use xebec_model::{ReclaimPolicy, VolumePhase, persistent_volume as pv, persistent_volume_claim as pvc};
 
 use super::claim_events::COMPONENT;
 use super::{claim_of_volume, object_keys, volume_key};
 use crate::controller::{Controller, ObjectKey};
-use crate::fields::{claim, object, volume};
 use crate::plan::Plan;
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
 use crate::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// The controller of PersistentVolumes.
-pub(crate) struct VolumePhase;
+pub(crate) struct VolumePhases;
 
-impl Controller for VolumePhase {
+impl Controller for VolumePhases {
     fn name(&self) -> &'static str {
         "persistent-volume"
     }
@@ -39,18 +40,23 @@ impl Controller for VolumePhase {
         let mut plan = Plan::empty();
         let Some(volume) = view.get(VOLUMES, "", &key.name) else { return plan };
         let claim = claim_of_volume(view, &volume);
-        match claim.as_ref().map(|claim| claim::VOLUME_NAME.get(claim)) {
-            _ if volume::CLAIM_UID.get(&volume).is_empty() => {
-                set_phase(&volume, "Available", "", now, &mut plan)
+        match claim.as_ref().map(|claim| pvc::spec::VOLUME_NAME.get(claim)) {
+            _ if pv::spec::claim_ref::UID.get(&volume).is_empty() => {
+                set_phase(&volume, VolumePhase::Available, "", now, &mut plan)
             }
             None => release(&volume, now, &mut plan),
             // A user rescues the volume for a new claim, so its provisioner must no longer delete it.
-            Some("") if matches!(volume::PHASE.get(&volume), "Released" | "Failed") => {
-                set_phase(&volume, "Available", "", now, &mut plan);
+            Some("")
+                if matches!(
+                    pv::status::PHASE.find(&volume),
+                    Some(VolumePhase::Released | VolumePhase::Failed)
+                ) =>
+            {
+                set_phase(&volume, VolumePhase::Available, "", now, &mut plan);
             }
             // The binding is half done.
             Some("") => {}
-            Some(name) if name == volume.name() => set_phase(&volume, "Bound", "", now, &mut plan),
+            Some(name) if name == volume.name() => set_phase(&volume, VolumePhase::Bound, "", now, &mut plan),
             Some(_) if is_disposable(&volume) => release(&volume, now, &mut plan),
             Some(_) => unbind(&volume, &mut plan),
         }
@@ -63,19 +69,24 @@ impl Controller for VolumePhase {
 }
 
 fn is_disposable(volume: &Object) -> bool {
-    volume.annotation(PROVISIONED_BY).is_some() && volume::RECLAIM_POLICY.get(volume) == "Delete"
+    volume.annotation(PROVISIONED_BY).is_some()
+        && pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
 }
 
 fn release(volume: &Object, now: Timestamp, plan: &mut Plan) {
-    let has_provisioner = is_disposable(volume) || !volume::CSI_DRIVER.get(volume).is_empty();
-    let (reason, message) = match volume::RECLAIM_POLICY.get(volume) {
-        "Recycle" => ("VolumeFailedRecycle", "the reclaim policy Recycle is not supported"),
-        "Delete" if !has_provisioner => ("VolumeFailedDelete", "no provisioner made this volume"),
-        _ => return set_phase(volume, "Released", "", now, plan),
+    let has_provisioner = is_disposable(volume) || !pv::spec::csi::DRIVER.get(volume).is_empty();
+    let (reason, message) = match pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.find(volume) {
+        Some(ReclaimPolicy::Recycle) => {
+            ("VolumeFailedRecycle", "the reclaim policy Recycle is not supported")
+        }
+        Some(ReclaimPolicy::Delete) if !has_provisioner => {
+            ("VolumeFailedDelete", "no provisioner made this volume")
+        }
+        _ => return set_phase(volume, VolumePhase::Released, "", now, plan),
     };
-    if volume::PHASE.get(volume) != "Failed" {
+    if !pv::status::PHASE.is(volume, VolumePhase::Failed) {
         let message = format!("{message}: remove its data by hand, then delete the volume");
-        set_phase(volume, "Failed", &message, now, plan);
+        set_phase(volume, VolumePhase::Failed, &message, now, plan);
         plan.warn(COMPONENT, volume, reason, message);
     }
 }
@@ -84,20 +95,20 @@ fn release(volume: &Object, now: Timestamp, plan: &mut Plan) {
 fn unbind(volume: &Object, plan: &mut Plan) {
     let mut free = volume.clone();
     if volume.annotation(BOUND_BY_CONTROLLER).is_some() {
-        volume::CLAIM_REF.remove(&mut free);
-        object::ANNOTATIONS.remove_key(&mut free, BOUND_BY_CONTROLLER);
+        pv::spec::CLAIM_REF.remove(&mut free);
+        metadata::ANNOTATIONS.remove_key(&mut free, BOUND_BY_CONTROLLER);
     } else {
-        volume::CLAIM_UID.remove(&mut free);
+        pv::spec::claim_ref::UID.remove(&mut free);
     }
     plan.update(volume, free);
 }
 
-fn set_phase(volume: &Object, phase: &str, message: &str, now: Timestamp, plan: &mut Plan) {
-    if volume::PHASE.get(volume) != phase {
+fn set_phase(volume: &Object, phase: VolumePhase, message: &str, now: Timestamp, plan: &mut Plan) {
+    if !pv::status::PHASE.is(volume, phase) {
         let mut changed = volume.clone();
-        volume::PHASE.set(&mut changed, phase);
-        volume::MESSAGE.set(&mut changed, message);
-        volume::PHASE_TRANSITION_TIME.set(&mut changed, now);
+        pv::status::PHASE.set(&mut changed, phase);
+        pv::status::MESSAGE.set(&mut changed, message);
+        pv::status::LAST_PHASE_TRANSITION_TIME.set(&mut changed, now);
         plan.update_status(volume, changed);
     }
 }

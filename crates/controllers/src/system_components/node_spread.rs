@@ -12,9 +12,10 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::object::metadata;
+use xebec_model::{node, pod};
 
 use super::manifests::KUBE_SYSTEM;
-use crate::fields::{node, object, pod};
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -48,21 +49,21 @@ pub(super) fn separate_pods(
 fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
     let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
     let mut app_pods = view.candidate_pods(KUBE_SYSTEM, &selector);
-    app_pods.retain(|pod| selector.matches(pod) && pods::is_active(pod));
+    app_pods.retain(|pod| selector.matches(pod) && pod::is_active(pod));
     let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
-    let node_name = |pod: &Object| pod::NODE_NAME.get(pod).to_owned();
+    let node_name = |pod: &Object| pod::spec::NODE_NAME.get(pod).to_owned();
     let node = node_name(app_pods.first()?);
     let complete = usize::try_from(replicas).ok() == Some(app_pods.len()) && app_pods.iter().all(is_stable);
     if !complete || app_pods.iter().any(|pod| node_name(pod) != node) {
         return None;
     }
-    let created = |pod: &Object| object::CREATION_TIMESTAMP.get(pod);
+    let created = |pod: &Object| metadata::CREATION_TIMESTAMP.find(pod);
     let pod = app_pods.into_iter().max_by_key(created)?;
     let created = created(&pod)?;
     let became_ready_later =
         |other: &Object| conditions::transition_time(other, "Ready").is_some_and(|since| since > created);
     let is_alternative = |other: &Object| {
-        other.name() != node && node_health::is_ready(other) && node::TAINTS.get(other).is_empty()
+        other.name() != node && node_health::is_ready(other) && node::spec::TAINTS.get(other).is_empty()
     };
     view.list(NODES, None)
         .iter()

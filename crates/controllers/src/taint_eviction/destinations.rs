@@ -2,6 +2,7 @@
 //! and ends a pod that may still serve. Free resources are not checked: they change with every pod.
 
 use xebec_api::object::Object;
+use xebec_model::TaintEffect;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::taint::{Taint, taints, tolerations};
 
@@ -20,7 +21,7 @@ impl<'a> DestinationNodes<'a> {
     pub(super) fn admit(&mut self, pod: &Object) -> bool {
         let (affinity, tolerations) = (NodeAffinity::from_pod(pod), tolerations(pod));
         let is_tolerated = |taint: &Taint| {
-            taint.effect == "PreferNoSchedule"
+            taint.effect == TaintEffect::PreferNoSchedule.as_str()
                 || tolerations.iter().any(|toleration| toleration.tolerates(taint))
         };
         let admits = |node: &Object| affinity.matches_node(node) && taints(node).iter().all(is_tolerated);

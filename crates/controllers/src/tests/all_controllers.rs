@@ -3,6 +3,7 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_model::pod;
 
 use super::TestCluster;
 use crate::resources::{DAEMON_SETS, DEPLOYMENTS, ENDPOINT_SLICES, NAMESPACES, NODES, PODS, SERVICES};
@@ -42,7 +43,7 @@ fn pods_and_endpoints(cluster: &TestCluster, namespace: &str) -> String {
         .iter()
         .map(|pod| {
             let terminating = if pod.is_terminating() { " terminating" } else { "" };
-            let ready = if crate::pods::is_ready(pod) { "ready" } else { "unready" };
+            let ready = if pod::is_ready(pod) { "ready" } else { "unready" };
             format!("pod on {} {ready}{terminating}\n", pod.text(&["spec", "nodeName"]))
         })
         .collect();

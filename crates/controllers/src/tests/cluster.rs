@@ -16,6 +16,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
+use xebec_model::pod;
 
 use crate::autoscaler::AutoscalerMemory;
 use crate::controller::{Controller, ObjectKey};
@@ -239,7 +240,7 @@ impl TestCluster {
     /// One line per pod: its name or that of its owner, its node, and its readiness.
     pub(crate) fn pods(&self) -> String {
         let line = |pod: &Object| {
-            let ready = if crate::pods::is_ready(pod) { "ready" } else { "unready" };
+            let ready = if pod::is_ready(pod) { "ready" } else { "unready" };
             let terminating = if pod.is_terminating() { " terminating" } else { "" };
             format!(
                 "{} on {} {ready}{terminating}\n",

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::{condition, pod};
 
 use super::TestCluster;
 use crate::controller::{Controller, ObjectKey};
@@ -87,8 +88,8 @@ fn large_pods_come_in_small_plans_and_singly_after_a_refusal() {
         assert_eq!(created(&retry, "Pod").len(), 1, "{}", controller.name());
         assert_eq!(warning(&retry, "FailedCreate").map(|message| message.len()), Some(MAX_MESSAGE_BYTES));
         for set in cluster.list(REPLICA_SETS, None) {
-            let failure = crate::conditions::find(&set, REPLICA_FAILURE).expect("a condition");
-            assert_eq!(failure["message"].as_str().map(str::len), Some(MAX_MESSAGE_BYTES));
+            let failure = condition::find(&set, REPLICA_FAILURE).expect("a condition");
+            assert_eq!(condition::MESSAGE.find(failure).map(str::len), Some(MAX_MESSAGE_BYTES));
         }
     }
 }
@@ -138,7 +139,7 @@ fn plan_that_is_cut_off_continues_in_the_next() {
     assert_eq!((first.actions.len(), first.requeue_after), (4, Some(std::time::Duration::ZERO)));
     cluster.run_controllers(&[&ResourceClaim]);
     let pod = cluster.get(PODS, "default", "a").expect("exists");
-    let recorded = xebec_api::object::list(&pod, &["status", "resourceClaimStatuses"]).count();
+    let recorded = pod::status::RESOURCE_CLAIM_STATUSES.get(&pod).len();
     assert_eq!((cluster.names(RESOURCE_CLAIMS).len(), recorded), (10, 10));
 }
 

@@ -3,8 +3,12 @@
 //! An attachment has a finalizer from before the first call until the second has succeeded.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::field::Field;
+use xebec_model::object::metadata;
+use xebec_model::{
+    VolumeError, csi_node_driver, persistent_volume as pv, volume_attachment as attachment, volume_error,
+};
 
 use super::call::{
     CallFailure, CsiAnswer, CsiRequest, DriverCapabilities, StringMap, VolumeAccess, string_map,
@@ -13,7 +17,6 @@ use super::placement::registration;
 use super::secrets::CallSecrets;
 use super::task::{PreparedCall, VolumeOperation};
 use super::{CsiView, CsiWork, find_again, is_called, with_finalizer};
-use crate::fields::{Field, Struct, attachment, csi_node, object, volume};
 use crate::plan::Plan;
 use crate::resources::{VOLUME_ATTACHMENTS, VOLUMES};
 
@@ -25,15 +28,15 @@ pub(super) fn finalizer(driver: &str) -> String {
 }
 
 pub(super) fn find_work(view: &dyn CsiView, attachment: &Object) -> Option<CsiWork> {
-    let driver = Some(attachment::DRIVER.get(attachment)).filter(|driver| is_called(view, driver))?;
-    let volume = view.find(VOLUMES, "", attachment::VOLUME_NAME.get(attachment));
-    let volume = volume.filter(|volume| volume::CSI_DRIVER.get(volume) == driver)?;
+    let driver = Some(attachment::spec::ATTACHER.get(attachment)).filter(|driver| is_called(view, driver))?;
+    let volume = view.find(VOLUMES, "", attachment::spec::source::PERSISTENT_VOLUME_NAME.get(attachment));
+    let volume = volume.filter(|volume| pv::spec::csi::DRIVER.get(volume) == driver)?;
     let attachment = attachment.clone();
     if attachment.is_terminating() {
-        let is_due = object::FINALIZERS.contains(&attachment, &finalizer(driver));
+        let is_due = metadata::FINALIZERS.get(&attachment).contains(&finalizer(driver));
         is_due.then(|| VolumeOperation::Detach { attachment, volume }.into_work())
     } else {
-        let is_due = !attachment::ATTACHED.get(&attachment);
+        let is_due = !attachment::status::ATTACHED.get(&attachment);
         is_due.then(|| VolumeOperation::Attach { attachment, volume }.into_work())
     }
 }
@@ -50,17 +53,17 @@ pub(super) fn prepare_attach(
         return Ok(PreparedCall { writes, call: None });
     }
     let node_id = find_node_id(view, attachment)?;
-    let mut held = with_finalizer(attachment, &finalizer(attachment::DRIVER.get(attachment)), true);
-    object::ANNOTATIONS.insert(&mut held, NODE_ID, &node_id);
+    let mut held = with_finalizer(attachment, &finalizer(attachment::spec::ATTACHER.get(attachment)), true);
+    metadata::ANNOTATIONS.insert(&mut held, NODE_ID, &node_id);
     writes.update(attachment, held);
     let request = CsiRequest::Publish {
-        volume_id: volume::CSI_HANDLE.get(volume).to_owned(),
+        volume_id: pv::spec::csi::VOLUME_HANDLE.get(volume).to_owned(),
         node_id,
         access: VolumeAccess::from_volume(volume, capabilities),
-        read_only: capabilities.publishes_read_only && volume::CSI_READ_ONLY.get(volume),
-        context: string_map(volume::CSI_ATTRIBUTES.iter(volume)),
+        read_only: capabilities.publishes_read_only && pv::spec::csi::READ_ONLY.get(volume),
+        context: string_map(pv::spec::csi::VOLUME_ATTRIBUTES.get(volume)),
     };
-    let secrets = CallSecrets::read(view, volume::CONTROLLER_PUBLISH_SECRET.get(volume))?;
+    let secrets = CallSecrets::read(view, pv::spec::csi::CONTROLLER_PUBLISH_SECRET_REF.find(volume))?;
     Ok(PreparedCall { writes, call: Some((request, secrets)) })
 }
 
@@ -75,17 +78,18 @@ pub(super) fn prepare_detach(
         release(attachment, &mut writes);
         return Ok(PreparedCall { writes, call: None });
     }
-    let volume_id = volume::CSI_HANDLE.get(volume).to_owned();
+    let volume_id = pv::spec::csi::VOLUME_HANDLE.get(volume).to_owned();
     let request = CsiRequest::Unpublish { volume_id, node_id: find_node_id(view, attachment)? };
-    let secrets = CallSecrets::read(view, volume::CONTROLLER_PUBLISH_SECRET.get(volume))?;
+    let secrets = CallSecrets::read(view, pv::spec::csi::CONTROLLER_PUBLISH_SECRET_REF.find(volume))?;
     Ok(PreparedCall { writes, call: Some((request, secrets)) })
 }
 
 /// The ID of the first call stays, so that the volume is detached from where it was attached.
 fn find_node_id(view: &dyn CsiView, attachment: &Object) -> Result<String, CallFailure> {
-    let node = attachment::NODE_NAME.get(attachment);
-    let entry = registration(view, node, attachment::DRIVER.get(attachment));
-    let id = attachment.annotation(NODE_ID).or(entry.as_ref().map(|entry| csi_node::NODE_ID.get(entry)));
+    let node = attachment::spec::NODE_NAME.get(attachment);
+    let entry = registration(view, node, attachment::spec::ATTACHER.get(attachment));
+    let id =
+        attachment.annotation(NODE_ID).or(entry.as_ref().map(|entry| csi_node_driver::NODE_ID.get(entry)));
     let missing =
         format!("the driver is not registered on node {node:?}: check that its node plugin runs there");
     id.map(str::to_owned).ok_or(CallFailure::invalid(missing))
@@ -102,7 +106,7 @@ pub(super) fn conclude_attach(
     match outcome {
         Ok(CsiAnswer::Published(context)) => mark_attached(&attachment, context, plan),
         Ok(_) => {}
-        Err(failure) => report(&attachment, &attachment::ATTACH_ERROR, failure, now, plan),
+        Err(failure) => report(&attachment, attachment::status::ATTACH_ERROR, failure, now, plan),
     }
 }
 
@@ -116,16 +120,16 @@ pub(super) fn conclude_detach(
     let Some(attachment) = find_again(view, VOLUME_ATTACHMENTS, attachment) else { return };
     match outcome {
         Ok(_) => release(&attachment, plan),
-        Err(failure) => report(&attachment, &attachment::DETACH_ERROR, failure, now, plan),
+        Err(failure) => report(&attachment, attachment::status::DETACH_ERROR, failure, now, plan),
     }
 }
 
 fn mark_attached(attachment: &Object, context: StringMap, plan: &mut Plan) {
     let mut attached = attachment.clone();
-    attachment::ATTACHED.set(&mut attached, true);
-    attachment::ATTACH_ERROR.remove(&mut attached);
+    attachment::status::ATTACHED.set(&mut attached, true);
+    attachment::status::ATTACH_ERROR.remove(&mut attached);
     for (key, value) in context {
-        attachment::METADATA.insert(&mut attached, &key, value);
+        attachment::status::ATTACHMENT_METADATA.insert(&mut attached, &key, value);
     }
     plan.update_status(attachment, attached);
 }
@@ -133,22 +137,22 @@ fn mark_attached(attachment: &Object, context: StringMap, plan: &mut Plan) {
 fn release(attachment: &Object, plan: &mut Plan) {
     plan.update(
         attachment,
-        with_finalizer(attachment, &finalizer(attachment::DRIVER.get(attachment)), false),
+        with_finalizer(attachment, &finalizer(attachment::spec::ATTACHER.get(attachment)), false),
     );
 }
 
 /// The node shows an `attachError` in the events of its pod.
 fn report(
     attachment: &Object,
-    field: &Field<Object, Struct>,
+    field: Field<Object, VolumeError>,
     failure: CallFailure,
     now: Timestamp,
     plan: &mut Plan,
 ) {
-    let (mut error, mut failed) = (Value::Null, attachment.clone());
-    attachment::ERROR_TIME.set(&mut error, now);
-    attachment::ERROR_MESSAGE.set(&mut error, failure.message);
-    attachment::ERROR_CODE.set_or_omit(&mut error, failure.code.unwrap_or_default().into());
+    let (mut error, mut failed) = (VolumeError::default(), attachment.clone());
+    volume_error::TIME.set(&mut error, now);
+    volume_error::MESSAGE.set(&mut error, failure.message);
+    volume_error::ERROR_CODE.set_or_omit(&mut error, failure.code.unwrap_or_default());
     field.set(&mut failed, error);
     plan.update_status(attachment, failed);
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
-
-use crate::fields::volume;
+use xebec_model::{AccessMode as RequestedMode, VolumeMode, persistent_volume as pv};
 
 /// Parameters, the context of a volume, or the segments of a topology.
 pub type StringMap = BTreeMap<String, String>;
@@ -96,12 +95,12 @@ pub enum AccessMode {
 }
 
 impl AccessMode {
-    pub(super) fn from_name(name: &str, capabilities: DriverCapabilities) -> Self {
-        match name {
-            "ReadOnlyMany" => Self::MultiNodeReaderOnly,
-            "ReadWriteMany" => Self::MultiNodeMultiWriter,
+    pub(super) fn from_requested(mode: Option<RequestedMode>, capabilities: DriverCapabilities) -> Self {
+        match mode {
+            Some(RequestedMode::ReadOnlyMany) => Self::MultiNodeReaderOnly,
+            Some(RequestedMode::ReadWriteMany) => Self::MultiNodeMultiWriter,
             _ if !capabilities.counts_writers => Self::SingleNodeWriter,
-            "ReadWriteOncePod" => Self::SingleNodeSingleWriter,
+            Some(RequestedMode::ReadWriteOncePod) => Self::SingleNodeSingleWriter,
             _ => Self::SingleNodeMultiWriter,
         }
     }
@@ -110,13 +109,14 @@ impl AccessMode {
 impl VolumeAccess {
     /// A call has one mode: the one that allows the most, or else the first, which nodes use too.
     pub(super) fn from_volume(volume: &Object, capabilities: DriverCapabilities) -> Self {
-        let widest = volume::ACCESS_MODES.iter(volume).find(|mode| *mode == "ReadWriteMany");
-        let mode = widest.or(volume::ACCESS_MODES.first(volume)).unwrap_or_default();
+        let widest = pv::spec::ACCESS_MODES.get(volume).find(|mode| *mode == RequestedMode::ReadWriteMany);
+        let mode =
+            widest.or(pv::spec::ACCESS_MODES.get(volume).texts().next().and_then(RequestedMode::parse));
         Self {
-            mode: AccessMode::from_name(mode, capabilities),
-            is_block: volume::VOLUME_MODE.get(volume) == "Block",
-            fs_type: volume::CSI_FS_TYPE.get(volume).to_owned(),
-            mount_flags: volume::MOUNT_OPTIONS.iter(volume).map(str::to_owned).collect(),
+            mode: AccessMode::from_requested(mode, capabilities),
+            is_block: pv::spec::VOLUME_MODE.is(volume, VolumeMode::Block),
+            fs_type: pv::spec::csi::FS_TYPE.get(volume).to_owned(),
+            mount_flags: pv::spec::MOUNT_OPTIONS.get(volume).map(str::to_owned).collect(),
         }
     }
 }

@@ -1,23 +1,24 @@
 //! The parameters of a StorageClass. Those with the prefix `csi.storage.k8s.io/` are not for the driver: they
 //! name the file system and the Secrets.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::name::{dns_label, dns_subdomain};
 use xebec_api::object::Object;
+use xebec_model::field::Field;
+use xebec_model::{SecretReference, persistent_volume as pv, storage_class};
 
 use super::call::{CallFailure, StringMap, string_map};
-use crate::fields::{Field, Struct, storage_class, volume};
 
 const RESERVED_PREFIX: &str = "csi.storage.k8s.io/";
 /// The use of the Secret that goes with `CreateVolume` and `DeleteVolume`.
 pub(super) const PROVISIONER_SECRET: &str = "provisioner-";
 /// The uses of the Secrets to which a volume refers.
-pub(super) const VOLUME_SECRETS: [(&str, Field<Object, Struct>); 5] = [
-    ("controller-publish-", volume::CONTROLLER_PUBLISH_SECRET),
-    ("controller-expand-", volume::CONTROLLER_EXPAND_SECRET),
-    ("node-stage-", volume::NODE_STAGE_SECRET),
-    ("node-publish-", volume::NODE_PUBLISH_SECRET),
-    ("node-expand-", volume::NODE_EXPAND_SECRET),
+pub(super) const VOLUME_SECRETS: [(&str, Field<Object, SecretReference>); 5] = [
+    ("controller-publish-", pv::spec::csi::CONTROLLER_PUBLISH_SECRET_REF),
+    ("controller-expand-", pv::spec::csi::CONTROLLER_EXPAND_SECRET_REF),
+    ("node-stage-", pv::spec::csi::NODE_STAGE_SECRET_REF),
+    ("node-publish-", pv::spec::csi::NODE_PUBLISH_SECRET_REF),
+    ("node-expand-", pv::spec::csi::NODE_EXPAND_SECRET_REF),
 ];
 /// The Secret without a use serves all that have none of their own.
 const OTHER_SECRETS: [&str; 3] = ["", PROVISIONER_SECRET, "controller-modify-"];
@@ -31,7 +32,7 @@ pub(super) struct ClassParameters<'a> {
 
 impl ClassParameters<'_> {
     pub(super) fn for_driver(&self) -> Result<StringMap, CallFailure> {
-        let all = || storage_class::PARAMETERS.iter(self.class);
+        let all = || storage_class::PARAMETERS.get(self.class);
         let is_unknown = |key: &&str| key.strip_prefix(RESERVED_PREFIX).is_some_and(|name| !is_known(name));
         match all().map(|(key, _)| key).find(is_unknown) {
             Some(key) => {
@@ -43,16 +44,16 @@ impl ClassParameters<'_> {
 
     /// Older classes have the parameter without the prefix.
     pub(super) fn fs_type(&self) -> &str {
-        let older = storage_class::PARAMETERS.iter(self.class).find(|it| it.0.eq_ignore_ascii_case("fstype"));
-        let reserved = storage_class::PARAMETERS.find(self.class, &format!("{RESERVED_PREFIX}fstype"));
+        let older = storage_class::PARAMETERS.get(self.class).find(|it| it.0.eq_ignore_ascii_case("fstype"));
+        let reserved = storage_class::PARAMETERS.get(self.class).get(&format!("{RESERVED_PREFIX}fstype"));
         reserved.or(older.map(|(_, value)| value)).unwrap_or_default()
     }
 
     /// The `SecretReference` for one use, with its templates filled in.
-    pub(super) fn secret(&self, usage: &str) -> Result<Option<Value>, CallFailure> {
+    pub(super) fn secret(&self, usage: &str) -> Result<Option<SecretReference>, CallFailure> {
         let [name_key, namespace_key] =
             ["name", "namespace"].map(|part| format!("{RESERVED_PREFIX}{usage}secret-{part}"));
-        let find = |key: &str| storage_class::PARAMETERS.find(self.class, key);
+        let find = |key: &str| storage_class::PARAMETERS.get(self.class).get(key);
         let (name, namespace) = match (find(&name_key), find(&namespace_key)) {
             (Some(name), Some(namespace)) => (self.fill_name(name), self.fill_namespace(namespace)),
             (None, None) if usage.is_empty() => return Ok(None),
@@ -65,7 +66,7 @@ impl ClassParameters<'_> {
             |key: &str, text: &str| parameter_error(key, &format!("gives the invalid name {text:?}"));
         dns_subdomain(&name).map_err(|_| invalid(&name_key, &name))?;
         dns_label(&namespace).map_err(|_| invalid(&namespace_key, &namespace))?;
-        Ok(Some(json!({"namespace": namespace, "name": name})))
+        Ok(Some(json!({"namespace": namespace, "name": name}).into()))
     }
 
     /// Only what the claim's author cannot choose, who could otherwise use the Secrets of any namespace.

@@ -2,10 +2,11 @@
 //! `CreateVolume` needs it too.
 
 use xebec_api::object::Object;
+use xebec_model::object::metadata;
+use xebec_model::persistent_volume_claim as pvc;
 
 use super::{CsiView, CsiWork, update_work, with_finalizer};
 use crate::controller::ObjectKey;
-use crate::fields::{claim, object};
 use crate::plan::Plan;
 use crate::resources::VOLUME_CLAIMS;
 
@@ -13,8 +14,9 @@ const FINALIZER: &str = "provisioner.storage.kubernetes.io/cloning-protection";
 
 /// The key of the claim that `clone` names as its source.
 pub(super) fn key(clone: &Object) -> Option<ObjectKey> {
-    (claim::SOURCE_KIND.get(clone) == "PersistentVolumeClaim")
-        .then(|| ObjectKey::new(VOLUME_CLAIMS, clone.namespace(), claim::SOURCE_NAME.get(clone)))
+    (pvc::spec::data_source_ref::KIND.get(clone) == "PersistentVolumeClaim").then(|| {
+        ObjectKey::new(VOLUME_CLAIMS, clone.namespace(), pvc::spec::data_source_ref::NAME.get(clone))
+    })
 }
 
 pub(super) fn protect(view: &dyn CsiView, clone: &Object, plan: &mut Plan) {
@@ -24,7 +26,7 @@ pub(super) fn protect(view: &dyn CsiView, clone: &Object, plan: &mut Plan) {
 }
 
 pub(super) fn is_protected(source: &Object) -> bool {
-    object::FINALIZERS.contains(source, FINALIZER)
+    metadata::FINALIZERS.get(source).contains(FINALIZER)
 }
 
 /// Ends the protection once every clone is bound or gone. So would the driver's sidecars.
@@ -34,6 +36,6 @@ pub(super) fn find_work(view: &dyn CsiView, source: &Object) -> Option<CsiWork> 
     let neighbors = view.keys(VOLUME_CLAIMS).into_iter().filter(|key| key.namespace == source.namespace());
     let has_waiting_clone = neighbors
         .filter_map(|key| view.find(VOLUME_CLAIMS, &key.namespace, &key.name))
-        .any(|clone| key(&clone) == source_key && claim::VOLUME_NAME.get(&clone).is_empty());
+        .any(|clone| key(&clone) == source_key && pvc::spec::VOLUME_NAME.get(&clone).is_empty());
     update_work(source, with_finalizer(source, FINALIZER, has_waiting_clone))
 }

@@ -6,8 +6,11 @@
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::storage::{
-    PROVISIONED_BY, SELECTED_NODE, capacity_bytes, class_name, requested_bytes,
+use xebec_model::object::metadata;
+use xebec_model::storage::{PROVISIONED_BY, SELECTED_NODE, capacity_bytes, class_name, requested_bytes};
+use xebec_model::{
+    AccessMode as RequestedMode, ClaimPhase, VolumeMode, persistent_volume as pv,
+    persistent_volume_claim as pvc, storage_class, volume_attributes_class,
 };
 
 use super::call::{
@@ -21,11 +24,11 @@ use super::{
     COMPONENT, CsiView, CsiWork, clone_source, delete, find_again, is_called, placement, update_work,
     with_finalizer,
 };
-use crate::fields::{claim, object, storage_class, volume};
 use crate::plan::Plan;
 use crate::resources::{ATTRIBUTES_CLASSES, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
 use crate::storage::claim_binder::{claim_reference, waits_for_consumer};
 use crate::storage::provisioning::PROVISIONER_ANNOTATIONS;
+use crate::storage::requested_size;
 
 const FINALIZER: &str = "xebec.io/provisioning";
 
@@ -43,7 +46,7 @@ pub(super) fn find_work(view: &dyn CsiView, claim: &Object) -> Option<CsiWork> {
 
 /// A class is changed by deleting it and creating it again. A call may still be unanswered meanwhile.
 fn waits_for_class(view: &dyn CsiView, claim: &Object) -> bool {
-    claim::VOLUME_NAME.get(claim).is_empty()
+    pvc::spec::VOLUME_NAME.get(claim).is_empty()
         && !claim.is_terminating()
         && class_name(claim).is_some_and(|name| view.find(STORAGE_CLASSES, "", name).is_none())
 }
@@ -51,10 +54,10 @@ fn waits_for_class(view: &dyn CsiView, claim: &Object) -> bool {
 fn find_class_if_due(view: &dyn CsiView, claim: &Object) -> Option<Object> {
     let driver = claim.annotation(PROVISIONER_ANNOTATIONS[0]).filter(|driver| is_called(view, driver))?;
     let class = view.find(STORAGE_CLASSES, "", class_name(claim)?)?;
-    let is_wanted = claim::VOLUME_NAME.get(claim).is_empty()
+    let is_wanted = pvc::spec::VOLUME_NAME.get(claim).is_empty()
         && !claim.is_terminating()
         && (claim.annotation(SELECTED_NODE).is_some() || !waits_for_consumer(&class));
-    let is_due = (is_wanted || object::FINALIZERS.contains(claim, FINALIZER))
+    let is_due = (is_wanted || metadata::FINALIZERS.get(claim).contains(FINALIZER))
         && storage_class::PROVISIONER.get(&class) == driver
         && view.find(VOLUMES, "", &volume_name(claim)).is_none();
     is_due.then_some(class)
@@ -74,19 +77,19 @@ pub(super) fn prepare(
     // No volume is created that could not be stored.
     new_volume(claim, class, &CreatedVolume::default())?;
     let access = |mode: &str| VolumeAccess {
-        mode: AccessMode::from_name(mode, capabilities),
+        mode: AccessMode::from_requested(RequestedMode::parse(mode), capabilities),
         is_block: is_block(claim),
         fs_type: parameters.fs_type().to_owned(),
-        mount_flags: storage_class::MOUNT_OPTIONS.iter(class).map(str::to_owned).collect(),
+        mount_flags: storage_class::MOUNT_OPTIONS.get(class).map(str::to_owned).collect(),
     };
     let topologies = || placement::topologies(view, class, claim.annotation(SELECTED_NODE), node);
     let request = NewVolume {
         name: name.clone(),
         required_bytes: clamp_bytes(requested_bytes(claim)),
-        accesses: claim::ACCESS_MODES.iter(claim).map(access).collect(),
+        accesses: pvc::spec::ACCESS_MODES.get(claim).texts().map(access).collect(),
         parameters: parameters.for_driver()?,
         mutable_parameters: mutable_parameters(view, claim, driver)?,
-        source_volume_id: source.map(|source| volume::CSI_HANDLE.get(&source).to_owned()),
+        source_volume_id: source.map(|source| pv::spec::csi::VOLUME_HANDLE.get(&source).to_owned()),
         topologies: if capabilities.has_topology { topologies()? } else { Vec::new() },
     };
     let secrets = CallSecrets::read(view, parameters.secret(PROVISIONER_SECRET)?.as_ref())?;
@@ -103,7 +106,7 @@ pub(super) fn prepare(
 }
 
 fn is_block(claim: &Object) -> bool {
-    claim::VOLUME_MODE.get(claim) == "Block"
+    pvc::spec::VOLUME_MODE.is(claim, VolumeMode::Block)
 }
 
 fn check_demands(
@@ -111,13 +114,16 @@ fn check_demands(
     is_clone: bool,
     capabilities: DriverCapabilities,
 ) -> Result<(), CallFailure> {
-    if claim::SELECTOR.get(claim).is_some() {
+    if pvc::spec::SELECTOR.is_set(claim) {
         return Err(CallFailure::invalid("a claim with a selector gets no new volume: remove spec.selector"));
     }
     let needs = [
         (!capabilities.creates, "CREATE_DELETE_VOLUME"),
         (is_clone && !capabilities.clones, "CLONE_VOLUME"),
-        (!claim::ATTRIBUTES_CLASS.get(claim).is_empty() && !capabilities.modifies, "MODIFY_VOLUME"),
+        (
+            !pvc::spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(claim).is_empty() && !capabilities.modifies,
+            "MODIFY_VOLUME",
+        ),
     ];
     needs
         .into_iter()
@@ -131,24 +137,24 @@ pub(super) fn source_volume(
     claim: &Object,
     driver: &str,
 ) -> Result<Option<Object>, CallFailure> {
-    let name = claim::SOURCE_NAME.get(claim);
+    let name = pvc::spec::data_source_ref::NAME.get(claim);
     let refuse = |problem: &str| CallFailure::invalid(format!("the dataSource {name:?} {problem}"));
-    match claim::SOURCE_KIND.get(claim) {
+    match pvc::spec::data_source_ref::KIND.get(claim) {
         "" => return Ok(None),
         "PersistentVolumeClaim" => {}
         "VolumeSnapshot" => return Err(refuse("is a snapshot: run the driver with its sidecars instead")),
         _ => return Err(refuse("needs a volume populator: check that one runs")),
     }
-    if !["", claim.namespace()].contains(&claim::SOURCE_NAMESPACE.get(claim)) {
+    if !["", claim.namespace()].contains(&pvc::spec::data_source_ref::NAMESPACE.get(claim)) {
         return Err(refuse("is in another namespace: clone a claim of the same namespace"));
     }
     let source = view.find(VOLUME_CLAIMS, claim.namespace(), name).ok_or_else(|| refuse("does not exist"))?;
     let is_kept = !source.is_terminating() || clone_source::is_protected(&source);
-    let is_bound = claim::PHASE.get(&source) == "Bound" && is_kept;
-    let volume = view.find(VOLUMES, "", claim::VOLUME_NAME.get(&source)).filter(|_| is_bound);
+    let is_bound = pvc::status::PHASE.is(&source, ClaimPhase::Bound) && is_kept;
+    let volume = view.find(VOLUMES, "", pvc::spec::VOLUME_NAME.get(&source)).filter(|_| is_bound);
     let volume = volume.ok_or_else(|| refuse("is not bound, or is being deleted"))?;
     let problems = [
-        (volume::CSI_DRIVER.get(&volume) != driver, "belongs to another driver: use the source's class"),
+        (pv::spec::csi::DRIVER.get(&volume) != driver, "belongs to another driver: use the source's class"),
         (is_block(&source) != is_block(claim), "has another volumeMode: use the same"),
         (requested_bytes(&source) > requested_bytes(claim), "is larger: request at least its size"),
     ];
@@ -156,11 +162,11 @@ pub(super) fn source_volume(
 }
 
 fn mutable_parameters(view: &dyn CsiView, claim: &Object, driver: &str) -> Result<StringMap, CallFailure> {
-    let name = claim::ATTRIBUTES_CLASS.get(claim);
+    let name = pvc::spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(claim);
     match view.find(ATTRIBUTES_CLASSES, "", name) {
         _ if name.is_empty() => Ok(StringMap::new()),
-        Some(class) if storage_class::ATTRIBUTES_DRIVER.get(&class) == driver => {
-            Ok(string_map(storage_class::PARAMETERS.iter(&class)))
+        Some(class) if volume_attributes_class::DRIVER_NAME.get(&class) == driver => {
+            Ok(string_map(volume_attributes_class::PARAMETERS.get(&class)))
         }
         _ => {
             Err(CallFailure::invalid(format!("the driver has no VolumeAttributesClass {name:?}: create it")))
@@ -216,7 +222,7 @@ fn report_failure(
     let mut changed = with_finalizer(&claim, FINALIZER, false);
     if failure.kind == FailureKind::Exhausted {
         // The scheduler then chooses again.
-        object::ANNOTATIONS.remove_key(&mut changed, SELECTED_NODE);
+        metadata::ANNOTATIONS.remove_key(&mut changed, SELECTED_NODE);
     }
     plan.update(&claim, changed);
 }
@@ -225,7 +231,7 @@ fn new_volume(claim: &Object, class: &Object, created: &CreatedVolume) -> Result
     let (name, driver) = (volume_name(claim), storage_class::PROVISIONER.get(class));
     let parameters = ClassParameters { class, claim, volume_name: &name };
     let size = match created.capacity_bytes {
-        ..=0 => claim::REQUESTS.storage(claim),
+        ..=0 => requested_size(claim),
         bytes => Quantity::from_bytes(bytes).to_string().into(),
     };
     let mut volume = crate::ensure::object(json!({
@@ -234,16 +240,20 @@ fn new_volume(claim: &Object, class: &Object, created: &CreatedVolume) -> Result
         "spec": {"storageClassName": class.name(), "claimRef": claim_reference(claim), "capacity": {"storage": size},
             "csi": {"driver": driver, "volumeHandle": created.volume_id, "volumeAttributes": created.context}},
     }));
-    claim::ACCESS_MODES.copy_to(claim, &volume::ACCESS_MODES, &mut volume);
-    claim::VOLUME_MODE.copy_to(claim, &volume::VOLUME_MODE, &mut volume);
-    claim::ATTRIBUTES_CLASS.copy_to(claim, &volume::ATTRIBUTES_CLASS, &mut volume);
-    storage_class::RECLAIM_POLICY.copy_to(class, &volume::RECLAIM_POLICY, &mut volume);
-    storage_class::MOUNT_OPTIONS.copy_to(class, &volume::MOUNT_OPTIONS, &mut volume);
+    pvc::spec::ACCESS_MODES.copy_to(claim, pv::spec::ACCESS_MODES, &mut volume);
+    pvc::spec::VOLUME_MODE.copy_to(claim, pv::spec::VOLUME_MODE, &mut volume);
+    pvc::spec::VOLUME_ATTRIBUTES_CLASS_NAME.copy_to(
+        claim,
+        pv::spec::VOLUME_ATTRIBUTES_CLASS_NAME,
+        &mut volume,
+    );
+    storage_class::RECLAIM_POLICY.copy_to(class, pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY, &mut volume);
+    storage_class::MOUNT_OPTIONS.copy_to(class, pv::spec::MOUNT_OPTIONS, &mut volume);
     if !is_block(claim) {
-        volume::CSI_FS_TYPE.set(&mut volume, parameters.fs_type());
+        pv::spec::csi::FS_TYPE.set(&mut volume, parameters.fs_type());
     }
     if let Some(selector) = placement::node_selector(&created.topologies) {
-        volume::REQUIRED_NODES.set(&mut volume, selector);
+        pv::spec::node_affinity::REQUIRED.set(&mut volume, selector);
     }
     for (usage, field) in VOLUME_SECRETS {
         if let Some(reference) = parameters.secret(usage)? {

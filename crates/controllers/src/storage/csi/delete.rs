@@ -2,9 +2,14 @@
 //!
 //! A volume with the policy `Delete` has a finalizer, so its data goes even if it is deleted before its claim.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::PROVISIONED_BY;
+use xebec_model::object::metadata;
+use xebec_model::storage::PROVISIONED_BY;
+use xebec_model::{
+    ReclaimPolicy, SecretReference, VolumePhase, persistent_volume as pv, persistent_volume_claim as pvc,
+    secret_reference,
+};
 
 use super::call::{CallFailure, CsiAnswer, CsiRequest, DriverCapabilities};
 use super::secrets::CallSecrets;
@@ -12,7 +17,6 @@ use super::task::{PreparedCall, VolumeOperation};
 use super::{
     COMPONENT, CsiView, CsiWork, attach, claim_key, find_again, is_called, update_work, with_finalizer,
 };
-use crate::fields::{claim, object, secret, volume};
 use crate::plan::Plan;
 use crate::resources::VOLUMES;
 use crate::storage::is_reserved_for;
@@ -23,21 +27,26 @@ const SECRET_NAMESPACE: &str = "volume.kubernetes.io/provisioner-deletion-secret
 const SECRET_NAME: &str = "volume.kubernetes.io/provisioner-deletion-secret-name";
 
 /// Gives a new volume what its deletion needs.
-pub(super) fn with_deletion_settings(mut volume: Object, reference: Option<&Value>) -> Object {
+pub(super) fn with_deletion_settings(mut volume: Object, reference: Option<&SecretReference>) -> Object {
     if let Some(reference) = reference {
-        object::ANNOTATIONS.insert(&mut volume, SECRET_NAMESPACE, secret::REFERENCE_NAMESPACE.get(reference));
-        object::ANNOTATIONS.insert(&mut volume, SECRET_NAME, secret::REFERENCE_NAME.get(reference));
+        metadata::ANNOTATIONS.insert(
+            &mut volume,
+            SECRET_NAMESPACE,
+            secret_reference::NAMESPACE.get(reference),
+        );
+        metadata::ANNOTATIONS.insert(&mut volume, SECRET_NAME, secret_reference::NAME.get(reference));
     }
     with_finalizer(&volume, FINALIZER, is_disposable(&volume))
 }
 
 pub(super) fn find_work(view: &dyn CsiView, volume: &Object) -> Option<CsiWork> {
-    let driver = Some(volume::CSI_DRIVER.get(volume)).filter(|driver| is_called(view, driver))?;
+    let driver = Some(pv::spec::csi::DRIVER.get(volume)).filter(|driver| is_called(view, driver))?;
     let is_attached = view.has_attachment(volume.name());
     // A terminating volume can get no finalizer. Without a claim to wait for, it goes and its data stays.
     let is_held = is_disposable(volume)
         && (!volume.is_terminating()
-            || (object::FINALIZERS.contains(volume, FINALIZER) && !volume::CLAIM_UID.get(volume).is_empty()));
+            || (metadata::FINALIZERS.get(volume).contains(FINALIZER)
+                && !pv::spec::claim_ref::UID.get(volume).is_empty()));
     if is_held && !is_attached && is_released(view, volume) {
         return Some(VolumeOperation::Delete { volume: volume.clone() }.into_work());
     }
@@ -50,17 +59,19 @@ pub(super) fn find_work(view: &dyn CsiView, volume: &Object) -> Option<CsiWork> 
 }
 
 fn is_disposable(volume: &Object) -> bool {
-    volume::RECLAIM_POLICY.get(volume) == "Delete"
-        && volume.annotation(PROVISIONED_BY) == Some(volume::CSI_DRIVER.get(volume))
+    pv::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
+        && volume.annotation(PROVISIONED_BY) == Some(pv::spec::csi::DRIVER.get(volume))
 }
 
 /// The phase lags behind a user who rescues the volume by changing its `claimRef`.
 fn is_released(view: &dyn CsiView, volume: &Object) -> bool {
     let key = claim_key(volume);
     let is_wanted = view.find(&key.resource, &key.namespace, &key.name).is_some_and(|claim| {
-        is_reserved_for(volume, &claim) && ["", volume.name()].contains(&claim::VOLUME_NAME.get(&claim))
+        is_reserved_for(volume, &claim) && ["", volume.name()].contains(&pvc::spec::VOLUME_NAME.get(&claim))
     });
-    volume::PHASE.get(volume) == "Released" && !volume::CLAIM_UID.get(volume).is_empty() && !is_wanted
+    pv::status::PHASE.is(volume, VolumePhase::Released)
+        && !pv::spec::claim_ref::UID.get(volume).is_empty()
+        && !is_wanted
 }
 
 pub(super) fn prepare(
@@ -72,8 +83,9 @@ pub(super) fn prepare(
         return Err(CallFailure::lacks("CREATE_DELETE_VOLUME"));
     }
     let name = volume.annotation(SECRET_NAME).filter(|name| !name.is_empty());
-    let reference = name.map(|name| json!({"namespace": volume.annotation(SECRET_NAMESPACE), "name": name}));
-    let request = CsiRequest::Delete { volume_id: volume::CSI_HANDLE.get(volume).to_owned() };
+    let reference =
+        name.map(|name| json!({"namespace": volume.annotation(SECRET_NAMESPACE), "name": name}).into());
+    let request = CsiRequest::Delete { volume_id: pv::spec::csi::VOLUME_HANDLE.get(volume).to_owned() };
     Ok(PreparedCall {
         writes: Plan::empty(),
         call: Some((request, CallSecrets::read(view, reference.as_ref())?)),

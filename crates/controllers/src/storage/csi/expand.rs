@@ -14,7 +14,9 @@ use jiff::Timestamp;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::storage::{capacity_bytes, requested_bytes};
+use xebec_model::ConditionStatus::True;
+use xebec_model::storage::{capacity_bytes, requested_bytes};
+use xebec_model::{ClaimPhase, persistent_volume as pv, persistent_volume_claim as pvc};
 
 use super::call::{
     CallFailure, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind, VolumeAccess, clamp_bytes,
@@ -22,11 +24,10 @@ use super::call::{
 use super::secrets::CallSecrets;
 use super::task::{PreparedCall, VolumeOperation};
 use super::{COMPONENT, CsiView, CsiWork, find_again, is_called};
-use crate::conditions::{self, Condition};
-use crate::fields::{claim, volume};
+use crate::conditions::{self, NewCondition};
 use crate::plan::Plan;
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
-use crate::storage::is_reserved_for;
+use crate::storage::{is_reserved_for, requested_size};
 
 const STORAGE: &str = "storage";
 const IN_PROGRESS: &str = "ControllerResizeInProgress";
@@ -35,14 +36,15 @@ const FAILED: &str = "ControllerResizeError";
 const WAITS_FOR_NODE: &str = "FileSystemResizePending";
 
 pub(super) fn find_work(view: &dyn CsiView, claim: &Object) -> Option<CsiWork> {
-    if claim::PHASE.get(claim) != "Bound" || requested_bytes(claim) <= capacity_bytes(claim) {
+    if !pvc::status::PHASE.is(claim, ClaimPhase::Bound) || requested_bytes(claim) <= capacity_bytes(claim) {
         return None;
     }
-    let volume = view.find(VOLUMES, "", claim::VOLUME_NAME.get(claim))?;
-    let is_nodes_turn = claim::RESIZE_STATES.get(claim, STORAGE).starts_with("Node")
+    let volume = view.find(VOLUMES, "", pvc::spec::VOLUME_NAME.get(claim))?;
+    let is_nodes_turn = pvc::status::ALLOCATED_RESOURCE_STATUSES.get(claim).text(STORAGE).starts_with("Node")
         && capacity_bytes(&volume) >= requested_bytes(claim);
-    let is_due =
-        !is_nodes_turn && is_reserved_for(&volume, claim) && is_called(view, volume::CSI_DRIVER.get(&volume));
+    let is_due = !is_nodes_turn
+        && is_reserved_for(&volume, claim)
+        && is_called(view, pv::spec::csi::DRIVER.get(&volume));
     is_due.then(|| VolumeOperation::Expand { claim: claim.clone(), volume }.into_work())
 }
 
@@ -55,7 +57,7 @@ pub(super) fn prepare(
 ) -> Result<PreparedCall, CallFailure> {
     let (mut started, mut writes) = (claim.clone(), Plan::empty());
     let size = target_size(claim);
-    claim::ALLOCATED.set_storage(&mut started, size.clone());
+    pvc::status::ALLOCATED_RESOURCES.insert(&mut started, STORAGE, size.clone());
     if !capabilities.expands {
         if !capabilities.expands_on_node {
             return Err(CallFailure::lacks("EXPAND_VOLUME"));
@@ -65,12 +67,12 @@ pub(super) fn prepare(
         return Ok(PreparedCall { writes, call: None });
     }
     let request = CsiRequest::Expand {
-        volume_id: volume::CSI_HANDLE.get(volume).to_owned(),
+        volume_id: pv::spec::csi::VOLUME_HANDLE.get(volume).to_owned(),
         required_bytes: clamp_bytes(bytes(&size)),
         access: VolumeAccess::from_volume(volume, capabilities),
     };
-    let secrets = CallSecrets::read(view, volume::CONTROLLER_EXPAND_SECRET.get(volume))?;
-    claim::RESIZE_STATES.insert(&mut started, STORAGE, IN_PROGRESS);
+    let secrets = CallSecrets::read(view, pv::spec::csi::CONTROLLER_EXPAND_SECRET_REF.find(volume))?;
+    pvc::status::ALLOCATED_RESOURCE_STATUSES.insert(&mut started, STORAGE, IN_PROGRESS);
     conditions::remove(&mut started, WAITS_FOR_NODE);
     set_condition(&mut started, RESIZING, String::new(), now);
     writes.update_status(claim, started);
@@ -79,9 +81,11 @@ pub(super) fn prepare(
 }
 
 fn target_size(claim: &Object) -> Value {
-    let allocated = claim::ALLOCATED.storage(claim);
-    let is_begun = claim::RESIZE_STATES.get(claim, STORAGE) == IN_PROGRESS && !allocated.is_null();
-    if is_begun { allocated } else { claim::REQUESTS.storage(claim) }
+    let is_begun = pvc::status::ALLOCATED_RESOURCE_STATUSES.get(claim).text(STORAGE) == IN_PROGRESS;
+    match pvc::status::ALLOCATED_RESOURCES.get(claim).untyped().get(STORAGE) {
+        Some(allocated) if is_begun => allocated.clone(),
+        _ => requested_size(claim),
+    }
 }
 
 pub(super) fn conclude(
@@ -114,7 +118,7 @@ pub(super) fn conclude(
 fn grow_volume(volume: &Object, size: &Value, plan: &mut Plan) {
     if capacity_bytes(volume) < bytes(size) {
         let mut larger = volume.clone();
-        volume::CAPACITY.set_storage(&mut larger, size.clone());
+        pv::spec::CAPACITY.insert(&mut larger, STORAGE, size.clone());
         plan.update(volume, larger);
     }
 }
@@ -123,7 +127,7 @@ fn hand_to_node(claim: &Object, mut pending: Object, now: Timestamp, plan: &mut 
     [RESIZING, FAILED].iter().for_each(|kind| conditions::remove(&mut pending, kind));
     let message = "Waiting for a node to grow the file system, which needs a pod that uses the claim";
     set_condition(&mut pending, WAITS_FOR_NODE, message.to_owned(), now);
-    claim::RESIZE_STATES.insert(&mut pending, STORAGE, "NodeResizePending");
+    pvc::status::ALLOCATED_RESOURCE_STATUSES.insert(&mut pending, STORAGE, "NodeResizePending");
     plan.update_status(claim, pending);
     plan.record(COMPONENT, claim, "FileSystemResizeRequired", message.to_owned());
 }
@@ -131,17 +135,17 @@ fn hand_to_node(claim: &Object, mut pending: Object, now: Timestamp, plan: &mut 
 fn finish(claim: &Object, size: Value, plan: &mut Plan) {
     let mut expanded = claim.clone();
     [RESIZING, FAILED].iter().for_each(|kind| conditions::remove(&mut expanded, kind));
-    claim::RESIZE_STATES.remove(&mut expanded);
-    claim::CAPACITY.set_storage(&mut expanded, size);
+    pvc::status::ALLOCATED_RESOURCE_STATUSES.remove(&mut expanded);
+    pvc::status::CAPACITY.insert(&mut expanded, STORAGE, size);
     plan.update_status(claim, expanded);
-    let message = format!("Resized volume {}", claim::VOLUME_NAME.get(claim));
+    let message = format!("Resized volume {}", pvc::spec::VOLUME_NAME.get(claim));
     plan.record(COMPONENT, claim, "VolumeResizeSuccessful", message);
 }
 
 fn report_failure(claim: &Object, failure: CallFailure, now: Timestamp, plan: &mut Plan) {
     let mut failed = claim.clone();
     if failure.kind == FailureKind::Infeasible {
-        claim::RESIZE_STATES.insert(&mut failed, STORAGE, "ControllerResizeInfeasible");
+        pvc::status::ALLOCATED_RESOURCE_STATUSES.insert(&mut failed, STORAGE, "ControllerResizeInfeasible");
     }
     set_condition(&mut failed, FAILED, failure.message.clone(), now);
     plan.warn(COMPONENT, claim, "VolumeResizeFailed", failure.message);
@@ -149,7 +153,7 @@ fn report_failure(claim: &Object, failure: CallFailure, now: Timestamp, plan: &m
 }
 
 fn set_condition(claim: &mut Object, kind: &str, message: String, now: Timestamp) {
-    conditions::replace(claim, &Condition { kind, status: "True", reason: "", message }, now);
+    conditions::replace(claim, &NewCondition { kind, status: True, reason: "", message }, now);
 }
 
 fn bytes(size: &Value) -> i128 {

@@ -8,10 +8,15 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::object::metadata;
+use xebec_model::{
+    CsiNodeDriver, NodeSelector, TopologySelectorLabelRequirement, csi_node, csi_node_driver,
+    persistent_volume as pv, storage_class, topology_selector_label_requirement as label_requirement,
+    topology_selector_term,
+};
 
 use super::CsiView;
 use super::call::{CallFailure, FailureKind, StringMap};
-use crate::fields::{csi_node, object, storage_class, volume};
 use crate::node_health::is_ready;
 use crate::resources::{CSI_NODES, NODES};
 
@@ -21,19 +26,19 @@ const MAX_CANDIDATES: usize = 3;
 const MAX_TOPOLOGIES: usize = 1024;
 
 /// The entry of a driver in a node's CSINode.
-pub(super) fn registration(view: &dyn CsiView, node: &str, driver: &str) -> Option<Value> {
+pub(super) fn registration(view: &dyn CsiView, node: &str, driver: &str) -> Option<CsiNodeDriver> {
     let stored = view.find(CSI_NODES, "", node)?;
-    csi_node::DRIVERS.get(&stored).iter().find(|entry| csi_node::DRIVER_NAME.get(entry) == driver).cloned()
+    csi_node::spec::DRIVERS.get(&stored).find(|entry| csi_node_driver::NAME.get(entry) == driver).cloned()
 }
 
 /// The nodes that can use a volume, unless all can.
 pub(super) fn volume_affinity(volume: &Object) -> Option<NodeAffinity> {
-    volume::REQUIRED_NODES.get(volume).map(NodeAffinity::from_untyped)
+    pv::spec::node_affinity::REQUIRED.find(volume).map(NodeAffinity::from_node_selector)
 }
 
 /// The nodes that a class allows, unless it allows all.
 pub(super) fn class_affinity(class: &Object) -> Option<NodeAffinity> {
-    node_selector(&allowed_topologies(class)).as_ref().map(NodeAffinity::from_untyped)
+    node_selector(&allowed_topologies(class)).as_ref().map(NodeAffinity::from_node_selector)
 }
 
 /// All nodes, lazily. Each volume starts at another, so that calls and new volumes spread.
@@ -76,7 +81,7 @@ pub(super) fn topologies(
         places = all.collect::<BTreeSet<_>>().into_iter().collect();
     }
     let is_best =
-        |place: &StringMap| place.iter().all(|(key, value)| object::LABELS.get(&stored, key) == value);
+        |place: &StringMap| place.iter().all(|(key, value)| metadata::LABELS.get(&stored).text(key) == value);
     match places.iter().position(is_best) {
         Some(position) => places.rotate_left(position),
         None if selected_node.is_none() => {}
@@ -88,35 +93,36 @@ pub(super) fn topologies(
 
 fn node_topology(view: &dyn CsiView, node: &Object, driver: &str) -> Option<StringMap> {
     let entry = registration(view, node.name(), driver)?;
-    let segment = |key: &str| Some((key.to_owned(), object::LABELS.find(node, key)?.to_owned()));
-    let topology: StringMap = csi_node::TOPOLOGY_KEYS.iter(&entry).map(segment).collect::<Option<_>>()?;
+    let segment = |key: &str| Some((key.to_owned(), metadata::LABELS.get(node).get(key)?.to_owned()));
+    let topology: StringMap =
+        csi_node_driver::TOPOLOGY_KEYS.get(&entry).map(segment).collect::<Option<_>>()?;
     (!topology.is_empty()).then_some(topology)
 }
 
 /// CSI has no alternatives within a topology, so each term gives every combination of its values.
 fn allowed_topologies(class: &Object) -> Vec<StringMap> {
-    let extend = |places: Vec<StringMap>, label: &Value| -> Vec<StringMap> {
+    let extend = |places: Vec<StringMap>, label: &TopologySelectorLabelRequirement| -> Vec<StringMap> {
         let mut extended = Vec::new();
-        for value in storage_class::TOPOLOGY_VALUES.iter(label) {
+        for value in label_requirement::VALUES.get(label) {
             for mut place in places.iter().take(MAX_TOPOLOGIES - extended.len()).cloned() {
-                place.insert(storage_class::TOPOLOGY_KEY.get(label).to_owned(), value.to_owned());
+                place.insert(label_requirement::KEY.get(label).to_owned(), value.to_owned());
                 extended.push(place);
             }
         }
         extended
     };
     let combinations =
-        |term: &Value| storage_class::TOPOLOGY_LABELS.get(term).iter().fold(vec![StringMap::new()], extend);
-    storage_class::ALLOWED_TOPOLOGIES.get(class).iter().flat_map(combinations).take(MAX_TOPOLOGIES).collect()
+        |term| topology_selector_term::MATCH_LABEL_EXPRESSIONS.get(term).fold(vec![StringMap::new()], extend);
+    storage_class::ALLOWED_TOPOLOGIES.get(class).flat_map(combinations).take(MAX_TOPOLOGIES).collect()
 }
 
 /// The `NodeSelector` of the nodes in any of these places. `None` if they restrict nothing.
-pub(super) fn node_selector(places: &[StringMap]) -> Option<Value> {
+pub(super) fn node_selector(places: &[StringMap]) -> Option<NodeSelector> {
     let term = |place: &StringMap| {
         let labels =
             place.iter().map(|(key, value)| json!({"key": key, "operator": "In", "values": [value]}));
         json!({"matchExpressions": labels.collect::<Value>()})
     };
     let terms: Vec<Value> = places.iter().filter(|place| !place.is_empty()).map(term).collect();
-    (!terms.is_empty()).then(|| json!({"nodeSelectorTerms": terms}))
+    (!terms.is_empty()).then(|| json!({"nodeSelectorTerms": terms}).into())
 }

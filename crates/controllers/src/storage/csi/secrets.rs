@@ -2,13 +2,10 @@
 
 use std::cmp::Reverse;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::Value;
+use xebec_model::{SecretReference, secret, secret_reference};
 
 use super::CsiView;
 use super::call::{CallFailure, StringMap};
-use crate::fields::secret;
 use crate::resources::SECRETS;
 
 /// The data of a Secret. It has no `Debug`, so that it cannot be logged.
@@ -17,19 +14,20 @@ pub struct CallSecrets(StringMap);
 
 impl CallSecrets {
     /// Reads the Secret of a `SecretReference`, if there is one.
-    pub(super) fn read(view: &dyn CsiView, reference: Option<&Value>) -> Result<Self, CallFailure> {
+    pub(super) fn read(view: &dyn CsiView, reference: Option<&SecretReference>) -> Result<Self, CallFailure> {
         let Some(reference) = reference else { return Ok(Self::default()) };
         let (namespace, name) =
-            (secret::REFERENCE_NAMESPACE.get(reference), secret::REFERENCE_NAME.get(reference));
+            (secret_reference::NAMESPACE.get(reference), secret_reference::NAME.get(reference));
         let missing = || CallFailure::invalid(format!("Secret {namespace}/{name} does not exist: create it"));
         let stored = view.find(SECRETS, namespace, name).ok_or_else(missing)?;
-        let decode = |(key, encoded): (&str, &str)| {
-            let text = STANDARD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        let data = secret::DATA.get(&stored);
+        let decode = |key: &str| {
+            let text = data.get(key).and_then(|bytes| String::from_utf8(bytes).ok());
             let problem =
                 format!("the key {key:?} of Secret {namespace}/{name} is not UTF-8, as CSI requires");
             Ok((key.to_owned(), text.ok_or(CallFailure::invalid(problem))?))
         };
-        secret::DATA.iter(&stored).map(decode).collect::<Result<_, _>>().map(Self)
+        data.keys().map(decode).collect::<Result<_, _>>().map(Self)
     }
 
     /// The keys and values for the request.

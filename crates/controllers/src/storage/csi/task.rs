@@ -3,13 +3,13 @@
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::untyped::storage::SELECTED_NODE;
+use xebec_model::storage::SELECTED_NODE;
+use xebec_model::{persistent_volume as pv, storage_class};
 
 use super::call::{CallFailure, CsiAnswer, CsiRequest, DriverCapabilities};
 use super::placement::{candidates, class_affinity, nodes_for, volume_affinity};
 use super::secrets::CallSecrets;
 use super::{CsiView, CsiWork, attach, create, delete, expand};
-use crate::fields::{storage_class, volume};
 use crate::plan::Plan;
 use crate::resources::NODES;
 
@@ -49,7 +49,7 @@ impl VolumeOperation {
             Self::Delete { volume }
             | Self::Attach { volume, .. }
             | Self::Detach { volume, .. }
-            | Self::Expand { volume, .. } => (volume::CSI_DRIVER.get(volume), volume.name().to_owned()),
+            | Self::Expand { volume, .. } => (pv::spec::csi::DRIVER.get(volume), volume.name().to_owned()),
         };
         let driver = driver.to_owned();
         CsiWork::Task(Box::new(CsiTask { driver, volume_name, operation: self }))

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_model::pod;
 
 use super::{ObjectId, TestCluster, generate_name_or_name};
 use crate::plan::{Action, EventRecord, Plan};
@@ -143,7 +144,7 @@ impl TestCluster {
         object.set(&["metadata", "resourceVersion"], self.revision.to_string());
         self.changes.push((key.0.clone(), object.clone()));
         let pod_runs =
-            object.kind() == "Pod" && !pods::is_terminal(&object) && !pods::is_force_deleted(&object);
+            object.kind() == "Pod" && !pod::is_terminal(&object) && !pods::is_force_deleted(&object);
         if object.is_terminating() && !has_finalizers(&object) && !pod_runs {
             self.objects.remove(&key);
         } else {
@@ -169,7 +170,7 @@ impl TestCluster {
             set_propagation_finalizer(&mut object, finalizer);
         }
         let is_bound = object.kind() == "Pod" && !object.text(&["spec", "nodeName"]).is_empty();
-        let waits = has_finalizers(&object) || (is_bound && !pods::is_terminal(&object) && grace != Some(0));
+        let waits = has_finalizers(&object) || (is_bound && !pod::is_terminal(&object) && grace != Some(0));
         let key = (resource.to_owned(), namespace.to_owned(), name.to_owned());
         if !waits {
             self.changes.push((key.0.clone(), object));

@@ -4,9 +4,11 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::ConditionStatus::True;
+use xebec_model::pod;
 
 use super::TestCluster;
-use crate::conditions::{self, Condition};
+use crate::conditions::{self, NewCondition};
 use crate::pods;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -49,7 +51,7 @@ impl TestCluster {
             return !pods::is_force_deleted(pod);
         }
         let broken = pod.get(&["spec", "containers"]).is_some_and(|c| c.to_string().contains("broken"));
-        if broken || pods::is_ready(pod) || pods::is_terminal(pod) {
+        if broken || pod::is_ready(pod) || pod::is_terminal(pod) {
             return false;
         }
         let (now, name) = (self.now, pod.name().to_owned());
@@ -59,7 +61,7 @@ impl TestCluster {
             pod.set(&["status", "phase"], "Running");
             pod.set(&["status", "podIP"], address.clone());
             pod.set(&["status", "podIPs"], json!([{"ip": address}]));
-            let ready = Condition { kind: "Ready", status: "True", reason: "", message: String::new() };
+            let ready = NewCondition { kind: "Ready", status: True, reason: "", message: String::new() };
             conditions::set(pod, &ready, now);
         });
         true

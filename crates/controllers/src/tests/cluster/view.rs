@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::custom::{CustomKind, DEFINITIONS};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{endpoint_slice, pod};
 
 use super::{ObjectId, TestCluster};
 use crate::autoscaler::AutoscalerMemory;
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
 use crate::owner::owner_references;
-use crate::pods;
 use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
 use crate::storage_link::StorageLink;
 use crate::view::{ClusterSettings, ClusterView};
@@ -44,7 +44,7 @@ fn object_id(resource: &str, namespace: &str, name: &str) -> ObjectId {
 }
 
 fn is_owned_by(object: &Object, uid: &str) -> bool {
-    owner_references(object).iter().any(|reference| reference["uid"] == uid)
+    owner_references(object).any(|reference| reference.json()["uid"] == uid)
 }
 
 impl ClusterView for TestCluster {
@@ -97,16 +97,16 @@ impl ClusterView for TestCluster {
     }
 
     fn count_terminated_pods(&self) -> usize {
-        self.objects.iter().filter(|(id, object)| id.0 == PODS && pods::is_terminal(object)).count()
+        self.objects.iter().filter(|(id, object)| id.0 == PODS && pod::is_terminal(object)).count()
     }
 
     fn terminated_pods(&self) -> Vec<Object> {
-        self.read_from(PODS, pods::is_terminal)
+        self.read_from(PODS, pod::is_terminal)
     }
 
     fn slices_with_pod(&self, uid: &str) -> Vec<Object> {
         self.read_from(ENDPOINT_SLICES, |slice| {
-            list(slice, &["endpoints"]).any(|endpoint| endpoint["targetRef"]["uid"] == uid)
+            endpoint_slice::ENDPOINTS.get(slice).any(|endpoint| endpoint.json()["targetRef"]["uid"] == uid)
         })
     }
 

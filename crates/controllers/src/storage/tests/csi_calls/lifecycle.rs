@@ -1,5 +1,7 @@
 //! Attaching, expanding and deleting a volume that exists.
 
+use xebec_model::{condition, persistent_volume_claim as pvc};
+
 use super::*;
 use crate::resources::{CSI_NODES, PODS};
 
@@ -17,8 +19,7 @@ fn request_size(cluster: &mut TestCluster, size: &str) {
 fn resize_state(cluster: &TestCluster) -> String {
     let claim = stored_claim(cluster, "data");
     let sizes = ["capacity", "allocatedResources", "allocatedResourceStatuses"];
-    let conditions =
-        xebec_api::object::list(&claim, &["status", "conditions"]).filter_map(|it| it["type"].as_str());
+    let conditions = pvc::status::CONDITIONS.get(&claim).filter_map(|it| condition::TYPE.find(it));
     let words = sizes.iter().map(|field| claim.text(&["status", field, "storage"])).chain(conditions);
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }

@@ -1,6 +1,6 @@
 //! `CreateVolume`: what it asks for, and that no volume leaks.
 
-use xebec_model::untyped::storage::SELECTED_NODE;
+use xebec_model::storage::SELECTED_NODE;
 
 use super::*;
 use crate::resources::CSI_DRIVERS;

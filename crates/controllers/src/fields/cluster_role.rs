@@ -1,7 +1,0 @@
-//! Fields of ClusterRoles.
-
-fields! {
-    Object ["rbac.v1.ClusterRole"] {
-        RULES: List = rules;
-    }
-}
