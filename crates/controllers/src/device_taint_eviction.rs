@@ -16,13 +16,21 @@ use xebec_model::{
     resource_claim_consumer_reference as consumer,
 };
 
+use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
+use crate::eviction::{EvictionTime, Evictor, stamp_taint, toleration_start};
 use crate::plan::Plan;
 use crate::resources::{DEVICE_TAINT_RULES, PODS, RESOURCE_CLAIMS, RESOURCE_SLICES};
 use crate::view::ClusterView;
-use crate::{conditions, pods};
 
 const COMPONENT: &str = "device-taint-eviction";
+const EVICTOR: Evictor = Evictor {
+    component: COMPONENT,
+    condition_reason: "DeletionByDeviceTaintManager",
+    condition_message: "Device Taint manager: deleting due to NoExecute taint",
+    event_reason: "DeviceTaintManagerEviction",
+    event_message: |_| "Marking for deletion".to_owned(),
+};
 const NO_EXECUTE: &str = TaintEffect::NoExecute.as_str();
 /// No index leads from a claim to the taints of its devices, so each taint looks for new claims.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -51,22 +59,20 @@ impl Controller for DeviceTaintEviction {
         if key.resource == RESOURCE_SLICES && is_outdated(view, &source) {
             return plan;
         }
-        let mut evicted = BTreeMap::new();
+        let mut by_uid = BTreeMap::new();
         let mut needs_taint_times = false;
         for claim in view.scan(RESOURCE_CLAIMS, None) {
             for (taint, seconds) in limiting_taints(&claim, &taints) {
                 let added = device_taint::TIME_ADDED.find(taint);
                 needs_taint_times |= seconds > 0 && added.is_none();
                 for pod in consumers(view, &claim) {
-                    match eviction_time(&pod, added.unwrap_or(now), seconds) {
-                        Some(time) if seconds > 0 && time > now => plan.requeue_at(time, now),
-                        Some(_) => drop(evicted.insert(pod.uid().to_owned(), pod)),
-                        None => {}
-                    }
+                    let time = eviction_time(&pod, added, seconds, now);
+                    let (_, earliest) = by_uid.entry(pod.uid().to_owned()).or_insert((pod, time));
+                    *earliest = earliest.earliest(time, now);
                 }
             }
         }
-        evicted.values().for_each(|pod| evict(pod, now, &mut plan));
+        by_uid.values().for_each(|(pod, time)| EVICTOR.evict_when_due(pod, *time, now, &mut plan));
         if needs_taint_times {
             plan.update(&source, with_taint_times(source.clone(), now));
         }
@@ -120,7 +126,7 @@ fn selected_devices(selector: &DeviceTaintSelector) -> [Option<&str>; 3] {
 }
 
 /// The taints on a claim's devices that it does not tolerate forever, each with the tolerated seconds.
-fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a DeviceTaint, u64)> {
+fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a DeviceTaint, i64)> {
     let mut limiting = Vec::new();
     for allocated in resource_claim::status::allocation::devices::RESULTS.get(claim) {
         let id =
@@ -135,7 +141,7 @@ fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a
 }
 
 /// `None` means forever. The shortest time of the matching tolerations counts, unless one has no limit.
-fn tolerated_seconds(allocated: &DeviceRequestAllocationResult, taint: &DeviceTaint) -> Option<u64> {
+fn tolerated_seconds(allocated: &DeviceRequestAllocationResult, taint: &DeviceTaint) -> Option<i64> {
     let value = device_taint::VALUE.get(taint).to_owned();
     let taint = Taint { value, ..Taint::new(device_taint::KEY.get(taint), NO_EXECUTE) };
     let parse = |toleration: &DeviceToleration| Toleration {
@@ -147,8 +153,7 @@ fn tolerated_seconds(allocated: &DeviceRequestAllocationResult, taint: &DeviceTa
     };
     let tolerations = allocation::TOLERATIONS.get(allocated).map(parse);
     let matching = tolerations.filter(|toleration| toleration.tolerates(&taint));
-    let seconds = matching.map(|toleration| toleration.seconds).min().unwrap_or(Some(0))?;
-    Some(u64::try_from(seconds).unwrap_or_default())
+    matching.map(|toleration| toleration.seconds).min().unwrap_or(Some(0))
 }
 
 /// The active pods for which a claim is reserved.
@@ -160,26 +165,16 @@ fn consumers(view: &dyn ClusterView, claim: &Object) -> Vec<Object> {
     resource_claim::status::RESERVED_FOR.get(claim).filter_map(find).collect()
 }
 
-/// The time of a pod that came after the taint starts with its binding, or replacements would not run at all.
-fn eviction_time(pod: &Object, added: Timestamp, seconds: u64) -> Option<Timestamp> {
-    let start = conditions::transition_time(pod, "PodScheduled").map_or(added, |bound| bound.max(added));
-    start.checked_add(Duration::from_secs(seconds)).ok()
+fn eviction_time(pod: &Object, added: Option<Timestamp>, seconds: i64, now: Timestamp) -> EvictionTime {
+    if seconds <= 0 {
+        return EvictionTime::At(now);
+    }
+    let bound = conditions::transition_time(pod, "PodScheduled");
+    EvictionTime::after(toleration_start(added, bound, now), seconds)
 }
 
-fn evict(pod: &Object, now: Timestamp, plan: &mut Plan) {
-    let cause = "Device Taint manager: deleting due to NoExecute taint";
-    pods::mark_disrupted(pod, "DeletionByDeviceTaintManager", cause, now, plan);
-    plan.delete(PODS, pod);
-    plan.record(COMPONENT, pod, "DeviceTaintManagerEviction", "Marking for deletion".to_owned());
-}
-
-/// Sets `timeAdded` on the taints without it, or a toleration's time would start again with each reconcile.
 fn with_taint_times(mut source: Object, now: Timestamp) -> Object {
-    let stamp = |taint: &mut DeviceTaint| {
-        if device_taint::TIME_ADDED.find(taint).is_none() {
-            device_taint::TIME_ADDED.set(taint, now);
-        }
-    };
+    let stamp = |taint: &mut DeviceTaint| stamp_taint(device_taint::TIME_ADDED, taint, now);
     device_taint_rule::spec::TAINT.find_mut(&mut source).into_iter().for_each(stamp);
     let devices = spec::DEVICES.items_mut(&mut source);
     devices.flat_map(|device| device::TAINTS.items_mut(device)).for_each(stamp);

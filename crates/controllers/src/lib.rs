@@ -28,6 +28,7 @@ mod edge_nodes;
 mod endpoint_slice;
 mod endpoints;
 mod ensure;
+mod eviction;
 mod extended_resources;
 mod fenced_nodes;
 mod flow_schema_status;

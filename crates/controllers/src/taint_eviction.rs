@@ -14,7 +14,6 @@
 mod destinations;
 
 use std::cell::RefCell;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
@@ -25,18 +24,24 @@ use xebec_model::{TaintEffect, condition, node, owner_reference, pod, taint_spec
 
 use self::destinations::DestinationNodes;
 use crate::controller::{Controller, ObjectKey};
+use crate::eviction::{EvictionTime, Evictor, stamp_taint, toleration_start};
 use crate::node_health::{self, DisruptionState, time_since_heartbeat};
 use crate::object_link::ObjectLink;
 use crate::owner::find_controller;
 use crate::plan::Plan;
-use crate::pods;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
 
-const COMPONENT: &str = "taint-eviction-controller";
+const EVICTOR: Evictor = Evictor {
+    component: "taint-eviction-controller",
+    condition_reason: "DeletionByTaintManager",
+    condition_message: "Taint manager: deleting due to NoExecute taint",
+    event_reason: "TaintManagerEviction",
+    event_message: |pod| format!("Marking for deletion Pod {}/{}", pod.namespace(), pod.name()),
+};
 
 /// How long pods stay on a node that reports itself as not ready, as in Kubernetes.
-const NOT_READY_TOLERATION: Duration = Duration::from_secs(300);
+const NOT_READY_TOLERATION_SECONDS: i64 = 300;
 
 /// The taint eviction controller.
 pub(crate) struct TaintEviction;
@@ -118,20 +123,7 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
         plan.update(node, with_taint_times(node.clone(), now));
     }
     for pod in &active {
-        match eviction_time(pod, &taints, &facts, now) {
-            EvictionTime::Never => {}
-            EvictionTime::Undecided => plan.requeue(Duration::from_secs(1)),
-            EvictionTime::At(time) if time > now => {
-                plan.requeue_at(time, now);
-            }
-            EvictionTime::At(_) => {
-                let cause = "Taint manager: deleting due to NoExecute taint";
-                pods::mark_disrupted(pod, "DeletionByTaintManager", cause, now, plan);
-                plan.delete(PODS, pod);
-                let message = format!("Marking for deletion Pod {}/{}", pod.namespace(), pod.name());
-                plan.record(COMPONENT, pod, "TaintManagerEviction", message);
-            }
-        }
+        EVICTOR.evict_when_due(pod, eviction_time(pod, &taints, &facts, now), now, plan);
     }
 }
 
@@ -145,39 +137,13 @@ fn needs_taint_time(pod: &Object, taints: &[Taint]) -> bool {
         .any(|toleration| toleration.seconds.is_some() && tolerates_untimed_taint(toleration))
 }
 
-/// Sets `timeAdded` on taints without it. Taints that are added by hand lack it, and the time limit
-/// of a toleration would start again with each reconcile.
 fn with_taint_times(mut node: Object, now: Timestamp) -> Object {
     for taint in node::spec::TAINTS.items_mut(&mut node) {
-        if taint_spec::EFFECT.is(taint, TaintEffect::NoExecute)
-            && taint_spec::TIME_ADDED.find(taint).is_none()
-        {
-            taint_spec::TIME_ADDED.set(taint, now);
+        if taint_spec::EFFECT.is(taint, TaintEffect::NoExecute) {
+            stamp_taint(taint_spec::TIME_ADDED, taint, now);
         }
     }
     node
-}
-
-/// When a pod is evicted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum EvictionTime {
-    Never,
-    /// Not under the present conditions. Check again later.
-    Undecided,
-    At(Timestamp),
-}
-
-impl EvictionTime {
-    /// The earlier one. An undecided eviction may come before any that is not due yet.
-    fn earliest(self, other: Self, now: Timestamp) -> Self {
-        match (self, other) {
-            (Self::At(a), Self::At(b)) => Self::At(a.min(b)),
-            (Self::At(a), Self::Undecided) | (Self::Undecided, Self::At(a)) if a > now => Self::Undecided,
-            (Self::At(a), _) | (_, Self::At(a)) => Self::At(a),
-            (Self::Undecided, _) | (_, Self::Undecided) => Self::Undecided,
-            _ => Self::Never,
-        }
-    }
 }
 
 fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts<'_>, now: Timestamp) -> EvictionTime {
@@ -187,19 +153,13 @@ fn eviction_time(pod: &Object, taints: &[Taint], node: &NodeFacts<'_>, now: Time
             .iter()
             .filter(|toleration| toleration.tolerates(taint) && !toleration.is_default())
             .collect();
-        let added = taint.time_added.as_deref().and_then(|text| text.parse().ok()).unwrap_or(now);
-        // For a pod that was bound after the taint was added, the time starts with the binding.
-        // Otherwise replacements would be evicted immediately.
-        let start = bound_at(pod).map_or(added, |bound| bound.max(added));
+        let added = taint.time_added.as_deref().and_then(|text| text.parse().ok());
+        let start = toleration_start(added, bound_at(pod), now);
         if matching.is_empty() {
             return untolerated_eviction(pod, taint, start, node, now);
         }
-        match matching.iter().filter_map(|toleration| toleration.seconds).min() {
-            Some(seconds) => {
-                evict_after(start, Duration::from_secs(u64::try_from(seconds).unwrap_or_default()))
-            }
-            None => EvictionTime::Never,
-        }
+        let shortest = matching.iter().filter_map(|toleration| toleration.seconds).min();
+        shortest.map_or(EvictionTime::Never, |seconds| EvictionTime::after(start, seconds))
     };
     let allowed_time = |taint: &Taint| match time_for_taint(taint) {
         EvictionTime::At(time) if time <= now && !node.allows_eviction(pod, taint) => EvictionTime::Undecided,
@@ -220,7 +180,7 @@ fn untolerated_eviction(
         UNREACHABLE | NOT_READY if !allows_overlap(pod) => EvictionTime::Never,
         UNREACHABLE => node.eviction_time.map_or(EvictionTime::Undecided, EvictionTime::At),
         NOT_READY if node.is_shutting_down && !pod::is_ready(pod) => EvictionTime::At(now),
-        NOT_READY => evict_after(start, NOT_READY_TOLERATION),
+        NOT_READY => EvictionTime::after(start, NOT_READY_TOLERATION_SECONDS),
         _ => EvictionTime::At(now),
     }
 }
@@ -231,10 +191,6 @@ fn bound_at(pod: &Object) -> Option<Timestamp> {
         Some(scheduled) => condition::LAST_TRANSITION_TIME.find(scheduled),
         None => metadata::CREATION_TIMESTAMP.find(pod),
     }
-}
-
-fn evict_after(start: Timestamp, delay: Duration) -> EvictionTime {
-    start.checked_add(delay).map_or(EvictionTime::Never, EvictionTime::At)
 }
 
 /// Whether a replacement may start while this pod may still be running.
