@@ -1,5 +1,5 @@
 //! The relations by which controllers find objects without a scan. The driver indexes them.
-//! [`crate::storage_link`] has those of volumes and claims.
+//! [`crate::storage::storage_link`] has those of volumes and claims.
 
 use ipnet::Ipv4Net;
 use xebec_api::object::Object;
@@ -7,15 +7,15 @@ use xebec_api::selector::LabelSelector;
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb};
 
-use crate::daemon_set::target_node;
-use crate::node_health;
-use crate::node_ipam::pod_cidrs;
+use crate::network::node_ipam::pod_cidrs;
+use crate::nodes::node_health;
 use crate::owner::{controller_name, owner_selector};
 use crate::resources::{
     DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
     REPLICATION_CONTROLLERS, STATEFUL_SETS,
 };
 use crate::view::ClusterView;
+use crate::workloads::daemon_set::target_node;
 
 /// A set of objects that have something in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -12,10 +12,10 @@ use xebec_model::{event, object};
 pub use self::budget::MAX_PLAN_BYTES;
 use self::budget::PlanBudget;
 pub(crate) use self::budget::take_for_one_plan;
-use crate::autoscaler::AutoscalerTask;
 use crate::message::shorten;
 use crate::object_link::ObjectLink;
 use crate::view::ClusterView;
+use crate::workloads::autoscaler::AutoscalerTask;
 
 /// The writes of one reconcile. The driver executes them in order, stops at the first
 /// that fails, and reconciles the key again later.

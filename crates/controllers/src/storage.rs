@@ -16,6 +16,7 @@ mod expansion;
 mod local_path;
 mod protection;
 mod provisioning;
+pub(crate) mod storage_link;
 #[cfg(test)]
 mod tests;
 mod volume_phase;
@@ -35,7 +36,7 @@ pub(crate) use volume_phase::VolumePhases;
 
 use crate::controller::ObjectKey;
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// Whether a volume is reserved for this claim. A user may leave out the uid.

@@ -10,11 +10,11 @@ use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 
-use crate::autoscaler::AutoscalerMemory;
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
 use crate::resources::PODS;
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
+use crate::workloads::autoscaler::AutoscalerMemory;
 
 /// Read access to the cluster for controllers. `resource` is a storage name such as `pods` or
 /// `apps/deployments`. Returned objects have `metadata.resourceVersion` set.

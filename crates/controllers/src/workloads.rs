@@ -1,4 +1,16 @@
-//! The settings that workloads share, with their defaults.
+//! The controllers that run pods from a template, and the settings that their kinds share.
+
+pub(crate) mod autoscaler;
+pub(crate) mod controller_revisions;
+pub(crate) mod cron_job;
+pub(crate) mod daemon_set;
+pub(crate) mod deployment;
+pub(crate) mod disruption_budget;
+pub(crate) mod job;
+pub(crate) mod pod_creation;
+pub(crate) mod replica_set;
+pub(crate) mod replication_controller;
+pub(crate) mod stateful_set;
 
 use std::time::Duration;
 

@@ -17,10 +17,10 @@ use xebec_model::{
 
 use super::{claim_keys, pods_of_volume, volume_key};
 use crate::controller::{Controller, ObjectKey};
-use crate::node_health::{is_fenced, is_out_of_service};
+use crate::nodes::node_health::{is_fenced, is_out_of_service};
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, NODES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 pub(super) const COMPONENT: &str = "attachdetach-controller";

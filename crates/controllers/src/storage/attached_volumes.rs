@@ -12,7 +12,7 @@ use super::pods_of_volume;
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{NODES, VOLUME_ATTACHMENTS, VOLUMES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// The controller of the attached volumes of nodes.

@@ -19,7 +19,7 @@ use super::{claim_keys, expansion, is_reserved_for, object_keys, provisioning};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// The controller of PersistentVolumeClaims.

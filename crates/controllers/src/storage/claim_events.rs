@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::event;
 
 use crate::plan::Plan;
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 pub(super) const COMPONENT: &str = "persistentvolume-controller";

@@ -15,7 +15,7 @@ use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::pods::is_force_deleted;
 use crate::resources::{ATTRIBUTES_CLASSES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// The controller of the three protection finalizers.

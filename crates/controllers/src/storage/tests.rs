@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::*;
+use crate::api::garbage_collector::GarbageCollector;
 use crate::controller::Controller;
-use crate::garbage_collector::GarbageCollector;
 use crate::resources::{EVENTS, NODES};
 use crate::tests::TestCluster;
 

@@ -14,7 +14,7 @@ use super::{claim_of_volume, object_keys, volume_key};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::ClusterView;
 
 /// The controller of PersistentVolumes.

@@ -18,11 +18,11 @@ use xebec_kinds::remaining_content::RemainingContent;
 use xebec_kinds::resource::Resource;
 use xebec_model::pod;
 
-use crate::autoscaler::AutoscalerMemory;
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::PODS;
 use crate::view::{ClusterSettings, ClusterView};
+use crate::workloads::autoscaler::AutoscalerMemory;
 
 type ObjectId = (String, String, String);
 

@@ -5,11 +5,11 @@ use xebec_api::object::Object;
 use xebec_kinds::custom::{CLEANUP_FINALIZER, DEFINITIONS};
 
 use super::TestCluster;
-use crate::definition_cleanup::DefinitionCleanup;
-use crate::definition_names::DefinitionNames;
-use crate::garbage_collector::GarbageCollector;
-use crate::namespace::Namespace;
-use crate::resource_quota::ResourceQuota;
+use crate::api::definition_cleanup::DefinitionCleanup;
+use crate::api::definition_names::DefinitionNames;
+use crate::api::garbage_collector::GarbageCollector;
+use crate::api::namespace::Namespace;
+use crate::api::resource_quota::ResourceQuota;
 use crate::{ClusterView, conditions};
 
 const BOATS: &str = "a.io/boats";

@@ -6,17 +6,17 @@ use xebec_model::{condition, pod};
 
 use super::TestCluster;
 use crate::controller::{Controller, ObjectKey};
-use crate::endpoint_slice::EndpointSlice;
-use crate::endpoint_slice::mirroring::EndpointSliceMirroring;
-use crate::job::Job;
 use crate::message::MAX_MESSAGE_BYTES;
+use crate::network::endpoint_slice::EndpointSlice;
+use crate::network::endpoint_slice::mirroring::EndpointSliceMirroring;
+use crate::nodes::resource_claim::ResourceClaim;
 use crate::plan::{Action, MAX_PLAN_BYTES, Plan};
-use crate::replica_set::{REPLICA_FAILURE, ReplicaSet};
-use crate::replication_controller::ReplicationController;
-use crate::resource_claim::ResourceClaim;
 use crate::resources::{ENDPOINT_SLICES, PODS, REPLICA_SETS, RESOURCE_CLAIMS, VOLUME_CLAIMS};
-use crate::stateful_set::StatefulSet;
 use crate::view::ClusterView;
+use crate::workloads::job::Job;
+use crate::workloads::replica_set::{REPLICA_FAILURE, ReplicaSet};
+use crate::workloads::replication_controller::ReplicationController;
+use crate::workloads::stateful_set::StatefulSet;
 
 const LARGE_BYTES: usize = 1 << 20;
 

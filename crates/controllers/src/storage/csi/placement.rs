@@ -17,7 +17,7 @@ use xebec_model::{
 
 use super::CsiView;
 use super::call::{CallFailure, FailureKind, StringMap};
-use crate::node_health::is_ready;
+use crate::nodes::node_health::is_ready;
 use crate::resources::{CSI_NODES, NODES};
 
 /// The number of nodes that one attempt asks.

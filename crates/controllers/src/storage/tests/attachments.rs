@@ -1,7 +1,7 @@
 //! Attaching and detaching CSI volumes.
 
 use super::*;
-use crate::node_health::OUT_OF_SERVICE;
+use crate::nodes::node_health::OUT_OF_SERVICE;
 use crate::resources::{PODS, VOLUME_ATTACHMENTS};
 
 const UNIQUE_NAME: &str = "kubernetes.io/csi/d^h";

@@ -14,13 +14,13 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{endpoint_slice, pod};
 
 use super::{ObjectId, TestCluster};
-use crate::autoscaler::AutoscalerMemory;
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
 use crate::owner::owner_references;
 use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
-use crate::storage_link::StorageLink;
+use crate::storage::storage_link::StorageLink;
 use crate::view::{ClusterSettings, ClusterView};
+use crate::workloads::autoscaler::AutoscalerMemory;
 
 impl TestCluster {
     fn read(&self, object: &Object) -> Object {

@@ -1,0 +1,85 @@
+//! The nodes as clients outside the cluster see them: an address each, on which some ports are
+//! already taken. The status of Services and Ingresses names only what answers.
+
+use std::net::Ipv4Addr;
+
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_dataplane::HostPortRoute;
+use xebec_dataplane::load_balancer::{TransportPort, claim_order, declared_ports};
+use xebec_model::{node, node_address, service};
+
+use crate::nodes::node_health;
+use crate::object_update::ObjectUpdate;
+use crate::resources::NODES;
+use crate::view::ClusterView;
+
+/// A node with an address.
+pub(crate) struct EdgeNode<'a> {
+    pub(crate) name: String,
+    pub(crate) address: Ipv4Addr,
+    pub(crate) ready: bool,
+    host_ports: Vec<TransportPort>,
+    /// The Services that have the address in `externalIPs`.
+    external_services: Vec<&'a Object>,
+}
+
+impl<'a> EdgeNode<'a> {
+    /// All nodes, ordered by address.
+    pub(crate) fn list(view: &dyn ClusterView, services: &'a [Object]) -> Vec<Self> {
+        let external: Vec<&Object> =
+            services.iter().filter(|service| !service::spec::EXTERNAL_IPS.get(service).is_empty()).collect();
+        let mut nodes: Vec<Self> =
+            view.list(NODES, None).iter().filter_map(|node| Self::from_node(node, &external)).collect();
+        nodes.sort_by_key(|node| node.address);
+        nodes.dedup_by_key(|node| node.address);
+        nodes
+    }
+
+    fn from_node(node: &Object, services: &[&'a Object]) -> Option<Self> {
+        let mut addresses = node::status::ADDRESSES.get(node);
+        let text =
+            node_address::ADDRESS.get(addresses.find(|entry| node_address::TYPE.get(entry) == "InternalIP")?);
+        let address = text.parse().ok()?;
+        let routes = HostPortRoute::for_node(node).into_iter().filter(|route| route.covers(address));
+        let external =
+            services.iter().filter(|service| service::spec::EXTERNAL_IPS.get(service).contains(text));
+        Some(Self {
+            name: node.name().to_owned(),
+            address,
+            ready: node_health::is_ready(node),
+            host_ports: routes
+                .map(|route| TransportPort { number: route.host.port(), protocol: route.protocol })
+                .collect(),
+            external_services: external.copied().collect(),
+        })
+    }
+
+    /// Names what takes precedence over `service` at this port of this node alone.
+    pub(crate) fn occupant(&self, port: TransportPort, service: &Object) -> Option<String> {
+        if self.host_ports.contains(&port) {
+            return Some(format!("the hostPort of a pod on {}", self.name));
+        }
+        let mut older =
+            self.external_services.iter().filter(|other| claim_order(other) < claim_order(service));
+        let other = older.find(|other| declared_ports(other).any(|(declared, _)| declared == port))?;
+        Some(describe_service(other))
+    }
+}
+
+/// Whether a node's change may alter its [`EdgeNode`].
+pub(crate) fn is_edge_change(view: &dyn ClusterView, node: &Object) -> bool {
+    ObjectUpdate::read(view, NODES, node).changes(|node| {
+        EdgeNode::from_node(node, &[]).map(|edge| (edge.address, edge.ready, edge.host_ports))
+    })
+}
+
+/// Names a Service in a message.
+pub(crate) fn describe_service(service: &Object) -> String {
+    format!("Service {}/{}", service.namespace(), service.name())
+}
+
+/// An item of `status.loadBalancer.ingress[].ports`.
+pub(crate) fn port_status(port: &TransportPort) -> Value {
+    json!({"port": port.number, "protocol": port.protocol.name()})
+}

@@ -1,0 +1,133 @@
+//! Writes the status of Ingresses, and warning events for their problems.
+//!
+//! The ingress pods serve the requests. They use the same function as this controller to build the
+//! routes (`xebec_dataplane::ingress`), and write nothing. Rules of different Ingresses can
+//! conflict, so a single key stands for all of them.
+
+pub(crate) mod certificates;
+mod entry_points;
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_dataplane::ingress::{
+    IngressProblem, IngressSources, build_ingress_table, has_status_from, is_served,
+};
+use xebec_dataplane::load_balancer::IN_USE_SINCE;
+use xebec_model::object::metadata;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::{ingress, ingress_tls, secret};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::network::edge_nodes::is_edge_change;
+use crate::network::load_balancer::PORT_CONFLICT;
+use crate::network::system_components::ingress_service;
+use crate::plan::Plan;
+use crate::resources::{INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
+use crate::view::ClusterView;
+use entry_points::EntryPoints;
+
+const COMPONENT: &str = "ingress-controller";
+
+/// The Ingress controller.
+pub(crate) struct Ingress;
+
+impl Controller for Ingress {
+    fn name(&self) -> &'static str {
+        "ingress"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        match resource {
+            INGRESSES | INGRESS_CLASSES | SERVICES => self.initial_keys(view),
+            NODES if is_edge_change(view, object) => self.initial_keys(view),
+            SECRETS if is_tls_secret(object) => self.initial_keys(view),
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let ingresses = view.list(INGRESSES, None);
+        let classes = view.list(INGRESS_CLASSES, None);
+        let (served, others): (Vec<&Object>, Vec<&Object>) =
+            ingresses.iter().partition(|ingress| is_served(ingress, &classes));
+        record_use(view, !served.is_empty(), now, &mut plan);
+        if ingresses.is_empty() {
+            return plan;
+        }
+        let services = view.list(SERVICES, None);
+        let entry_points = EntryPoints::new(view, &services);
+        for ingress in served {
+            let mut new = ingress.clone();
+            ingress::status::LOAD_BALANCER.set(&mut new, entry_points.status());
+            plan.update_status(ingress, new);
+            for message in entry_points.conflicts.values() {
+                plan.warn_once(view, COMPONENT, ingress, PORT_CONFLICT, message.clone());
+            }
+        }
+        // After a change of class, our addresses would pass for those of the new controller.
+        for ingress in others.into_iter().filter(|ingress| has_status_from(ingress, self.name())) {
+            let mut new = ingress.clone();
+            ingress::status::LOAD_BALANCER.set(&mut new, serde_json::json!({}));
+            plan.update_status(ingress, new);
+        }
+        for problem in problems(view, &ingresses, &classes, &services) {
+            // All problems are found again in each reconcile.
+            if let Some(ingress) = view.get(INGRESSES, &problem.namespace, &problem.ingress) {
+                plan.warn_once(view, COMPONENT, &ingress, problem.reason, problem.message);
+            }
+        }
+        plan
+    }
+
+    fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
+        vec![ObjectKey::new(INGRESSES, "", "*")]
+    }
+}
+
+/// Notes on the ingress's Service since when it has Ingresses to serve. From then on, no other
+/// Service gets its ports of the nodes.
+fn record_use(view: &dyn ClusterView, in_use: bool, now: Timestamp, plan: &mut Plan) {
+    let Some(service) = ingress_service(view) else { return };
+    let mut new = service.clone();
+    if !in_use {
+        metadata::ANNOTATIONS.remove_key(&mut new, IN_USE_SINCE);
+    } else if service.annotation(IN_USE_SINCE).is_none() {
+        metadata::ANNOTATIONS.insert(&mut new, IN_USE_SINCE, format!("{now:.0}"));
+    }
+    plan.update(&service, new);
+}
+
+fn problems(
+    view: &dyn ClusterView,
+    ingresses: &[Object],
+    classes: &[Object],
+    services: &[Object],
+) -> Vec<IngressProblem> {
+    let served = ingresses.iter().filter(|ingress| is_served(ingress, classes));
+    // Each Secret is read once, however many Ingresses name it.
+    let names: BTreeSet<(&str, &str)> = served.flat_map(secret_names).collect();
+    let secrets: Vec<_> = names
+        .into_iter()
+        .filter(|(namespace, name)| view.get(SECRETS, namespace, name).is_some_and(|it| is_tls_secret(&it)))
+        .map(|(namespace, name)| (namespace.to_owned(), name.to_owned()))
+        .collect();
+    // Problems do not depend on ready endpoints.
+    let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets };
+    build_ingress_table(&sources).problems
+}
+
+fn is_tls_secret(secret: &Object) -> bool {
+    secret::TYPE.get(secret) == TLS_SECRET_TYPE
+}
+
+/// The Secrets that an Ingress refers to, by namespace and name.
+fn secret_names(ingress: &Object) -> BTreeSet<(&str, &str)> {
+    let names = ingress::spec::TLS.get(ingress).filter_map(|tls| ingress_tls::SECRET_NAME.find(tls));
+    names.map(|name| (ingress.namespace(), name)).collect()
+}
+
+#[cfg(test)]
+mod tests;

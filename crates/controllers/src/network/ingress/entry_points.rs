@@ -1,0 +1,62 @@
+//! Where the ingress answers: on every ready node at the ports of its Service, or at their node
+//! ports where something else has those.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_dataplane::ingress::is_ingress_service;
+use xebec_dataplane::load_balancer::{TransportPort, declared_ports, granted_ports};
+
+use crate::network::edge_nodes::{EdgeNode, describe_service, port_status};
+use crate::view::ClusterView;
+
+/// The addresses and ports of the ingress.
+#[derive(Default)]
+pub(super) struct EntryPoints {
+    entries: Vec<Value>,
+    /// The cause and the fix for each port that is taken on some node.
+    pub(super) conflicts: BTreeMap<TransportPort, String>,
+}
+
+impl EntryPoints {
+    pub(super) fn new(view: &dyn ClusterView, services: &[Object]) -> Self {
+        let ingress = services.iter().find(|service| is_ingress_service(service));
+        let grants = |service| granted_ports(service).into_iter().map(move |port| (port, service));
+        let granted = services.iter().flat_map(grants).collect();
+        let mut points = Self::default();
+        for node in EdgeNode::list(view, services).iter().filter(|node| node.ready) {
+            let entry = match ingress {
+                Some(ingress) => {
+                    json!({"ip": node.address, "ports": points.find_ports(node, ingress, &granted)})
+                }
+                None => json!({"ip": node.address}),
+            };
+            points.entries.push(entry);
+        }
+        points
+    }
+
+    /// The value of `status.loadBalancer`.
+    pub(super) fn status(&self) -> Value {
+        if self.entries.is_empty() { json!({}) } else { json!({"ingress": self.entries}) }
+    }
+
+    fn find_ports(
+        &mut self,
+        node: &EdgeNode<'_>,
+        ingress: &Object,
+        granted: &BTreeMap<TransportPort, &Object>,
+    ) -> Vec<Value> {
+        let answering_port = |(port, node_port): (TransportPort, Option<TransportPort>)| {
+            let owner = granted.get(&port).copied().map(describe_service);
+            let Some(owner) = owner.or_else(|| node.occupant(port, ingress)) else { return Some(port) };
+            let fallback = node_port?.number;
+            self.conflicts.entry(port).or_insert_with(|| {
+                format!("port {port} belongs to {owner}: free it, or reach the ingress at port {fallback}")
+            });
+            node_port
+        };
+        declared_ports(ingress).filter_map(answering_port).map(|port| port_status(&port)).collect()
+    }
+}

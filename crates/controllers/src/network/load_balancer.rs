@@ -1,0 +1,91 @@
+//! Gives Services of type LoadBalancer the addresses of the nodes, where the proxies serve them.
+//!
+//! All of them compete for the same ports, so a single key stands for all. A Service with a
+//! `loadBalancerClass`, or with an address that somebody else wrote, belongs to another controller.
+
+mod port_grants;
+mod service_status;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_dataplane::ingress::is_ingress_service;
+use xebec_dataplane::load_balancer::{claim_order, wants_node_addresses};
+use xebec_model::object::metadata;
+use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{TrafficPolicy, service};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::network::edge_nodes::{EdgeNode, is_edge_change};
+use crate::plan::Plan;
+use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
+use crate::view::ClusterView;
+use port_grants::PortOwners;
+
+const COMPONENT: &str = "service-controller";
+/// The reason of events and conditions about a port that is taken.
+pub(crate) const PORT_CONFLICT: &str = "PortConflict";
+/// Masters and other Services take and release ports without an event for this controller.
+const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The controller of load balancers.
+pub(crate) struct LoadBalancer;
+
+impl Controller for LoadBalancer {
+    fn name(&self) -> &'static str {
+        "load-balancer"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        let is_relevant = match resource {
+            NODES => is_edge_change(view, object),
+            SERVICES => {
+                wants_node_addresses(object)
+                    || service_status::is_written(object)
+                    || is_ingress_service(object)
+            }
+            ENDPOINT_SLICES => view
+                .get(SERVICES, object.namespace(), metadata::LABELS.get(object).text(SERVICE_NAME))
+                .is_some_and(|service| has_local_policy(&service)),
+            _ => false,
+        };
+        if is_relevant { self.initial_keys(view) } else { Vec::new() }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let services = view.list(SERVICES, None);
+        let (mut balanced, others): (Vec<&Object>, Vec<&Object>) =
+            services.iter().partition(|service| wants_node_addresses(service));
+        for service in others.into_iter().filter(|service| service_status::is_written(service)) {
+            plan.update_status(service, service_status::without_grant(service));
+        }
+        if balanced.is_empty() {
+            return plan;
+        }
+        plan.requeue(RESYNC_INTERVAL);
+        balanced.sort_by_key(|service| claim_order(service));
+        let nodes = EdgeNode::list(view, &services);
+        let mut owners = PortOwners::new(&services, &view.masters());
+        for service in balanced {
+            let grant = owners.grant(service, &nodes);
+            plan.update_status(service, service_status::with_grant(view, service, &grant, now));
+            if let Some(message) = grant.conflict {
+                plan.warn_once(view, COMPONENT, service, PORT_CONFLICT, message);
+            }
+        }
+        plan
+    }
+
+    fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
+        vec![ObjectKey::new(SERVICES, "", "*")]
+    }
+}
+
+fn has_local_policy(service: &Object) -> bool {
+    service::spec::EXTERNAL_TRAFFIC_POLICY.is(service, TrafficPolicy::Local)
+}
+
+#[cfg(test)]
+mod tests;

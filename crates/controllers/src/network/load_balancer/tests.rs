@@ -1,0 +1,156 @@
+//! Tests for who gets a port of the nodes, and for what the status says about it.
+
+use serde_json::{Value, json};
+use xebec_dataplane::HOST_PORTS;
+use xebec_model::condition;
+use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
+
+use super::*;
+use crate::network::ingress::Ingress;
+use crate::network::system_components::SystemComponents;
+use crate::resources::INGRESSES;
+use crate::tests::TestCluster;
+
+const ENTRIES: &[&str] = &["status", "loadBalancer", "ingress"];
+
+fn cluster() -> TestCluster {
+    let mut cluster = TestCluster::new();
+    for (name, address) in [("n1", "10.0.0.1"), ("n2", "10.0.0.2")] {
+        cluster.put_node(name);
+        let addresses = json!([{"type": "InternalIP", "address": address}]);
+        cluster.edit_unchecked(NODES, "", name, |node| node.set(&["status", "addresses"], addresses));
+    }
+    cluster.run_controllers(&[&SystemComponents]);
+    cluster
+}
+
+/// Runs the controllers until only warnings remain, which this cluster does not store. Returns them.
+fn settle(cluster: &mut TestCluster) -> String {
+    cluster.advance(1);
+    let mut round = || {
+        cluster.reconcile(&Ingress, &ObjectKey::new(INGRESSES, "", "*"));
+        cluster.reconcile(&LoadBalancer, &ObjectKey::new(SERVICES, "", "*"));
+        cluster.take_log()
+    };
+    let [_, _, last] = [round(), round(), round()];
+    assert!(last.lines().all(|line| line.starts_with("  Warning ")), "{last}");
+    last
+}
+
+fn put_service(cluster: &mut TestCluster, name: &str, ports: &[u16]) {
+    let ports: Vec<Value> = ports.iter().map(|port| json!({"port": port})).collect();
+    cluster.put(
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "default", "name": name},
+        "spec": {"type": "LoadBalancer", "ports": ports}}),
+    );
+    settle(cluster);
+}
+
+fn change(cluster: &mut TestCluster, resource: &str, name: &str, path: &[&str], value: Value) {
+    let namespace = if resource == NODES { "" } else { "default" };
+    cluster.edit_unchecked(resource, namespace, name, |object| object.set(path, value));
+    settle(cluster);
+}
+
+/// The addresses and ports in a status, and the cause of a conflict.
+fn summary(cluster: &TestCluster, resource: &str, name: &str) -> String {
+    let object = cluster.get(resource, "default", name).expect("the object exists");
+    let entries = object.get(ENTRIES).and_then(Value::as_array).into_iter().flatten().map(|entry| {
+        let ports = entry["ports"].as_array().into_iter().flatten().filter_map(|port| port["port"].as_u64());
+        format!("{}{:?}", entry["ip"].as_str().expect("an address"), ports.collect::<Vec<_>>())
+    });
+    let conflict = condition::find(&object, LOAD_BALANCER_PORTS_ERROR)
+        .and_then(|entry| Some(condition::MESSAGE.find(entry)?.split_once(':')?.0.to_owned()));
+    entries.chain(conflict).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_port_stays_with_its_service_until_that_releases_it() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "old", &[81]);
+    put_service(&mut cluster, "new", &[82]);
+    change(&mut cluster, SERVICES, "old", &["spec", "ports"], json!([{"port": 81}, {"port": 82}]));
+    assert_eq!(
+        summary(&cluster, SERVICES, "old"),
+        "10.0.0.1[81] 10.0.0.2[81] port 82/TCP belongs to Service default/new"
+    );
+    change(&mut cluster, SERVICES, "new", &["spec", "type"], json!("ClusterIP"));
+    assert_eq!(summary(&cluster, SERVICES, "old"), "10.0.0.1[81, 82] 10.0.0.2[81, 82]");
+    assert_eq!(summary(&cluster, SERVICES, "new"), "");
+}
+
+#[test]
+fn the_ingress_holds_its_free_ports_while_it_has_an_ingress() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "early", &[80]);
+    cluster.put(json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+        "metadata": {"namespace": "default", "name": "shop"}, "spec": {"ingressClassName": "xebec"}}));
+    let log = settle(&mut cluster);
+    assert_eq!(log.matches(PORT_CONFLICT).count(), 1, "{log}");
+    put_service(&mut cluster, "late", &[443]);
+    assert_eq!(summary(&cluster, SERVICES, "early"), "10.0.0.1[80] 10.0.0.2[80]");
+    assert_eq!(summary(&cluster, INGRESSES, "shop"), "10.0.0.1[30880, 443] 10.0.0.2[30880, 443]");
+    assert_eq!(summary(&cluster, SERVICES, "late"), "port 443/TCP belongs to the ingress");
+    change(&mut cluster, INGRESSES, "shop", &["spec", "ingressClassName"], json!("nginx"));
+    assert_eq!(summary(&cluster, SERVICES, "late"), "10.0.0.1[443] 10.0.0.2[443]");
+}
+
+#[test]
+fn node_ports_and_the_port_of_the_masters_are_never_granted() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "a", &[6443]);
+    put_service(&mut cluster, "b", &[30880]);
+    assert_eq!(summary(&cluster, SERVICES, "a"), "port 6443/TCP belongs to the masters");
+    assert_eq!(summary(&cluster, SERVICES, "b"), "port 30880/TCP belongs to Service kube-system/ingress");
+}
+
+#[test]
+fn the_status_leaves_out_nodes_on_which_the_port_is_taken() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "old", &[81]);
+    change(
+        &mut cluster,
+        SERVICES,
+        "old",
+        &["spec"],
+        json!({"ports": [{"port": 81}], "externalIPs": ["10.0.0.2"]}),
+    );
+    put_service(&mut cluster, "web", &[81]);
+    assert_eq!(summary(&cluster, SERVICES, "web"), "10.0.0.1[81]");
+    change(
+        &mut cluster,
+        NODES,
+        "n1",
+        &["metadata", "annotations", HOST_PORTS],
+        json!("TCP 0.0.0.0:81 10.42.0.2:1"),
+    );
+    assert_eq!(summary(&cluster, SERVICES, "web"), "port 81/TCP belongs to the hostPort of a pod on n1");
+}
+
+#[test]
+fn lost_nodes_leave_the_status_but_an_outage_keeps_the_grant() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "web", &[81]);
+    for (node, expected) in [("n1", "10.0.0.2[81]"), ("n2", "10.0.0.1[81] 10.0.0.2[81]")] {
+        change(&mut cluster, NODES, node, &["status", "conditions"], json!([]));
+        assert_eq!(summary(&cluster, SERVICES, "web"), expected);
+    }
+}
+
+#[test]
+fn services_of_other_controllers_are_left_alone_and_hold_no_port() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "foreign", &[81]);
+    change(
+        &mut cluster,
+        SERVICES,
+        "foreign",
+        ENTRIES,
+        json!([{"ip": "203.0.113.1", "ports": [{"port": 81}]}]),
+    );
+    put_service(&mut cluster, "classed", &[81]);
+    change(&mut cluster, SERVICES, "classed", &["spec", "loadBalancerClass"], json!("example.com/vip"));
+    put_service(&mut cluster, "web", &[81]);
+    let summaries = ["foreign", "classed", "web"].map(|name| summary(&cluster, SERVICES, name));
+    assert_eq!(summaries, ["203.0.113.1[81]", "", "10.0.0.1[81] 10.0.0.2[81]"]);
+}

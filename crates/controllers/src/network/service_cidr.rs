@@ -1,0 +1,187 @@
+//! ServiceCIDR: says whether a range can give addresses to Services, and keeps it while one needs it.
+//!
+//! The API server allocates only from the configured range and from those that are `Ready`.
+
+use std::net::Ipv4Addr;
+
+use ipnet::Ipv4Net;
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_model::ConditionStatus::{False, True};
+use xebec_model::object::metadata;
+use xebec_model::{node, node_address, service_cidr};
+
+use crate::conditions::{self, NewCondition};
+use crate::controller::{Controller, ObjectKey};
+use crate::network::ip_address::cluster_ip;
+use crate::plan::Plan;
+use crate::resources::{IP_ADDRESSES, NODES, SERVICE_CIDRS, SERVICES};
+use crate::view::ClusterView;
+
+const FINALIZER: &str = "networking.k8s.io/service-cidr-finalizer";
+const READY: &str = "Ready";
+/// "This network", loopback, link-local, and multicast with all above it.
+const SPECIAL_RANGES: [&str; 4] = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"];
+
+/// The ServiceCIDR controller.
+pub(crate) struct ServiceCidr;
+
+impl Controller for ServiceCidr {
+    fn name(&self) -> &'static str {
+        "service-cidr"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        if !matches!(resource, SERVICE_CIDRS | IP_ADDRESSES | NODES) {
+            return Vec::new();
+        }
+        let is_affected = |cidr: &&Object| match resource {
+            NODES => ipv4_range(cidr).is_some_and(|range| has_address_in(object, range)),
+            IP_ADDRESSES => cidr.is_terminating(),
+            _ => true,
+        };
+        let all = view.list(SERVICE_CIDRS, None);
+        all.iter().filter(is_affected).map(|cidr| ObjectKey::from_object(SERVICE_CIDRS, cidr)).collect()
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        let Some(cidr) = view.get(SERVICE_CIDRS, "", &key.name) else { return plan };
+        let mut new = cidr.clone();
+        let others = metadata::FINALIZERS.get(&cidr).filter(|name| *name != FINALIZER);
+        match (cidr.is_terminating(), metadata::FINALIZERS.get(&cidr).contains(FINALIZER)) {
+            (false, false) => {
+                metadata::FINALIZERS.set(&mut new, others.chain([FINALIZER]).collect::<Vec<_>>())
+            }
+            (true, true) if !is_needed(view, &cidr) => {
+                metadata::FINALIZERS.set_or_omit(&mut new, others.collect::<Vec<_>>())
+            }
+            _ => {
+                conditions::replace(&mut new, &readiness(view, &cidr), now);
+                plan.update_status(&cidr, new);
+                return plan;
+            }
+        }
+        plan.update(&cidr, new);
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.names(SERVICE_CIDRS).into_iter().map(|name| ObjectKey::new(SERVICE_CIDRS, "", name)).collect()
+    }
+}
+
+fn ipv4_range(cidr: &Object) -> Option<Ipv4Net> {
+    service_cidr::spec::CIDRS.get(cidr).find_map(|text| text.parse().ok())
+}
+
+fn has_address_in(node: &Object, range: Ipv4Net) -> bool {
+    let mut addresses = node::status::ADDRESSES
+        .get(node)
+        .filter_map(|it| node_address::ADDRESS.get(it).parse::<Ipv4Addr>().ok());
+    addresses.any(|address| range.contains(&address))
+}
+
+/// Whether a Service has an address that no other range covers.
+fn is_needed(view: &dyn ClusterView, cidr: &Object) -> bool {
+    let Some(range) = ipv4_range(cidr) else { return false };
+    let all = view.list(SERVICE_CIDRS, None);
+    let staying = all.iter().filter(|other| !other.is_terminating()).filter_map(ipv4_range);
+    let others: Vec<Ipv4Net> = staying.chain(view.settings().service_cidr.parse().ok()).collect();
+    let services = view.list(SERVICES, None);
+    let mut addresses = services.iter().filter_map(cluster_ip);
+    addresses.any(|address| range.contains(&address) && !others.iter().any(|other| other.contains(&address)))
+}
+
+fn readiness(view: &dyn ClusterView, cidr: &Object) -> NewCondition<'static> {
+    match find_obstacle(view, cidr) {
+        Some((reason, message)) => NewCondition { kind: READY, status: False, reason, message },
+        None => NewCondition {
+            kind: READY,
+            status: True,
+            reason: READY,
+            message: "Kubernetes Service CIDR is ready".into(),
+        },
+    }
+}
+
+fn find_obstacle(view: &dyn ClusterView, cidr: &Object) -> Option<(&'static str, String)> {
+    if cidr.is_terminating() {
+        return Some((
+            "Terminating",
+            "Services still have addresses in this range: delete them to finish".into(),
+        ));
+    }
+    let Some(range) =
+        ipv4_range(cidr).filter(|range| (8..=30).contains(&range.prefix_len()) && *range == range.trunc())
+    else {
+        return Some(("Unsupported", "Services need an IPv4 range between /8 and /30".into()));
+    };
+    let overlaps =
+        |other: &&str| other.parse::<Ipv4Net>().is_ok_and(|it| it.contains(&range) || range.contains(&it));
+    let taken = SPECIAL_RANGES.into_iter().chain([view.settings().pod_cidr.as_str()]).find(overlaps);
+    let taken = taken.map(|other| format!("the reserved network {other}")).or_else(|| {
+        let nodes = view.list(NODES, None);
+        nodes
+            .iter()
+            .find(|node| has_address_in(node, range))
+            .map(|node| format!("an address of node {}", node.name()))
+    });
+    taken.map(|taken| ("Overlapping", format!("{range} overlaps {taken}: choose another range")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::network::ip_address::IpAddress;
+    use crate::tests::TestCluster;
+
+    fn put(cluster: &mut TestCluster, name: &str, range: &str) {
+        cluster.put(json!({"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
+            "metadata": {"name": name}, "spec": {"cidrs": [range]}}));
+    }
+
+    fn reason(cluster: &mut TestCluster, name: &str) -> Option<String> {
+        cluster.run_by_events(&[Box::new(ServiceCidr), Box::new(IpAddress)]);
+        cluster.get(SERVICE_CIDRS, "", name).map(|cidr| conditions::reason(&cidr, READY).to_owned())
+    }
+
+    #[test]
+    fn only_a_free_ipv4_range_is_ready() {
+        let mut cluster = TestCluster::new();
+        for (name, range, expected) in [
+            ("free", "10.50.0.0/24", "Ready"),
+            ("pods", "10.42.7.0/24", "Overlapping"),
+            ("six", "fd00::/112", "Unsupported"),
+        ] {
+            put(&mut cluster, name, range);
+            assert_eq!(reason(&mut cluster, name).as_deref(), Some(expected));
+        }
+        cluster.put_node("n1");
+        cluster.edit_unchecked(NODES, "", "n1", |node| {
+            node.set(&["status", "addresses"], json!([{"address": "10.50.0.9"}]))
+        });
+        assert_eq!(reason(&mut cluster, "free").as_deref(), Some("Overlapping"));
+    }
+
+    #[test]
+    fn a_range_stays_while_a_service_needs_it() {
+        let mut cluster = TestCluster::new();
+        put(&mut cluster, "small", "10.50.0.0/24");
+        cluster.put(
+            json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "default", "name": "web"},
+            "spec": {"clusterIP": "10.50.0.7"}}),
+        );
+        reason(&mut cluster, "small");
+        cluster.delete(SERVICE_CIDRS, "", "small", None);
+        assert_eq!(reason(&mut cluster, "small").as_deref(), Some("Terminating"));
+        put(&mut cluster, "large", "10.50.0.0/16");
+        assert_eq!(reason(&mut cluster, "small"), None);
+        cluster.delete(SERVICE_CIDRS, "", "large", None);
+        assert_eq!(reason(&mut cluster, "large").as_deref(), Some("Terminating"));
+        cluster.delete(SERVICES, "default", "web", None);
+        assert_eq!(reason(&mut cluster, "large"), None);
+    }
+}

@@ -1,0 +1,180 @@
+//! The manifests of the system namespaces, the Service `kubernetes` and the proxy.
+
+use std::collections::BTreeMap;
+
+use ipnet::{IpAdd as _, Ipv4Net};
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_model::well_known::SERVICE_NAME;
+
+use super::privileges;
+use crate::ensure::object;
+use crate::network::endpoint_slice::MANAGED_BY;
+use crate::network::endpoint_slice::mirroring::SKIP_LABEL;
+use crate::view::ClusterSettings;
+
+pub(super) const NAMESPACES: [&str; 4] = ["default", "kube-node-lease", "kube-public", "kube-system"];
+pub(super) const KUBERNETES: &str = "kubernetes";
+pub(super) const PROXY: &str = "kube-proxy";
+pub(super) const PROXY_METRICS_PORT: u16 = 10249;
+pub(super) const KUBE_SYSTEM: &str = "kube-system";
+/// The ConfigMap with the addresses of the masters, and its key.
+pub(super) const MASTERS: &str = "masters";
+const SERVERS: &str = "servers";
+
+pub(super) fn namespace(name: &str) -> Object {
+    object(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
+}
+
+/// `default/kubernetes`, with the first address of the Service network. `None` if the settings are
+/// invalid.
+pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String]) -> Option<Object> {
+    let network: Ipv4Net = settings.service_cidr.parse().ok()?;
+    let address = network.network().saturating_add(1).to_string();
+    let port = masters.iter().filter_map(|master| split_host_port(master)).map(|(_, port)| port).min()?;
+    Some(object(json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"namespace": "default", "name": KUBERNETES,
+            "labels": {"component": "apiserver", "provider": "kubernetes"}},
+        "spec": {"type": "ClusterIP", "clusterIP": address, "clusterIPs": [address],
+            "ports": [{"name": "https", "port": 443, "protocol": "TCP", "targetPort": port}]},
+    })))
+}
+
+/// One slice per port. The first one has the name of the Service.
+pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
+    let ports = group_by_port(
+        masters,
+        |host| json!({"addresses": [host], "conditions": {"ready": true, "serving": true, "terminating": false}}),
+    );
+    let first = ports.keys().next().copied();
+    let name =
+        |port| if Some(port) == first { KUBERNETES.to_owned() } else { format!("{KUBERNETES}-{port}") };
+    ports
+        .into_iter()
+        .map(|(port, endpoints)| {
+            object(json!({
+                "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
+                "metadata": {"namespace": "default", "name": name(port),
+                    "labels": {SERVICE_NAME: KUBERNETES, MANAGED_BY: "xebec-system-components"}},
+                "addressType": "IPv4",
+                "ports": [{"name": "https", "port": port, "protocol": "TCP"}],
+                "endpoints": endpoints,
+            }))
+        })
+        .collect()
+}
+
+/// The masters for clients that read no slices, such as Prometheus.
+pub(super) fn kubernetes_endpoints(masters: &[String]) -> Object {
+    let subsets = group_by_port(masters, |host| json!({"ip": host})).into_iter().map(|(port, addresses)| {
+        json!({"addresses": addresses, "ports": [{"name": "https", "port": port, "protocol": "TCP"}]})
+    });
+    object(json!({
+        "apiVersion": "v1", "kind": "Endpoints",
+        "metadata": {"namespace": "default", "name": KUBERNETES, "labels": {SKIP_LABEL: "true"}},
+        "subsets": subsets.collect::<Value>(),
+    }))
+}
+
+/// Publishes the Service network.
+pub(super) fn service_cidr(settings: &ClusterSettings) -> Object {
+    object(json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
+        "metadata": {"name": KUBERNETES}, "spec": {"cidrs": [settings.service_cidr]},
+    }))
+}
+
+fn group_by_port(masters: &[String], describe: fn(&str) -> Value) -> BTreeMap<u16, Vec<Value>> {
+    let mut ports: BTreeMap<u16, Vec<Value>> = BTreeMap::new();
+    for (host, port) in masters.iter().filter_map(|master| split_host_port(master)) {
+        ports.entry(port).or_default().push(describe(host));
+    }
+    ports
+}
+
+fn split_host_port(master: &str) -> Option<(&str, u16)> {
+    let (host, port) = master.rsplit_once(':')?;
+    Some((host, port.parse().ok()?))
+}
+
+/// The port that a ServiceMonitor names. Its target is a number: a new port in a pod template would restart
+/// the pods when the masters are upgraded.
+pub(super) fn metrics_port(port: u16) -> Value {
+    json!({"name": "metrics", "port": port, "protocol": "TCP", "targetPort": port})
+}
+
+/// A headless Service that lists the pods of a component for Prometheus.
+pub(super) fn metrics_service(component: &str, port: u16) -> Object {
+    let labels = json!({"k8s-app": component});
+    object(json!({
+        "apiVersion": "v1", "kind": "Service",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": format!("{component}-metrics"), "labels": labels},
+        "spec": {"type": "ClusterIP", "clusterIP": "None", "selector": labels, "ports": [metrics_port(port)]},
+    }))
+}
+
+/// Bound to the built-in role `system:node-proxier`.
+pub(super) fn proxy_account() -> Object {
+    object(
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": KUBE_SYSTEM, "name": PROXY}}),
+    )
+}
+
+/// The addresses of the masters, for the proxy, which starts before the Service `kubernetes` works.
+pub(super) fn masters_config_map(masters: &[String]) -> Object {
+    let mut masters = masters.to_vec();
+    masters.sort();
+    object(json!({
+        "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": KUBE_SYSTEM, "name": MASTERS},
+        "data": {SERVERS: masters.join(",")},
+    }))
+}
+
+/// The proxy on every node. It starts with the addresses of the masters, since the Service
+/// `kubernetes` needs a running proxy, and reads later changes from a volume. The template refers
+/// to a ConfigMap instead of the addresses: a change of the template would restart all proxies and
+/// interrupt connections.
+pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
+    let labels = json!({"k8s-app": PROXY});
+    let field = |path: &str| json!({"fieldRef": {"apiVersion": "v1", "fieldPath": path}});
+    let container = json!({
+        "name": PROXY, "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
+        "command": ["/xebec", "proxy"],
+        "env": [
+            {"name": "XEBEC_SERVERS", "valueFrom": {"configMapKeyRef": {"name": MASTERS, "key": SERVERS}}},
+            {"name": "XEBEC_SERVICE_CIDR", "value": settings.service_cidr},
+            {"name": "XEBEC_POD_CIDR", "value": settings.pod_cidr},
+            {"name": "NODE_NAME", "valueFrom": field("spec.nodeName")},
+        ],
+        // No memory limit: exceeding it would interrupt all connections of the node.
+        "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
+        "securityContext": privileges::proxy_container_context(),
+        "volumeMounts": [
+            {"name": "settings", "mountPath": "/run/xebec/ipv4"},
+            {"name": MASTERS, "mountPath": "/run/xebec/masters", "readOnly": true},
+        ],
+    });
+    object(json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": PROXY, "labels": labels},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": "10%"}},
+            "template": {
+                "metadata": {"labels": labels},
+                "spec": {
+                    "hostNetwork": true, "serviceAccountName": PROXY, "priorityClassName": "system-node-critical",
+                    "terminationGracePeriodSeconds": 5,
+                    "tolerations": [{"operator": "Exists"}],
+                    "containers": [container],
+                    "volumes": [
+                        // Mounted outside of /proc, which is read-only in unprivileged containers.
+                        {"name": "settings", "hostPath": {"path": "/proc/sys/net/ipv4", "type": "Directory"}},
+                        {"name": MASTERS, "configMap": {"name": MASTERS}},
+                    ],
+                },
+            },
+        },
+    }))
+}

@@ -1,0 +1,73 @@
+//! Moves replicas of a system Deployment to different nodes, so that the failure of one node does
+//! not stop all of them.
+//!
+//! The scheduler spreads them where it can. But all replicas start on the first node of a new
+//! cluster. Once another node joins, one pod is deleted, and the scheduler places its replacement
+//! there. If the replacement lands on the same node again, the other node had no capacity, and the
+//! pod stays.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_model::object::metadata;
+use xebec_model::{node, pod};
+
+use super::manifests::KUBE_SYSTEM;
+use crate::nodes::node_health;
+use crate::plan::Plan;
+use crate::resources::{NODES, PODS};
+use crate::view::ClusterView;
+use crate::{conditions, pods};
+
+/// The label with the name of the app.
+const APP_LABEL: &str = "k8s-app";
+/// The time after which a ready pod counts as stable.
+const STABLE_AFTER: Duration = Duration::from_secs(30);
+
+/// The spread constraints of the pod template: the scheduler prefers nodes without a pod of this
+/// app.
+pub(super) fn spread_constraints(app: &str) -> Value {
+    json!([{"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway",
+        "labelSelector": {"matchLabels": {APP_LABEL: app}}}])
+}
+
+/// Deletes a pod of the app if all `replicas` are stable on one node and another node could run it.
+pub(super) fn separate_pods(
+    view: &dyn ClusterView,
+    now: Timestamp,
+    app: &str,
+    replicas: u32,
+    plan: &mut Plan,
+) {
+    if let Some(pod) = pod_to_move(view, now, app, replicas) {
+        plan.delete(PODS, &pod);
+    }
+}
+
+fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
+    let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
+    let mut app_pods = view.candidate_pods(KUBE_SYSTEM, &selector);
+    app_pods.retain(|pod| selector.matches(pod) && pod::is_active(pod));
+    let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
+    let node_name = |pod: &Object| pod::spec::NODE_NAME.get(pod).to_owned();
+    let node = node_name(app_pods.first()?);
+    let complete = usize::try_from(replicas).ok() == Some(app_pods.len()) && app_pods.iter().all(is_stable);
+    if !complete || app_pods.iter().any(|pod| node_name(pod) != node) {
+        return None;
+    }
+    let created = |pod: &Object| metadata::CREATION_TIMESTAMP.find(pod);
+    let pod = app_pods.into_iter().max_by_key(created)?;
+    let created = created(&pod)?;
+    let became_ready_later =
+        |other: &Object| conditions::transition_time(other, "Ready").is_some_and(|since| since > created);
+    let is_alternative = |other: &Object| {
+        other.name() != node && node_health::is_ready(other) && node::spec::TAINTS.get(other).is_empty()
+    };
+    view.list(NODES, None)
+        .iter()
+        .any(|other| is_alternative(other) && became_ready_later(other))
+        .then_some(pod)
+}

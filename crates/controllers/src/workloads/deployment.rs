@@ -1,0 +1,170 @@
+//! Deployment: rolls a pod template out to all replicas. Each template has a ReplicaSet, and older
+//! ReplicaSets are kept for rollbacks.
+//!
+//! One reconcile takes every step that the current state allows on ReplicaSets in memory: it finds
+//! or creates the ReplicaSet of the current template, scales it up and scales the others down. Then
+//! it writes the changes. At no time are more than `replicas + maxSurge` pods requested, or fewer
+//! than `replicas - maxUnavailable` left available.
+
+mod recreate;
+mod replica_sets;
+mod revision_history;
+mod rolling;
+mod scaling;
+mod status;
+mod template;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_model::deployment::spec::strategy;
+use xebec_model::object::metadata;
+use xebec_model::{DeploymentUpdateType, deployment, well_known};
+
+use crate::controller::{Controller, ObjectKey};
+use crate::owner::{candidates, claim, controller_name};
+use crate::plan::Plan;
+use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
+use crate::view::ClusterView;
+use crate::workloads;
+use crate::workloads::replica_set::owner_keys;
+
+use replica_sets::ReplicaSets;
+
+const COMPONENT: &str = "deployment-controller";
+
+/// The Deployment controller.
+pub(crate) struct Deployment;
+
+impl Controller for Deployment {
+    fn name(&self) -> &'static str {
+        "deployment"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        match resource {
+            DEPLOYMENTS => vec![ObjectKey::from_object(DEPLOYMENTS, object)],
+            REPLICA_SETS => owner_keys(view, object, "Deployment", DEPLOYMENTS),
+            PODS => owner_with_recreate(view, object).into_iter().collect(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        if let Some(deployment) = view.get(DEPLOYMENTS, &key.namespace, &key.name) {
+            sync(view, &deployment, now, &mut plan);
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.object_keys(DEPLOYMENTS)
+    }
+}
+
+/// The Deployment of a pod, if it uses the strategy `Recreate`, which waits for old pods to
+/// terminate. Other Deployments follow their pods through the status of their ReplicaSets.
+fn owner_with_recreate(view: &dyn ClusterView, pod: &Object) -> Option<ObjectKey> {
+    let set = view.get(REPLICA_SETS, pod.namespace(), controller_name(pod, "ReplicaSet")?)?;
+    let deployment = view.get(DEPLOYMENTS, pod.namespace(), controller_name(&set, "Deployment")?)?;
+    uses_recreate(&deployment).then(|| ObjectKey::from_object(DEPLOYMENTS, &deployment))
+}
+
+fn uses_recreate(deployment: &Object) -> bool {
+    strategy::TYPE.is(deployment, DeploymentUpdateType::Recreate)
+}
+
+fn is_paused(deployment: &Object) -> bool {
+    deployment::spec::PAUSED.get(deployment)
+}
+
+/// The replica limits of a rollout.
+struct RolloutBounds {
+    replicas: i64,
+    max_surge: i64,
+    max_unavailable: i64,
+}
+
+impl RolloutBounds {
+    /// A percentage is rounded up for `maxSurge` and down for `maxUnavailable`. If both are zero,
+    /// one pod may be unavailable, since the rollout could not progress otherwise.
+    fn from_deployment(deployment: &Object) -> Self {
+        let replicas = workloads::replicas(deployment);
+        let limit = |value, round_up| workloads::int_or_percent(value, "25%", replicas, round_up);
+        if uses_recreate(deployment) {
+            return Self { replicas, max_surge: 0, max_unavailable: 0 };
+        }
+        let max_surge = limit(strategy::rolling_update::MAX_SURGE.find(deployment), true);
+        let mut max_unavailable =
+            limit(strategy::rolling_update::MAX_UNAVAILABLE.find(deployment), false).min(replicas);
+        if max_surge == 0 && max_unavailable == 0 {
+            max_unavailable = 1;
+        }
+        Self { replicas, max_surge, max_unavailable }
+    }
+
+    /// The maximum number of replicas in all ReplicaSets together.
+    fn max_total(&self) -> i64 {
+        self.replicas + self.max_surge
+    }
+
+    /// The minimum number of available replicas.
+    fn min_available(&self) -> i64 {
+        self.replicas - self.max_unavailable
+    }
+}
+
+fn sync(view: &dyn ClusterView, deployment: &Object, now: Timestamp, plan: &mut Plan) {
+    let owned = claim(deployment, candidates(view, REPLICA_SETS, deployment), plan);
+    let mut new = deployment.clone();
+    let mut sets = ReplicaSets::new(deployment, owned);
+    if deployment.is_terminating() {
+        status::update(&mut new, &sets, now);
+        plan.update_status(deployment, new);
+        return;
+    }
+    status::set_paused(&mut new, now);
+    if !is_paused(deployment) && !sets.find_or_create_current(view, &mut new, now) {
+        plan.update_status(deployment, new);
+        return;
+    }
+    let bounds = RolloutBounds::from_deployment(deployment);
+    if scaling::is_needed(deployment, &sets) || is_paused(deployment) {
+        scaling::scale(&bounds, &mut sets);
+    }
+    if is_paused(deployment) {
+        // A paused Deployment is only scaled, which happened above.
+    } else if uses_recreate(deployment) {
+        recreate::advance(view, &bounds, &mut sets);
+    } else {
+        rolling::advance(&bounds, &mut sets);
+    }
+    status::update(&mut new, &sets, now);
+    sets.write(deployment, &bounds, plan);
+    revision_history::delete_old(deployment, &new, &sets, plan);
+    write_deployment(deployment, &sets, new, now, plan);
+}
+
+/// Writes the status. If it is unchanged, writes the revision annotation. Each write needs the
+/// current resourceVersion, so there is one per reconcile. Requeues the key for the progress
+/// deadline.
+fn write_deployment(deployment: &Object, sets: &ReplicaSets, new: Object, now: Timestamp, plan: &mut Plan) {
+    if let Some(remaining) = status::time_until_deadline(&new, now) {
+        plan.requeue(remaining.max(Duration::from_secs(1)));
+    }
+    let planned = plan.actions.len();
+    plan.update_status(deployment, new);
+    if plan.actions.len() > planned {
+        return;
+    }
+    if let Some(revision) = sets.revision() {
+        let mut annotated = deployment.clone();
+        metadata::ANNOTATIONS.insert(&mut annotated, well_known::REVISION, revision);
+        plan.update(deployment, annotated);
+    }
+}
+
+#[cfg(test)]
+mod tests;

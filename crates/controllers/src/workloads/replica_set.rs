@@ -1,0 +1,155 @@
+//! ReplicaSet: keeps the desired number of pods running.
+//!
+//! Pods are found by selector and owner reference. Matching pods without a controller are adopted,
+//! and pods that no longer match are released. The planned status already includes the effects of
+//! the plan, so that one reconcile is sufficient.
+
+mod scale_down;
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_model::ConditionStatus::True;
+use xebec_model::object::metadata;
+use xebec_model::replica_set::status;
+use xebec_model::{pod, workload};
+
+use crate::api::namespace::is_namespace_terminating;
+use crate::conditions::{self, NewCondition};
+use crate::controller::{Controller, ObjectKey};
+use crate::object_link::candidate_selectors;
+use crate::owner::{candidates, claim, controller_name, owner_selector};
+use crate::plan::Plan;
+use crate::resources::{PODS, REPLICA_SETS};
+use crate::view::ClusterView;
+use crate::workloads::pod_creation::{self, MAX_PODS_PER_PLAN};
+use crate::{pods, workloads};
+
+const COMPONENT: &str = "replicaset-controller";
+
+/// The condition of a ReplicaSet whose pods are rejected.
+pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
+
+/// The ReplicaSet controller.
+pub(crate) struct ReplicaSet;
+
+impl Controller for ReplicaSet {
+    fn name(&self) -> &'static str {
+        "replicaset"
+    }
+
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+        match resource {
+            REPLICA_SETS => vec![ObjectKey::from_object(REPLICA_SETS, object)],
+            PODS => owner_keys(view, object, "ReplicaSet", REPLICA_SETS),
+            _ => Vec::new(),
+        }
+    }
+
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
+        let mut plan = Plan::empty();
+        if let Some(set) = view.get(REPLICA_SETS, &key.namespace, &key.name) {
+            sync(view, key, &set, COMPONENT, now, &mut plan);
+        }
+        plan
+    }
+
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        view.object_keys(REPLICA_SETS)
+    }
+}
+
+/// The owner of a pod, or all owners of a kind that could adopt it.
+pub(crate) fn owner_keys(view: &dyn ClusterView, pod: &Object, kind: &str, resource: &str) -> Vec<ObjectKey> {
+    if let Some(name) = controller_name(pod, kind) {
+        return vec![ObjectKey::new(resource, pod.namespace(), name)];
+    }
+    if pod.controller_uid().is_some() {
+        return Vec::new();
+    }
+    let owners = candidate_selectors(view, resource, pod);
+    let adopts = |owner: &&Object| owner_selector(owner).is_some_and(|selector| selector.matches(pod));
+    owners.iter().filter(adopts).map(|owner| ObjectKey::from_object(resource, owner)).collect()
+}
+
+/// Reconciles a ReplicaSet or a ReplicationController, which differ only in their selector.
+pub(crate) fn sync(
+    view: &dyn ClusterView,
+    key: &ObjectKey,
+    set: &Object,
+    component: &'static str,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
+    let mut candidates = candidates(view, PODS, set);
+    candidates.retain(pod::is_active);
+    let mut active = claim(set, candidates, plan);
+    let desired = usize::try_from(workloads::replicas(set)).unwrap_or_default();
+    if !set.is_terminating() && active.len() < desired && !is_namespace_terminating(view, set.namespace()) {
+        let allowed = pod_creation::allowed_count(view, key, component, set, &active, plan);
+        let missing =
+            (0..allowed.min(desired - active.len())).map(|salt| pods::from_template(set, now, salt));
+        if let Some(error) = view.last_rejection(key) {
+            // The event comes first, since the driver stops at the first create that fails.
+            plan.warn(component, set, "FailedCreate", format!("Error creating: {error}"));
+            update_status(set, &active, Some(error), now, plan);
+            plan.create_while_room(missing);
+            return;
+        }
+        let new = plan.create_while_room(missing);
+        for pod in &new {
+            plan.record(component, set, "SuccessfulCreate", format!("Created pod: {}", pod.name()));
+        }
+        active.extend(new);
+    } else if !set.is_terminating() && active.len() > desired {
+        let surplus = (active.len() - desired).min(MAX_PODS_PER_PLAN);
+        for pod in scale_down::pods_to_delete(view, set, &mut active, surplus) {
+            plan.delete(PODS, &pod);
+            plan.record(component, set, "SuccessfulDelete", format!("Deleted pod: {}", pod.name()));
+        }
+    }
+    update_status(set, &active, None, now, plan);
+}
+
+fn update_status(
+    set: &Object,
+    active: &[Object],
+    create_error: Option<String>,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
+    let min_ready = workloads::min_ready(set);
+    let waits: Vec<Duration> =
+        active.iter().filter_map(|pod| pods::time_until_available(pod, min_ready, now)).collect();
+    let available = waits.iter().filter(|wait| wait.is_zero()).count();
+    if let Some(soonest) = waits.iter().filter(|wait| !wait.is_zero()).min() {
+        plan.requeue(*soonest);
+    }
+    let labeled = active.iter().filter(|pod| has_template_labels(set, pod)).count();
+    let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
+    let mut new = set.clone();
+    status::REPLICAS.set(&mut new, count(active.len()));
+    status::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labeled));
+    status::READY_REPLICAS.set_or_omit(&mut new, count(waits.len()));
+    status::AVAILABLE_REPLICAS.set_or_omit(&mut new, count(available));
+    status::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
+    match create_error {
+        Some(message) => {
+            let failure =
+                NewCondition { kind: REPLICA_FAILURE, status: True, reason: "FailedCreate", message };
+            conditions::set(&mut new, &failure, now);
+        }
+        None => conditions::remove(&mut new, REPLICA_FAILURE),
+    }
+    plan.update_status(set, new);
+}
+
+fn has_template_labels(set: &Object, pod: &Object) -> bool {
+    workload::spec::template::metadata::LABELS
+        .get(set)
+        .all(|(key, value)| metadata::LABELS.get(pod).text(key) == value)
+}
+
+#[cfg(test)]
+mod tests;
