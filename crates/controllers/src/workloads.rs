@@ -39,16 +39,21 @@ pub(crate) fn increase_collision_count(workload: &mut Object) {
     workload::status::COLLISION_COUNT.set(workload, count + 1);
 }
 
+/// The direction in which a percentage is rounded to whole pods.
+#[derive(Clone, Copy)]
+enum Rounding {
+    Up,
+    Down,
+}
+
 /// Resolves an int-or-percent value. A percentage refers to `total` and is rounded up or down.
-pub(crate) fn int_or_percent(
-    value: Option<IntOrString<'_>>,
-    default: &str,
-    total: i64,
-    round_up: bool,
-) -> i64 {
+fn int_or_percent(value: Option<IntOrString<'_>>, default: &str, total: i64, rounding: Rounding) -> i64 {
     let percent = |text: &str| -> Option<i64> {
         let parts = text.strip_suffix('%')?.parse::<i64>().ok()?.saturating_mul(total);
-        Some(if round_up { parts.saturating_add(99).div_euclid(100) } else { parts.div_euclid(100) })
+        Some(match rounding {
+            Rounding::Up => parts.saturating_add(99).div_euclid(100),
+            Rounding::Down => parts.div_euclid(100),
+        })
     };
     let read = |value| match value {
         IntOrString::String(text) => percent(text).or_else(|| text.parse().ok()),

@@ -3,6 +3,7 @@
 //! Pods that resolve a named target port to different numbers go to different slices.
 
 mod endpoint;
+mod ip_family;
 pub(crate) mod mirroring;
 mod port_groups;
 mod slices;
@@ -15,6 +16,7 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ServiceType, service};
 
 pub(crate) use endpoint::endpoint_for_pod;
+pub(crate) use ip_family::IpFamily;
 pub(crate) use port_groups::{PortGroup, PortGroups};
 use slices::{SliceContents, SliceSet};
 
@@ -112,14 +114,9 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
     slices.write(view, contents, plan);
 }
 
-fn ip_families(service: &Object) -> Vec<&'static str> {
-    let known = service::spec::IP_FAMILIES.get(service).filter_map(|family| match family {
-        "IPv6" => Some("IPv6"),
-        "IPv4" => Some("IPv4"),
-        _ => None,
-    });
-    let known: Vec<&str> = known.collect();
-    if known.is_empty() { vec!["IPv4"] } else { known }
+fn ip_families(service: &Object) -> Vec<IpFamily> {
+    let known: Vec<_> = service::spec::IP_FAMILIES.get(service).filter_map(IpFamily::parse).collect();
+    if known.is_empty() { vec![IpFamily::V4] } else { known }
 }
 
 #[cfg(test)]

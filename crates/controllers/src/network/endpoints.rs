@@ -11,7 +11,9 @@ use xebec_model::{
 };
 
 use crate::controller::{Controller, ObjectKey};
-use crate::network::endpoint_slice::{EndpointSlice, PortGroup, PortGroups, endpoint_for_pod, selector};
+use crate::network::endpoint_slice::{
+    EndpointSlice, IpFamily, PortGroup, PortGroups, endpoint_for_pod, selector,
+};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, ENDPOINTS, PODS, SERVICES};
@@ -85,7 +87,7 @@ fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<EndpointSubset>, bo
     let Some(selector) = selector(service) else { return (Vec::new(), false) };
     let mut pods = view.candidate_pods(service.namespace(), &selector);
     pods.retain(|pod| selector.matches(pod));
-    let members = pods.iter().filter_map(|pod| Some((pod, endpoint_for_pod(service, pod, "IPv4")?)));
+    let members = pods.iter().filter_map(|pod| Some((pod, endpoint_for_pod(service, pod, IpFamily::V4)?)));
     let mut listed = members.filter(|(_, endpoint)| is_listed(endpoint));
     let PortGroups { by_ports, is_truncated } = PortGroups::new(service, listed.by_ref().take(MAX_ADDRESSES));
     (by_ports.values().map(to_subset).collect(), is_truncated || listed.next().is_some())

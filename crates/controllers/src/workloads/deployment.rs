@@ -27,8 +27,8 @@ use crate::owner::{candidates, claim, controller_name};
 use crate::plan::Plan;
 use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
 use crate::view::ClusterView;
-use crate::workloads;
 use crate::workloads::replica_set::owner_keys;
+use crate::workloads::{self, Rounding};
 
 use replica_sets::ReplicaSets;
 
@@ -92,13 +92,13 @@ impl RolloutBounds {
     /// one pod may be unavailable, since the rollout could not progress otherwise.
     fn from_deployment(deployment: &Object) -> Self {
         let replicas = workloads::replicas(deployment);
-        let limit = |value, round_up| workloads::int_or_percent(value, "25%", replicas, round_up);
+        let limit = |value, rounding| workloads::int_or_percent(value, "25%", replicas, rounding);
         if uses_recreate(deployment) {
             return Self { replicas, max_surge: 0, max_unavailable: 0 };
         }
-        let max_surge = limit(strategy::rolling_update::MAX_SURGE.find(deployment), true);
+        let max_surge = limit(strategy::rolling_update::MAX_SURGE.find(deployment), Rounding::Up);
         let mut max_unavailable =
-            limit(strategy::rolling_update::MAX_UNAVAILABLE.find(deployment), false).min(replicas);
+            limit(strategy::rolling_update::MAX_UNAVAILABLE.find(deployment), Rounding::Down).min(replicas);
         if max_surge == 0 && max_unavailable == 0 {
             max_unavailable = 1;
         }
@@ -126,7 +126,7 @@ fn sync(view: &dyn ClusterView, deployment: &Object, now: Timestamp, plan: &mut 
         return;
     }
     status::set_paused(&mut new, now);
-    if !is_paused(deployment) && !sets.find_or_create_current(view, &mut new, now) {
+    if !is_paused(deployment) && sets.find_or_create_current(view, &mut new, now).is_err() {
         plan.update_status(deployment, new);
         return;
     }

@@ -1,13 +1,13 @@
 //! Builds the endpoint of a pod for a Service.
 
-use std::net::IpAddr;
-
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::{Endpoint, endpoint, pod, pod_ip, service};
 
+use super::IpFamily;
+
 /// Returns the endpoint. `None` if the pod is terminated or has no address of the IP family.
-pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: &str) -> Option<Endpoint> {
+pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: IpFamily) -> Option<Endpoint> {
     if pod::is_terminal(pod) {
         return None;
     }
@@ -30,10 +30,8 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: &str) -> 
     Some(endpoint)
 }
 
-fn pod_address(pod: &Object, family: &str) -> Option<String> {
+fn pod_address(pod: &Object, family: IpFamily) -> Option<String> {
     let listed = pod::status::POD_IPS.get(pod).map(|entry| pod_ip::IP.get(entry));
     let mut addresses = listed.chain([pod::status::POD_IP.get(pod)]);
-    let has_family =
-        |text: &&str| text.parse::<IpAddr>().is_ok_and(|address| address.is_ipv4() == (family == "IPv4"));
-    addresses.find(has_family).map(str::to_owned)
+    addresses.find(|address| IpFamily::from_address(address) == Some(family)).map(str::to_owned)
 }

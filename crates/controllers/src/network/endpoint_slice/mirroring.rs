@@ -2,7 +2,6 @@
 //! and ingress read only EndpointSlices.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
@@ -14,9 +13,9 @@ use xebec_model::{
     endpoints, service,
 };
 
-use super::MANAGED_BY;
 use super::port_groups::protocol_or_tcp;
 use super::slices::{SliceContents, SliceSet};
+use super::{IpFamily, MANAGED_BY};
 use crate::controller::{Controller, ObjectKey};
 use crate::network::endpoints::is_generated;
 use crate::plan::Plan;
@@ -76,12 +75,14 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
     let mut contents = SliceContents::new();
     for subset in endpoints::SUBSETS.get(endpoints) {
         let ports: Value = endpoint_subset::PORTS.get(subset).map(to_slice_port).collect();
-        let mut by_family: BTreeMap<&'static str, Vec<Endpoint>> = BTreeMap::new();
+        let mut by_family: BTreeMap<IpFamily, Vec<Endpoint>> = BTreeMap::new();
         for (field, ready) in
             [(endpoint_subset::ADDRESSES, true), (endpoint_subset::NOT_READY_ADDRESSES, false)]
         {
             for address in field.get(subset) {
-                let Some(family) = ip_family(address) else { continue };
+                let Some(family) = IpFamily::from_address(endpoint_address::IP.get(address)) else {
+                    continue;
+                };
                 by_family.entry(family).or_default().push(to_endpoint(address, ready));
             }
         }
@@ -91,13 +92,6 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
         }
     }
     contents
-}
-
-fn ip_family(address: &EndpointAddress) -> Option<&'static str> {
-    match endpoint_address::IP.get(address).parse().ok()? {
-        IpAddr::V4(_) => Some("IPv4"),
-        IpAddr::V6(_) => Some("IPv6"),
-    }
 }
 
 fn to_slice_port(port: &EndpointPort) -> Value {

@@ -13,7 +13,7 @@ use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{Endpoint, endpoint, endpoint_slice};
 
-use super::MANAGED_BY;
+use super::{IpFamily, MANAGED_BY};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -32,7 +32,7 @@ type EndpointIdentity = (String, String);
 
 /// The desired endpoints. The key is the IP family and the ports as text. The value is the ports
 /// and the endpoints.
-pub(super) type SliceContents = BTreeMap<(&'static str, String), (Value, Vec<Endpoint>)>;
+pub(super) type SliceContents = BTreeMap<(IpFamily, String), (Value, Vec<Endpoint>)>;
 
 /// The EndpointSlices of one owner.
 pub(super) struct SliceSet<'a> {
@@ -74,7 +74,7 @@ impl SliceSet<'_> {
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
-                endpoint_slice::ADDRESS_TYPE.set(&mut new, family);
+                endpoint_slice::ADDRESS_TYPE.set(&mut new, family.as_str());
                 endpoint_slice::PORTS.set(&mut new, ports.clone());
                 endpoint_slice::ENDPOINTS.set(&mut new, endpoints);
                 match old {
@@ -93,9 +93,9 @@ impl SliceSet<'_> {
         plan.warn_once(view, self.manager, self.owner, "TooManyEndpointSlices", message.to_owned());
     }
 
-    fn name(&self, family: &str, ports: &str, index: usize) -> String {
+    fn name(&self, family: IpFamily, ports: &str, index: usize) -> String {
         let mut hash = Fnv::default();
-        for part in [self.owner.uid(), family, ports, &index.to_string()] {
+        for part in [self.owner.uid(), family.as_str(), ports, &index.to_string()] {
             hash.write(part.as_bytes());
             hash.write(&[0]);
         }

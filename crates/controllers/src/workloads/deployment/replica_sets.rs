@@ -61,6 +61,9 @@ pub(super) struct ReplicaSets {
     pub(super) old: Vec<ReplicaSetState>,
 }
 
+/// Another object has the name that a new ReplicaSet would get.
+pub(super) struct NameCollision;
+
 impl ReplicaSets {
     /// Finds the current ReplicaSet among the owned ones. If several match the template, the oldest
     /// is current. A ReplicaSet with the template's hash is current even if admission changed its
@@ -105,15 +108,14 @@ impl ReplicaSets {
         current.object.annotation(well_known::REVISION).map(str::to_owned)
     }
 
-    /// Ensures that there is a current ReplicaSet with the newest revision. Returns `false` if
-    /// another object has its name. In that case the collision count in `new` is increased, which
-    /// leads to another name.
+    /// Ensures that there is a current ReplicaSet with the newest revision. If another object has its
+    /// name, this increases the collision count in `new`, which leads to another name.
     pub(super) fn find_or_create_current(
         &mut self,
         view: &dyn ClusterView,
         new: &mut Object,
         now: Timestamp,
-    ) -> bool {
+    ) -> Result<(), NameCollision> {
         let newest = self.old.iter().map(|set| template::revision(&set.object)).max().unwrap_or_default() + 1;
         if let Some(current) = &mut self.current {
             if template::revision(&current.object) < newest {
@@ -121,17 +123,17 @@ impl ReplicaSets {
             }
             template::copy_settings(new, &mut current.object);
             status::set_found(new, current.object.name(), now);
-            return true;
+            return Ok(());
         }
         let hash = template::hash(new);
         if view.get(REPLICA_SETS, new.namespace(), &template::name(new, &hash)).is_some() {
             workloads::increase_collision_count(new);
-            return false;
+            return Err(NameCollision);
         }
         let object = template::new_replica_set(new, &hash, newest);
         status::set_created(new, object.name(), now);
         self.current = Some(ReplicaSetState { stored: None, object, was_scaled: true });
-        true
+        Ok(())
     }
 
     /// Plans the writes of all changes, the current ReplicaSet first.

@@ -11,7 +11,7 @@ use xebec_model::{condition, pod};
 use super::indexed_pods::is_indexed;
 use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
-use super::verdict::JobVerdict;
+use super::verdict::{JobOutcome, JobVerdict};
 use super::{COMPONENT, MAX_PODS_PER_PLAN, count};
 use crate::conditions::{self, NewCondition};
 use crate::plan::Plan;
@@ -25,7 +25,8 @@ pub(super) fn update<'a>(
 ) -> Vec<&'a JobPod<'a>> {
     let (job, mut new) = (progress.job, progress.job.clone());
     let recorded = pods_to_record(progress, verdict.is_some());
-    record_outcomes(progress, &recorded, verdict.is_some_and(|verdict| !verdict.is_success), &mut new);
+    let is_failing = verdict.is_some_and(|verdict| verdict.outcome == JobOutcome::Failure);
+    record_outcomes(progress, &recorded, is_failing, &mut new);
     record_indexes(progress, &mut new);
     status::ACTIVE.set_or_omit(&mut new, count(progress.active()));
     status::READY.set(&mut new, count(progress.active().filter(|pod| pod::is_ready(pod.object))));
@@ -120,7 +121,7 @@ fn write_ending(
         return plan.update_status(job, new);
     }
     conditions::set(&mut new, &verdict.final_condition(), now);
-    if verdict.is_success {
+    if verdict.outcome == JobOutcome::Success {
         status::COMPLETION_TIME.set(&mut new, now);
         plan.update_status(job, new);
         plan.record(COMPONENT, job, "Completed", "Job completed".to_owned());

@@ -15,12 +15,24 @@ use super::progress::JobProgress;
 use crate::conditions::NewCondition;
 use crate::pods;
 
-const SUCCESS_CRITERIA_MET: &str = "SuccessCriteriaMet";
-const FAILURE_TARGET: &str = "FailureTarget";
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum JobOutcome {
+    Success,
+    Failure,
+}
+
+impl JobOutcome {
+    fn interim_type(self) -> &'static str {
+        match self {
+            Self::Success => "SuccessCriteriaMet",
+            Self::Failure => "FailureTarget",
+        }
+    }
+}
 
 /// How a Job ends.
 pub(super) struct JobVerdict<'a> {
-    pub(super) is_success: bool,
+    pub(super) outcome: JobOutcome,
     pub(super) reason: &'a str,
     pub(super) message: String,
 }
@@ -35,12 +47,13 @@ impl<'a> JobVerdict<'a> {
 
     /// The condition that announces the verdict while pods still run.
     pub(super) fn interim_condition(&self) -> NewCondition<'a> {
-        let kind = if self.is_success { SUCCESS_CRITERIA_MET } else { FAILURE_TARGET };
+        let kind = self.outcome.interim_type();
         NewCondition { kind, status: True, reason: self.reason, message: self.message.clone() }
     }
 
     pub(super) fn final_condition(&self) -> NewCondition<'a> {
-        NewCondition { kind: if self.is_success { "Complete" } else { "Failed" }, ..self.interim_condition() }
+        let kind = if self.outcome == JobOutcome::Success { "Complete" } else { "Failed" };
+        NewCondition { kind, ..self.interim_condition() }
     }
 }
 
@@ -51,11 +64,11 @@ pub(super) fn deadline(job: &Object) -> Option<Timestamp> {
 }
 
 fn stored_verdict(job: &Object) -> Option<JobVerdict<'_>> {
-    let kind =
-        [SUCCESS_CRITERIA_MET, FAILURE_TARGET].into_iter().find(|kind| condition::is_true(job, kind))?;
-    let entry = condition::find(job, kind)?;
-    let (reason, message) = (condition::REASON.get(entry), condition::MESSAGE.get(entry).to_owned());
-    Some(JobVerdict { is_success: kind == SUCCESS_CRITERIA_MET, reason, message })
+    [JobOutcome::Success, JobOutcome::Failure].into_iter().find_map(|outcome| {
+        let entry = condition::find_with(job, outcome.interim_type(), True)?;
+        let (reason, message) = (condition::REASON.get(entry), condition::MESSAGE.get(entry).to_owned());
+        Some(JobVerdict { outcome, reason, message })
+    })
 }
 
 fn find_failure<'a>(progress: &JobProgress<'a>, now: Timestamp) -> Option<JobVerdict<'a>> {
@@ -77,7 +90,7 @@ fn find_failure<'a>(progress: &JobProgress<'a>, now: Timestamp) -> Option<JobVer
     } else {
         return None;
     };
-    Some(JobVerdict { is_success: false, reason, message: message.to_owned() })
+    Some(JobVerdict { outcome: JobOutcome::Failure, reason, message: message.to_owned() })
 }
 
 /// Failed pods and restarts in place are each compared with the limit.
@@ -102,7 +115,7 @@ fn find_success<'a>(progress: &JobProgress<'a>) -> Option<JobVerdict<'a>> {
     } else {
         return None;
     };
-    Some(JobVerdict { is_success: true, reason, message })
+    Some(JobVerdict { outcome: JobOutcome::Success, reason, message })
 }
 
 fn meets_rule(progress: &JobProgress<'_>, rule: &SuccessPolicyRule) -> bool {
