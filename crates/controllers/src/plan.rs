@@ -166,6 +166,7 @@ impl Plan {
         if self.budget.admit(&action) {
             self.actions.push(action);
         } else if self.is_cut_off() {
+            debug_assert!(!self.actions.is_empty(), "a plan that is cut off still makes progress");
             self.requeue(Duration::ZERO);
         }
     }
@@ -189,6 +190,10 @@ impl Plan {
 
     /// Puts the events of another plan first, since the driver stops at the first write that fails.
     pub(crate) fn prepend_events(&mut self, events: Self) {
+        debug_assert!(
+            events.actions.iter().all(|action| matches!(action, Action::Record(_))),
+            "an object must not bypass the plan's budget"
+        );
         self.actions.splice(..0, events.actions);
     }
 

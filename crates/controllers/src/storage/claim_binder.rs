@@ -145,6 +145,8 @@ fn take_named_volume(view: &dyn ClusterView, claim: &Object, name: &str, plan: &
 
 /// Of two claims that choose the same volume, the second fails at the volume's write and never names it.
 fn bind(claim: &Object, volume: &Object, plan: &mut Plan) {
+    let named = pvc::spec::VOLUME_NAME.get(claim);
+    assert!(named.is_empty() || named == volume.name(), "a claim never gets another volume");
     reserve(volume, claim, plan);
     let mut bound = claim.clone();
     if pvc::spec::VOLUME_NAME.get(claim).is_empty() {

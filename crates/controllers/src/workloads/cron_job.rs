@@ -83,6 +83,7 @@ fn sync(view: &dyn ClusterView, cron_job: &Object, now: Timestamp, plan: &mut Pl
         Err(error) => return plan.warn_once(view, COMPONENT, cron_job, "UnparseableSchedule", error),
     };
     if let Some(due) = schedule.latest_run(previous, now) {
+        debug_assert!(due > previous, "a CronJob starts each run once");
         due_run::start(view, cron_job, &jobs, due, now, plan);
     }
     if let Some(next) = schedule.next_run(previous, now) {

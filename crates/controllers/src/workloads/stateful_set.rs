@@ -93,6 +93,10 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     identity::restore_labels(&members, plan);
     volume_claims::apply_retention(view, &members, plan);
     let changes = PodChanges::decide(&members, revisions.update_name());
+    debug_assert!(
+        changes.create.iter().all(|ordinal| !members.pods.contains_key(ordinal)),
+        "a pod is replaced only after it is gone"
+    );
     changes.delete.iter().for_each(|pod| delete_pod(set, pod, now, plan));
     let new_pod = |ordinal: &i64| identity::new_pod(set, revisions.for_ordinal(set, *ordinal), *ordinal);
     create_pods(view, key, &members, take_for_one_plan(changes.create.iter().map(new_pod)), plan);

@@ -73,6 +73,7 @@ pub(super) fn prepare_detach(
     volume: &Object,
     capabilities: DriverCapabilities,
 ) -> Result<PreparedCall, CallFailure> {
+    debug_assert!(attachment.is_terminating(), "a volume stays attached until its attachment is deleted");
     let mut writes = Plan::empty();
     if !capabilities.publishes {
         release(attachment, &mut writes);

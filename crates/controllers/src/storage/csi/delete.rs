@@ -79,6 +79,10 @@ pub(super) fn prepare(
     volume: &Object,
     capabilities: DriverCapabilities,
 ) -> Result<PreparedCall, CallFailure> {
+    assert!(
+        is_disposable(volume) && pv::status::PHASE.is(volume, VolumePhase::Released),
+        "only a released volume with the policy Delete loses its data"
+    );
     if !capabilities.creates {
         return Err(CallFailure::lacks("CREATE_DELETE_VOLUME"));
     }

@@ -68,6 +68,7 @@ fn record_outcomes(progress: &JobProgress<'_>, recorded: &[&JobPod<'_>], is_fail
         (status::SUCCEEDED, status::uncounted_terminated_pods::SUCCEEDED, successes),
         (status::FAILED, status::uncounted_terminated_pods::FAILED, failures),
     ] {
+        debug_assert!(!added.iter().any(|uid| list.get(job).contains(*uid)), "a Job counts each pod once");
         let (held, released): (Vec<_>, Vec<_>) = list.get(job).partition(|uid| tracked.contains(uid));
         counter.set_or_omit(new, counter.get(job) + count(released.iter()));
         list.set_or_omit(new, [held, added].concat());
