@@ -1,4 +1,4 @@
-//! The controllers of Services, their endpoints and addresses, Ingresses, and the system pods that serve them.
+//! The controllers of Services, endpoints, addresses and Ingresses, and of the system pods that serve them.
 
 pub(crate) mod edge_nodes;
 pub(crate) mod endpoint_slice;

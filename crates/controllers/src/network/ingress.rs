@@ -67,7 +67,8 @@ impl Controller for Ingress {
                 plan.warn_once(view, COMPONENT, ingress, PORT_CONFLICT, message.clone());
             }
         }
-        // After a change of class, our addresses would pass for those of the new controller.
+        // An Ingress that has changed its class loses these addresses, or they would look like those of its
+        // new controller.
         for ingress in others.into_iter().filter(|ingress| has_status_from(ingress, self.name())) {
             let mut new = ingress.clone();
             ingress::status::LOAD_BALANCER.set(&mut new, serde_json::json!({}));

@@ -69,7 +69,7 @@ fn delete_pods(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut
     let mark = node::spec::TAINTS.get(node).find(|taint| taint_spec::KEY.get(taint) == FENCED);
     let fenced_at = mark.and_then(|mark| taint_spec::TIME_ADDED.find(mark));
     for pod in view.pods_on(node.name()) {
-        // A replacement that insists on this node waits for it, or it would be replaced without end.
+        // A replacement that is bound to this node again is kept. Otherwise it would be replaced without end.
         let is_replacement = !pod.is_terminating() && metadata::CREATION_TIMESTAMP.find(&pod) >= fenced_at;
         let has_ended = is_of_stateful_set(&pod) && has_ordinal_identity(&pod);
         if has_ended && !is_replacement && !pods::is_force_deleted(&pod) {

@@ -68,7 +68,7 @@ fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
     let remaining: Vec<_> = reserved.clone().filter(|it| is_in_use_by(view, claim, it)).collect();
     let has_finalizer = metadata::FINALIZERS.get(claim).contains(DEVICE_CLAIM_FINALIZER);
     let mut new = claim.clone();
-    // Without the finalizer, another than the scheduler has allocated the claim.
+    // A claim without the finalizer was not allocated by the scheduler, so its allocation stays.
     if remaining.is_empty() && has_finalizer && (!reserved.is_empty() || claim.is_terminating()) {
         resource_claim::status::ALLOCATION.remove(&mut new);
         resource_claim::status::DEVICES.remove(&mut new);

@@ -32,7 +32,8 @@ impl Controller for StorageProtection {
             VOLUME_ATTACHMENTS => {
                 volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)).into_iter().collect()
             }
-            // The class that an object has stopped using is not known, and classes are few.
+            // All classes are checked, because the one that the object used before is not known. There are
+            // few.
             VOLUME_CLAIMS | VOLUMES | ATTRIBUTES_CLASSES => {
                 let classes = view.names(ATTRIBUTES_CLASSES).into_iter();
                 let classes = classes.map(|name| ObjectKey::new(ATTRIBUTES_CLASSES, "", name));

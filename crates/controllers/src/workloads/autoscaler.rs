@@ -36,7 +36,8 @@ use crate::view::ClusterView;
 
 /// The time between two measurements, as in Kubernetes.
 const SYNC_PERIOD: Duration = Duration::from_secs(15);
-/// When the status reports a change of the replicas at the latest. A change of the target wakes no autoscaler.
+/// How soon an autoscaler is reconciled again after it has scaled, to report the result in its status. The
+/// change of its target does not queue it.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(1);
 
 /// The HorizontalPodAutoscaler controller.

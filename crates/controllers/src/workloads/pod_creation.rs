@@ -10,11 +10,13 @@ use crate::view::ClusterView;
 
 /// The maximum number of pods to create, to delete or to record in one plan.
 pub(crate) const MAX_PODS_PER_PLAN: usize = 500;
-/// The pods of one workload that wait for a node, by number and by memory. The nodes bound all its others.
+/// The limits for the pods of one workload that wait for a node, by number and by memory. Its scheduled pods
+/// need no limit, because the capacity of the nodes bounds them.
 const MAX_WAITING_PODS: usize = 5000;
 const MAX_WAITING_BYTES: usize = 256 << 20;
 
-/// The number of pods that `owner`, which lacks some, may create beside those that it has. Warns if it is 0.
+/// How many more pods `owner` may create now. Call this only if it lacks pods, because it warns when the
+/// answer is 0.
 pub(crate) fn allowed_count<'a>(
     view: &dyn ClusterView,
     key: &ObjectKey,

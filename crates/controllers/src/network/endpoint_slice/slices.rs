@@ -23,7 +23,8 @@ use crate::view::ClusterView;
 /// The maximum number of endpoints per slice, which is Kubernetes' default. A change of one
 /// endpoint sends the whole slice to every watcher.
 const MAX_ENDPOINTS: usize = 100;
-/// The slices of one owner, by number and by the memory of the labels and ports that each repeats.
+/// The limits for the slices of one owner: their number, and the memory of the labels and ports that each of
+/// them repeats.
 const MAX_SLICES: usize = 1000;
 const MAX_REPEATED_BYTES: usize = 64 << 20;
 

@@ -69,7 +69,8 @@ impl ClassParameters<'_> {
         Ok(Some(json!({"namespace": namespace, "name": name}).into()))
     }
 
-    /// Only what the claim's author cannot choose, who could otherwise use the Secrets of any namespace.
+    /// Fills in only values that the claim's author cannot choose. Otherwise the author could use the Secrets
+    /// of any namespace.
     fn fill_namespace(&self, template: &str) -> String {
         template.replace("${pv.name}", self.volume_name).replace("${pvc.namespace}", self.claim.namespace())
     }

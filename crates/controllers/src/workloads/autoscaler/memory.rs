@@ -73,7 +73,7 @@ pub struct MetricMeasurement {
 }
 
 impl MetricMeasurement {
-    /// How long this measurement still stands for a request. `None` if a new one is due.
+    /// How much longer this measurement is valid for the request. `None` if a new one is due.
     pub(super) fn remaining_life(&self, request: &MeasurementRequest, now: Timestamp) -> Option<Duration> {
         let age = Duration::try_from(now.duration_since(self.taken_at)).ok()?;
         SYNC_PERIOD.checked_sub(age).filter(|remaining| !remaining.is_zero() && self.request == *request)
@@ -141,7 +141,7 @@ impl ScalingHistory {
 
     pub(super) fn record_recommendation(&mut self, replicas: i64, now: Timestamp) {
         match self.recommendations.back_mut() {
-            // Of equal recommendations in a row, the last one stays in every window longest.
+            // A repeated recommendation only needs its latest time, because that one leaves each window last.
             Some((at, last)) if *last == replicas => *at = now,
             _ => push_bounded(&mut self.recommendations, (now, replicas)),
         }

@@ -20,7 +20,7 @@ use crate::conditions;
 pub(super) const NO_PODS: &str = "no pods returned by selector while calculating replica count";
 /// For this time after its start, a pod's CPU use counts only if all of it was measured while it was ready.
 const CPU_INITIALIZATION_SECONDS: i64 = 300;
-/// A pod that has been unready since this soon after its start was never ready.
+/// A pod counts as never ready if it turned unready within this time after its start.
 const INITIAL_READINESS_SECONDS: i64 = 30;
 
 /// Sums over a group of pods, in thousandths.

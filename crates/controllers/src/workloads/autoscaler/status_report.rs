@@ -12,7 +12,8 @@ pub(super) const COMPONENT: &str = "horizontal-pod-autoscaler";
 pub(super) const ABLE_TO_SCALE: &str = "AbleToScale";
 pub(super) const SCALING_ACTIVE: &str = "ScalingActive";
 pub(super) const SCALING_LIMITED: &str = "ScalingLimited";
-/// Tells a target that the autoscaler may wake from one that a user has switched off.
+/// True if the autoscaler itself scaled the target to zero, and so may scale it up again. If a user did, the
+/// target stays at zero.
 pub(super) const SCALED_TO_ZERO: &str = "ScaledToZero";
 
 pub(super) struct StatusReport<'a> {
