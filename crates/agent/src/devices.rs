@@ -12,14 +12,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Container;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
-use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::{
-    DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, extended_resource_mappings, is_terminal,
+use xebec_model::pod::{self, DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, is_terminal};
+use xebec_model::{
+    Container, container, container_claim, container_extended_resource_request as mapping, resource_claim,
+    resource_claim_consumer_reference as consumer,
 };
 use xebec_runtime::{ContainerSpec, Runtime};
 
@@ -109,10 +109,9 @@ impl DeviceClaims {
     async fn reserved_claim(&self, pod: &Object, entry: &DeviceClaimEntry<'_>) -> Result<Object, String> {
         let name =
             entry.claim.ok_or_else(|| format!("the ResourceClaim of {:?} is not created yet", entry.name))?;
-        let claims = resource_table::find("resource.k8s.io", "resourceclaims").expect("a built-in kind");
-        let claim = self.client.get(claims, pod.namespace(), name).await;
+        let claim = self.client.get(resource_claim::KIND, pod.namespace(), name).await;
         let claim = claim.map_err(|error| format!("cannot read ResourceClaim {name:?}: {error}"))?;
-        if !list(&claim, &["status", "reservedFor"]).any(|consumer| consumer["uid"] == pod.uid()) {
+        if !resource_claim::status::RESERVED_FOR.get(&claim).any(|it| consumer::UID.get(it) == pod.uid()) {
             return Err(format!(
                 "ResourceClaim {name:?} is not allocated for this pod: let the scheduler place it, without spec.nodeName"
             ));
@@ -167,10 +166,11 @@ impl DeviceClaims {
 
 /// The entries of the pod's claims that a container uses, each with its request unless it uses all.
 fn wanted_requests<'a>(pod: &'a Object, container: &'a Container) -> Vec<(&'a str, Option<&'a str>)> {
-    let claims = container.resources.iter().flat_map(|resources| resources.claims.iter().flatten());
-    let extended = extended_resource_mappings(pod).filter(|it| it["containerName"] == container.name);
-    let extended = extended.map(|it| (EXTENDED_RESOURCES_ENTRY, it["requestName"].as_str()));
-    claims.map(|claim| (claim.name.as_str(), claim.request.as_deref())).chain(extended).collect()
+    let claims = container::resources::CLAIMS.get(container);
+    let claims = claims.map(|claim| (container_claim::NAME.get(claim), container_claim::REQUEST.find(claim)));
+    let mappings = pod::status::extended_resource_claim_status::REQUEST_MAPPINGS.get(pod);
+    let own = mappings.filter(|it| mapping::CONTAINER_NAME.get(it) == container::NAME.get(container));
+    claims.chain(own.map(|it| (EXTENDED_RESOURCES_ENTRY, mapping::REQUEST_NAME.find(it)))).collect()
 }
 
 /// Whether a device belongs to the request that a container names. A subrequest counts as its request.

@@ -15,7 +15,6 @@ pub(crate) mod socket;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::Pod;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -29,6 +28,7 @@ use crate::node::drain_order::{DrainOrder, DrainStage, ShutdownWindow};
 use crate::pod::api_status::{container_statuses, is_reported_running};
 use crate::pod::container_run::{has_running_containers, is_running};
 use crate::pod::machine::deletion_grace_seconds;
+use crate::pod::model::bridge;
 use crate::pod::priority::drain_stage;
 use crate::pod::static_pods::mirrored_uid;
 
@@ -123,8 +123,12 @@ impl DrainLoop {
 
     /// Waits until the API has the exit of every container.
     async fn wait_for_statuses(&self) {
-        let is_outdated = |pod: Pod| container_statuses(&pod).any(is_reported_running);
-        while self.pods.list().iter().any(|pod| pod.typed().is_ok_and(is_outdated)) {
+        while self
+            .pods
+            .list()
+            .iter()
+            .any(|pod| container_statuses(&bridge(pod.as_map())).any(is_reported_running))
+        {
             sleep(POLL_INTERVAL).await;
         }
     }
@@ -156,8 +160,8 @@ impl DrainLoop {
     }
 
     fn grace_period(&self, sandbox: &Sandbox) -> Duration {
-        let pod: Pod = self.find_pod(sandbox).and_then(|pod| pod.typed().ok()).unwrap_or_default();
-        Duration::from_secs(deletion_grace_seconds(&pod).max(0).unsigned_abs())
+        let pod = self.find_pod(sandbox).unwrap_or_default();
+        Duration::from_secs(deletion_grace_seconds(&bridge(pod.as_map())).max(0).unsigned_abs())
     }
 
     /// The pod of a sandbox, or the mirror of a static pod.

@@ -7,7 +7,9 @@ pub(crate) mod sender;
 use jiff::Timestamp;
 use tokio::sync::mpsc;
 use xebec_api::excerpt::shorten;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::container;
+use xebec_model::pod::spec::{CONTAINERS, EPHEMERAL_CONTAINERS, INIT_CONTAINERS};
 
 use crate::clock::Clock;
 
@@ -74,7 +76,7 @@ fn field_path(pod: &Object, container: &str) -> String {
     if container.is_empty() {
         return String::new();
     }
-    let has_container = |field: &&str| list(pod, &["spec", field]).any(|other| other["name"] == container);
-    let field = ["initContainers", "ephemeralContainers"].into_iter().find(has_container);
-    format!("spec.{}{{{container}}}", field.unwrap_or("containers"))
+    let mut lists = [INIT_CONTAINERS, EPHEMERAL_CONTAINERS].into_iter();
+    let list = lists.find(|list| list.get(pod).any(|other| container::NAME.get(other) == container));
+    format!("{}{{{container}}}", list.unwrap_or(CONTAINERS))
 }

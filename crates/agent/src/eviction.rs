@@ -25,7 +25,7 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
-use xebec_model::untyped::pod::is_terminal;
+use xebec_model::pod::is_terminal;
 use xebec_runtime::Runtime;
 
 use self::limit_loop::StorageLimitLoop;

@@ -10,6 +10,8 @@
 //! point one way: `session`, `drain`, `eviction` and `fencing` use `pod`, and `pod` uses `node`, `plugins` and
 //! `events`.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod clock;
 mod config;
 mod data_dir;

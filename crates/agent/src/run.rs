@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
-use xebec_kinds::resource_table;
+use xebec_model::{node, object, pod, service};
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
@@ -109,7 +109,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         cluster_cidr: watch::Sender::default(),
         stop: stop.clone(),
     };
-    let (nodes, _) = Cache::start(client.clone(), CacheSelection::all(("", "nodes")));
+    let (nodes, _) = Cache::start(client.clone(), CacheSelection::all(node::KIND));
     health.lists.0.push(("Nodes", nodes.clone()));
     let network = NetworkSync {
         node_name: config.name.clone(),
@@ -361,32 +361,36 @@ pub(crate) fn node_service(
 
 /// Starts a cache of all Services of the cluster.
 pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
-    let services = resource_table::find("", "services").expect("a built-in kind");
-    let (cache, _) = Cache::start_with(client.clone(), CacheSelection::all(services), service_summary);
+    let (cache, _) = Cache::start_with(client.clone(), CacheSelection::all(service::KIND), service_summary);
     cache
 }
 
 /// What pods need of a Service. Every node holds every Service, and annotations alone may take 256 KiB of each.
 fn service_summary(mut service: Object) -> Object {
     let mut summary = Object::default();
-    let metadata = ["namespace", "name"].map(|field| ["metadata", field]);
-    let spec = ["clusterIP", "ports", "selector"].map(|field| ["spec", field]);
-    for path in metadata.iter().chain(&spec) {
-        if let Some(value) = service.remove(path) {
-            summary.set(path, value);
+    let fields = [
+        object::metadata::NAMESPACE.untyped(),
+        object::metadata::NAME.untyped(),
+        service::spec::CLUSTER_IP.untyped(),
+        service::spec::PORTS.untyped(),
+        service::spec::SELECTOR.untyped(),
+    ];
+    for field in fields {
+        if let Some(value) = field.remove(&mut service) {
+            field.set(&mut summary, value);
         }
     }
     summary
 }
 
 fn pods_on_node(node_name: &str) -> CacheSelection {
-    let mut selection = CacheSelection::all(resource_table::find("", "pods").expect("a built-in kind"));
+    let mut selection = CacheSelection::all(pod::KIND);
     selection.field_selector = format!("spec.nodeName={node_name}");
     selection
 }
 
 /// The field owners take most of a decoded pod's memory, and an update without them keeps them.
 fn without_field_owners(mut pod: Object) -> Object {
-    pod.remove(&["metadata", "managedFields"]);
+    object::metadata::MANAGED_FIELDS.remove(&mut pod);
     pod
 }

@@ -2,6 +2,8 @@
 //!
 //! A device with an edit that Xebec cannot make is refused, so no container gets half a device.
 
+#![allow(clippy::disallowed_methods, reason = "a CDI file is no Kubernetes object")]
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};

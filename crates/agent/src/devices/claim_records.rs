@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_files::{create_folder, write_durably};
+use xebec_model::{device_request_allocation_result, resource_claim};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct ClaimRecord {
@@ -43,8 +44,9 @@ impl ClaimRecords {
         name::path_segment(claim.uid()).map_err(|rule| format!("the uid of a ResourceClaim {rule}"))?;
         let (mut drivers, mut pods) =
             read(&self.file(claim.uid())).map(|it| (it.drivers, it.pods)).unwrap_or_default();
-        let results = list(claim, &["status", "allocation", "devices", "results"]);
-        drivers.extend(results.filter_map(|result| result["driver"].as_str()).map(str::to_owned));
+        let results = resource_claim::status::allocation::devices::RESULTS.get(claim);
+        let names = results.filter_map(|result| device_request_allocation_result::DRIVER.find(result));
+        drivers.extend(names.map(str::to_owned));
         pods.insert(pod_uid.to_owned());
         let [namespace, name, uid] = [claim.namespace(), claim.name(), claim.uid()].map(str::to_owned);
         let record = ClaimRecord { namespace, name, uid, drivers, pods };

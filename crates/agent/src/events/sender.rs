@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Client, Patch, Reason};
-use xebec_kinds::resource_table;
+use xebec_model::event;
 
 use super::PodEvent;
 use super::correlator::{EventCorrelator, SendAction, SentEvent};
@@ -35,13 +35,12 @@ impl EventSender {
     }
 
     async fn send(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
-        let resource = resource_table::find("", "events").expect("a built-in kind");
         match correlator.admit(event) {
             SendAction::Drop => Ok(()),
             SendAction::Create => self.create(correlator, event).await,
             SendAction::UpdateCount(SentEvent { name, count, .. }) => {
                 let patch = json!({"count": count, "lastTimestamp": rfc3339(event.at)});
-                match self.client.patch(resource, &event.namespace, &name, &Patch::Merge(patch)).await {
+                match self.client.patch(event::KIND, &event.namespace, &name, &Patch::Merge(patch)).await {
                     // The event has expired: create a new one.
                     Err(error) if error.reason == Reason::NotFound => {
                         correlator.forget(event);
@@ -54,9 +53,8 @@ impl EventSender {
     }
 
     async fn create(&self, correlator: &mut EventCorrelator, event: &PodEvent) -> Result<(), ApiError> {
-        let resource = resource_table::find("", "events").expect("a built-in kind");
         let object = event_object(&correlator.next_name(event), &self.node_name, event);
-        let created = self.client.create(resource, &object).await?;
+        let created = self.client.create(event::KIND, &object).await?;
         correlator.record_created(event, created.name());
         Ok(())
     }
@@ -64,25 +62,18 @@ impl EventSender {
 
 fn event_object(name: &str, node: &str, event: &PodEvent) -> Object {
     let time = rfc3339(event.at);
-    let mut involved_object = json!({
-        "apiVersion": "v1", "kind": "Pod", "namespace": event.namespace, "name": event.pod, "uid": event.uid,
-    });
-    if !event.field_path.is_empty() {
-        involved_object["fieldPath"] = event.field_path.as_str().into();
-    }
-    let mut object = Object::default();
-    object.set(&["apiVersion"], "v1");
-    object.set(&["kind"], "Event");
-    object.set(&["metadata"], json!({"name": name, "namespace": event.namespace}));
-    object.set(&["involvedObject"], involved_object);
-    object.set(&["type"], if event.warning { "Warning" } else { "Normal" });
-    object.set(&["reason"], event.reason);
-    object.set(&["message"], event.message.as_str());
-    object.set(&["source"], json!({"component": "kubelet", "host": node}));
-    object.set(&["reportingComponent"], "kubelet");
-    object.set(&["reportingInstance"], node);
-    object.set(&["firstTimestamp"], time.as_str());
-    object.set(&["lastTimestamp"], time);
-    object.set(&["count"], 1);
+    let mut object = Object::from_typed(&json!({
+        "apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": event.namespace},
+        "involvedObject": {
+            "apiVersion": "v1", "kind": "Pod",
+            "namespace": event.namespace, "name": event.pod, "uid": event.uid,
+        },
+        "type": if event.warning { "Warning" } else { "Normal" },
+        "reason": event.reason, "message": event.message,
+        "source": {"component": "kubelet", "host": node},
+        "reportingComponent": "kubelet", "reportingInstance": node,
+        "firstTimestamp": time, "lastTimestamp": time, "count": 1,
+    }));
+    event::involved_object::FIELD_PATH.set_or_omit(&mut object, &event.field_path);
     object
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use xebec_api::object::Object;
 use xebec_client::Cache;
-use xebec_model::untyped::pod::is_terminal;
+use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, RuntimeError};
 
 use super::pod_usage::pod_disk_usage;

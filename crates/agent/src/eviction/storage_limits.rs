@@ -1,9 +1,9 @@
 //! Compares a pod's disk usage with its `ephemeral-storage` limits, by the rules of the kubelet. Pure.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod::sum_containers;
+use xebec_model::resources::sum_containers;
+use xebec_model::{Container, container, pod};
 
 use super::victim::PodUsage;
 
@@ -18,9 +18,8 @@ pub(super) fn pod_limit(pod: &Object) -> Option<Quantity> {
     sum_containers(pod, container_limit, add, raise_to)
 }
 
-fn container_limit(container: &Value) -> Option<Quantity> {
-    let limit = Quantity::from_json(&container["resources"]["limits"]["ephemeral-storage"]);
-    limit.filter(|limit| !limit.is_zero())
+fn container_limit(container: &Container) -> Option<Quantity> {
+    container::resources::LIMITS.get(container).get("ephemeral-storage").filter(|limit| !limit.is_zero())
 }
 
 /// Why the pod must be evicted, in the words of the kubelet.
@@ -31,8 +30,8 @@ pub(super) fn exceeded_limit(pod: &Object, usage: &PodUsage) -> Option<String> {
             "Pod ephemeral local storage usage exceeds the total limit of containers {limit}. "
         ));
     }
-    list(pod, &["spec", "initContainers"]).chain(list(pod, &["spec", "containers"])).find_map(|container| {
-        let (name, limit) = (container["name"].as_str()?, container_limit(container)?);
+    pod::regular_containers(pod).find_map(|container| {
+        let (name, limit) = (container::NAME.find(container)?, container_limit(container)?);
         (i128::from(*usage.containers.get(name)?) > limit.value())
             .then(|| format!("Container {name} exceeded its local ephemeral storage limit \"{limit}\". "))
     })
@@ -41,7 +40,7 @@ pub(super) fn exceeded_limit(pod: &Object, usage: &PodUsage) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -4,10 +4,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod;
+use xebec_model::{Container, container, pod, resources};
 
 use super::monitor::ResourceShortage;
 use super::rank::{EvictionCandidate, ExcessUsage, rank};
@@ -45,7 +44,7 @@ pub(crate) fn eviction_candidate(
     resource: StarvedResource,
     usage: Option<&PodUsage>,
 ) -> EvictionCandidate {
-    let requests = pod::requests(pod);
+    let requests = resources::requests(pod);
     let request = match resource {
         StarvedResource::Memory => requests.memory_bytes,
         StarvedResource::EphemeralStorage => requests.other.get(resource.name()).copied().unwrap_or_default(),
@@ -56,7 +55,7 @@ pub(crate) fn eviction_candidate(
         name: format!("{}/{}", pod.namespace(), pod.name()),
         priority: priority(pod),
         is_critical: is_critical(pod),
-        grace_seconds: pod.get(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_i64),
+        grace_seconds: pod::spec::TERMINATION_GRACE_PERIOD_SECONDS.find(pod),
         request,
         usage: usage.map(|usage| usage.total.into()),
         excess_usage: usage.map(|usage| excess_usage(pod, resource, usage)).unwrap_or_default(),
@@ -68,23 +67,15 @@ fn excess_usage(pod: &Object, resource: StarvedResource, usage: &PodUsage) -> Ve
     if matches!(resource, StarvedResource::Inodes | StarvedResource::Pids) {
         return Vec::new();
     }
-    let list = |field| pod.get(&["spec", field]).and_then(Value::as_array).into_iter().flatten();
-    let sidecars = list("initContainers").filter(|container| pod::is_sidecar(container));
-    let container_usage = |container: &Value| {
-        let name = container["name"].as_str()?;
+    let sidecars = pod::spec::INIT_CONTAINERS.get(pod).filter(|container| container::is_sidecar(container));
+    let container_usage = |container: &Container| {
+        let name = container::NAME.find(container)?;
         let usage = Quantity::from_bytes(i64::try_from(*usage.containers.get(name)?).unwrap_or(i64::MAX));
-        let request = memory_or_disk_request(container, resource);
+        let request = container::resources::REQUESTS.get(container).get(resource.name());
+        let request = request.unwrap_or(Quantity::from_bytes(0));
         (usage > request).then(|| ExcessUsage { name: name.to_owned(), usage, request })
     };
-    sidecars.chain(list("containers")).filter_map(container_usage).collect()
-}
-
-fn memory_or_disk_request(container: &Value, resource: StarvedResource) -> Quantity {
-    let text = match &container["resources"]["requests"][resource.name()] {
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
-    };
-    Quantity::parse(&text).unwrap_or(Quantity::from_bytes(0))
+    sidecars.chain(pod::spec::CONTAINERS.get(pod)).filter_map(container_usage).collect()
 }
 
 fn message(shortage: &ResourceShortage, excess_usage: &[ExcessUsage]) -> String {
@@ -106,7 +97,7 @@ fn message(shortage: &ResourceShortage, excess_usage: &[ExcessUsage]) -> String 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::node::eviction_signal::EvictionSignal;

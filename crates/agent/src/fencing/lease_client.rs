@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Cache, Client, ListParams, Patch, Reason};
-use xebec_kinds::resource_table;
 use xebec_model::fencing::{FENCE_DELAY, fence_delay, needs_lease, renews_lease};
+use xebec_model::{node, pod};
 
 use crate::clock::Clock;
 use crate::node::start_permit::StartPermit;
@@ -31,8 +31,8 @@ pub(super) struct LeaseRenewal {
 impl LeaseClient {
     pub(super) async fn renew(&self, clock: &Clock, must_list: bool) -> Result<LeaseRenewal, ApiError> {
         let sent_at = clock.now();
-        let nodes = resource_table::find("", "nodes").expect("a built-in kind");
-        let node = self.client.get(nodes, "", &self.node_name).await?;
+
+        let node = self.client.get(node::KIND, "", &self.node_name).await?;
         if !renews_lease(&node) {
             return Err(ApiError::new(Reason::Conflict, "the leader counts this node as lost".to_owned()));
         }
@@ -41,19 +41,17 @@ impl LeaseClient {
     }
 
     async fn list_pods(&self) -> Result<Vec<Object>, ApiError> {
-        let pods = resource_table::find("", "pods").expect("a built-in kind");
         let field_selector = format!("spec.nodeName={}", self.node_name);
         let list =
-            self.client.list(pods, "", &ListParams { field_selector, ..ListParams::default() }).await?;
+            self.client.list(pod::KIND, "", &ListParams { field_selector, ..ListParams::default() }).await?;
         Ok(list.items.into_iter().filter(needs_lease).collect())
     }
 
     /// Announces the delay, or with `None` that the node no longer fences itself.
     pub(super) async fn announce(&self, delay: Option<Duration>) -> Result<(), ApiError> {
-        let nodes = resource_table::find("", "nodes").expect("a built-in kind");
         let seconds = delay.map(|delay| delay.as_secs().to_string());
         let patch = Patch::Merge(json!({"metadata": {"annotations": {FENCE_DELAY: seconds}}}));
-        self.client.patch(nodes, "", &self.node_name, &patch).await.map(drop)
+        self.client.patch(node::KIND, "", &self.node_name, &patch).await.map(drop)
     }
 
     /// Whether the cache has a pod that the permit keeps from starting.

@@ -12,6 +12,8 @@ use tokio::time::Instant;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_model::field::{Boolean, Field};
+use xebec_model::{BuiltInKind, UserInfo, subject_access_review, token_review, user_info};
 
 const MAX_CACHED_REVIEWS: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
@@ -19,31 +21,25 @@ const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
 /// A status, and the reason for it.
 pub(super) type Refusal = (StatusCode, String);
 
-/// The status of each review with its expiry, by the hash of its spec. So it holds no token.
-type ReviewCache = LruCache<String, (Instant, Option<Value>)>;
+/// The outcome of each review with its expiry, by the hash of its spec. So it holds no token.
+type ReviewCache = LruCache<String, (Instant, Option<UserInfo>)>;
 
 struct ReviewKind {
-    group: &'static str,
-    kind: &'static str,
-    plural: &'static str,
+    kind: BuiltInKind,
     /// The field of the status that says yes.
-    verdict: &'static str,
+    verdict: Field<Object, Boolean>,
     /// How long a yes still counts after it was revoked.
     grant_lifetime: Duration,
 }
 
 const TOKEN_REVIEW: ReviewKind = ReviewKind {
-    group: "authentication.k8s.io",
-    kind: "TokenReview",
-    plural: "tokenreviews",
-    verdict: "authenticated",
+    kind: token_review::KIND,
+    verdict: token_review::status::AUTHENTICATED,
     grant_lifetime: Duration::from_secs(10),
 };
 const ACCESS_REVIEW: ReviewKind = ReviewKind {
-    group: "authorization.k8s.io",
-    kind: "SubjectAccessReview",
-    plural: "subjectaccessreviews",
-    verdict: "allowed",
+    kind: subject_access_review::KIND,
+    verdict: subject_access_review::status::ALLOWED,
     grant_lifetime: Duration::from_secs(120),
 };
 
@@ -62,27 +58,27 @@ impl AccessReviewer {
         }
     }
 
-    /// The caller's `UserInfo`. TLS has verified the certificate.
+    /// Who the caller is. TLS has verified the certificate.
     pub(super) async fn authenticate(
         &self,
         headers: &HeaderMap,
         certificate: Option<&[u8]>,
-    ) -> Result<Value, Refusal> {
+    ) -> Result<UserInfo, Refusal> {
         if let Some(user) = certificate.and_then(certificate_user) {
             return Ok(user);
         }
         let unauthorized = || (StatusCode::UNAUTHORIZED, "Unauthorized".to_owned());
         let token = bearer_token(headers).ok_or_else(unauthorized)?;
-        let status = self.review(&TOKEN_REVIEW, json!({"token": token})).await?;
-        Ok(status.ok_or_else(unauthorized)?["user"].take())
+        self.review(&TOKEN_REVIEW, json!({"token": token})).await?.ok_or_else(unauthorized)
     }
 
     /// Checks that the user may `get` one of these subresources of this Node.
-    pub(super) async fn authorize(&self, user: &Value, subresources: &[&str]) -> Result<(), Refusal> {
-        let name = user["username"].as_str().unwrap_or_default();
+    pub(super) async fn authorize(&self, user: &UserInfo, subresources: &[&str]) -> Result<(), Refusal> {
+        let name = user_info::USERNAME.get(user);
         for subresource in subresources {
             let spec = json!({
-                "user": name, "uid": user["uid"], "groups": user["groups"], "extra": user["extra"],
+                "user": name, "uid": user_info::UID.json(user),
+                "groups": user_info::GROUPS.json(user), "extra": user_info::EXTRA.json(user),
                 "resourceAttributes": {"verb": "get", "version": "v1", "resource": "nodes",
                     "subresource": subresource, "name": self.node_name},
             });
@@ -94,23 +90,24 @@ impl AccessReviewer {
         Err((StatusCode::FORBIDDEN, format!("Forbidden (user={name}, {wanted})")))
     }
 
-    /// The status of a review, if it says yes.
-    async fn review(&self, kind: &ReviewKind, spec: Value) -> Result<Option<Value>, Refusal> {
+    /// `Some` if the review says yes. Only a TokenReview fills in the user.
+    async fn review(&self, review: &ReviewKind, spec: Value) -> Result<Option<UserInfo>, Refusal> {
         let key = xebec_rpc::pinned::hash(spec.to_string().as_bytes());
-        if let Some((_, status)) = self.cache().get(&key).filter(|(expiry, _)| Instant::now() < *expiry) {
-            return Ok(status.clone());
+        if let Some((_, user)) = self.cache().get(&key).filter(|(expiry, _)| Instant::now() < *expiry) {
+            return Ok(user.clone());
         }
-        let review = json!({"apiVersion": format!("{}/v1", kind.group), "kind": kind.kind, "spec": spec});
-        let answer = self.client.create((kind.group, kind.plural), &Object::from_typed(&review)).await;
+        let kind = review.kind;
+        let request = json!({"apiVersion": format!("{}/v1", kind.group), "kind": kind.name, "spec": spec});
+        let answer = self.client.create(kind, &Object::from_typed(&request)).await;
         // The error names the masters, and the caller may be anybody.
         let answer = answer.map_err(|error| {
             tracing::warn!(%error, "failed to review a caller of the kubelet port");
-            (StatusCode::SERVICE_UNAVAILABLE, format!("the {} failed: see the node's log", kind.kind))
+            (StatusCode::SERVICE_UNAVAILABLE, format!("the {} failed: see the node's log", kind.name))
         })?;
-        let status = answer.get(&["status"]).filter(|status| status[kind.verdict] == true).cloned();
-        let lifetime = if status.is_some() { kind.grant_lifetime } else { REFUSAL_LIFETIME };
-        self.cache().put(key, (Instant::now() + lifetime, status.clone()));
-        Ok(status)
+        let user = review.verdict.get(&answer).then(|| token_review::status::USER.get(&answer).clone());
+        let lifetime = if user.is_some() { review.grant_lifetime } else { REFUSAL_LIFETIME };
+        self.cache().put(key, (Instant::now() + lifetime, user.clone()));
+        Ok(user)
     }
 
     fn cache(&self) -> MutexGuard<'_, ReviewCache> {
@@ -123,9 +120,10 @@ fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     scheme.eq_ignore_ascii_case("bearer").then_some(token)
 }
 
-fn certificate_user(der: &[u8]) -> Option<Value> {
+fn certificate_user(der: &[u8]) -> Option<UserInfo> {
     let (_, certificate) = X509Certificate::from_der(der).ok()?;
     let name = certificate.subject().iter_common_name().next()?.as_str().ok()?;
     let groups = certificate.subject().iter_organization().filter_map(|group| group.as_str().ok());
-    Some(json!({"username": name, "groups": groups.chain(["system:authenticated"]).collect::<Value>()}))
+    let groups: Value = groups.chain(["system:authenticated"]).collect();
+    Some(json!({"username": name, "groups": groups}).into())
 }

@@ -23,6 +23,7 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use xebec_api::object::Object;
 use xebec_client::{Client, Reason};
+use xebec_model::certificate_signing_request::{KIND as REQUESTS, status};
 use xebec_rpc::{pinned, tls};
 
 use super::port_config::CertificateFiles;
@@ -34,7 +35,6 @@ use crate::join::pki::NodePki;
 
 const KEY_FILE: &str = "kubelet.key";
 const CERTIFICATE_FILE: &str = "kubelet.crt";
-const REQUESTS: (&str, &str) = ("certificates.k8s.io", "certificatesigningrequests");
 /// How long connections share one choice of the certificate.
 const CHOICE_LIFETIME: Duration = Duration::from_secs(2);
 /// How long a connection waits for the masters.
@@ -120,7 +120,7 @@ impl ServingCertificate {
             Err(error) if error.reason == Reason::NotFound => return self.create_request(&name, key).await,
             found => found.map_err(failure)?,
         };
-        let signed = STANDARD.decode(request.text(&["status", "certificate"])).map_err(failure)?;
+        let signed = STANDARD.decode(status::CERTIFICATE.text(&request)).map_err(failure)?;
         if signed.is_empty() {
             return Ok(());
         }

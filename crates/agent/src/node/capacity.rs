@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::quantity::Quantity;
 use xebec_runtime::NodeLimits;
 
@@ -31,15 +31,13 @@ pub(crate) struct NodeResources {
 impl NodeResources {
     /// The resources in the format of the node's status.
     pub(crate) fn to_json(self) -> Value {
-        let mut resources = json!({
-            "cpu": Quantity::from_millis(signed(self.cpu_millis)).to_string(),
-            "memory": kibibytes(self.memory_bytes),
-            "pods": MAX_PODS.to_string(),
-        });
-        if let Some(bytes) = self.disk_bytes {
-            resources["ephemeral-storage"] = kibibytes(bytes).into();
-        }
-        resources
+        let always = [
+            ("cpu", Quantity::from_millis(signed(self.cpu_millis)).to_string()),
+            ("memory", kibibytes(self.memory_bytes)),
+            ("pods", MAX_PODS.to_string()),
+        ];
+        let disk = self.disk_bytes.map(|bytes| ("ephemeral-storage", kibibytes(bytes)));
+        always.into_iter().chain(disk).collect()
     }
 
     /// The resources without the system's part and the amounts that must stay available.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_model::ConditionStatus;
 
 use super::pressure::NodeCondition;
 
@@ -71,6 +72,6 @@ impl DrainOrder {
 
     /// The node's `Ready` condition, which keeps new pods away.
     pub(crate) fn ready_condition(self) -> NodeCondition<'static> {
-        ("Ready", "False", SHUTDOWN_REASON, self.message())
+        ("Ready", ConditionStatus::False, SHUTDOWN_REASON, self.message())
     }
 }

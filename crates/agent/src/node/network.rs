@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::OptionFuture;
-use serde_json::Value;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_model::{node, node_address, object};
 use xebec_netlink::NetworkWatch;
 use xebec_runtime::{NodeNetwork, Runtime};
 
@@ -79,12 +79,11 @@ fn pod_network(node_name: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> No
     let mut network = NodeNetwork { cluster_cidr, ..NodeNetwork::default() };
     // Oldest first: if two Nodes have the same range, the older one keeps it.
     let mut nodes: Vec<&Arc<Object>> = nodes.iter().collect();
-    nodes.sort_by_key(|node| (node.text(&["metadata", "creationTimestamp"]), node.name()));
+    nodes.sort_by_key(|node| (object::metadata::CREATION_TIMESTAMP.text(node), node.name()));
     for node in nodes {
-        let cidrs = node.get(&["spec", "podCIDRs"]).and_then(Value::as_array);
-        let cidrs = cidrs.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned);
+        let cidrs = node::spec::POD_CIDRS.get(node).map(str::to_owned);
         // This node's setting comes from its Node too, so that both ends switch on the same event.
-        if node.text(&["metadata", "annotations", ROUTING_ANNOTATION]) == PodRouting::Tunnel.as_str() {
+        if node.annotation(ROUTING_ANNOTATION) == Some(PodRouting::Tunnel.as_str()) {
             network.tunnel_nodes.extend(internal_ip(node));
         }
         if node.name() == node_name {
@@ -98,8 +97,9 @@ fn pod_network(node_name: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> No
 }
 
 fn internal_ip(node: &Object) -> Option<IpAddr> {
-    let addresses = node.get(&["status", "addresses"])?.as_array()?;
-    addresses.iter().find(|entry| entry["type"] == "InternalIP")?["address"].as_str()?.parse().ok()
+    let entry =
+        node::status::ADDRESSES.get(node).find(|entry| node_address::TYPE.get(entry) == "InternalIP")?;
+    node_address::ADDRESS.get(entry).parse().ok()
 }
 
 #[cfg(test)]

@@ -1,6 +1,8 @@
 //! Node pressure: shortages of memory, disk or process IDs. The node reports them as conditions, and the
 //! leader turns these into taints that keep new pods away. [`crate::eviction`] detects the pressure.
 
+use xebec_model::ConditionStatus::{self, False, True};
+
 /// A kind of pressure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PressureKind {
@@ -32,7 +34,7 @@ impl FromIterator<PressureKind> for NodePressure {
 }
 
 /// A condition: its type, status, reason and message.
-pub(crate) type NodeCondition<'a> = (&'static str, &'static str, &'static str, &'a str);
+pub(crate) type NodeCondition<'a> = (&'static str, ConditionStatus, &'static str, &'a str);
 
 impl NodePressure {
     /// The types of the conditions that are true.
@@ -55,33 +57,28 @@ impl NodePressure {
                 self.memory,
                 (
                     "MemoryPressure",
-                    "True",
+                    True,
                     "KubeletHasInsufficientMemory",
                     "kubelet has insufficient memory available",
                 ),
                 (
                     "MemoryPressure",
-                    "False",
+                    False,
                     "KubeletHasSufficientMemory",
                     "kubelet has sufficient memory available",
                 ),
             ),
             pick(
                 self.disk,
-                ("DiskPressure", "True", "KubeletHasDiskPressure", "kubelet has disk pressure"),
-                ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
+                ("DiskPressure", True, "KubeletHasDiskPressure", "kubelet has disk pressure"),
+                ("DiskPressure", False, "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
             ),
             pick(
                 self.pids,
-                (
-                    "PIDPressure",
-                    "True",
-                    "KubeletHasInsufficientPID",
-                    "kubelet has insufficient PID available",
-                ),
-                ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
+                ("PIDPressure", True, "KubeletHasInsufficientPID", "kubelet has insufficient PID available"),
+                ("PIDPressure", False, "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
             ),
-            ("Ready", "True", "KubeletReady", "kubelet is posting ready status"),
+            ("Ready", True, "KubeletReady", "kubelet is posting ready status"),
         ]
     }
 }

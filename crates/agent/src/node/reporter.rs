@@ -12,9 +12,9 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Client, Patch, Reason};
-use xebec_kinds::resource_table;
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
+use xebec_model::{ConditionStatus, condition, node, object};
 
 use super::capacity::CapacityReader;
 use super::drain_order::DrainOrder;
@@ -87,24 +87,23 @@ impl NodeReporter {
 
     /// Writes the agent's own fields if they differ. Other fields stay.
     async fn report(&self) -> Result<(), xebec_client::ApiError> {
-        let resource = resource_table::find("", "nodes").expect("a built-in kind");
         let name = &self.name;
-        let mut stored = match self.client.get(resource, "", name).await {
+        let mut stored = match self.client.get(node::KIND, "", name).await {
             Ok(node) => node,
             Err(error) if error.reason == Reason::NotFound => {
-                self.client.create(resource, &self.new_node()).await?
+                self.client.create(node::KIND, &self.new_node()).await?
             }
             Err(error) => return Err(error),
         };
         // During a drain the node is unready anyway, and must say so at once.
         if self.health.lists.describe_missing().is_some() && self.health.drain_orders.borrow().is_none() {
             self.health.lists.wait().await;
-            stored = self.client.get(resource, "", name).await?;
+            stored = self.client.get(node::KIND, "", name).await?;
         }
         let outdated_labels = outdated_labels(&stored, self.labels());
         if !outdated_labels.is_empty() {
             let patch = Patch::Merge(json!({"metadata": {"labels": outdated_labels}}));
-            match self.client.patch(resource, "", name, &patch).await {
+            match self.client.patch(node::KIND, "", name, &patch).await {
                 Ok(_) => tracing::info!(node = name, labels = ?outdated_labels, "updated node labels"),
                 // The status does not depend on the labels.
                 Err(error) if matches!(error.reason, Reason::Forbidden | Reason::Invalid) => {
@@ -114,17 +113,17 @@ impl NodeReporter {
             }
         }
         let annotations = self.annotations();
-        if !stored.get(&["metadata", "annotations"]).is_some_and(|all| is_current(all, &annotations)) {
+        if !is_current(object::metadata::ANNOTATIONS.untyped().get(&stored), &annotations) {
             self.client
-                .patch(resource, "", name, &Patch::Merge(json!({"metadata": {"annotations": annotations}})))
+                .patch(node::KIND, "", name, &Patch::Merge(json!({"metadata": {"annotations": annotations}})))
                 .await?;
         }
         let expected = self.status(&stored, self.clock.now());
-        if stored.get(&["status"]).is_some_and(|status| is_current(status, &expected)) {
+        if is_current(node::STATUS.get(&stored).json(), &expected) {
             return Ok(());
         }
         self.client
-            .patch_subresource(resource, "", name, "status", &Patch::Merge(json!({"status": expected})))
+            .patch_subresource(node::KIND, "", name, "status", &Patch::Merge(json!({"status": expected})))
             .await?;
         tracing::info!(node = name, "updated node status");
         Ok(())
@@ -152,21 +151,16 @@ impl NodeReporter {
     }
 
     fn new_node(&self) -> Object {
-        let mut node = Object::default();
-        node.set(&["apiVersion"], "v1");
-        node.set(&["kind"], "Node");
-        node.set(&["metadata"], json!({"name": self.name, "labels": self.labels()}));
-        node.set(&["metadata", "annotations"], self.annotations());
-        node.set(&["spec"], json!({}));
-        node
+        let metadata = json!({"name": self.name, "labels": self.labels(), "annotations": self.annotations()});
+        Object::from_typed(&json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": {}}))
     }
 
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
         let [capacity, allocatable] = self.resources.status_lists();
         let missing_list = self.health.lists.describe_missing();
         let drain = self.health.drain_orders.borrow().map(DrainOrder::ready_condition);
-        let unready =
-            drain.or(missing_list.as_deref().map(|cause| ("Ready", "False", "KubeletNotReady", cause)));
+        let not_ready = |cause| ("Ready", ConditionStatus::False, "KubeletNotReady", cause);
+        let unready = drain.or(missing_list.as_deref().map(not_ready));
         json!({
             "capacity": capacity,
             "allocatable": with_extended_resources(allocatable, stored),
@@ -228,15 +222,14 @@ fn conditions(
     let agent_owned = pressure
         .conditions()
         .map(|condition| unready.filter(|_| condition.0 == "Ready").unwrap_or(condition));
-    let old = stored.get(&["status", "conditions"]).and_then(Value::as_array).cloned().unwrap_or_default();
-    let mut all: Vec<Value> = old
-        .iter()
-        .filter(|condition| !agent_owned.iter().any(|(kind, ..)| condition["type"] == *kind))
-        .cloned()
-        .collect();
+    let old = node::status::CONDITIONS.get(stored);
+    let others =
+        old.clone().filter(|it| !agent_owned.iter().any(|(kind, ..)| condition::TYPE.get(it) == *kind));
+    let mut all: Vec<Value> = others.map(|it| it.json().clone()).collect();
     for (kind, status, reason, message) in agent_owned {
-        let before = old.iter().find(|condition| condition["type"] == kind && condition["status"] == status);
-        let since = before.and_then(|condition| condition["lastTransitionTime"].as_str()).unwrap_or(now);
+        let before =
+            old.clone().find(|it| condition::TYPE.get(it) == kind && condition::STATUS.is(it, status));
+        let since = before.and_then(|it| condition::LAST_TRANSITION_TIME.json(it)?.as_str()).unwrap_or(now);
         all.push(json!({
             "type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": since,
         }));
@@ -247,10 +240,10 @@ fn conditions(
 /// Completes a merge patch of `allocatable`: it follows the extended resources that others put into the
 /// capacity, such as `example.com/dongle`.
 fn with_extended_resources(mut allocatable: Value, stored: &Object) -> Value {
-    let lists =
-        ["capacity", "allocatable"].map(|list| stored.get(&["status", list]).and_then(Value::as_object));
-    for (name, _) in lists.into_iter().flatten().flatten().filter(|(name, _)| name.contains('/')) {
-        allocatable[name] = stored.get(&["status", "capacity", name]).cloned().unwrap_or_default();
+    let capacity = node::status::CAPACITY.get(stored);
+    let names = capacity.keys().chain(node::status::ALLOCATABLE.get(stored).keys());
+    for name in names.filter(|name| name.contains('/')) {
+        allocatable[name] = capacity.json(name).cloned().unwrap_or_default();
     }
     allocatable
 }

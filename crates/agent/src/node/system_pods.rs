@@ -4,15 +4,16 @@
 //! rollout notices a new one, and the old proxy would run forever. The agent deletes such pods one
 //! at a time, and their controllers create new ones. A new pod that is not ready halts this.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::{ApiError, Client, DeleteParams, ListParams};
-use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::{is_ready, is_terminal};
+use xebec_model::pod::{self, is_ready, is_terminal};
 use xebec_model::well_known::SYSTEM_IMAGE_TAG;
+use xebec_model::{container, container_status, node, object, owner_reference};
 use xebec_runtime::Runtime;
 use xebec_runtime::image::system_image_name;
 
@@ -44,27 +45,29 @@ pub(crate) async fn upgrade(
     };
     while let Some(outcome) = stop.run_until_cancelled(step()).await {
         match outcome {
-            Ok(true) => return,
-            Ok(false) => {}
+            Ok(ControlFlow::Break(())) => return,
+            Ok(ControlFlow::Continue(())) => {}
             Err(error) => tracing::debug!(%error, "cannot upgrade the system pods; retrying"),
         }
     }
 }
 
-/// Returns whether the upgrade is done.
-async fn execute_step(client: &Client, node_name: &str, image: &str, digest: &str) -> Result<bool, ApiError> {
-    let [nodes, pods] =
-        ["nodes", "pods"].map(|plural| resource_table::find("", plural).expect("a built-in kind"));
-    let node = client.get(nodes, "", node_name).await?;
+async fn execute_step(
+    client: &Client,
+    node_name: &str,
+    image: &str,
+    digest: &str,
+) -> Result<ControlFlow<()>, ApiError> {
+    let node = client.get(node::KIND, "", node_name).await?;
     let on_node =
         ListParams { field_selector: format!("spec.nodeName={node_name}"), ..ListParams::default() };
-    let found = client.list(pods, NAMESPACE, &on_node).await?.items;
+    let found = client.list(pod::KIND, NAMESPACE, &on_node).await?.items;
     let step = plan_step(&node, &found, image, digest);
     if let UpgradeStep::Delete(pod) = step {
-        client.delete(pods, NAMESPACE, pod, &DeleteParams::default()).await?;
+        client.delete(pod::KIND, NAMESPACE, pod, &DeleteParams::default()).await?;
         tracing::info!(pod, "replacing a system pod of an earlier build");
     }
-    Ok(step == UpgradeStep::Done)
+    Ok(if step == UpgradeStep::Done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
 }
 
 fn plan_step<'a>(node: &Object, pods: &'a [Object], image: &str, digest: &str) -> UpgradeStep<'a> {
@@ -78,11 +81,9 @@ fn plan_step<'a>(node: &Object, pods: &'a [Object], image: &str, digest: &str) -
         return UpgradeStep::Wait;
     }
     // Only a DaemonSet is sure to find a place for its pod while this node takes no others.
-    let takes_pods = list(node, &["spec", "taints"]).next().is_none()
-        && node.get(&["spec", "unschedulable"]).is_none_or(|value| value == false);
-    let daemon = outdated
-        .iter()
-        .find(|pod| list(pod, &["metadata", "ownerReferences"]).any(|owner| owner["kind"] == "DaemonSet"));
+    let takes_pods = node::spec::TAINTS.get(node).is_empty() && !node::spec::UNSCHEDULABLE.get(node);
+    let is_daemon_set = |owner| owner_reference::KIND.get(owner) == "DaemonSet";
+    let daemon = outdated.iter().find(|pod| object::metadata::OWNER_REFERENCES.get(pod).any(is_daemon_set));
     let next = daemon.or(outdated.first().filter(|_| takes_pods));
     next.map_or(UpgradeStep::Wait, |pod| UpgradeStep::Delete(pod.name()))
 }
@@ -90,13 +91,13 @@ fn plan_step<'a>(node: &Object, pods: &'a [Object], image: &str, digest: &str) -
 fn is_system_pod(pod: &Object, image: &str) -> bool {
     pod.controller_uid().is_some()
         && !is_terminal(pod)
-        && list(pod, &["spec", "containers"]).all(|container| container["image"] == image)
+        && pod::spec::CONTAINERS.get(pod).all(|container| container::IMAGE.get(container) == image)
 }
 
 fn is_outdated(pod: &Object, digest: &str) -> bool {
-    let mut digests =
-        list(pod, &["status", "containerStatuses"]).filter_map(|status| status["imageID"].as_str());
-    digests.any(|running| !running.is_empty() && running != digest)
+    let mut statuses = pod::status::CONTAINER_STATUSES.get(pod);
+    statuses
+        .any(|status| container_status::IMAGE_ID.non_empty(status).is_some_and(|running| running != digest))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_files::write_durably;
-use xebec_model::untyped::pod::is_terminal;
+use xebec_model::pod::is_terminal;
 use xebec_runtime::{Runtime, Sandbox};
 
 pub(crate) use self::assignments::exclusive_requests;

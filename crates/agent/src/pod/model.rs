@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
 use serde_json::json;
 use xebec_api::object::Object;
 
@@ -74,9 +74,14 @@ impl BoundPod {
     }
 
     /// The volumes in the pod's spec.
-    pub(crate) fn volumes(&self) -> impl Iterator<Item = &Volume> {
-        self.pod.spec.iter().flat_map(|spec| spec.volumes.iter().flatten())
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = &xebec_model::Volume> {
+        xebec_model::pod::spec::VOLUMES.get(&self.object).filter(|_| self.size_rejection.is_none())
     }
+}
+
+/// Converts between a part and its `k8s-openapi` type, while the crate has both.
+pub(crate) fn bridge<T: serde::de::DeserializeOwned>(value: &impl serde::Serialize) -> T {
+    serde_json::from_value(json!(value)).expect("the pod has been parsed")
 }
 
 /// A message to a pod's worker from its probes, hooks, volumes or the eviction loop.

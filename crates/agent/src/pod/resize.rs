@@ -15,7 +15,8 @@ pub(crate) mod totals;
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
+use xebec_api::object::Object;
+use xebec_model::{Container, ResourceRequirements, container, container_status, pod};
 use xebec_runtime::{Resources, Sandbox};
 
 use self::allocator::ResizeRefusal;
@@ -23,7 +24,7 @@ use self::pod_size::PodSize;
 use self::totals::PodTotals;
 use super::api_status::reported_running;
 use super::container_run::{is_running, newest_run};
-use super::model::{BoundPod, regular_containers};
+use super::model::{BoundPod, bridge};
 use super::runtime_spec::resources::effective_resources;
 
 /// What a worker knows about the size of its pod.
@@ -60,9 +61,13 @@ struct RunSize {
 }
 
 impl RunSize {
-    fn from_spec(id: &str, pod: &Pod, container: &Container) -> Self {
-        let requirements = container.resources.clone().unwrap_or_default();
-        Self { id: id.to_owned(), requirements, cgroup: Some(effective_resources(pod, container)) }
+    fn from_spec(id: &str, pod: &Object, container: &Container) -> Self {
+        let requirements = container::RESOURCES.find(container).cloned().unwrap_or_default();
+        Self {
+            id: id.to_owned(),
+            requirements,
+            cgroup: Some(effective_resources(&bridge(pod.as_map()), &bridge(container))),
+        }
     }
 }
 
@@ -73,8 +78,8 @@ impl PodSizing {
     }
 
     /// Records that a run was given the size of its container.
-    pub(crate) fn record_run(&mut self, id: &str, pod: &Pod, container: &Container) {
-        self.runs.insert(container.name.clone(), RunSize::from_spec(id, pod, container));
+    pub(crate) fn record_run(&mut self, id: &str, pod: &Object, container: &Container) {
+        self.runs.insert(container::NAME.get(container).to_owned(), RunSize::from_spec(id, pod, container));
     }
 
     /// Takes the sizes of what an earlier agent has started from the status. That agent may have ended
@@ -86,20 +91,21 @@ impl PodSizing {
             self.actual = Some(reported.unwrap_or_else(|| PodTotals::from_spec(&bound.object)));
             self.is_unverified = has_changed;
         }
-        for container in regular_containers(&bound.pod) {
-            let run = newest_run(Some(sandbox), &container.name).filter(|(_, run)| is_running(run));
-            let Some((_, run)) = run.filter(|(_, run)| self.run_size(&container.name, &run.id).is_none())
-            else {
+        for container in pod::regular_containers(&bound.object) {
+            let name = container::NAME.get(container);
+            let run = newest_run(Some(sandbox), name).filter(|(_, run)| is_running(run));
+            let Some((_, run)) = run.filter(|(_, run)| self.run_size(name, &run.id).is_none()) else {
                 continue;
             };
-            let mut size = RunSize::from_spec(&run.id, &bound.pod, container);
+            let mut size = RunSize::from_spec(&run.id, &bound.object, container);
             if has_changed {
                 let reported = reported_running(&bound.pod, &sandbox.pod_uid, &run.id);
-                size.requirements =
-                    reported.and_then(|status| status.resources.clone()).unwrap_or(size.requirements);
+                let reported = reported.map(bridge);
+                let reported = reported.as_ref().and_then(|status| container_status::RESOURCES.find(status));
+                size.requirements = reported.cloned().unwrap_or(size.requirements);
                 size.cgroup = None;
             }
-            self.runs.insert(container.name.clone(), size);
+            self.runs.insert(name.to_owned(), size);
         }
     }
 

@@ -32,11 +32,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Container, Volume};
 use tokio::time::{Instant, timeout_at};
-use xebec_api::object::list;
 use xebec_client::Client;
 use xebec_model::well_known::TOKEN_MOUNT_PATH;
+use xebec_model::{Container, Volume, container, volume, volume_device, volume_mount};
 use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
@@ -104,10 +103,10 @@ impl VolumeStore {
             self.external.records.clear_ready(bound.object.uid()).map_err(std::io::Error::other)?;
         }
         for volume in bound.volumes() {
-            if let Some(source) = volume.empty_dir.as_ref().filter(|source| empty_dir::is_memory(source)) {
-                let path = self.data_dir.volume(bound.object.uid(), &volume.name);
-                empty_dir::mount_memory(&path, source, &bound.object)?;
-                fs_group::assign_folder(&path, fs_group::fs_group(&bound.pod))?;
+            if empty_dir::is_memory(volume) {
+                let path = self.data_dir.volume(bound.object.uid(), volume::NAME.get(volume));
+                empty_dir::mount_memory(&path, volume, &bound.object)?;
+                fs_group::assign_folder(&path, fs_group::fs_group(&bound.object))?;
             }
         }
         Ok(())
@@ -123,17 +122,15 @@ impl VolumeStore {
         container: &Container,
         sources: &mut SourceReader<'_>,
     ) -> Result<(), String> {
-        let mounted = container.volume_mounts.iter().flatten().map(|mount| &mount.name);
-        let devices = container.volume_devices.iter().flatten().map(|device| &device.name);
-        let (mut names, mut seen): (Vec<&String>, _) = (mounted.chain(devices).collect(), BTreeSet::new());
+        let mounted = container::VOLUME_MOUNTS.get(container).map(|mount| volume_mount::NAME.get(mount));
+        let devices = container::VOLUME_DEVICES.get(container).map(|device| volume_device::NAME.get(device));
+        let (mut names, mut seen): (Vec<&str>, _) = (mounted.chain(devices).collect(), BTreeSet::new());
         names.retain(|name| seen.insert(*name));
         let deadline = Instant::now() + UPDATE_TIMEOUT;
         for name in names {
             let volume = mounts::find_volume(bound, name)?;
             let outcome = self.set_up_volume(bound, volume, sources, deadline).await;
-            outcome.map_err(|cause| {
-                format!("MountVolume.SetUp failed for volume {:?} : {cause}", volume.name)
-            })?;
+            outcome.map_err(|cause| format!("MountVolume.SetUp failed for volume {name:?} : {cause}"))?;
         }
         self.container_volumes(bound, container).check_modes()?;
         if self.service_account.should_mount(bound, container).await? {
@@ -154,30 +151,32 @@ impl VolumeStore {
         sources: &mut SourceReader<'_>,
         deadline: Instant,
     ) -> Result<(), String> {
-        if let Some(source) = &volume.empty_dir {
+        let name = volume::NAME.get(volume);
+        if volume::EMPTY_DIR.is_set(volume) {
             // Volumes in memory are mounted before the sandbox is created.
-            let created = if empty_dir::is_memory(source) {
+            let created = if empty_dir::is_memory(volume) {
                 Ok(())
             } else {
-                let path = self.data_dir.volume(bound.object.uid(), &volume.name);
-                empty_dir::create_folder(&path, source)
-                    .and_then(|()| fs_group::assign_folder(&path, fs_group::fs_group(&bound.pod)))
+                let path = self.data_dir.volume(bound.object.uid(), name);
+                empty_dir::create_folder(&path, volume)
+                    .and_then(|()| fs_group::assign_folder(&path, fs_group::fs_group(&bound.object)))
             };
             return created.map_err(|error| error.to_string());
         }
-        if let Some(host) = &volume.host_path {
-            return self.set_up_host_path(&host.path, host.type_.as_deref().unwrap_or_default());
+        if volume::HOST_PATH.is_set(volume) {
+            return self
+                .set_up_host_path(volume::host_path::PATH.get(volume), volume::host_path::TYPE.get(volume));
         }
-        if volume.image.is_some() {
+        if volume::IMAGE.is_set(volume) {
             // The worker pulls it with the container's image.
             return Ok(());
         }
         if external::is_external(volume) {
             // Boxed, so that the workers of pods without such volumes stay small.
-            return Box::pin(self.external.set_up(bound, &volume.name)).await;
+            return Box::pin(self.external.set_up(bound, name)).await;
         }
         let read = self.contents.volume_files(bound, volume, sources, self.writer.room_for(bound, volume));
-        let files = if self.writer.is_written(bound, &volume.name) {
+        let files = if self.writer.is_written(bound, name) {
             match timeout_at(deadline, read).await {
                 // The refresh tries again, and reports contents that have outgrown a limit.
                 Err(_)
@@ -190,10 +189,8 @@ impl VolumeStore {
             read.await
         };
         match files.map_err(|error| error.to_string())? {
-            Some(files) => self.writer.write(bound, &volume.name, &files),
-            None => Err(unsupported::explain(
-                list(&bound.object, &["spec", "volumes"]).find(|source| source["name"] == volume.name),
-            )),
+            Some(files) => self.writer.write(bound, name, &files),
+            None => Err(unsupported::explain(volume)),
         }
     }
 
@@ -284,10 +281,8 @@ pub(crate) fn has_external_volumes(bound: &BoundPod) -> bool {
 
 /// The folders of a pod's volumes on the node's disk, without `hostPath` and external volumes.
 pub(crate) fn disk_folders(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> {
-    let is_memory = |volume: &Volume| {
-        secret_memory::is_secret(volume) || volume.empty_dir.as_ref().is_some_and(empty_dir::is_memory)
-    };
-    let is_own = |volume: &Volume| volume.host_path.is_none() && !external::is_external(volume);
+    let is_memory = |volume: &Volume| secret_memory::is_secret(volume) || empty_dir::is_memory(volume);
+    let is_own = |volume: &Volume| !volume::HOST_PATH.is_set(volume) && !external::is_external(volume);
     let on_disk = bound.volumes().filter(|volume| is_own(volume) && !is_memory(volume));
-    on_disk.map(|volume| data_dir.volume(bound.object.uid(), &volume.name)).collect()
+    on_disk.map(|volume| data_dir.volume(bound.object.uid(), volume::NAME.get(volume))).collect()
 }

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::{container_requests, is_sidecar, qos_class};
+use xebec_api::object::Object;
+use xebec_model::resources::{container_requests, qos_class};
+use xebec_model::{Container, QosClass, container, pod};
 
 use crate::node::cpu_topology::{CpuSet, CpuTopology};
 
@@ -84,15 +84,16 @@ pub(crate) struct ExclusiveRequest<'a> {
 /// The containers that request whole CPUs, in the order of their start. Only Guaranteed pods without
 /// resources of their own have any.
 pub(crate) fn exclusive_requests(pod: &Object) -> Vec<ExclusiveRequest<'_>> {
-    let has_own = |list| pod.get(&["spec", "resources", list]).is_some();
-    if has_own("requests") || has_own("limits") || qos_class(pod) != "Guaranteed" {
+    let has_own = pod::spec::resources::REQUESTS.is_set(pod) || pod::spec::resources::LIMITS.is_set(pod);
+    if has_own || qos_class(pod) != QosClass::Guaranteed {
         return Vec::new();
     }
-    let init = list(pod, &["spec", "initContainers"]).map(|container| (container, !is_sidecar(container)));
-    let all = init.chain(list(pod, &["spec", "containers"]).map(|container| (container, false)));
+    let init =
+        pod::spec::INIT_CONTAINERS.get(pod).map(|container| (container, !container::is_sidecar(container)));
+    let all = init.chain(pod::spec::CONTAINERS.get(pod).map(|container| (container, false)));
     all.filter_map(|(container, is_init)| {
         Some(ExclusiveRequest {
-            container: container["name"].as_str()?,
+            container: container::NAME.find(container)?,
             count: whole_cpus(container)?,
             is_init,
         })
@@ -100,7 +101,7 @@ pub(crate) fn exclusive_requests(pod: &Object) -> Vec<ExclusiveRequest<'_>> {
     .collect()
 }
 
-fn whole_cpus(container: &Value) -> Option<usize> {
+fn whole_cpus(container: &Container) -> Option<usize> {
     let millis = container_requests(container).cpu_millis;
     usize::try_from(millis / 1000).ok().filter(|_| millis % 1000 == 0)
 }
@@ -108,7 +109,7 @@ fn whole_cpus(container: &Value) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::tests::fake_sysfs;

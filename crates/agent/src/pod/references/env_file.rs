@@ -25,7 +25,9 @@ pub(super) fn read_variable(
     selector: &FileKeySelector,
 ) -> Result<Option<String>, String> {
     let FileKeySelector { volume_name, path, key, optional } = selector;
-    if !bound.volumes().any(|volume| volume.name == *volume_name && volume.empty_dir.is_some()) {
+    if !bound.volumes().any(|volume| {
+        xebec_model::volume::NAME.get(volume) == volume_name && xebec_model::volume::EMPTY_DIR.is_set(volume)
+    }) {
         return Err(format!("fileKeyRef: the pod has no emptyDir volume {volume_name:?}"));
     }
     let is_optional = *optional == Some(true);

@@ -6,7 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use xebec_api::object::Object;
 use xebec_client::Cache;
-use xebec_model::untyped::pod::{condition, is_terminal, requests};
+use xebec_model::condition;
+use xebec_model::pod::{self, is_terminal};
+use xebec_model::resources::requests;
 
 use super::totals::SizeAmounts;
 use crate::node::capacity::CapacityReader;
@@ -90,14 +92,13 @@ impl RequestAllocator {
 
 /// Whether a scheduler has placed the pod, or this node has reported on it.
 pub(crate) fn is_placed(pod: &Object) -> bool {
-    condition(pod, "PodScheduled").is_some()
+    condition::find(pod, "PodScheduled").is_some()
 }
 
 fn reported_requests(pod: &Object) -> SizeAmounts {
-    match pod.get(&["status", "allocatedResources"]) {
-        None => requests(pod).into(),
-        reported => SizeAmounts::from_quantities(reported),
-    }
+    pod::status::ALLOCATED_RESOURCES
+        .find(pod)
+        .map_or_else(|| requests(pod).into(), SizeAmounts::from_quantities)
 }
 
 /// `used` is what the other pods hold. The messages are those of the kubelet.

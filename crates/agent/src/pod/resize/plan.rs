@@ -1,13 +1,16 @@
 //! Plans the steps from a pod's actual size to its allocated size. Pure. The pod's cgroup has room for its
 //! containers at all times: it grows before them, and shrinks after them.
 
-use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
+use xebec_api::object::Object;
+use xebec_model::{
+    Container, ResourceRequirements, container, container_resize_policy, pod, resource_requirements,
+};
 use xebec_runtime::{Resources, Sandbox};
 
 use super::totals::PodTotals;
 use super::{PodSizing, RunSize};
 use crate::pod::container_run::{is_running, newest_run};
-use crate::pod::model::{BoundPod, regular_containers};
+use crate::pod::model::BoundPod;
 
 /// One action of a resize.
 #[derive(Debug)]
@@ -36,8 +39,8 @@ pub(crate) fn plan_resize<'a>(
         steps.push(ResizeStep::WidenPod(widened));
     }
     steps.extend(
-        regular_containers(&bound.pod)
-            .filter_map(|container| plan_run(&bound.pod, container, sandbox, sizing)),
+        pod::regular_containers(&bound.object)
+            .filter_map(|container| plan_run(&bound.object, container, sandbox, sizing)),
     );
     let awaits_restart = steps.iter().any(|step| matches!(step, ResizeStep::Restart { .. }));
     if widened != wanted && !awaits_restart {
@@ -48,20 +51,21 @@ pub(crate) fn plan_resize<'a>(
 
 /// A container that is not running gets its size when it starts.
 fn plan_run<'a>(
-    pod: &Pod,
+    pod: &Object,
     container: &'a Container,
     sandbox: &'a Sandbox,
     sizing: &PodSizing,
 ) -> Option<ResizeStep<'a>> {
-    let (_, state) = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state))?;
+    let name = container::NAME.get(container);
+    let (_, state) = newest_run(Some(sandbox), name).filter(|(_, state)| is_running(state))?;
     let run = state.id.as_str();
-    let (actual, wanted) = (sizing.run_size(&container.name, run)?, RunSize::from_spec(run, pod, container));
+    let (actual, wanted) = (sizing.run_size(name, run)?, RunSize::from_spec(run, pod, container));
     if (&actual.requirements, &actual.cgroup) == (&wanted.requirements, &wanted.cgroup) {
         return None;
     }
-    let must_restart = container.resize_policy.iter().flatten().any(|policy| {
-        policy.restart_policy == "RestartContainer"
-            && changes_resource(actual, &wanted, &policy.resource_name)
+    let must_restart = container::RESIZE_POLICY.get(container).any(|policy| {
+        container_resize_policy::RESTART_POLICY.get(policy) == "RestartContainer"
+            && changes_resource(actual, &wanted, container_resize_policy::RESOURCE_NAME.get(policy))
     });
     Some(if must_restart {
         ResizeStep::Restart { container, run }
@@ -81,7 +85,7 @@ fn changes_resource(actual: &RunSize, wanted: &RunSize, resource: &str) -> bool 
 }
 
 /// The request and the limit of one resource. The API stores each amount in one spelling.
-fn amounts<'a>(requirements: &'a ResourceRequirements, resource: &str) -> [Option<&'a str>; 2] {
-    [&requirements.requests, &requirements.limits]
-        .map(|amounts| Some(amounts.as_ref()?.get(resource)?.0.as_str()))
+fn amounts<'a>(requirements: &'a ResourceRequirements, resource: &str) -> [&'a str; 2] {
+    [resource_requirements::REQUESTS, resource_requirements::LIMITS]
+        .map(|amounts| amounts.get(requirements).text(resource))
 }

@@ -4,7 +4,9 @@
 use serde_json::{Map, Value};
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod::{self, Resources};
+use xebec_model::field::Entries;
+use xebec_model::pod::status;
+use xebec_model::resources::{self, Resources};
 
 /// Amounts of the two resources that can be resized.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -14,8 +16,8 @@ pub(crate) struct SizeAmounts {
 }
 
 impl SizeAmounts {
-    pub(super) fn from_quantities(list: Option<&Value>) -> Self {
-        Resources::from_untyped(list).into()
+    pub(super) fn from_quantities(quantities: Entries<'_, Quantity>) -> Self {
+        Resources::from_quantities(quantities).into()
     }
 
     pub(super) fn combine(self, other: Self, operator: fn(i128, i128) -> i128) -> Self {
@@ -52,14 +54,15 @@ pub(crate) struct PodTotals {
 
 impl PodTotals {
     pub(crate) fn from_spec(pod: &Object) -> Self {
-        Self { requests: pod::requests(pod).into(), limits: pod::limits(pod).into() }
+        Self { requests: resources::requests(pod).into(), limits: resources::limits(pod).into() }
     }
 
     /// The size that was last reported, if any.
     pub(super) fn from_status(pod: &Object) -> Option<Self> {
-        let reported = pod.get(&["status", "resources"])?;
-        let amounts = |field: &str| SizeAmounts::from_quantities(reported.get(field));
-        Some(Self { requests: amounts("requests"), limits: amounts("limits") })
+        status::RESOURCES.is_set(pod).then(|| Self {
+            requests: SizeAmounts::from_quantities(status::resources::REQUESTS.get(pod)),
+            limits: SizeAmounts::from_quantities(status::resources::LIMITS.get(pod)),
+        })
     }
 
     /// The smallest size that has room for both.

@@ -55,21 +55,23 @@ impl ContainerSpecBuilder {
         security.selinux = self.selinux_labels(pod, container, sandbox).map_err(StartError::cannot_create)?;
         let sources = &mut SourceReader::new(&self.sources, object, SourceFreshness::Fresh);
         self.volumes
-            .set_up_container(bound, container, sources)
+            .set_up_container(bound, &crate::pod::model::bridge(container), sources)
             .await
             .map_err(StartError::volume_not_ready)?;
         let pod_ip =
             sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
         let env = self.environment.resolve(bound, container, &pod_ip, sources).await;
         let mut env = env.map_err(|error| StartError::invalid_config(error.to_string()))?;
-        let mut mounts =
-            self.volumes.mounts(bound, container, &mut env).map_err(StartError::invalid_config)?;
+        let mut mounts = self
+            .volumes
+            .mounts(bound, &crate::pod::model::bridge(container), &mut env)
+            .map_err(StartError::invalid_config)?;
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
         if security.selinux.is_some() {
             self.volumes
-                .mark_for_relabeling(bound, container, &mut mounts)
+                .mark_for_relabeling(bound, &crate::pod::model::bridge(container), &mut mounts)
                 .map_err(StartError::invalid_config)?;
         }
         let resources = self.node_policy.resources(bound, container).await?;
@@ -84,7 +86,10 @@ impl ContainerSpecBuilder {
             args: expand_all("args", &container.args)?,
             working_dir: container.working_dir.clone(),
             mounts,
-            devices: self.volumes.devices(bound, container).map_err(StartError::invalid_config)?,
+            devices: self
+                .volumes
+                .devices(bound, &crate::pod::model::bridge(container))
+                .map_err(StartError::invalid_config)?,
             hooks: Vec::new(),
             resources,
             log_rotation: self.node_policy.log_rotation,
@@ -98,7 +103,10 @@ impl ContainerSpecBuilder {
             env: env.into_variables(),
         };
         self.volumes.restart_records.write_variables(bound, name, &spec.env);
-        self.devices.attach(object, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
+        self.devices
+            .attach(object, &crate::pod::model::bridge(container), &mut spec)
+            .await
+            .map_err(StartError::devices_not_ready)?;
         Ok(spec)
     }
 

@@ -2,10 +2,11 @@
 
 use serde_json::{Value, json};
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::{decoding, metadata, resource_table};
+use xebec_model::{object, pod};
 use xebec_schema::text_format::{json, yaml};
 
 use super::UID_PREFIX;
@@ -25,15 +26,15 @@ const API_REFERENCES: &str = "\
 /// # Errors
 /// What is wrong with the file.
 pub(super) fn parse_manifest(bytes: Vec<u8>, node_name: &str) -> Result<Object, String> {
-    let row = resource_table::find("", "pods").expect("a built-in kind");
+    let row = resource_table::find(pod::KIND.group, pod::KIND.plural).expect("a built-in kind");
     let mut pod = parse_text(row, &text_file::decode(bytes).map_err(|error| error.to_string())?)?;
     require_none(decoding::decode(row, &mut pod).unwrap_or_else(|error| vec![error]))?;
-    if let Some(field) = pod.get(&["spec"]).and_then(find_api_reference) {
+    if let Some(field) = pod::SPEC.json(&pod).and_then(find_api_reference) {
         return Err(format!("a static pod cannot refer to objects in the API: remove the field {field}"));
     }
     bind(&mut pod, node_name)?;
     let uid = content_uid(&pod);
-    pod.set(&["metadata", "uid"], uid);
+    object::metadata::UID.set(&mut pod, uid);
     row.strategy.prepare_create(&mut pod);
     row.strategy.default_fields(&mut pod);
     require_none([metadata::validate(row, &pod), row.strategy.validate(&pod)].concat())?;
@@ -44,9 +45,14 @@ fn parse_text(row: &Resource, text: &str) -> Result<Object, String> {
     // JSON may have tabs and escapes that YAML refuses. YAML may begin with a brace too.
     let parsed =
         json::parse(text.as_bytes()).or_else(|_| yaml::parse(text, row.schema(), MAX_MANIFEST_BYTES));
-    match parsed.map_err(|error| error.to_string())?.value {
-        Value::Object(map) if map.get("kind").is_some_and(|kind| kind == "Pod") => Ok(Object::from_map(map)),
-        _ => Err("the file must have one object of kind Pod".to_owned()),
+    let pod = match parsed.map_err(|error| error.to_string())?.value {
+        Value::Object(map) => Object::from_map(map),
+        _ => Object::default(),
+    };
+    if pod.kind() == pod::KIND.name {
+        Ok(pod)
+    } else {
+        Err("the file must have one object of kind Pod".to_owned())
     }
 }
 
@@ -73,23 +79,23 @@ fn bind(pod: &mut Object, node_name: &str) -> Result<(), String> {
         return Err("metadata.name: Required value".to_owned());
     }
     let namespace = Some(pod.namespace()).filter(|namespace| !namespace.is_empty()).unwrap_or("default");
-    let mut metadata = json!({"name": format!("{}-{node_name}", pod.name()), "namespace": namespace});
-    for field in ["labels", "annotations"] {
-        if let Some(map) = pod.get(&["metadata", field]) {
-            metadata[field] = map.clone();
+    let metadata = json!({"name": format!("{}-{node_name}", pod.name()), "namespace": namespace});
+    let kept =
+        [object::metadata::LABELS, object::metadata::ANNOTATIONS].map(|field| (field, field.remove(pod)));
+    object::METADATA.set(pod, metadata);
+    for (field, map) in kept {
+        if let Some(map) = map {
+            field.set(pod, map);
         }
     }
-    metadata["annotations"]["kubernetes.io/config.source"] = "file".into();
-    pod.set(&["metadata"], metadata);
-    pod.set(&["apiVersion"], "v1");
-    pod.set(&["spec", "nodeName"], node_name);
-    pod.set(&["spec", "automountServiceAccountToken"], false);
-    pod.remove(&["spec", "ephemeralContainers"]);
-    pod.remove(&["status"]);
+    object::metadata::ANNOTATIONS.insert(pod, "kubernetes.io/config.source", "file");
+    object::API_VERSION.set(pod, "v1");
+    pod::spec::NODE_NAME.set(pod, node_name);
+    pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.set(pod, false);
+    pod::spec::EPHEMERAL_CONTAINERS.remove(pod);
+    pod::STATUS.remove(pod);
     // A taint would evict only the mirror, again and again.
-    let mut tolerations: Vec<Value> = list(pod, &["spec", "tolerations"]).cloned().collect();
-    tolerations.push(json!({"operator": "Exists", "effect": "NoExecute"}));
-    pod.set(&["spec", "tolerations"], tolerations);
+    pod::spec::TOLERATIONS.push(pod, json!({"operator": "Exists", "effect": "NoExecute"}));
     Ok(())
 }
 

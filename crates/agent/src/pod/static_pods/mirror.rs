@@ -8,10 +8,9 @@ use serde_json::json;
 use tokio::sync::watch;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Cache, Client, DeleteParams, Reason};
-use xebec_kinds::resource::Resource;
-use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::{is_terminal, phase};
+use xebec_model::object::metadata;
 use xebec_model::well_known::MIRROR_POD;
+use xebec_model::{node, pod};
 
 use super::mirrored_uid;
 use crate::clock::Clock;
@@ -81,37 +80,34 @@ impl MirrorSync {
     }
 
     async fn create(&self, pod: &Object) -> Result<(), ApiError> {
-        let nodes = resource_table::find("", "nodes").expect("a built-in kind");
-        let node = self.client.get(nodes, "", &self.node_name).await?;
+        let node = self.client.get(node::KIND, "", &self.node_name).await?;
         let owner = json!({"apiVersion": "v1", "kind": "Node", "name": node.name(), "uid": node.uid(), "controller": true});
         let mut mirror = pod.clone();
-        mirror.remove(&["status"]);
-        mirror.remove(&["metadata", "uid"]);
-        mirror.set(&["metadata", "annotations", MIRROR_POD], pod.uid());
-        mirror.set(&["metadata", "ownerReferences"], json!([owner]));
-        self.client.create(pods(), &mirror).await.map(drop)
+        pod::STATUS.remove(&mut mirror);
+        metadata::UID.remove(&mut mirror);
+        metadata::ANNOTATIONS.insert(&mut mirror, MIRROR_POD, pod.uid());
+        metadata::OWNER_REFERENCES.set(&mut mirror, [owner]);
+        self.client.create(pod::KIND, &mirror).await.map(drop)
     }
 
     async fn copy_status(&self, pod: &Object, mirror: &Object) -> Result<(), ApiError> {
         // The start time comes with the worker's first report. The mirror keeps its own over agent restarts.
         let mut reported = pod.clone();
-        let (Some(_), Some(reported)) =
-            (reported.remove(&["status", "startTime"]), reported.get(&["status"]))
-        else {
+        if pod::status::START_TIME.remove(&mut reported).is_none() {
             return Ok(());
-        };
-        if is_terminal(mirror) && phase(mirror) != phase(pod) {
+        }
+        if pod::is_terminal(mirror) && pod::phase(mirror) != pod::phase(pod) {
             // A final phase cannot change, so the pod needs a new mirror.
             return self.delete(mirror).await;
         }
-        let old = mirror.get(&["status"]).cloned().unwrap_or_default();
-        let merged = status::merge(&old, reported, self.clock.now());
-        if status::is_equivalent(&old, &merged) {
+        let old = pod::STATUS.get(mirror).json();
+        let merged = status::merge(old, pod::STATUS.get(&reported).json(), self.clock.now());
+        if status::is_equivalent(old, &merged) {
             return Ok(());
         }
         let mut mirror = mirror.clone();
-        mirror.set(&["status"], merged);
-        self.client.update_status(pods(), &mirror).await.map(drop)
+        pod::STATUS.set(&mut mirror, merged);
+        self.client.update_status(pod::KIND, &mirror).await.map(drop)
     }
 
     async fn delete(&self, mirror: &Object) -> Result<(), ApiError> {
@@ -120,15 +116,11 @@ impl MirrorSync {
             uid: mirror.uid().to_owned(),
             ..DeleteParams::default()
         };
-        match self.client.delete(pods(), mirror.namespace(), mirror.name(), &params).await {
+        match self.client.delete(pod::KIND, mirror.namespace(), mirror.name(), &params).await {
             Err(error) if error.reason != Reason::NotFound => Err(error),
             _ => Ok(()),
         }
     }
-}
-
-fn pods() -> &'static Resource {
-    resource_table::find("", "pods").expect("a built-in kind")
 }
 
 /// A mirror that a user has deleted goes at once, and is then created again.

@@ -9,7 +9,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_model::object;
 use xebec_runtime::Sandbox;
 
 use super::folder::ManifestFolder;
@@ -139,7 +139,7 @@ impl StaticPodRunner {
 
     fn terminating(&self, pod: &Object) -> Arc<Object> {
         let mut pod = pod.clone();
-        pod.set(&["metadata", "deletionTimestamp"], rfc3339(self.factory.clock.now()));
+        object::metadata::DELETION_TIMESTAMP.set(&mut pod, self.factory.clock.now());
         Arc::new(pod)
     }
 }

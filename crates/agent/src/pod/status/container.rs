@@ -149,7 +149,8 @@ fn mount_status(mount: &VolumeMount) -> Value {
     if mount.read_only == Some(true) {
         status["readOnly"] = true.into();
         status["recursiveReadOnly"] =
-            if is_recursively_read_only(mount) { "Enabled" } else { "Disabled" }.into();
+            if is_recursively_read_only(&crate::pod::model::bridge(mount)) { "Enabled" } else { "Disabled" }
+                .into();
     }
     status
 }

@@ -17,7 +17,7 @@ pub(super) fn add_container_size(input: &StatusInput<'_>, container: &Container,
     let allocated = container.resources.clone().unwrap_or_default();
     let run = newest_run(input.sandbox, &container.name).filter(|(_, run)| is_running(run));
     let actual = run.and_then(|(_, run)| input.sizing.actual_requirements(&container.name, &run.id));
-    status["resources"] = json!(actual.unwrap_or(&allocated));
+    status["resources"] = actual.map_or_else(|| json!(allocated), |actual| json!(actual));
     if let Some(requests) = allocated.requests.filter(|requests| !requests.is_empty()) {
         status["allocatedResources"] = json!(requests);
     }

@@ -6,12 +6,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{
-    DownwardAPIVolumeFile, KeyToPath, PodCertificateProjection, ServiceAccountTokenProjection, Volume,
+use xebec_client::Client;
+use xebec_model::field::{Field, Integer, Items};
+use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
+use xebec_model::{
+    DownwardApiVolumeFile, KeyToPath, PodCertificateProjection, ServiceAccountTokenProjection, Volume,
     VolumeProjection,
 };
-use xebec_client::Client;
-use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_VOLUME_PREFIX};
+use xebec_model::{
+    downward_api_volume_file, key_to_path, pod_certificate_projection, service_account_token_projection,
+    volume, volume_projection,
+};
 
 use super::atomic_writer::VolumeFiles;
 use super::bounded_files::{BoundedFiles, ContentsError};
@@ -21,7 +26,7 @@ use super::token::{self, TokenCache};
 use super::trust_bundles::TrustBundles;
 use crate::clock::Clock;
 use crate::node::capacity::{CapacityReader, DefaultLimits};
-use crate::pod::model::BoundPod;
+use crate::pod::model::{BoundPod, bridge};
 use crate::pod::references::config_sources::SourceEntries;
 use crate::pod::references::downward_api;
 use crate::pod::references::source_reader::{SourceReader, SourceRef};
@@ -59,31 +64,35 @@ impl ApiContents {
         sources: &mut SourceReader<'_>,
         files: BoundedFiles,
     ) -> Result<Option<VolumeFiles>, ContentsError> {
+        use volume::{config_map, projected, secret};
+
         let mut reader = ContentsReader {
             api: self,
             bound,
-            volume: &volume.name,
+            volume: volume::NAME.get(volume),
             sources,
             files,
             fields: BTreeMap::new(),
             default_limits: None,
         };
-        if let Some(map) = &volume.config_map {
-            let access = FileAccess::DEFAULT.with(map.default_mode, map.default_user);
-            reader
-                .add_source(SourceRef::config_map(&map.name, map.optional), map.items.as_deref(), access)
-                .await?;
-        } else if let Some(secret) = &volume.secret {
-            let access = FileAccess::DEFAULT.with(secret.default_mode, secret.default_user);
+        let access = |mode: Field<Volume, Integer>, user: Field<Volume, Integer>| {
+            FileAccess::DEFAULT.with(mode.find(volume), user.find(volume))
+        };
+        if volume::CONFIG_MAP.is_set(volume) {
             let reference =
-                SourceRef::secret(secret.secret_name.as_deref().unwrap_or_default(), secret.optional);
-            reader.add_source(reference, secret.items.as_deref(), access).await?;
-        } else if let Some(fields) = &volume.downward_api {
-            let access = FileAccess::DEFAULT.with(fields.default_mode, fields.default_user);
-            reader.add_fields(fields.items.as_deref().unwrap_or_default(), access)?;
-        } else if let Some(projected) = &volume.projected {
-            let access = FileAccess::DEFAULT.with(projected.default_mode, projected.default_user);
-            for (index, source) in projected.sources.iter().flatten().enumerate() {
+                SourceRef::config_map(config_map::NAME.get(volume), config_map::OPTIONAL.find(volume));
+            let access = access(config_map::DEFAULT_MODE, config_map::DEFAULT_USER);
+            reader.add_source(reference, config_map::ITEMS.get(volume), access).await?;
+        } else if volume::SECRET.is_set(volume) {
+            let reference = SourceRef::secret(secret::SECRET_NAME.get(volume), secret::OPTIONAL.find(volume));
+            let access = access(secret::DEFAULT_MODE, secret::DEFAULT_USER);
+            reader.add_source(reference, secret::ITEMS.get(volume), access).await?;
+        } else if volume::DOWNWARD_API.is_set(volume) {
+            let access = access(volume::downward_api::DEFAULT_MODE, volume::downward_api::DEFAULT_USER);
+            reader.add_fields(volume::downward_api::ITEMS.get(volume), access)?;
+        } else if volume::PROJECTED.is_set(volume) {
+            let access = access(projected::DEFAULT_MODE, projected::DEFAULT_USER);
+            for (index, source) in projected::SOURCES.get(volume).enumerate() {
                 reader.add_projection(source, index, access).await?;
             }
         } else {
@@ -116,7 +125,7 @@ impl ContentsReader<'_, '_> {
     async fn add_source(
         &mut self,
         reference: SourceRef<'_>,
-        items: Option<&[KeyToPath]>,
+        items: Items<'_, KeyToPath>,
         access: FileAccess,
     ) -> Result<(), ContentsError> {
         let SourceRef { plural, name, optional } = reference;
@@ -143,22 +152,25 @@ impl ContentsReader<'_, '_> {
 
     fn add_fields(
         &mut self,
-        items: &[DownwardAPIVolumeFile],
+        items: Items<'_, DownwardApiVolumeFile>,
         access: FileAccess,
     ) -> Result<(), ContentsError> {
+        use downward_api_volume_file::{FIELD_REF, MODE, PATH, RESOURCE_FIELD_REF, USER, field_ref};
+
         for item in items {
-            let value = if let Some(field) = &item.field_ref {
-                self.metadata_field(&field.field_path)?
-            } else if let Some(field) = &item.resource_field_ref {
+            let path = PATH.get(item);
+            let value = if FIELD_REF.is_set(item) {
+                self.metadata_field(field_ref::FIELD_PATH.get(item))?
+            } else if let Some(field) = RESOURCE_FIELD_REF.find(item) {
                 let limits = *self.default_limits.get_or_insert_with(|| self.api.resources.default_limits());
-                downward_api::resource_field(&self.bound.pod, "", field, limits)
+                downward_api::resource_field(&self.bound.pod, "", &bridge(field), limits)
                     .map_err(ContentsError::Other)?
                     .into()
             } else {
-                let message = format!("volume {:?}: {:?} has no field reference", self.volume, item.path);
+                let message = format!("volume {:?}: {path:?} has no field reference", self.volume);
                 return Err(ContentsError::Other(message));
             };
-            self.files.insert(&item.path, access.with(item.mode, item.user).file(value))?;
+            self.files.insert(path, access.with(MODE.find(item), USER.find(item)).file(value))?;
         }
         Ok(())
     }
@@ -178,27 +190,31 @@ impl ContentsReader<'_, '_> {
         index: usize,
         access: FileAccess,
     ) -> Result<(), ContentsError> {
-        if let Some(map) = &source.config_map {
-            let reference = SourceRef::config_map(&map.name, map.optional);
-            return self.add_source(reference, map.items.as_deref(), access).await;
+        use volume_projection::{self as projection, cluster_trust_bundle, config_map, secret};
+
+        if projection::CONFIG_MAP.is_set(source) {
+            let reference =
+                SourceRef::config_map(config_map::NAME.get(source), config_map::OPTIONAL.find(source));
+            return self.add_source(reference, config_map::ITEMS.get(source), access).await;
         }
-        if let Some(secret) = &source.secret {
-            let reference = SourceRef::secret(&secret.name, secret.optional);
-            return self.add_source(reference, secret.items.as_deref(), access).await;
+        if projection::SECRET.is_set(source) {
+            let reference = SourceRef::secret(secret::NAME.get(source), secret::OPTIONAL.find(source));
+            return self.add_source(reference, secret::ITEMS.get(source), access).await;
         }
-        if let Some(fields) = &source.downward_api {
-            return self.add_fields(fields.items.as_deref().unwrap_or_default(), access);
+        if projection::DOWNWARD_API.is_set(source) {
+            return self.add_fields(projection::downward_api::ITEMS.get(source), access);
         }
-        if let Some(token) = &source.service_account_token {
-            return self.add_token(token, access.for_credential(token.user)).await;
+        if let Some(token) = projection::SERVICE_ACCOUNT_TOKEN.find(source) {
+            return self.add_token(token, access).await;
         }
-        if let Some(bundle) = &source.cluster_trust_bundle {
+        if let Some(bundle) = projection::CLUSTER_TRUST_BUNDLE.find(source) {
             let anchors = self.api.trust_bundles.anchors(bundle).await.map_err(ContentsError::Other)?;
-            return self.files.insert(&bundle.path, access.for_credential(bundle.user).file(anchors));
+            let access = access.for_credential(cluster_trust_bundle::USER.find(source));
+            return self.files.insert(cluster_trust_bundle::PATH.get(source), access.file(anchors));
         }
-        let Some(certificate) = &source.pod_certificate else { return Ok(()) };
+        let Some(certificate) = projection::POD_CERTIFICATE.find(source) else { return Ok(()) };
         // Few pods need this large future.
-        Box::pin(self.add_certificate(certificate, index, access.for_credential(certificate.user))).await
+        Box::pin(self.add_certificate(certificate, index, access)).await
     }
 
     async fn add_token(
@@ -206,10 +222,12 @@ impl ContentsReader<'_, '_> {
         projection: &ServiceAccountTokenProjection,
         access: FileAccess,
     ) -> Result<(), ContentsError> {
-        let audience = projection.audience.as_deref().unwrap_or_default();
-        let seconds = projection.expiration_seconds.unwrap_or(token::DEFAULT_SECONDS);
-        let token = self.api.tokens.current(&self.bound.object, audience, seconds).await;
-        self.files.insert(&projection.path, access.file(token.map_err(ContentsError::Other)?))
+        use service_account_token_projection::{AUDIENCE, EXPIRATION_SECONDS, PATH, USER};
+
+        let seconds = EXPIRATION_SECONDS.find(projection).unwrap_or(token::DEFAULT_SECONDS);
+        let token = self.api.tokens.current(&self.bound.object, AUDIENCE.get(projection), seconds).await;
+        let access = access.for_credential(USER.find(projection));
+        self.files.insert(PATH.get(projection), access.file(token.map_err(ContentsError::Other)?))
     }
 
     async fn add_certificate(
@@ -218,15 +236,18 @@ impl ContentsReader<'_, '_> {
         index: usize,
         access: FileAccess,
     ) -> Result<(), ContentsError> {
+        use pod_certificate_projection::{CERTIFICATE_CHAIN_PATH, CREDENTIAL_BUNDLE_PATH, KEY_PATH, USER};
+
+        let access = access.for_credential(USER.find(projection));
         let issued =
             self.api.certificates.current(&self.bound.object, (self.volume, index), projection).await;
         let issued = issued.map_err(ContentsError::Other)?;
         let contents = [
-            (&projection.credential_bundle_path, format!("{}{}", issued.key, issued.chain)),
-            (&projection.key_path, issued.key),
-            (&projection.certificate_chain_path, issued.chain),
+            (CREDENTIAL_BUNDLE_PATH, format!("{}{}", issued.key, issued.chain)),
+            (KEY_PATH, issued.key),
+            (CERTIFICATE_CHAIN_PATH, issued.chain),
         ];
-        let mut wanted = contents.into_iter().filter_map(|(path, text)| Some((path.as_deref()?, text)));
+        let mut wanted = contents.into_iter().filter_map(|(path, text)| Some((path.find(projection)?, text)));
         wanted.try_for_each(|(path, text)| self.files.insert(path, access.file(text)))
     }
 }
@@ -235,23 +256,20 @@ impl ContentsReader<'_, '_> {
 fn add_items(
     files: &mut BoundedFiles,
     entries: &SourceEntries,
-    items: Option<&[KeyToPath]>,
+    items: Items<'_, KeyToPath>,
     access: FileAccess,
     optional: bool,
 ) -> Result<(), ContentsError> {
-    let Some(items) = items.filter(|items| !items.is_empty()) else {
+    if items.is_empty() {
         return entries.iter().try_for_each(|(key, bytes)| files.insert(key, access.file(bytes.clone())));
-    };
+    }
     for item in items {
-        match entries.get(&item.key) {
-            Some(bytes) => files.insert(&item.path, access.with(item.mode, item.user).file(bytes.clone()))?,
+        let key = key_to_path::KEY.get(item);
+        let access = access.with(key_to_path::MODE.find(item), key_to_path::USER.find(item));
+        match entries.get(key) {
+            Some(bytes) => files.insert(key_to_path::PATH.get(item), access.file(bytes.clone()))?,
             None if optional => {}
-            None => {
-                return Err(ContentsError::Other(format!(
-                    "references non-existent config key: {}",
-                    item.key
-                )));
-            }
+            None => return Err(ContentsError::Other(format!("references non-existent config key: {key}"))),
         }
     }
     Ok(())
@@ -272,9 +290,10 @@ mod tests {
     }
 
     fn choose(items: serde_json::Value, optional: bool) -> Result<VolumeFiles, ContentsError> {
-        let items: Vec<KeyToPath> = serde_json::from_value(items).expect("items");
+        let volume = Volume::from(json!({"configMap": {"items": items}}));
+        let items = volume::config_map::ITEMS.get(&volume);
         let mut files = BoundedFiles::new(0, None);
-        add_items(&mut files, &entries(), Some(&items), access(), optional).map(|()| files.into_files())
+        add_items(&mut files, &entries(), items, access(), optional).map(|()| files.into_files())
     }
 
     fn file(path: &str, text: &str, mode: u32) -> (PathBuf, VolumeFile) {

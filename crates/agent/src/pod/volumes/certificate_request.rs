@@ -3,17 +3,18 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::PodCertificateProjection;
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
-use serde_json::{Value, json};
-use xebec_api::object::{self, Object};
-use xebec_api::time;
+use serde_json::json;
+use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_model::pod_certificate_projection::{
+    KEY_TYPE, MAX_EXPIRATION_SECONDS, SIGNER_NAME, USER_ANNOTATIONS,
+};
+use xebec_model::pod_certificate_request::{KIND as REQUESTS, status};
+use xebec_model::{BuiltInKind, PodCertificateProjection, condition, node, pod, service_account};
 use xebec_rpc::pinned;
 
 use super::token::service_account_name;
-
-const REQUESTS: (&str, &str) = ("certificates.k8s.io", "podcertificaterequests");
 
 /// A key and its certificates, both in PEM.
 #[derive(Clone)]
@@ -50,21 +51,21 @@ impl PendingRequest {
         pod: &Object,
         projection: &PodCertificateProjection,
     ) -> Result<Self, String> {
-        let (key, stub) = generate_key(&projection.key_type)?;
+        let (key, stub) = generate_key(KEY_TYPE.get(projection))?;
         let name = format!("pod-{:.20}", pinned::hash(&stub));
-        let (node, account) = (pod.text(&["spec", "nodeName"]), service_account_name(pod));
-        let node_uid = read_uid(client, "nodes", "", node).await?;
-        let account_uid = read_uid(client, "serviceaccounts", pod.namespace(), account).await?;
+        let (node, account) = (pod::spec::NODE_NAME.get(pod), service_account_name(pod));
+        let node_uid = read_uid(client, node::KIND, "", node).await?;
+        let account_uid = read_uid(client, service_account::KIND, pod.namespace(), account).await?;
         let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()});
         let request = Object::from_typed(&json!({
             "apiVersion": "certificates.k8s.io/v1", "kind": "PodCertificateRequest",
             "metadata": {"name": name, "namespace": pod.namespace(), "ownerReferences": [owner]},
             "spec": {
-                "signerName": projection.signer_name, "stubPKCS10Request": STANDARD.encode(stub),
+                "signerName": SIGNER_NAME.get(projection), "stubPKCS10Request": STANDARD.encode(stub),
                 "podName": pod.name(), "podUID": pod.uid(), "nodeName": node, "nodeUID": node_uid,
                 "serviceAccountName": account, "serviceAccountUID": account_uid,
-                "maxExpirationSeconds": projection.max_expiration_seconds,
-                "unverifiedUserAnnotations": projection.user_annotations,
+                "maxExpirationSeconds": MAX_EXPIRATION_SECONDS.find(projection),
+                "unverifiedUserAnnotations": USER_ANNOTATIONS.json(projection),
             },
         }));
         client.create(REQUESTS, &request).await.map_err(|error| error.message)?;
@@ -85,28 +86,23 @@ impl PendingRequest {
 
     fn parse_answer(&self, request: &Object) -> SignerAnswer {
         // The API server allows one condition: Issued, Denied or Failed.
-        let Some(verdict) = object::list(request, &["status", "conditions"]).next() else {
+        let Some(verdict) = status::CONDITIONS.get(request).next() else {
             return SignerAnswer::Missing;
         };
-        let text = |field| verdict.get(field).and_then(Value::as_str).unwrap_or_default();
-        let read_time = |field| time::parse(request.text(&["status", field]));
-        match (text("type"), read_time("beginRefreshAt"), read_time("notAfter")) {
+        let [kind, reason, message] =
+            [condition::TYPE, condition::REASON, condition::MESSAGE].map(|field| field.get(verdict));
+        match (kind, status::BEGIN_REFRESH_AT.find(request), status::NOT_AFTER.find(request)) {
             ("Issued", Some(refresh_at), Some(expires_at)) => {
-                let chain = request.text(&["status", "certificateChain"]).to_owned();
+                let chain = status::CERTIFICATE_CHAIN.get(request).to_owned();
                 SignerAnswer::Issued(PodCredentials { key: self.key.clone(), chain, refresh_at, expires_at })
             }
-            (kind, ..) => SignerAnswer::Refused(format!("{kind}, {}: {}", text("reason"), text("message"))),
+            _ => SignerAnswer::Refused(format!("{kind}, {reason}: {message}")),
         }
     }
 }
 
-async fn read_uid(
-    client: &Client,
-    plural: &'static str,
-    namespace: &str,
-    name: &str,
-) -> Result<String, String> {
-    let object = client.get(("", plural), namespace, name).await.map_err(|error| error.message)?;
+async fn read_uid(client: &Client, kind: BuiltInKind, namespace: &str, name: &str) -> Result<String, String> {
+    let object = client.get(kind, namespace, name).await.map_err(|error| error.message)?;
     Ok(object.uid().to_owned())
 }
 

@@ -25,7 +25,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 use xebec_client::Client;
-use xebec_model::untyped::storage::csi_volume_name;
+use xebec_model::storage::csi_volume_name;
+use xebec_model::{csi_driver, persistent_volume};
 
 use self::drivers::CsiDrivers;
 use self::publication::CsiPublication;
@@ -128,7 +129,7 @@ impl CsiVolumes {
         if record.is_none_or(|record| record.volume_uid != request.volume.uid()) {
             return Ok(());
         }
-        if publication.driver_sets("requiresRepublish") {
+        if csi_driver::spec::REQUIRES_REPUBLISH.get(&publication.settings) {
             self.publish(&publication, false).await?;
         }
         self.expand_if_pending(&publication).await
@@ -144,7 +145,7 @@ impl CsiVolumes {
                 publish_context: publish_context.clone(),
                 staging_target_path: self.staging_path(volume),
                 volume_capability: Some(publication.capability()),
-                secrets: self.secrets(request, "nodeStageSecretRef").await?,
+                secrets: self.secrets(request, persistent_volume::spec::csi::NODE_STAGE_SECRET_REF).await?,
                 volume_context: volume_context::attributes(request),
             };
             driver.stage(stage).await?;

@@ -9,22 +9,23 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
-use k8s_openapi::api::core::v1::EmptyDirVolumeSource;
 use nix::mount::{MsFlags, mount};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::volume::empty_dir::{MEDIUM, MODE, SIZE_LIMIT};
+use xebec_model::{Volume, container, pod};
 
 /// Every user may write, unless the volume has a `mode`.
 const DEFAULT_MODE: u32 = 0o777;
 const HUGE_PAGES: &str = "HugePages";
 
-fn mode(volume: &EmptyDirVolumeSource) -> u32 {
-    volume.mode.map_or(DEFAULT_MODE, |mode| mode.cast_unsigned() & 0o1777)
+fn mode(volume: &Volume) -> u32 {
+    MODE.find(volume).map_or(DEFAULT_MODE, |mode| (mode & 0o1777) as u32)
 }
 
 /// Creates the folder, unless it exists.
-pub(super) fn create_folder(path: &Path, volume: &EmptyDirVolumeSource) -> io::Result<()> {
-    if let Some(medium) = volume.medium.as_deref().filter(|medium| !medium.is_empty() && !is_memory(volume)) {
+pub(super) fn create_folder(path: &Path, volume: &Volume) -> io::Result<()> {
+    if let Some(medium) = MEDIUM.non_empty(volume).filter(|_| !is_memory(volume)) {
         return Err(io::Error::other(format!("unknown medium {medium:?}: use Memory, HugePages or none")));
     }
     if path.is_dir() {
@@ -34,13 +35,13 @@ pub(super) fn create_folder(path: &Path, volume: &EmptyDirVolumeSource) -> io::R
     fs::set_permissions(path, fs::Permissions::from_mode(mode(volume)))
 }
 
-/// Whether the volume is in ordinary memory or in huge pages.
-pub(super) fn is_memory(volume: &EmptyDirVolumeSource) -> bool {
-    volume.medium.as_deref().is_some_and(|medium| medium == "Memory" || medium.starts_with(HUGE_PAGES))
+/// Whether the volume is an `emptyDir` in ordinary memory or in huge pages.
+pub(super) fn is_memory(volume: &Volume) -> bool {
+    MEDIUM.find(volume).is_some_and(|medium| medium == "Memory" || medium.starts_with(HUGE_PAGES))
 }
 
 /// Mounts a tmpfs or a hugetlbfs, unless it is mounted already.
-pub(super) fn mount_memory(path: &Path, volume: &EmptyDirVolumeSource, pod: &Object) -> io::Result<()> {
+pub(super) fn mount_memory(path: &Path, volume: &Volume, pod: &Object) -> io::Result<()> {
     create_folder(path, volume)?;
     if is_mounted(path)? {
         return Ok(());
@@ -51,15 +52,16 @@ pub(super) fn mount_memory(path: &Path, volume: &EmptyDirVolumeSource, pod: &Obj
 }
 
 /// The file system and its options.
-fn options(volume: &EmptyDirVolumeSource, pod: &Object) -> Result<(&'static str, String), String> {
+fn options(volume: &Volume, pod: &Object) -> Result<(&'static str, String), String> {
     let mut options = format!("mode={:04o}", mode(volume));
-    if let Some(limit) = &volume.size_limit {
-        match Quantity::parse(&limit.0).map_err(|error| error.to_string())?.value() {
-            ..=0 => return Err(format!("sizeLimit {:?} must be positive", limit.0)),
+    if SIZE_LIMIT.is_set(volume) {
+        let limit = SIZE_LIMIT.text(volume);
+        match Quantity::parse(limit).map_err(|error| error.to_string())?.value() {
+            ..=0 => return Err(format!("sizeLimit {limit:?} must be positive")),
             bytes => options += &format!(",size={bytes}"),
         }
     }
-    match volume.medium.as_deref().filter(|medium| medium.starts_with(HUGE_PAGES)) {
+    match MEDIUM.find(volume).filter(|medium| medium.starts_with(HUGE_PAGES)) {
         Some(medium) => Ok(("hugetlbfs", format!("{options},pagesize={}", page_size_bytes(medium, pod)?))),
         None => Ok(("tmpfs", options)),
     }
@@ -68,11 +70,10 @@ fn options(volume: &EmptyDirVolumeSource, pod: &Object) -> Result<(&'static str,
 /// The size in `HugePages-2Mi`, or the only one that the pod has a limit for. A pod gets no pages of other sizes.
 fn page_size_bytes(medium: &str, pod: &Object) -> Result<i128, String> {
     let parse = |size: &str| Quantity::parse(size).ok().map(|size| size.value());
-    let containers = list(pod, &["spec", "containers"]).chain(list(pod, &["spec", "initContainers"]));
-    let limits =
-        containers.chain(pod.get(&["spec"])).filter_map(|part| part["resources"]["limits"].as_object());
+    let limits = pod::regular_containers(pod).map(|container| container::resources::LIMITS.get(container));
+    let names = limits.chain([pod::spec::resources::LIMITS.get(pod)]).flat_map(|limits| limits.keys());
     let mut sizes: BTreeSet<i128> =
-        limits.flatten().filter_map(|(name, _)| parse(name.strip_prefix("hugepages-")?)).collect();
+        names.filter_map(|name| parse(name.strip_prefix("hugepages-")?)).collect();
     if medium != HUGE_PAGES {
         let named = medium.strip_prefix("HugePages-").and_then(parse);
         sizes.retain(|size| Some(*size) == named);
@@ -98,16 +99,11 @@ fn is_mounted(path: &Path) -> io::Result<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
     use nix::sched::{CloneFlags, unshare};
     use xebec_tests::skips::root_or_skip;
 
-    fn in_memory(limit: Option<&str>) -> EmptyDirVolumeSource {
-        EmptyDirVolumeSource {
-            mode: None,
-            medium: Some("Memory".into()),
-            size_limit: limit.map(|text| QuantityText(text.into())),
-        }
+    fn in_memory(limit: Option<&str>) -> Volume {
+        serde_json::json!({"emptyDir": {"medium": "Memory", "sizeLimit": limit}}).into()
     }
 
     #[test]
@@ -139,10 +135,10 @@ mod tests {
     fn folder_gets_its_mode_and_unknown_medium_is_refused() {
         let dir = tempfile::tempdir().expect("a folder");
         let (path, mut volume) =
-            (dir.path().join("v"), EmptyDirVolumeSource { mode: Some(0o1750), ..Default::default() });
+            (dir.path().join("v"), serde_json::json!({"emptyDir": {"mode": 0o1750}}).into());
         create_folder(&path, &volume).expect("created");
         assert_eq!(fs::metadata(&path).expect("a folder").mode() & 0o7777, 0o1750);
-        volume.medium = Some("Tape".into());
+        MEDIUM.set(&mut volume, "Tape");
         assert!(create_folder(&path, &volume).is_err());
     }
 
@@ -167,7 +163,7 @@ mod tests {
             crate::host_mounts::unmount_and_remove(&path).expect("unmounted");
             assert!(!path.exists());
 
-            let pages = EmptyDirVolumeSource { medium: Some(HUGE_PAGES.into()), ..Default::default() };
+            let pages = serde_json::json!({"emptyDir": {"medium": HUGE_PAGES}}).into();
             let pod = pod_with_limits(serde_json::json!({"hugepages-2Mi": "4Mi"}));
             mount_memory(&path, &pages, &pod).expect("mounted");
             assert_eq!(nix::sys::statfs::statfs(&path).expect("a mount").block_size(), 2 << 20);

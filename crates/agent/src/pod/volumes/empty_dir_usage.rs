@@ -1,8 +1,7 @@
 //! Checks `emptyDir` volumes on the disk against their `sizeLimit`. The kernel enforces the limit of volumes
 //! in memory.
 
-use k8s_openapi::api::core::v1::Volume;
-use xebec_api::quantity::Quantity;
+use xebec_model::{Volume, volume};
 use xebec_runtime::disk_usage;
 
 use super::empty_dir;
@@ -13,19 +12,19 @@ use crate::pod::model::BoundPod;
 pub(super) async fn exceeded_limit(data_dir: &DataDir, bound: &BoundPod) -> Option<String> {
     for volume in bound.volumes() {
         let Some((text, limit)) = size_limit(volume) else { continue };
-        let path = data_dir.volume(bound.object.uid(), &volume.name);
+        let name = volume::NAME.get(volume);
+        let path = data_dir.volume(bound.object.uid(), name);
         // The walk over the files blocks on the disk.
         let used = tokio::task::spawn_blocking(move || disk_usage(&path)).await.unwrap_or_default();
         if used.bytes > limit {
-            return Some(format!("Usage of EmptyDir volume {:?} exceeds the limit {text:?}. ", volume.name));
+            return Some(format!("Usage of EmptyDir volume {name:?} exceeds the limit {text:?}. "));
         }
     }
     None
 }
 
 fn size_limit(volume: &Volume) -> Option<(&str, u64)> {
-    let source = volume.empty_dir.as_ref().filter(|source| !empty_dir::is_memory(source))?;
-    let text = source.size_limit.as_ref()?.0.as_str();
-    let bytes = u64::try_from(Quantity::parse(text).ok()?.value()).ok().filter(|bytes| *bytes > 0)?;
-    Some((text, bytes))
+    let limit = volume::empty_dir::SIZE_LIMIT.find(volume).filter(|_| !empty_dir::is_memory(volume))?;
+    let bytes = u64::try_from(limit.value()).ok().filter(|bytes| *bytes > 0)?;
+    Some((volume::empty_dir::SIZE_LIMIT.text(volume), bytes))
 }

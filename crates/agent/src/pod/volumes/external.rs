@@ -15,8 +15,8 @@ pub(super) mod request;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use k8s_openapi::api::core::v1::Volume;
 use xebec_client::Client;
+use xebec_model::{AccessMode, Volume, persistent_volume, volume};
 
 use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeRecord, VolumeRecords};
@@ -33,10 +33,10 @@ use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::selinux::SelinuxPolicy;
 
 pub(super) fn is_external(volume: &Volume) -> bool {
-    volume.persistent_volume_claim.is_some()
-        || volume.ephemeral.is_some()
-        || volume.nfs.is_some()
-        || volume.csi.is_some()
+    volume::PERSISTENT_VOLUME_CLAIM.is_set(volume)
+        || volume::EPHEMERAL.is_set(volume)
+        || volume::NFS.is_set(volume)
+        || volume::CSI.is_set(volume)
 }
 
 /// Sets up and releases the external volumes of this node's pods.
@@ -90,7 +90,7 @@ impl ExternalVolumes {
         }
         let mut request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
         if self.labels_pods {
-            request.label = VolumeLabel::for_request(&request, &bound.pod, &SelinuxPolicy::load()?);
+            request.label = VolumeLabel::for_request(&request, &SelinuxPolicy::load()?);
         }
         request.check_node(&self.client, &self.node_name).await?;
         self.check_sole_user(&request)?;
@@ -100,7 +100,7 @@ impl ExternalVolumes {
             None => self.set_up_on_host(&request).await?,
         };
         if gets_group && !record.read_only && !record.is_block {
-            ownership::assign_volume(&record.path, &bound.pod).await?;
+            ownership::assign_volume(&record.path, &bound.object).await?;
         }
         let _turn = self.ready_lock.lock().unwrap_or_else(PoisonError::into_inner);
         self.check_sole_user(&request)?;
@@ -109,7 +109,8 @@ impl ExternalVolumes {
 
     /// The scheduler does not see pods that name their node, or that were deleted by force and still run.
     fn check_sole_user(&self, request: &VolumeRequest) -> Result<(), String> {
-        let is_exclusive = request.spec_list("accessModes").iter().any(|mode| mode == "ReadWriteOncePod");
+        let is_exclusive =
+            persistent_volume::spec::ACCESS_MODES.get(&request.volume).contains(AccessMode::ReadWriteOncePod);
         if is_exclusive && !self.records.other_users(request.pod.uid(), request.volume.uid())?.is_empty() {
             return Err("volume uses the ReadWriteOncePod access mode and is already in use by another pod"
                 .to_owned());

@@ -14,7 +14,7 @@ impl FileAccess {
     pub(super) const DEFAULT: Self = Self { mode: 0o644, owner: None };
 
     /// Applies the settings of a volume or an item.
-    pub(super) fn with(self, mode: Option<i32>, user: Option<i64>) -> Self {
+    pub(super) fn with(self, mode: Option<i64>, user: Option<i64>) -> Self {
         Self {
             mode: mode.and_then(|mode| u32::try_from(mode).ok()).unwrap_or(self.mode),
             owner: user.and_then(|user| u32::try_from(user).ok()).or(self.owner),

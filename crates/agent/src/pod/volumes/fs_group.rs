@@ -5,7 +5,8 @@ use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::{fs, io};
 
-use k8s_openapi::api::core::v1::Pod;
+use xebec_api::object::Object;
+use xebec_model::pod;
 
 use super::atomic_writer::VolumeFiles;
 
@@ -15,9 +16,8 @@ pub(super) const FOLDER_BITS: u32 = 0o2770;
 const FILE_BITS: u32 = 0o440;
 
 /// The `fsGroup` of a pod.
-pub(super) fn fs_group(pod: &Pod) -> Option<u32> {
-    let context = pod.spec.as_ref()?.security_context.as_ref()?;
-    u32::try_from(context.fs_group?).ok()
+pub(super) fn fs_group(pod: &Object) -> Option<u32> {
+    u32::try_from(pod::spec::security_context::FS_GROUP.find(pod)?).ok()
 }
 
 /// Makes the group the owner of a folder.

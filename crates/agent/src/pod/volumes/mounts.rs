@@ -3,13 +3,16 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use k8s_openapi::api::core::v1::{Container, Volume, VolumeDevice, VolumeMount};
+use xebec_model::{
+    Container, MountPropagation, Volume, VolumeDevice, VolumeMount, container, pod, volume, volume_device,
+    volume_mount,
+};
 use xebec_runtime::{BlockDevice, Mount, MountSource};
 
 use super::external;
 use super::external::records::{VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
-use crate::pod::model::{BoundPod, regular_containers};
+use crate::pod::model::BoundPod;
 use crate::pod::references::expansion::{ContainerEnvironment, ExpansionTooLarge};
 
 /// Why a `subPathExpr` has no value.
@@ -35,7 +38,8 @@ pub(super) struct ContainerVolumes<'a> {
 impl ContainerVolumes<'_> {
     /// Checks that the container mounts no block volume, and maps no file system.
     pub(super) fn check_modes(&self) -> Result<(), String> {
-        for VolumeMount { name, .. } in self.container.volume_mounts.iter().flatten() {
+        for mount in container::VOLUME_MOUNTS.get(self.container) {
+            let name = volume_mount::NAME.get(mount);
             if self.record(find_volume(self.bound, name)?)?.is_some_and(|record| record.is_block) {
                 return Err(format!(
                     "volume {name:?} has volumeMode Block, but is specified in volumeMounts: use volumeDevices"
@@ -47,26 +51,29 @@ impl ContainerVolumes<'_> {
 
     /// The mounts, in their order.
     pub(super) fn mounts(&self, env: &mut ContainerEnvironment) -> Result<Vec<Mount>, String> {
-        self.container.volume_mounts.iter().flatten().map(|mount| self.mount(mount, env)).collect()
+        container::VOLUME_MOUNTS.get(self.container).map(|mount| self.mount(mount, env)).collect()
     }
 
     pub(super) fn devices(&self) -> Result<Vec<BlockDevice>, String> {
-        self.container.volume_devices.iter().flatten().map(|device| self.device(device)).collect()
+        container::VOLUME_DEVICES.get(self.container).map(|device| self.device(device)).collect()
     }
 
     fn mount(&self, mount: &VolumeMount, env: &mut ContainerEnvironment) -> Result<Mount, String> {
-        let volume = find_volume(self.bound, &mount.name)?;
+        let volume = find_volume(self.bound, volume_mount::NAME.get(mount))?;
         let part = sub_path(mount, env).map_err(|error| error.to_string())?;
         let (source, is_always_read_only) = self.source(volume, part)?;
-        let read_only = mount.read_only.unwrap_or(false) || is_always_read_only;
-        let propagation = mount.mount_propagation.as_deref();
+        let read_only = volume_mount::READ_ONLY.get(mount) || is_always_read_only;
+        let propagation = volume_mount::MOUNT_PROPAGATION.find(mount);
         Ok(Mount {
-            propagate: matches!(propagation, Some("HostToContainer" | "Bidirectional")),
-            bidirectional: propagation == Some("Bidirectional"),
+            propagate: matches!(
+                propagation,
+                Some(MountPropagation::HostToContainer | MountPropagation::Bidirectional)
+            ),
+            bidirectional: propagation == Some(MountPropagation::Bidirectional),
             recursive_read_only: is_recursively_read_only(mount),
             takes_mount_points: has_api_contents(volume),
-            bind_options: mount.bind_mount_options.clone().unwrap_or_default(),
-            ..Mount::from_source(source, &mount.mount_path, read_only)
+            bind_options: volume_mount::BIND_MOUNT_OPTIONS.get(mount).map(str::to_owned).collect(),
+            ..Mount::from_source(source, volume_mount::MOUNT_PATH.get(mount), read_only)
         })
     }
 
@@ -76,19 +83,20 @@ impl ContainerVolumes<'_> {
         volume: &Volume,
         part: Option<(PathBuf, String)>,
     ) -> Result<(MountSource, bool), String> {
-        if let Some(source) = &volume.image {
-            let image = source.reference.clone().unwrap_or_default();
+        if volume::IMAGE.is_set(volume) {
+            let image = volume::image::REFERENCE.get(volume).to_owned();
             return Ok((MountSource::Image { image, sub_path: part.map(|(path, _)| path) }, true));
         }
-        let (folder, read_only) = match (self.record(volume)?, &volume.host_path) {
+        let (folder, read_only) = match (self.record(volume)?, volume::host_path::PATH.find(volume)) {
             (Some(record), _) => (record.path, record.read_only),
-            (None, Some(host)) => {
-                let path = Path::new(&host.path);
+            (None, Some(path)) => {
+                let path = Path::new(path);
                 (self.data_dir.kubelet_dir().to_host(path).unwrap_or_else(|| path.to_owned()), false)
             }
-            (None, None) => {
-                (self.data_dir.volume(self.bound.object.uid(), &volume.name), has_api_contents(volume))
-            }
+            (None, None) => (
+                self.data_dir.volume(self.bound.object.uid(), volume::NAME.get(volume)),
+                has_api_contents(volume),
+            ),
         };
         Ok(match part {
             Some((path, written)) => (MountSource::Below { volume: folder, path, written }, read_only),
@@ -97,13 +105,14 @@ impl ContainerVolumes<'_> {
     }
 
     fn device(&self, device: &VolumeDevice) -> Result<BlockDevice, String> {
-        match self.record(find_volume(self.bound, &device.name)?)? {
+        let (name, container_path) =
+            (volume_device::NAME.get(device), volume_device::DEVICE_PATH.get(device));
+        match self.record(find_volume(self.bound, name)?)? {
             Some(VolumeRecord { path, is_block: true, read_only, .. }) => {
-                Ok(BlockDevice { host_path: path, container_path: (&device.device_path).into(), read_only })
+                Ok(BlockDevice { host_path: path, container_path: container_path.into(), read_only })
             }
             _ => Err(format!(
-                "volume {:?} has volumeMode Filesystem, but is specified in volumeDevices: use volumeMounts",
-                device.name
+                "volume {name:?} has volumeMode Filesystem, but is specified in volumeDevices: use volumeMounts"
             )),
         }
     }
@@ -113,33 +122,38 @@ impl ContainerVolumes<'_> {
         if !external::is_external(volume) {
             return Ok(None);
         }
-        let record = self.records.get_ready(self.bound.object.uid(), &volume.name)?;
-        record.map(Some).ok_or_else(|| format!("volume {:?} is not set up", volume.name))
+        let name = volume::NAME.get(volume);
+        let record = self.records.get_ready(self.bound.object.uid(), name)?;
+        record.map(Some).ok_or_else(|| format!("volume {name:?} is not set up"))
     }
 }
 
 pub(super) fn find_volume<'a>(bound: &'a BoundPod, name: &str) -> Result<&'a Volume, String> {
-    let volume = bound.volumes().find(|volume| volume.name == name);
+    let volume = bound.volumes().find(|volume| volume::NAME.get(volume) == name);
     volume.ok_or_else(|| format!("volume {name:?} is not in the pod's volumes"))
 }
 
 /// Whether the mounts below a mount are read-only too. `IfPossible` is always possible: a container does not
 /// start without it.
 pub(crate) fn is_recursively_read_only(mount: &VolumeMount) -> bool {
-    mount.read_only == Some(true)
-        && matches!(mount.recursive_read_only.as_deref(), Some("Enabled" | "IfPossible"))
+    volume_mount::READ_ONLY.get(mount)
+        && matches!(volume_mount::RECURSIVE_READ_ONLY.get(mount), "Enabled" | "IfPossible")
 }
 
 /// The paths in a volume at which the pod's containers mount something else.
 pub(super) fn nested_mount_points(bound: &BoundPod, volume: &str) -> BTreeSet<PathBuf> {
-    let target = |mount: &VolumeMount| Path::new("/").join(&mount.mount_path);
+    let target = |mount: &VolumeMount| Path::new("/").join(volume_mount::MOUNT_PATH.get(mount));
     let is_whole = |mount: &&VolumeMount| {
-        mount.name == volume && mount.sub_path.is_none() && mount.sub_path_expr.is_none()
+        volume_mount::NAME.get(mount) == volume
+            && !volume_mount::SUB_PATH.is_set(mount)
+            && !volume_mount::SUB_PATH_EXPR.is_set(mount)
     };
     let mut points = BTreeSet::new();
-    for mounts in regular_containers(&bound.pod).filter_map(|container| container.volume_mounts.as_ref()) {
-        let targets: BTreeSet<PathBuf> = mounts.iter().map(target).collect();
-        for parent in mounts.iter().filter(is_whole).map(target) {
+    for mounts in
+        pod::regular_containers(&bound.object).map(|container| container::VOLUME_MOUNTS.get(container))
+    {
+        let targets: BTreeSet<PathBuf> = mounts.clone().map(target).collect();
+        for parent in mounts.filter(is_whole).map(target) {
             let below =
                 targets.range(parent.clone()..).skip(1).map_while(|path| path.strip_prefix(&parent).ok());
             points.extend(below.map(Path::to_owned));
@@ -150,10 +164,10 @@ pub(super) fn nested_mount_points(bound: &BoundPod, volume: &str) -> BTreeSet<Pa
 
 /// Whether the contents come from the API: such volumes are read-only.
 fn has_api_contents(volume: &Volume) -> bool {
-    volume.config_map.is_some()
-        || volume.secret.is_some()
-        || volume.downward_api.is_some()
-        || volume.projected.is_some()
+    volume::CONFIG_MAP.is_set(volume)
+        || volume::SECRET.is_set(volume)
+        || volume::DOWNWARD_API.is_set(volume)
+        || volume::PROJECTED.is_set(volume)
 }
 
 /// The mounted part of the volume, and its path for messages. That path is not expanded, because variables
@@ -162,13 +176,14 @@ fn sub_path(
     mount: &VolumeMount,
     env: &mut ContainerEnvironment,
 ) -> Result<Option<(PathBuf, String)>, SubPathError> {
-    let (path, written) = match (&mount.sub_path_expr, &mount.sub_path) {
+    let (path, written) = match (volume_mount::SUB_PATH_EXPR.find(mount), volume_mount::SUB_PATH.find(mount))
+    {
         (Some(text), _) => match env.find_missing(text) {
             Some(name) => return Err(SubPathError::MissingValue(name.to_owned())),
             None => (env.expand("subPathExpr", text)?, text),
         },
-        (None, Some(path)) => (path.clone(), path),
+        (None, Some(path)) => (path.to_owned(), path),
         (None, None) => return Ok(None),
     };
-    Ok((!path.is_empty()).then(|| (path.into(), written.clone())))
+    Ok((!path.is_empty()).then(|| (path.into(), written.to_owned())))
 }

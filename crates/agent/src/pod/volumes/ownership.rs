@@ -5,7 +5,8 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 
-use k8s_openapi::api::core::v1::Pod;
+use xebec_api::object::Object;
+use xebec_model::pod;
 use xebec_runtime::walk_tree;
 
 use super::fs_group::{FOLDER_BITS, fs_group};
@@ -13,11 +14,10 @@ use super::fs_group::{FOLDER_BITS, fs_group};
 const FILE_BITS: u32 = 0o660;
 
 /// Applies the pod's `fsGroup` and `fsGroupChangePolicy`.
-pub(super) async fn assign_volume(path: &Path, pod: &Pod) -> Result<(), String> {
+pub(super) async fn assign_volume(path: &Path, pod: &Object) -> Result<(), String> {
     let Some(group) = fs_group(pod) else { return Ok(()) };
-    let context = pod.spec.as_ref().and_then(|spec| spec.security_context.as_ref());
-    let policy = context.and_then(|context| context.fs_group_change_policy.as_deref());
-    let (root, trusts_root) = (path.to_owned(), policy == Some("OnRootMismatch"));
+    let policy = pod::spec::security_context::FS_GROUP_CHANGE_POLICY.get(pod);
+    let (root, trusts_root) = (path.to_owned(), policy == "OnRootMismatch");
     let assigned = tokio::task::spawn_blocking(move || assign_tree(&root, group, trusts_root)).await;
     assigned
         .map_err(io::Error::other)

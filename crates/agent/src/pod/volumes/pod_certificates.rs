@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::PodCertificateProjection;
 use xebec_api::object::Object;
 use xebec_client::Client;
+use xebec_model::{PodCertificateProjection, pod_certificate_projection};
 
 use super::certificate_request::{PendingRequest, PodCredentials, SignerAnswer};
 use crate::clock::Clock;
@@ -85,7 +85,7 @@ impl PodCertificates {
             }
         };
         let name = format!("PodCertificateRequest {:?}", request.name());
-        let signer = &projection.signer_name;
+        let signer = pod_certificate_projection::SIGNER_NAME.get(projection);
         match self.wait_for_answer(request, pauses_ms).await? {
             SignerAnswer::Missing => {
                 Err(format!("{name} has no answer: check that the signer {signer:?} runs"))

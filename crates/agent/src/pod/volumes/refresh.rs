@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::sync::{mpsc, watch};
+use xebec_model::{pod, volume};
 
 use super::bounded_files::ContentsError;
 use super::{VolumeStore, empty_dir_usage, service_account};
-use crate::pod::api_status::has_final_phase;
 use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
 use crate::pod::priority::is_critical;
 use crate::pod::references::config_sources::{SourceError, SourceFreshness};
@@ -31,13 +31,13 @@ impl VolumeStore {
         let mut last_warning = None;
         // The containers of a pod that an earlier agent has started may have to restart without a master too.
         let mut lacks_start_inputs =
-            desired.borrow().object().is_some_and(|pod| pod.get(&["status", "startTime"]).is_some());
+            desired.borrow().object().is_some_and(|pod| pod::status::START_TIME.is_set(pod));
         loop {
             let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
             let unchanged = parsed.take().filter(|bound| Arc::ptr_eq(&bound.object, &object));
             let Some(bound) = unchanged.or_else(|| BoundPod::parse(&object)) else { return };
             let bound = &*parsed.insert(bound);
-            if has_final_phase(&bound.pod) {
+            if pod::is_terminal(&bound.object) {
                 return;
             }
             let warning = AssertUnwindSafe(self.refresh(bound)).catch_unwind().await.unwrap_or_else(|_| {
@@ -86,31 +86,28 @@ impl VolumeStore {
         let is_written = |name: &str| self.writer.is_written(bound, name);
         let mut sources = SourceReader::new(&self.sources, &bound.object, SourceFreshness::Recent);
         let mut warning = None;
-        for volume in bound.volumes().filter(|volume| is_written(&volume.name)) {
+        for volume in bound.volumes() {
+            let name = volume::NAME.get(volume);
+            if !is_written(name) {
+                continue;
+            }
             // Other pods get their turn between two volumes.
             tokio::task::yield_now().await;
             let room = self.writer.room_for(bound, volume);
             let outcome = match self.contents.volume_files(bound, volume, &mut sources, room).await {
-                Ok(Some(files)) => self.writer.update(bound, &volume.name, &files),
+                Ok(Some(files)) => self.writer.update(bound, name, &files),
                 Ok(None) => Ok(()),
                 Err(
                     error @ (ContentsError::TooLarge(_)
                     | ContentsError::Source(SourceError::TooMuchData { .. })),
                 ) => {
-                    warning.get_or_insert_with(|| {
-                        format!("Volume {:?} keeps its old files: {error}", volume.name)
-                    });
+                    warning.get_or_insert_with(|| format!("Volume {name:?} keeps its old files: {error}"));
                     Ok(())
                 }
                 Err(error) => Err(error.to_string()),
             };
             if let Err(error) = outcome {
-                tracing::debug!(
-                    pod = bound.object.name(),
-                    volume = volume.name,
-                    error,
-                    "failed to refresh volume"
-                );
+                tracing::debug!(pod = bound.object.name(), volume = name, error, "failed to refresh volume");
             }
         }
         if is_written(service_account::VOLUME_NAME)

@@ -10,12 +10,13 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use xebec_api::object::Object;
+use xebec_model::pod::regular_containers;
 use xebec_runtime::Runtime;
 
 use super::secret_memory::path_in_sandbox;
 use crate::data_dir::DataDir;
 use crate::pod::ephemeral::is_ephemeral;
-use crate::pod::model::{BoundPod, regular_containers};
+use crate::pod::model::BoundPod;
 
 /// A user's volume cannot have this name.
 pub(super) const VOLUME_NAME: &str = ".restart-record";
@@ -45,7 +46,7 @@ impl RestartRecords {
             // It never restarts.
             return;
         }
-        let max_bytes = MAX_VARIABLES_BYTES / regular_containers(&bound.pod).count().max(1);
+        let max_bytes = MAX_VARIABLES_BYTES / regular_containers(&bound.object).count().max(1);
         let json = serde_json::to_vec(variables).ok().filter(|json| json.len() <= max_bytes);
         self.write(bound.object.uid(), &variables_file(container), json);
     }

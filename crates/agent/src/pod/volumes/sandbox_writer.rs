@@ -5,7 +5,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use k8s_openapi::api::core::v1::Volume;
+use xebec_model::{Volume, volume};
 use xebec_runtime::Runtime;
 
 use super::bounded_files::{BoundedFiles, stored_bytes};
@@ -44,8 +44,8 @@ impl SandboxWriter {
     pub(super) fn room_for(&self, bound: &BoundPod, volume: &Volume) -> BoundedFiles {
         let (mut used_bytes, mut memory_bytes) = (0, 0);
         if let Some(written) = self.written().get(bound.object.uid()) {
-            for other in bound.volumes().filter(|other| other.name != volume.name) {
-                let bytes = written.get(&other.name).map_or(0, |other| other.stored_bytes);
+            for other in bound.volumes().filter(|other| volume::NAME.get(other) != volume::NAME.get(volume)) {
+                let bytes = written.get(volume::NAME.get(other)).map_or(0, |other| other.stored_bytes);
                 used_bytes += bytes;
                 memory_bytes += if secret_memory::is_secret(other) { bytes } else { 0 };
             }
@@ -69,7 +69,7 @@ impl SandboxWriter {
             // After a failure the files are unknown, but they still take room.
             volume.hash = None;
         }
-        let group = fs_group::fs_group(&bound.pod);
+        let group = fs_group::fs_group(&bound.object);
         let is_new = !atomic_writer::is_written(&path);
         let points = if is_new { nested_mount_points(bound, name) } else { BTreeSet::new() };
         atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now())

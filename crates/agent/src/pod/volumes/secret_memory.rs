@@ -7,7 +7,7 @@
 use std::path::{PathBuf, absolute};
 use std::{fs, io};
 
-use k8s_openapi::api::core::v1::Volume;
+use xebec_model::{Volume, pod, volume};
 use xebec_runtime::Runtime;
 
 use super::{restart_records, service_account};
@@ -16,15 +16,14 @@ use crate::host_mounts;
 use crate::pod::model::BoundPod;
 
 pub(super) fn is_secret(volume: &Volume) -> bool {
-    volume.secret.is_some() || volume.projected.is_some()
+    volume::SECRET.is_set(volume) || volume::PROJECTED.is_set(volume)
 }
 
 /// The folders that the sandbox replaces with memory.
 pub(crate) fn memory_dirs(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> {
-    let wants_token =
-        bound.pod.spec.as_ref().is_none_or(|spec| spec.automount_service_account_token != Some(false));
+    let wants_token = pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(&bound.object).unwrap_or(true);
     let token = wants_token.then_some(service_account::VOLUME_NAME);
-    let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume.name.as_str());
+    let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume::NAME.get(volume));
     let names = names.chain(token).chain([restart_records::VOLUME_NAME]);
     names.map(|name| data_dir.volume(bound.object.uid(), name)).collect()
 }

@@ -2,14 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::{Container, Pod};
 use serde::{Deserialize, Serialize};
+use xebec_api::object::Object;
+use xebec_model::{Container, container, persistent_volume, pod, volume, volume_mount};
 use xebec_runtime::Mount;
 
 use super::external::is_external;
 use super::external::request::VolumeRequest;
 use super::{VolumeStore, mounts};
-use crate::pod::model::BoundPod;
+use crate::pod::model::{BoundPod, bridge};
 use crate::pod::runtime_spec::selinux::{SelinuxPolicy, effective_options, is_privileged};
 
 /// How an external volume gets its label.
@@ -26,17 +27,17 @@ pub(crate) enum VolumeLabel {
 
 impl VolumeLabel {
     /// What the pod asks for. A driver that takes no mount option turns that into `Recursive`.
-    pub(super) fn for_request(request: &VolumeRequest, pod: &Pod, policy: &SelinuxPolicy) -> Self {
+    pub(super) fn for_request(request: &VolumeRequest, policy: &SelinuxPolicy) -> Self {
         let is_csi = request.csi_driver().is_some();
-        if request.is_block() || !is_csi && request.volume.get(&["spec", "local"]).is_none() {
+        if request.is_block() || !is_csi && !persistent_volume::spec::LOCAL.is_set(&request.volume) {
             return Self::Unchanged;
         }
         let is_recursive =
-            request.pod.text(&["spec", "securityContext", "seLinuxChangePolicy"]) == "Recursive";
+            pod::spec::security_context::SE_LINUX_CHANGE_POLICY.get(&request.pod) == "Recursive";
         if !is_csi || request.claim.is_none() || is_recursive {
             return Self::Recursive;
         }
-        common_file_label(pod, &request.name, policy).map_or(Self::Recursive, Self::MountOption)
+        common_file_label(&request.pod, &request.name, policy).map_or(Self::Recursive, Self::MountOption)
     }
 
     pub(crate) fn is_unchanged(&self) -> bool {
@@ -49,17 +50,17 @@ impl VolumeLabel {
 }
 
 /// The label of the confined containers that mount a volume, if each names a level and all agree.
-fn common_file_label(pod: &Pod, volume: &str, policy: &SelinuxPolicy) -> Option<String> {
-    let spec = pod.spec.as_ref()?;
+fn common_file_label(pod: &Object, volume: &str, policy: &SelinuxPolicy) -> Option<String> {
     let is_user = |container: &&Container| {
-        !is_privileged(container)
-            && container.volume_mounts.iter().flatten().any(|mount| mount.name == volume)
+        !is_privileged(&bridge(container))
+            && container::VOLUME_MOUNTS.get(container).any(|mount| volume_mount::NAME.get(mount) == volume)
     };
     let file_label = |container: &Container| {
+        let (pod, container) = (&bridge(pod.as_map()), &bridge(container));
         let level = effective_options(pod, container)?.level.as_deref().filter(|level| !level.is_empty())?;
         policy.labels(pod, container, level).ok().map(|labels| labels.file)
     };
-    let users = spec.init_containers.iter().flatten().chain(&spec.containers).filter(is_user);
+    let users = pod::regular_containers(pod).filter(is_user);
     let mut labels: BTreeSet<String> = users.map(file_label).collect::<Option<_>>()?;
     labels.pop_first().filter(|_| labels.is_empty())
 }
@@ -76,9 +77,10 @@ impl VolumeStore {
         container: &Container,
         mounts: &mut [Mount],
     ) -> Result<(), String> {
-        let mut own = container.volume_mounts.iter().flatten();
+        let mut own = container::VOLUME_MOUNTS.get(container);
         for mount in mounts {
-            mount.relabel = own.next().map_or(Ok(true), |own| self.is_relabeled(bound, &own.name))?;
+            mount.relabel =
+                own.next().map_or(Ok(true), |own| self.is_relabeled(bound, volume_mount::NAME.get(own)))?;
         }
         Ok(())
     }
@@ -86,7 +88,7 @@ impl VolumeStore {
     fn is_relabeled(&self, bound: &BoundPod, name: &str) -> Result<bool, String> {
         let volume = mounts::find_volume(bound, name)?;
         if !is_external(volume) {
-            return Ok(volume.host_path.is_none() && volume.image.is_none());
+            return Ok(!volume::HOST_PATH.is_set(volume) && !volume::IMAGE.is_set(volume));
         }
         let record = self.external.records.get_ready(bound.object.uid(), name)?;
         Ok(record.is_some_and(|record| record.label == VolumeLabel::Recursive && !record.read_only))
@@ -98,7 +100,6 @@ mod tests {
     use std::sync::Arc;
 
     use serde_json::{Value, json};
-    use xebec_api::object::Object;
 
     use super::*;
     use crate::pod::runtime_spec::selinux::tests::policy;
@@ -109,14 +110,14 @@ mod tests {
         let containers = [user(json!({})), user(second_context)];
         let pod = json!({"spec": {"securityContext": pod_context, "containers": containers}});
         let request = VolumeRequest {
-            pod: Arc::new(object(pod.clone())),
+            pod: Arc::new(object(pod)),
             name: "v".into(),
             volume: object(json!({"spec": {source: {"driver": "d"}}})),
             claim: Some(Object::default()),
             read_only: false,
             label: VolumeLabel::Unchanged,
         };
-        VolumeLabel::for_request(&request, &serde_json::from_value(pod).expect("a pod"), &policy())
+        VolumeLabel::for_request(&request, &policy())
     }
 
     #[test]

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use k8s_openapi::api::core::v1::Container;
 use xebec_client::Client;
-use xebec_kinds::resource_table;
 use xebec_model::well_known::{TOKEN_MOUNT_PATH, TOKEN_SECONDS};
+use xebec_model::{Container, container, pod, service_account, volume_mount};
 
 use super::atomic_writer::VolumeFiles;
 use super::file_access::FileAccess;
@@ -50,7 +49,7 @@ impl ServiceAccountVolume {
         if !may_mount(bound, container) {
             return Ok(false);
         }
-        if let Some(setting) = bound.pod.spec.as_ref().and_then(|spec| spec.automount_service_account_token) {
+        if let Some(setting) = pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(&bound.object) {
             return Ok(setting);
         }
         if self.writer.is_written(bound, VOLUME_NAME) {
@@ -61,12 +60,12 @@ impl ServiceAccountVolume {
         if let Some(automount) = self.automounts().get(uid).copied() {
             return Ok(automount);
         }
-        let resource = resource_table::find("", "serviceaccounts").expect("a built-in kind");
+
         let name = token::service_account_name(&bound.object);
-        let account = self.client.find(resource, bound.object.namespace(), name).await;
+        let account = self.client.find(service_account::KIND, bound.object.namespace(), name).await;
         let account = account.map_err(|error| format!("ServiceAccount {name:?}: {}", error.message))?;
-        let automount = account
-            .is_none_or(|account| account.get(&["automountServiceAccountToken"]) != Some(&false.into()));
+        let automount =
+            account.and_then(|it| service_account::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(&it)).unwrap_or(true);
         self.automounts().insert(uid.to_owned(), automount);
         Ok(automount)
     }
@@ -108,7 +107,7 @@ impl ServiceAccountVolume {
 
 /// A container's own mount takes the folder's place. An ephemeral container gets only what it asks for.
 fn may_mount(bound: &BoundPod, container: &Container) -> bool {
-    let mut mounts = container.volume_mounts.iter().flatten();
-    !mounts.any(|mount| Path::new(&mount.mount_path) == Path::new(TOKEN_MOUNT_PATH))
-        && !is_ephemeral(&bound.pod, &container.name)
+    let mut mounts = container::VOLUME_MOUNTS.get(container);
+    !mounts.any(|mount| Path::new(volume_mount::MOUNT_PATH.get(mount)) == Path::new(TOKEN_MOUNT_PATH))
+        && !is_ephemeral(&bound.pod, container::NAME.get(container))
 }

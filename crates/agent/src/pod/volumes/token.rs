@@ -7,9 +7,8 @@ use std::sync::{Mutex, PoisonError};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_api::time::parse;
 use xebec_client::Client;
-use xebec_kinds::resource_table;
+use xebec_model::{pod, service_account, token_request};
 
 use crate::clock::Clock;
 
@@ -71,22 +70,22 @@ impl TokenCache {
         let account = service_account_name(pod);
         let audiences: Vec<&str> =
             Some(audience).filter(|audience| !audience.is_empty()).into_iter().collect();
-        let mut request = Object::default();
-        request.set(&["apiVersion"], "authentication.k8s.io/v1");
-        request.set(&["kind"], "TokenRequest");
-        request.set(
-            &["spec"],
-            json!({"expirationSeconds": seconds, "audiences": audiences,
-            "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()}}),
-        );
+        let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod.name(), "uid": pod.uid()});
+        let request = Object::from_typed(&json!({
+            "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
+            "spec": {"expirationSeconds": seconds, "audiences": audiences, "boundObjectRef": owner},
+        }));
         let issued = self.clock.now();
-        let resource = resource_table::find("", "serviceaccounts").expect("a built-in kind");
-        let response =
-            self.client.create_subresource(resource, pod.namespace(), account, "token", &request).await;
+
+        let response = self
+            .client
+            .create_subresource(service_account::KIND, pod.namespace(), account, "token", &request)
+            .await;
         let response = response.map_err(|error| format!("token of ServiceAccount {account:?}: {error}"))?;
         let requested_expiry = issued.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(issued);
-        let expires_at = parse(response.text(&["status", "expirationTimestamp"])).unwrap_or(requested_expiry);
-        let text = response.text(&["status", "token"]).to_owned();
+        let expires_at =
+            token_request::status::EXPIRATION_TIMESTAMP.find(&response).unwrap_or(requested_expiry);
+        let text = token_request::status::TOKEN.get(&response).to_owned();
         Ok(ServiceAccountToken { text, renewal_time: renewal_time(issued, expires_at), expires_at })
     }
 
@@ -106,10 +105,7 @@ impl TokenCache {
 
 /// The ServiceAccount of a pod.
 pub(super) fn service_account_name(pod: &Object) -> &str {
-    match pod.text(&["spec", "serviceAccountName"]) {
-        "" => "default",
-        named => named,
-    }
+    pod::spec::SERVICE_ACCOUNT_NAME.non_empty(pod).unwrap_or("default")
 }
 
 /// When to renew a token: after four fifths of its life.

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::ClusterTrustBundleProjection;
 use pem::{EncodeConfig, LineEnding, Pem};
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 use xebec_client::{Cache, CacheSelection, Client};
+use xebec_model::ClusterTrustBundleProjection;
+use xebec_model::cluster_trust_bundle::{KIND as BUNDLES, spec};
+use xebec_model::cluster_trust_bundle_projection::{LABEL_SELECTOR, NAME, OPTIONAL, SIGNER_NAME};
 
-const BUNDLES: (&str, &str) = ("certificates.k8s.io", "clustertrustbundles");
 /// How long a start waits for the first list.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -38,7 +38,7 @@ impl TrustBundles {
             return Err("no master lists the ClusterTrustBundles: check that all masters are upgraded".into());
         }
         let selected = select(cache, projection);
-        if selected.is_empty() && projection.optional != Some(true) {
+        if selected.is_empty() && !OPTIONAL.get(projection) {
             return Err(describe_missing(projection));
         }
         Ok(merge(&selected).into_bytes())
@@ -47,21 +47,22 @@ impl TrustBundles {
 
 /// A signer without a label selector selects nothing.
 fn select(cache: &Cache, projection: &ClusterTrustBundleProjection) -> Vec<Arc<Object>> {
-    if let Some(name) = &projection.name {
+    if let Some(name) = NAME.find(projection) {
         return Vec::from_iter(cache.get("", name));
     }
-    let (Some(signer), Some(selector)) = (&projection.signer_name, &projection.label_selector) else {
+    let (Some(signer), Some(selector)) = (SIGNER_NAME.find(projection), LABEL_SELECTOR.find(projection))
+    else {
         return Vec::new();
     };
-    let selector = LabelSelector::from_object(&Object::from_typed(selector).into_value());
+    let selector = selector.parse();
     let mut bundles = cache.list();
-    bundles.retain(|bundle| bundle.text(&["spec", "signerName"]) == signer && selector.matches(bundle));
+    bundles.retain(|bundle| spec::SIGNER_NAME.get(bundle) == signer && selector.matches(bundle));
     bundles
 }
 
 fn describe_missing(projection: &ClusterTrustBundleProjection) -> String {
-    let signer = projection.signer_name.as_deref().unwrap_or_default();
-    match &projection.name {
+    let signer = SIGNER_NAME.get(projection);
+    match NAME.find(projection) {
         Some(name) => format!("ClusterTrustBundle {name:?} not found: create it, or set optional"),
         None => format!(
             "no ClusterTrustBundle of the signer {signer:?} matches the labelSelector: \
@@ -74,9 +75,7 @@ fn merge(bundles: &[Arc<Object>]) -> String {
     let anchors: BTreeSet<Vec<u8>> = bundles
         .iter()
         // The API server has checked the text.
-        .filter_map(|bundle| {
-            xebec_files::pem::certificates(bundle.text(&["spec", "trustBundle"]).as_bytes()).ok()
-        })
+        .filter_map(|bundle| xebec_files::pem::certificates(spec::TRUST_BUNDLE.get(bundle).as_bytes()).ok())
         .flatten()
         .map(|anchor| anchor.to_vec())
         .collect();

@@ -1,28 +1,37 @@
 //! Explains why a type of volume is not mounted, and what to use in its place.
 
-use serde_json::Value;
+use xebec_model::field::{Field, Json};
+use xebec_model::{Volume, volume};
 
 /// The types that Kubernetes has removed.
-const REMOVED: [&str; 8] =
-    ["cephfs", "flocker", "glusterfs", "photonPersistentDisk", "quobyte", "rbd", "scaleIO", "storageos"];
+const REMOVED: [Field<Volume, Json>; 8] = [
+    volume::CEPHFS.untyped(),
+    volume::FLOCKER.untyped(),
+    volume::GLUSTERFS.untyped(),
+    volume::PHOTON_PERSISTENT_DISK.untyped(),
+    volume::QUOBYTE.untyped(),
+    volume::RBD.untyped(),
+    volume::SCALE_IO.untyped(),
+    volume::STORAGEOS.untyped(),
+];
 /// The types whose drivers are part of the kubelet, or that it translates to CSI.
-const IN_TREE: [&str; 10] = [
-    "awsElasticBlockStore",
-    "azureDisk",
-    "azureFile",
-    "cinder",
-    "fc",
-    "flexVolume",
-    "gcePersistentDisk",
-    "iscsi",
-    "portworxVolume",
-    "vsphereVolume",
+const IN_TREE: [Field<Volume, Json>; 10] = [
+    volume::AWS_ELASTIC_BLOCK_STORE.untyped(),
+    volume::AZURE_DISK.untyped(),
+    volume::AZURE_FILE.untyped(),
+    volume::CINDER.untyped(),
+    volume::FC.untyped(),
+    volume::FLEX_VOLUME.untyped(),
+    volume::GCE_PERSISTENT_DISK.untyped(),
+    volume::ISCSI.untyped(),
+    volume::PORTWORX_VOLUME.untyped(),
+    volume::VSPHERE_VOLUME.untyped(),
 ];
 
 /// The message for a pod's volume, or for the spec of a PersistentVolume.
-pub(super) fn explain(source: Option<&Value>) -> String {
-    let has = |kind: &&str| source.is_some_and(|source| source[*kind].is_object());
-    if has(&"gitRepo") {
+pub(super) fn explain(volume: &Volume) -> String {
+    let has = |kind: &Field<Volume, Json>| kind.is_set(volume);
+    if volume::GIT_REPO.is_set(volume) {
         "Kubernetes has removed gitRepo volumes: clone into an emptyDir with an init container".to_owned()
     } else if let Some(kind) = REMOVED.into_iter().find(has) {
         format!("Kubernetes has removed {kind} volumes: use a CSI driver for this storage")

@@ -312,7 +312,7 @@ impl PodWorker {
             return Ok(Poll::Pending);
         }
         if let Some(container) = find_container(&bound.pod, container) {
-            self.sizing.record_run(&spec.id, &bound.pod, container);
+            self.sizing.record_run(&spec.id, &bound.object, &crate::pod::model::bridge(container));
         }
         let started = self.runtime.start_container(&self.uid, spec).await;
         started.map(Poll::Ready).map_err(|error| StartError::from_runtime_error(&error, bound, container))

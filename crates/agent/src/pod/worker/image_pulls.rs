@@ -141,6 +141,11 @@ fn is_needed(bound: &BoundPod, pull: &ImagePull) -> bool {
 }
 
 fn find_image_volume<'a>(bound: &'a BoundPod, image: &str) -> Option<&'a ImageVolumeSource> {
-    let mut sources = bound.volumes().filter_map(|volume| volume.image.as_ref());
+    let mut sources = bound
+        .pod
+        .spec
+        .iter()
+        .flat_map(|spec| spec.volumes.iter().flatten())
+        .filter_map(|volume| volume.image.as_ref());
     sources.find(|source| source.reference.as_deref() == Some(image))
 }

@@ -97,10 +97,10 @@ impl PodWorker {
             }
             ResizeStep::Update { container, run, cgroup } => {
                 self.runtime.update_resources(&self.uid, Some(run), cgroup).await?;
-                self.sizing.record_run(run, &bound.pod, container);
+                self.sizing.record_run(run, &bound.object, container);
             }
             ResizeStep::Restart { container, run } => {
-                self.replace(bound, &container.name, run, "was resized")
+                self.replace(bound, xebec_model::container::NAME.get(container), run, "was resized")
             }
         }
         Ok(())

@@ -7,7 +7,8 @@ use tokio::time::{Instant, sleep, timeout_at};
 use tonic::Code;
 use xebec_api::object::Object;
 use xebec_client::Reason;
-use xebec_model::untyped::storage::attachment_name;
+use xebec_model::storage::attachment_name;
+use xebec_model::volume_attachment::{self, status};
 
 use super::volume_context::TextMap;
 use super::volume_limits::update_period;
@@ -35,7 +36,7 @@ impl CsiVolumes {
         }
         let name = attachment_name(&volume.driver, &volume.handle, &self.node_name);
         loop {
-            let outcome = match self.client.get(("storage.k8s.io", "volumeattachments"), "", &name).await {
+            let outcome = match self.client.get(volume_attachment::KIND, "", &name).await {
                 // The scheduler has worked with a limit that is too high.
                 Ok(attachment) if is_over_limit(&attachment) && update_period(settings).is_some() => {
                     self.drivers.update_limit(&volume.driver).await;
@@ -57,9 +58,7 @@ impl CsiVolumes {
 }
 
 fn is_over_limit(attachment: &Object) -> bool {
-    attachment
-        .get(&["status", "attachError", "errorCode"])
-        .is_some_and(|code| code == Code::ResourceExhausted as i32)
+    status::attach_error::ERROR_CODE.get(attachment) == Code::ResourceExhausted as i64
 }
 
 fn publish_context(attachment: &Object) -> Result<TextMap, String> {
@@ -67,11 +66,11 @@ fn publish_context(attachment: &Object) -> Result<TextMap, String> {
     if attachment.is_terminating() {
         return Err(format!("VolumeAttachment {name} is being detached"));
     }
-    if attachment.get(&["status", "attached"]).is_some_and(|attached| attached == true) {
-        let metadata = attachment.text_map(&["status", "attachmentMetadata"]);
+    if status::ATTACHED.get(attachment) {
+        let metadata = status::ATTACHMENT_METADATA.get(attachment);
         return Ok(metadata.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
     }
-    Err(match attachment.text(&["status", "attachError", "message"]) {
+    Err(match status::attach_error::MESSAGE.get(attachment) {
         "" => format!("VolumeAttachment {name} is not attached yet: check that the driver's attacher runs"),
         error => format!("VolumeAttachment {name} is not attached: {error}"),
     })

@@ -2,9 +2,11 @@
 //! the file system, and the claim gets its new capacity.
 
 use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_client::Patch;
+use xebec_model::persistent_volume_claim::{self, status};
+use xebec_model::{Condition, condition, persistent_volume};
 
 use super::CsiVolumes;
 use super::driver_client::DriverCapability;
@@ -23,13 +25,13 @@ impl CsiVolumes {
         let Some(claim) = request.claim.as_ref().filter(|claim| can_expand && is_pending(claim)) else {
             return Ok(());
         };
-        let size = request.volume.text(&["spec", "capacity", "storage"]);
+        let size = persistent_volume::spec::CAPACITY.get(&request.volume).text("storage");
         let outcome = self.expand(publication, size).await;
         // With the version, so that the status of a later expansion is not overwritten.
         let metadata = json!({"resourceVersion": claim.resource_version()});
         let patch =
             Patch::Merge(json!({"metadata": metadata, "status": status_after(claim, size, &outcome)}));
-        let claims = ("", "persistentvolumeclaims");
+        let claims = persistent_volume_claim::KIND;
         let patched =
             self.client.patch_subresource(claims, claim.namespace(), claim.name(), "status", &patch).await;
         outcome.and(patched.map(drop).map_err(|error| error.message))
@@ -43,27 +45,25 @@ impl CsiVolumes {
             capacity_range: Some(CapacityRange { required_bytes: i64::try_from(bytes).unwrap_or(i64::MAX) }),
             staging_target_path: self.staging_path(&publication.volume),
             volume_capability: Some(publication.capability()),
-            secrets: self.secrets(publication.request, "nodeExpandSecretRef").await?,
+            secrets: self
+                .secrets(publication.request, persistent_volume::spec::csi::NODE_EXPAND_SECRET_REF)
+                .await?,
         };
         publication.driver.expand(request).await
     }
 }
 
-fn conditions(claim: &Object) -> impl Iterator<Item = &Value> {
-    list(claim, &["status", "conditions"])
-}
-
 fn is_pending(claim: &Object) -> bool {
-    let state = claim.text(&["status", "allocatedResourceStatuses", "storage"]);
-    matches!(state, "NodeResizePending" | "NodeResizeInProgress")
-        || conditions(claim).any(|condition| condition["type"] == PENDING)
+    let state = status::ALLOCATED_RESOURCE_STATUSES.get(claim).text("storage");
+    matches!(state, "NodeResizePending" | "NodeResizeInProgress") || condition::find(claim, PENDING).is_some()
 }
 
 /// A merge patch of the claim's status.
 fn status_after(claim: &Object, size: &str, outcome: &Result<(), String>) -> Value {
-    let without = |kinds: &[&str]| -> Vec<Value> {
-        conditions(claim)
-            .filter(|condition| !kinds.iter().any(|kind| condition["type"] == *kind))
+    let without = |kinds: &[&str]| -> Vec<Condition> {
+        status::CONDITIONS
+            .get(claim)
+            .filter(|it| !kinds.contains(&condition::TYPE.get(it)))
             .cloned()
             .collect()
     };
@@ -75,7 +75,7 @@ fn status_after(claim: &Object, size: &str, outcome: &Result<(), String>) -> Val
         }),
         Err(message) => {
             let mut conditions = without(&[FAILED]);
-            conditions.push(json!({"type": FAILED, "status": "True", "message": message}));
+            conditions.push(json!({"type": FAILED, "status": "True", "message": message}).into());
             json!({"conditions": conditions})
         }
     }

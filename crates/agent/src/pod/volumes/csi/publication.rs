@@ -3,14 +3,15 @@
 
 use std::path::PathBuf;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::persistent_volume::spec::{ACCESS_MODES, csi};
+use xebec_model::{AccessMode, csi_driver, pod};
 
 use super::driver_client::{DriverCapability, DriverClient};
 use super::{CsiVolume, CsiVolumes, sha256_hex};
 use crate::plugins::proto::csi::VolumeCapability;
 use crate::plugins::proto::csi::volume_capability::access_mode::Mode;
-use crate::plugins::proto::csi::volume_capability::{AccessMode, AccessType, BlockVolume, MountVolume};
+use crate::plugins::proto::csi::volume_capability::{self, AccessType, BlockVolume, MountVolume};
 use crate::pod::volumes::external::records::{VolumeBackend, VolumeRecord};
 use crate::pod::volumes::external::request::VolumeRequest;
 use crate::pod::volumes::selinux_label::VolumeLabel;
@@ -33,7 +34,7 @@ impl CsiVolumes {
     ) -> Result<CsiPublication<'a>, String> {
         let (name, is_inline) = (request.csi_driver().unwrap_or_default(), request.claim.is_none());
         let driver = self.drivers.connect(name).await?;
-        let settings = self.client.find(("storage.k8s.io", "csidrivers"), "", name).await;
+        let settings = self.client.find(csi_driver::KIND, "", name).await;
         let settings = settings.map_err(|error| error.message)?.unwrap_or_default();
         check_lifecycle(name, &settings, is_inline)?;
         let capabilities = driver.capabilities().await?;
@@ -41,16 +42,16 @@ impl CsiVolumes {
         let (handle, folder) = if is_inline {
             (format!("csi-{}", sha256_hex(&[request.pod.uid(), &request.name])), request.name.as_str())
         } else {
-            (request.volume.text(&["spec", "csi", "volumeHandle"]).to_owned(), request.volume.name())
+            (csi::VOLUME_HANDLE.get(&request.volume).to_owned(), request.volume.name())
         };
         let volume = CsiVolume {
             driver: name.to_owned(),
             staging_path: has(DriverCapability::StageUnstageVolume)
                 .then(|| self.kubelet_dir.csi_staging(name, &sha256_hex(&[&handle]))),
             handle,
-            is_attached: !is_inline && setting(&settings, "attachRequired").unwrap_or(true),
+            is_attached: !is_inline && csi_driver::spec::ATTACH_REQUIRED.find(&settings).unwrap_or(true),
             needs_refresh: has(DriverCapability::ExpandVolume)
-                || setting(&settings, "requiresRepublish") == Some(true),
+                || csi_driver::spec::REQUIRES_REPUBLISH.get(&settings),
         };
         let target = self.kubelet_dir.pod_volume(request.pod.uid(), "csi", folder).join("mount");
         Ok(CsiPublication { request, volume, target, driver, settings, capabilities })
@@ -71,18 +72,15 @@ impl CsiPublication<'_> {
 
     fn label(&self) -> VolumeLabel {
         match &self.request.label {
-            VolumeLabel::MountOption(_) if !self.driver_sets("seLinuxMount") => VolumeLabel::Recursive,
+            VolumeLabel::MountOption(_) if !csi_driver::spec::SE_LINUX_MOUNT.get(&self.settings) => {
+                VolumeLabel::Recursive
+            }
             label => label.clone(),
         }
     }
 
-    /// Whether a flag of the CSIDriver is true.
-    pub(super) fn driver_sets(&self, field: &str) -> bool {
-        setting(&self.settings, field) == Some(true)
-    }
-
     pub(super) fn capability(&self) -> VolumeCapability {
-        let group = self.request.pod.get(&["spec", "securityContext", "fsGroup"]);
+        let group = pod::spec::security_context::FS_GROUP.find(&self.request.pod);
         let group = group.filter(|_| self.capabilities.contains(&DriverCapability::VolumeMountGroup));
         let access_type = if self.request.is_block() {
             AccessType::Block(BlockVolume {})
@@ -91,28 +89,29 @@ impl CsiPublication<'_> {
                 fs_type: self.fs_type().to_owned(),
                 mount_flags: self
                     .request
-                    .spec_list("mountOptions")
+                    .mount_options()
                     .into_iter()
                     .chain(self.label().mount_option())
                     .collect(),
-                volume_mount_group: group.map(Value::to_string).unwrap_or_default(),
+                volume_mount_group: group.map(|group| group.to_string()).unwrap_or_default(),
             })
         };
         let counts_writers = self.capabilities.contains(&DriverCapability::SingleNodeMultiWriter);
-        let mode =
-            access_mode(self.request.spec_list("accessModes").first().map(String::as_str), counts_writers);
+        let first_mode = ACCESS_MODES.get(&self.request.volume).texts().next().and_then(AccessMode::parse);
+        let mode = access_mode(first_mode, counts_writers);
         VolumeCapability {
             access_type: Some(access_type),
-            access_mode: Some(AccessMode { mode: mode.into() }),
+            access_mode: Some(volume_capability::AccessMode { mode: mode.into() }),
         }
     }
 
     /// Follows the CSIDriver's `fsGroupPolicy`, unless the driver applies the group itself.
     pub(super) fn needs_group_from_agent(&self) -> bool {
-        let modes = self.request.spec_list("accessModes");
-        let has_one_node =
-            self.request.claim.is_none() || modes.iter().any(|mode| mode.starts_with("ReadWriteOnce"));
-        match self.settings.text(&["spec", "fsGroupPolicy"]) {
+        let modes = ACCESS_MODES.get(&self.request.volume);
+        let has_one_node = self.request.claim.is_none()
+            || modes.contains(AccessMode::ReadWriteOnce)
+            || modes.contains(AccessMode::ReadWriteOncePod);
+        match csi_driver::spec::FS_GROUP_POLICY.get(&self.settings) {
             _ if self.capabilities.contains(&DriverCapability::VolumeMountGroup) => false,
             "None" => false,
             "File" => true,
@@ -121,34 +120,26 @@ impl CsiPublication<'_> {
     }
 
     fn fs_type(&self) -> &str {
-        self.request.volume.text(&["spec", "csi", "fsType"])
+        csi::FS_TYPE.get(&self.request.volume)
     }
-}
-
-fn setting(settings: &Object, field: &str) -> Option<bool> {
-    settings.get(&["spec", field])?.as_bool()
 }
 
 /// Anybody who may create a pod chooses the attributes of an inline volume, so a driver must ask for those.
 fn check_lifecycle(driver: &str, settings: &Object, is_inline: bool) -> Result<(), String> {
-    let mut modes: Vec<&str> =
-        list(settings, &["spec", "volumeLifecycleModes"]).filter_map(Value::as_str).collect();
-    if modes.is_empty() {
-        modes.push("Persistent");
-    }
+    let modes = csi_driver::spec::VOLUME_LIFECYCLE_MODES.get(settings);
     let needed = if is_inline { "Ephemeral" } else { "Persistent" };
-    if modes.contains(&needed) {
+    if modes.contains(needed) || (modes.is_empty() && !is_inline) {
         return Ok(());
     }
     Err(format!("this volume needs a CSIDriver {driver:?} with {needed} in spec.volumeLifecycleModes"))
 }
 
-fn access_mode(mode: Option<&str>, counts_writers: bool) -> Mode {
+fn access_mode(mode: Option<AccessMode>, counts_writers: bool) -> Mode {
     match mode {
-        Some("ReadOnlyMany") => Mode::MultiNodeReaderOnly,
-        Some("ReadWriteMany") => Mode::MultiNodeMultiWriter,
+        Some(AccessMode::ReadOnlyMany) => Mode::MultiNodeReaderOnly,
+        Some(AccessMode::ReadWriteMany) => Mode::MultiNodeMultiWriter,
         _ if !counts_writers => Mode::SingleNodeWriter,
-        Some("ReadWriteOncePod") => Mode::SingleNodeSingleWriter,
+        Some(AccessMode::ReadWriteOncePod) => Mode::SingleNodeSingleWriter,
         _ => Mode::SingleNodeMultiWriter,
     }
 }

@@ -4,11 +4,15 @@
 use std::collections::BTreeMap;
 
 use base64::Engine as _;
-use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use jiff::Timestamp;
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use xebec_api::object::list;
+use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_model::field::Field;
+use xebec_model::persistent_volume::spec::csi;
+use xebec_model::{SecretReference, csi_driver, csi_token_request, secret, secret_reference};
 
 use super::CsiVolumes;
 use super::publication::CsiPublication;
@@ -21,7 +25,7 @@ pub(super) type TextMap = BTreeMap<String, String>;
 
 /// The `volumeAttributes`.
 pub(super) fn attributes(request: &VolumeRequest) -> TextMap {
-    let attributes = request.volume.text_map(&["spec", "csi", "volumeAttributes"]);
+    let attributes = csi::VOLUME_ATTRIBUTES.get(&request.volume);
     attributes.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
 }
 
@@ -32,12 +36,12 @@ impl CsiVolumes {
         publication: &CsiPublication<'_>,
     ) -> Result<(TextMap, TextMap), String> {
         let mut context = attributes(publication.request);
-        let mut secrets = self.secrets(publication.request, "nodePublishSecretRef").await?;
-        if publication.driver_sets("podInfoOnMount") {
+        let mut secrets = self.secrets(publication.request, csi::NODE_PUBLISH_SECRET_REF).await?;
+        if csi_driver::spec::POD_INFO_ON_MOUNT.get(&publication.settings) {
             context.extend(pod_info(publication.request));
         }
         if let Some(tokens) = self.requested_tokens(publication).await? {
-            let place = if publication.driver_sets("serviceAccountTokenInSecrets") {
+            let place = if csi_driver::spec::SERVICE_ACCOUNT_TOKEN_IN_SECRETS.get(&publication.settings) {
                 &mut secrets
             } else {
                 &mut context
@@ -48,33 +52,40 @@ impl CsiVolumes {
     }
 
     /// The entries of the Secret that a field of the volume refers to, if it is set.
-    pub(super) async fn secrets(&self, request: &VolumeRequest, field: &str) -> Result<TextMap, String> {
-        let reference = |part| request.volume.text(&["spec", "csi", field, part]);
-        let name = reference("name");
+    pub(super) async fn secrets(
+        &self,
+        request: &VolumeRequest,
+        field: Field<Object, SecretReference>,
+    ) -> Result<TextMap, String> {
+        let (reference, field) = (field.get(&request.volume), field.name());
+        let name = secret_reference::NAME.get(reference);
         if name.is_empty() {
             return Ok(TextMap::new());
         }
-        let namespace =
-            if request.claim.is_some() { reference("namespace") } else { request.pod.namespace() };
-        let secret = self.client.get(("", "secrets"), namespace, name).await;
+        let namespace = if request.claim.is_some() {
+            secret_reference::NAMESPACE.get(reference)
+        } else {
+            request.pod.namespace()
+        };
+        let secret = self.client.get(secret::KIND, namespace, name).await;
         let secret = secret.map_err(|error| format!("{field}: {}", error.message))?;
-        let decode = |(key, encoded): (&str, &str)| {
-            let text = BASE64_STANDARD.decode(encoded).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        let data = secret::DATA.get(&secret);
+        let decode = |(key, _): (&str, _)| {
+            let text = data.get(key).and_then(|bytes| String::from_utf8(bytes).ok());
             Ok((
                 key.to_owned(),
                 text.ok_or_else(|| format!("{field}: key {key:?} of Secret {name:?} is not UTF-8"))?,
             ))
         };
-        secret.text_map(&["data"]).map(decode).collect()
+        data.untyped().map(decode).collect()
     }
 
     /// The tokens of the CSIDriver's `tokenRequests` by audience, as JSON.
     async fn requested_tokens(&self, publication: &CsiPublication<'_>) -> Result<Option<String>, String> {
         let mut tokens = Map::new();
-        let requests: Vec<&Value> = list(&publication.settings, &["spec", "tokenRequests"]).collect();
-        for wanted in requests {
-            let audience = wanted["audience"].as_str().unwrap_or_default();
-            let seconds = wanted["expirationSeconds"].as_i64().unwrap_or(DEFAULT_SECONDS);
+        for wanted in csi_driver::spec::TOKEN_REQUESTS.get(&publication.settings) {
+            let audience = csi_token_request::AUDIENCE.get(wanted);
+            let seconds = csi_token_request::EXPIRATION_SECONDS.find(wanted).unwrap_or(DEFAULT_SECONDS);
             let token = self.tokens.current(&publication.request.pod, audience, seconds).await?;
             tokens
                 .insert(audience.to_owned(), json!({"expirationTimestamp": expiry(&token), "token": token}));
@@ -97,8 +108,13 @@ fn pod_info(request: &VolumeRequest) -> [(String, String); 5] {
 
 /// The `exp` claim of a JSON Web Token.
 fn expiry(token: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Claims {
+        exp: i64,
+    }
+
     let claims = BASE64_URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    let seconds = serde_json::from_slice::<Value>(&claims).ok()?["exp"].as_i64()?;
+    let seconds = serde_json::from_slice::<Claims>(&claims).ok()?.exp;
     Some(rfc3339(Timestamp::from_second(seconds).ok()?))
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection};
+use xebec_model::csi_driver;
 
 use super::CsiVolumes;
 
@@ -19,7 +20,7 @@ impl CsiVolumes {
     pub(crate) async fn follow_volume_limits(&self) {
         let mut drivers = self.drivers.subscribe();
         let _ = drivers.wait_for(|drivers| !drivers.is_empty()).await;
-        let selection = CacheSelection::all(("storage.k8s.io", "csidrivers"));
+        let selection = CacheSelection::all(csi_driver::KIND);
         let (settings, _) = Cache::start(self.client.clone(), selection);
         let mut asked_at = BTreeMap::new();
         loop {
@@ -41,6 +42,7 @@ impl CsiVolumes {
 
 /// How often a CSIDriver wants its limit read, if at all.
 pub(super) fn update_period(settings: &Object) -> Option<Duration> {
-    let seconds = settings.get(&["spec", "nodeAllocatableUpdatePeriodSeconds"])?.as_u64()?;
+    let seconds =
+        u64::try_from(csi_driver::spec::NODE_ALLOCATABLE_UPDATE_PERIOD_SECONDS.get(settings)).ok()?;
     (seconds > 0).then(|| Duration::from_secs(seconds).max(MIN_PERIOD))
 }

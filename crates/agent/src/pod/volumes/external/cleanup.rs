@@ -7,12 +7,12 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_model::pod::is_terminal;
 use xebec_runtime::Runtime;
 
 use super::ExternalVolumes;
 use super::records::VolumeBackend;
 use super::request::VolumeRequest;
-use crate::pod::api_status::is_final;
 
 const RELEASE_INTERVAL: Duration = Duration::from_secs(2);
 /// A node may not watch claims, so it asks this often whether they have grown.
@@ -51,7 +51,7 @@ impl ExternalVolumes {
     async fn release_unused(&self, pods: &Cache, runtime: &dyn Runtime) -> Result<(), String> {
         // In this order: a pod is in the cache before it has a sandbox, and has a sandbox before it has records.
         let mut unused = self.records.pods()?;
-        let active = |uid: &str, pod: &Object| pod.uid() == uid && !is_final(pod.text(&["status", "phase"]));
+        let active = |uid: &str, pod: &Object| pod.uid() == uid && !is_terminal(pod);
         if !unused.is_empty() {
             let pods = pods.list();
             unused.retain(|uid| !pods.iter().any(|pod| active(uid, pod)));

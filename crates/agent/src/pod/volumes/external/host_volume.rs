@@ -4,6 +4,9 @@ use std::fs;
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
+use xebec_model::Volume;
+use xebec_model::persistent_volume::{SPEC, spec};
+
 use super::ExternalVolumes;
 use super::mount_program::HostMount;
 use super::records::{VolumeBackend, VolumeRecord};
@@ -24,7 +27,7 @@ impl ExternalVolumes {
         request: &VolumeRequest,
     ) -> Result<(VolumeRecord, bool), String> {
         let (uid, name, volume) = (request.pod.uid(), request.name.as_str(), &request.volume);
-        let is_local = volume.get(&["spec", "local"]).is_some();
+        let is_local = spec::LOCAL.is_set(volume);
         let source = self.find_source(request)?;
         let (path, backend) = match &source {
             HostSource::Path(path) => (path.into(), VolumeBackend::HostPath),
@@ -56,22 +59,22 @@ impl ExternalVolumes {
 
     fn find_source<'a>(&self, request: &'a VolumeRequest) -> Result<HostSource<'a>, String> {
         let volume = &request.volume;
-        let field =
-            |kind: &str, name: &str| volume.get(&["spec", kind, name]).and_then(|value| value.as_str());
-        if let Some(path) = field("local", "path") {
+
+        if let Some(path) = spec::local::PATH.find(volume) {
             self.local_path.provide(volume)?;
-            return path_source(request, path, field("local", "fsType").unwrap_or("auto"));
+            return path_source(request, path, spec::local::FS_TYPE.find(volume).unwrap_or("auto"));
         }
-        if let Some(path) = field("hostPath", "path") {
-            host_path::set_up(path, field("hostPath", "type").unwrap_or_default())?;
+        if let Some(path) = spec::host_path::PATH.find(volume) {
+            host_path::set_up(path, spec::host_path::TYPE.get(volume))?;
             return path_source(request, path, "auto");
         }
-        match (field("nfs", "server"), field("nfs", "path")) {
+        match (spec::nfs::SERVER.find(volume), spec::nfs::PATH.find(volume)) {
             (Some(_), _) if request.is_block() => Err("an NFS share cannot have volumeMode Block".to_owned()),
             (Some(server), Some(path)) => {
                 Ok(HostSource::Mount(HostMount::nfs(server, path, options(request))))
             }
-            _ => Err(unsupported::explain(volume.get(&["spec"]))),
+            // The spec names its type with the same field as a pod's volume.
+            _ => Err(unsupported::explain(Volume::from_json(SPEC.get(volume).json()))),
         }
     }
 }
@@ -87,7 +90,7 @@ fn path_source<'a>(request: &VolumeRequest, path: &'a str, fs_type: &str) -> Res
         (true, true) => Ok(HostSource::Path(path)),
         (true, false) => Err(describe("is no block device, but its volumeMode is Block".to_owned())),
         (false, true) => Ok(HostSource::Mount(mount(fs_type, options(request)))),
-        (false, false) if request.spec_list("mountOptions").is_empty() => Ok(HostSource::Path(path)),
+        (false, false) if request.mount_options().is_empty() => Ok(HostSource::Path(path)),
         (false, false) => {
             Ok(HostSource::Mount(mount("none", [vec!["bind".to_owned()], options(request)].concat())))
         }
@@ -95,7 +98,7 @@ fn path_source<'a>(request: &VolumeRequest, path: &'a str, fs_type: &str) -> Res
 }
 
 fn options(request: &VolumeRequest) -> Vec<String> {
-    let mut options = request.spec_list("mountOptions");
+    let mut options = request.mount_options();
     options.extend(request.read_only.then(|| "ro".to_owned()));
     options
 }

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
-use xebec_api::time::parse;
 use xebec_files::{create_folder, sync_folder, write_durably};
-use xebec_model::untyped::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_model::{object, persistent_volume};
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;
@@ -35,7 +35,7 @@ impl LocalPathRoot {
 
     /// The folder of a volume, if the provisioner has put it below this root.
     pub(super) fn folder(&self, volume: &Object) -> Option<PathBuf> {
-        let path = Path::new(volume.text(&["spec", "local", "path"]));
+        let path = Path::new(persistent_volume::spec::local::PATH.get(volume));
         let is_own = volume.annotation(PROVISIONED_BY) == Some(LOCAL_PATH_PROVISIONER)
             && path.parent() == Some(&self.root)
             && path.file_name().is_some_and(|name| name == volume.name());
@@ -68,8 +68,7 @@ impl LocalPathRoot {
 
     /// A node that is installed anew under its old name has lost the marks together with the folders.
     fn is_from_earlier_install(&self, volume: &Object) -> io::Result<bool> {
-        let (created, started) =
-            (parse(volume.text(&["metadata", "creationTimestamp"])), self.first_start()?);
+        let (created, started) = (object::metadata::CREATION_TIMESTAMP.find(volume), self.first_start()?);
         Ok(created.is_some_and(|created| started.duration_since(created) > MAX_CLOCK_SKEW))
     }
 

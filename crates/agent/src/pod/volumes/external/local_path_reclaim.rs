@@ -10,12 +10,13 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, DeleteParams, ListParams, Reason};
-use xebec_model::untyped::storage::{LOCAL_PATH_NODE, local_path_node_label};
+use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
+use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
+use xebec_model::{ReclaimPolicy, VolumePhase};
 
 use super::ExternalVolumes;
 use super::records::{VolumeBackend, VolumeRecord};
 
-const VOLUMES: (&str, &str) = ("", "persistentvolumes");
 /// The pause before the next attempt at a volume that is still there.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -81,10 +82,10 @@ impl ExternalVolumes {
 }
 
 fn is_to_be_deleted(volume: &Object) -> bool {
-    volume.text(&["status", "phase"]) == "Released"
-        && volume.text(&["spec", "persistentVolumeReclaimPolicy"]) == "Delete"
+    status::PHASE.is(volume, VolumePhase::Released)
+        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
         // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
-        && !volume.text(&["spec", "claimRef", "uid"]).is_empty()
+        && !spec::claim_ref::UID.get(volume).is_empty()
 }
 
 fn uses_folder(record: &VolumeRecord, folder: &Path) -> bool {

@@ -6,22 +6,22 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Patch};
+use xebec_model::{node, object};
 
 use super::ExternalVolumes;
 use super::records::VolumeBackend;
 use crate::pod::volumes::csi::csi_node::{self, NODE_ID_ANNOTATION};
 use crate::pod::volumes::csi::drivers::DriverTable;
 
-const NODES: (&str, &str) = ("", "nodes");
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 impl ExternalVolumes {
     /// Runs until the agent stops.
     pub(crate) async fn report_to_node(self: Arc<Self>, stop: CancellationToken) {
         let field_selector = format!("metadata.name={}", self.node_name);
-        let selection = CacheSelection { field_selector, ..CacheSelection::all(NODES) };
+        let selection = CacheSelection { field_selector, ..CacheSelection::all(node::KIND) };
         let (cache, mut node_changes) = Cache::start(self.client.clone(), selection);
         let (mut drivers, mut records) = (self.csi.drivers.subscribe(), self.records.subscribe());
         let report = async {
@@ -65,7 +65,7 @@ impl ExternalVolumes {
         }
         let Some(patch) = metadata_patch(node, &drivers) else { return Ok(()) };
         self.client
-            .patch(NODES, "", node.name(), &Patch::Merge(patch))
+            .patch(node::KIND, "", node.name(), &Patch::Merge(patch))
             .await
             .map(drop)
             .map_err(|error| error.message)
@@ -79,10 +79,10 @@ impl ExternalVolumes {
         let mut in_use: Vec<String> = attached.collect();
         in_use.sort();
         in_use.dedup();
-        if !list(node, &["status", "volumesInUse"]).eq(&in_use) {
+        if !node::status::VOLUMES_IN_USE.get(node).eq(&in_use) {
             let patch =
                 Patch::Merge(json!({"status": {"volumesInUse": (!in_use.is_empty()).then_some(&in_use)}}));
-            let patched = self.client.patch_subresource(NODES, "", node.name(), "status", &patch).await;
+            let patched = self.client.patch_subresource(node::KIND, "", node.name(), "status", &patch).await;
             patched.map_err(|error| error.message)?;
         }
         self.csi.reported_in_use.send_replace(in_use);
@@ -95,7 +95,7 @@ impl ExternalVolumes {
 fn metadata_patch(node: &Object, drivers: &DriverTable) -> Option<Value> {
     let node_ids = csi_node::node_ids(drivers);
     let topology = drivers.values().flat_map(|driver| &driver.topology);
-    let missing = topology.filter(|(key, _)| node.get(&["metadata", "labels", key]).is_none());
+    let missing = topology.filter(|(key, _)| !object::metadata::LABELS.get(node).contains_key(key));
     let labels: Map<_, _> = missing.map(|(key, value)| (key.clone(), json!(value))).collect();
     let is_outdated = node.annotation(NODE_ID_ANNOTATION) != node_ids.as_deref() || !labels.is_empty();
     is_outdated

@@ -1,13 +1,15 @@
-//! Follows a pod's volume to its claim and PersistentVolume, and checks that the pod may use them. The objects
-//! stay untyped, because their types would add much code for a few fields.
+//! Follows a pod's volume to its claim and PersistentVolume, and checks that the pod may use them.
 
 use std::sync::Arc;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::Client;
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::untyped::storage::{CLAIM_PROTECTION, claim_name};
+use xebec_model::persistent_volume::{self, spec};
+use xebec_model::storage::{CLAIM_PROTECTION, claim_name};
+use xebec_model::{
+    BuiltInKind, ClaimPhase, Volume, VolumeMode, node, object, persistent_volume_claim, pod, volume,
+};
 
 use crate::pod::volumes::selinux_label::VolumeLabel;
 
@@ -25,21 +27,23 @@ pub(crate) struct VolumeRequest {
 
 impl VolumeRequest {
     pub(super) async fn resolve(client: &Client, pod: &Arc<Object>, name: &str) -> Result<Self, String> {
-        let source = list(pod, &["spec", "volumes"]).find(|volume| volume["name"] == name);
+        let source = pod::spec::VOLUMES.get(pod).find(|volume| volume::NAME.get(volume) == name);
         let source = source.ok_or("it is not in the pod's volumes")?;
         let (volume, claim) = match claim_name(pod, source) {
             Some(claim) => {
-                let claim = get(client, "persistentvolumeclaims", pod.namespace(), &claim).await?;
+                let claim = get(client, persistent_volume_claim::KIND, pod.namespace(), &claim).await?;
                 let volume = bound_volume_name(pod, source, &claim)?;
-                let volume = get(client, "persistentvolumes", "", volume).await?;
+                let volume = get(client, persistent_volume::KIND, "", volume).await?;
                 check_binding(&claim, &volume)?;
                 (volume, Some(claim))
             }
-            None => (Object::from_map([("spec".to_owned(), source.clone())].into_iter().collect()), None),
+            None => {
+                (Object::from_map([("spec".to_owned(), source.json().clone())].into_iter().collect()), None)
+            }
         };
-        let is_read_only = |kind: &&str| volume.get(&["spec", kind, "readOnly"]) == Some(&Value::Bool(true));
-        let read_only =
-            source["persistentVolumeClaim"]["readOnly"] == true || ["csi", "nfs"].iter().any(is_read_only);
+        let read_only = volume::persistent_volume_claim::READ_ONLY.get(source)
+            || spec::csi::READ_ONLY.get(&volume)
+            || spec::nfs::READ_ONLY.get(&volume);
         Ok(Self {
             pod: pod.clone(),
             name: name.to_owned(),
@@ -52,8 +56,10 @@ impl VolumeRequest {
 
     /// A pod that names its node has not passed the scheduler, and the same path on another node has other data.
     pub(super) async fn check_node(&self, client: &Client, node_name: &str) -> Result<(), String> {
-        let Some(required) = self.volume.get(&["spec", "nodeAffinity", "required"]) else { return Ok(()) };
-        if NodeAffinity::from_untyped(required).matches_node(&get(client, "nodes", "", node_name).await?) {
+        let Some(required) = spec::node_affinity::REQUIRED.find(&self.volume) else { return Ok(()) };
+        if NodeAffinity::from_node_selector(required)
+            .matches_node(&get(client, node::KIND, "", node_name).await?)
+        {
             return Ok(());
         }
         let name = self.volume.name();
@@ -63,44 +69,41 @@ impl VolumeRequest {
     }
 
     pub(crate) fn csi_driver(&self) -> Option<&str> {
-        self.volume.get(&["spec", "csi", "driver"])?.as_str()
+        spec::csi::DRIVER.find(&self.volume)
     }
 
     pub(crate) fn is_block(&self) -> bool {
-        self.volume.text(&["spec", "volumeMode"]) == "Block"
+        spec::VOLUME_MODE.is(&self.volume, VolumeMode::Block)
     }
 
-    /// A list of strings in the volume's spec, such as `mountOptions`.
-    pub(crate) fn spec_list(&self, field: &str) -> Vec<String> {
-        list(&self.volume, &["spec", field]).filter_map(Value::as_str).map(str::to_owned).collect()
+    pub(crate) fn mount_options(&self) -> Vec<String> {
+        spec::MOUNT_OPTIONS.get(&self.volume).map(str::to_owned).collect()
     }
 }
 
-async fn get(client: &Client, plural: &'static str, namespace: &str, name: &str) -> Result<Object, String> {
-    client.get(("", plural), namespace, name).await.map_err(|error| error.message)
+async fn get(client: &Client, kind: BuiltInKind, namespace: &str, name: &str) -> Result<Object, String> {
+    client.get(kind, namespace, name).await.map_err(|error| error.message)
 }
 
-fn bound_volume_name<'a>(pod: &Object, source: &Value, claim: &'a Object) -> Result<&'a str, String> {
+fn bound_volume_name<'a>(pod: &Object, source: &Volume, claim: &'a Object) -> Result<&'a str, String> {
     let name = claim.name();
-    if source["ephemeral"].is_object() && claim.controller_uid() != Some(pod.uid()) {
+    if volume::EPHEMERAL.is_set(source) && claim.controller_uid() != Some(pod.uid()) {
         return Err(format!(
             "claim {name:?} was not created for this pod: delete the claim, or rename the pod or its volume"
         ));
     }
     // With its finalizer, a terminating claim stays for as long as the pod.
-    if claim.is_terminating()
-        && !list(claim, &["metadata", "finalizers"]).any(|name| name == CLAIM_PROTECTION)
-    {
+    if claim.is_terminating() && !object::metadata::FINALIZERS.get(claim).contains(CLAIM_PROTECTION) {
         return Err(format!("claim {name:?} is being deleted"));
     }
-    match (claim.text(&["status", "phase"]), claim.text(&["spec", "volumeName"])) {
-        ("Bound", volume) if !volume.is_empty() => Ok(volume),
+    match persistent_volume_claim::spec::VOLUME_NAME.non_empty(claim) {
+        Some(volume) if persistent_volume_claim::status::PHASE.is(claim, ClaimPhase::Bound) => Ok(volume),
         _ => Err(format!("claim {name:?} is not bound to a volume: `xctl why pvc {name}` tells why")),
     }
 }
 
 fn check_binding(claim: &Object, volume: &Object) -> Result<(), String> {
-    if volume.text(&["spec", "claimRef", "uid"]) == claim.uid() {
+    if spec::claim_ref::UID.get(volume) == claim.uid() {
         return Ok(());
     }
     Err(format!("PersistentVolume {:?} is not bound to claim {:?}", volume.name(), claim.name()))
