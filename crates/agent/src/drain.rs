@@ -28,7 +28,6 @@ use crate::node::drain_order::{DrainOrder, DrainStage, ShutdownWindow};
 use crate::pod::api_status::{container_statuses, is_reported_running};
 use crate::pod::container_run::{has_running_containers, is_running};
 use crate::pod::machine::deletion_grace_seconds;
-use crate::pod::model::bridge;
 use crate::pod::priority::drain_stage;
 use crate::pod::static_pods::mirrored_uid;
 
@@ -123,12 +122,7 @@ impl DrainLoop {
 
     /// Waits until the API has the exit of every container.
     async fn wait_for_statuses(&self) {
-        while self
-            .pods
-            .list()
-            .iter()
-            .any(|pod| container_statuses(&bridge(pod.as_map())).any(is_reported_running))
-        {
+        while self.pods.list().iter().any(|pod| container_statuses(pod).any(is_reported_running)) {
             sleep(POLL_INTERVAL).await;
         }
     }
@@ -161,7 +155,7 @@ impl DrainLoop {
 
     fn grace_period(&self, sandbox: &Sandbox) -> Duration {
         let pod = self.find_pod(sandbox).unwrap_or_default();
-        Duration::from_secs(deletion_grace_seconds(&bridge(pod.as_map())).max(0).unsigned_abs())
+        Duration::from_secs(deletion_grace_seconds(&pod).max(0).unsigned_abs())
     }
 
     /// The pod of a sandbox, or the mirror of a static pod.

@@ -1,30 +1,38 @@
 //! Reads the pod status that the API has stored. Unlike a worker's memory, it survives a restart of the
 //! agent.
 
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
+use xebec_api::object::Object;
+use xebec_model::field::{Field, List};
+use xebec_model::{
+    ContainerState, ContainerStatus, PodStatus, container_state, container_state_terminated,
+    container_status, pod, pod_status,
+};
 
-/// Whether a phase is final.
-pub(crate) fn is_final(phase: &str) -> bool {
-    matches!(phase, "Succeeded" | "Failed")
+/// The lists of container statuses, init containers first and ephemeral ones last.
+pub(super) const STATUS_LISTS: [Field<PodStatus, List<ContainerStatus>>; 3] = [
+    pod_status::INIT_CONTAINER_STATUSES,
+    pod_status::CONTAINER_STATUSES,
+    pod_status::EPHEMERAL_CONTAINER_STATUSES,
+];
+
+/// The container statuses that the API has.
+pub(crate) fn container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
+    STATUS_LISTS.into_iter().flat_map(|list| list.get(pod::STATUS.get(pod)))
 }
 
-/// Whether the API has a final phase for the pod: nothing in it starts again.
-pub(crate) fn has_final_phase(pod: &Pod) -> bool {
-    pod.status.as_ref().and_then(|status| status.phase.as_deref()).is_some_and(is_final)
+/// The status that the API has for a container.
+pub(super) fn find_status<'a>(pod: &'a Object, name: &str) -> Option<&'a ContainerStatus> {
+    container_statuses(pod).find(|status| container_status::NAME.get(status) == name)
 }
 
-/// The container statuses that the API has, init containers first and ephemeral ones last.
-pub(crate) fn container_statuses(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
-    pod.status.iter().flat_map(|status| {
-        let init = status.init_container_statuses.iter().flatten();
-        let ephemeral = status.ephemeral_container_statuses.iter().flatten();
-        init.chain(status.container_statuses.iter().flatten()).chain(ephemeral)
-    })
+/// The exit code of a terminated state.
+pub(super) fn state_exit_code(state: &ContainerState) -> Option<i32> {
+    i32::try_from(container_state_terminated::EXIT_CODE.get(container_state::TERMINATED.find(state)?)).ok()
 }
 
 /// Whether the API shows a container as running.
 pub(crate) fn is_reported_running(status: &ContainerStatus) -> bool {
-    status.state.as_ref().is_some_and(|state| state.running.is_some())
+    container_status::state::RUNNING.is_set(status)
 }
 
 /// A run's ID in the API.
@@ -34,14 +42,14 @@ pub(crate) fn container_id(uid: &str, run: &str) -> String {
 
 /// The stored status of this run, if it is shown as running. After a restart the agent continues
 /// from it, so that the pod stays ready.
-pub(super) fn reported_running<'a>(pod: &'a Pod, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
+pub(super) fn reported_running<'a>(pod: &'a Object, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
     let id = container_id(uid, run);
     container_statuses(pod)
-        .find(|status| is_reported_running(status) && status.container_id.as_deref() == Some(&id))
+        .find(|status| is_reported_running(status) && container_status::CONTAINER_ID.get(status) == id)
 }
 
 /// Whether the API has the pod's final phase and shows no container as running. Before that, the sandbox must
 /// stay: after a restart of the agent it is the only source of the exit codes.
-pub(crate) fn is_final_status_stored(pod: &Pod) -> bool {
-    has_final_phase(pod) && !container_statuses(pod).any(is_reported_running)
+pub(crate) fn is_final_status_stored(pod: &Object) -> bool {
+    pod::is_terminal(pod) && !container_statuses(pod).any(is_reported_running)
 }

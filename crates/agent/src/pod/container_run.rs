@@ -1,6 +1,6 @@
 //! Container runs. A run is one execution of a container. Its ID in the runtime is `CONTAINER.ATTEMPT`.
 
-use k8s_openapi::api::core::v1::Container;
+use xebec_model::{Container, container};
 use xebec_runtime::{ContainerPhase, ContainerState, Sandbox};
 
 /// The ID of a container's run.
@@ -54,5 +54,5 @@ pub(super) fn exit_code(state: &ContainerState) -> Option<i32> {
 /// Whether a run uses another image than its container has now. The image is the only field of a container
 /// that may change, and needs a new run.
 pub(crate) fn is_outdated(container: &Container, state: &ContainerState) -> bool {
-    is_running(state) && container.image.as_deref().unwrap_or_default() != state.image
+    is_running(state) && container::IMAGE.get(container) != state.image
 }

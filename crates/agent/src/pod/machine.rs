@@ -67,7 +67,8 @@ mod stop_order;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
+use xebec_api::object::Object;
+use xebec_model::{Container, RestartPolicy, container, object, pod};
 use xebec_runtime::Sandbox;
 
 use self::backoff::time_after;
@@ -76,23 +77,22 @@ use self::history::PodHistory;
 use self::plan::{PodPlan, PodStep};
 use self::restart_policy::effective_restart_policy;
 use self::stop_order::stop_containers;
-use super::api_status::{has_final_phase, is_final_status_stored};
+use super::api_status::is_final_status_stored;
 use super::container_run::{exit_code, has_running_containers, is_running, newest_run};
-use super::ephemeral::{earlier_run, ephemeral_containers};
-use super::model::{is_sidecar, pod_restart_policy, regular_containers};
+use super::ephemeral::earlier_run;
 
 /// Seconds between SIGTERM and SIGKILL, unless the pod sets them.
-pub(crate) const DEFAULT_GRACE_SECONDS: i64 = 30;
+const DEFAULT_GRACE_SECONDS: i64 = 30;
 
 /// Plans the next steps for a pod. `pod` is `None` when the API no longer has it.
 pub(crate) fn plan_pod(
-    pod: Option<&Pod>,
+    pod: Option<&Object>,
     sandbox: Option<&Sandbox>,
     history: &PodHistory,
     now: Timestamp,
 ) -> PodPlan {
     match pod {
-        Some(pod) if pod.metadata.deletion_timestamp.is_some() => {
+        Some(pod) if pod.is_terminating() => {
             // An eviction may shorten the grace period of a deletion, never extend it.
             let requested = deletion_grace_seconds(pod);
             let grace_seconds =
@@ -106,16 +106,16 @@ pub(crate) fn plan_pod(
 }
 
 /// The grace period of the pod's deletion, or else of its spec.
-pub(crate) fn deletion_grace_seconds(pod: &Pod) -> i64 {
-    pod.metadata.deletion_grace_period_seconds.unwrap_or_else(|| spec_grace_seconds(pod))
+pub(crate) fn deletion_grace_seconds(pod: &Object) -> i64 {
+    object::metadata::DELETION_GRACE_PERIOD_SECONDS.find(pod).unwrap_or_else(|| spec_grace_seconds(pod))
 }
 
-pub(crate) fn spec_grace_seconds(pod: &Pod) -> i64 {
-    pod.spec.as_ref().and_then(|spec| spec.termination_grace_period_seconds).unwrap_or(DEFAULT_GRACE_SECONDS)
+pub(crate) fn spec_grace_seconds(pod: &Object) -> i64 {
+    pod::spec::TERMINATION_GRACE_PERIOD_SECONDS.find(pod).unwrap_or(DEFAULT_GRACE_SECONDS)
 }
 
 fn plan_deleted_pod(
-    pod: Option<&Pod>,
+    pod: Option<&Object>,
     grace_seconds: i64,
     sandbox: Option<&Sandbox>,
     history: &PodHistory,
@@ -130,9 +130,8 @@ fn plan_deleted_pod(
     }
 }
 
-fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, now: Timestamp) -> PodPlan {
-    let Some(spec) = &pod.spec else { return PodPlan::default() };
-    if has_final_phase(pod) || history.failure.is_some() {
+fn plan_active_pod(pod: &Object, sandbox: Option<&Sandbox>, history: &PodHistory, now: Timestamp) -> PodPlan {
+    if pod::is_terminal(pod) || history.failure.is_some() {
         // The phase or the failure is final: nothing starts again.
         return sandbox
             .map_or_else(PodPlan::default, |sandbox| plan_finished_pod(pod, sandbox, history, now));
@@ -156,7 +155,7 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
     }
     let context = ContainerContext {
         pod,
-        policy: pod_restart_policy(pod),
+        policy: pod::restart_policy(pod),
         grace_seconds: spec_grace_seconds(pod),
         is_blocked: false,
         sandbox,
@@ -168,8 +167,9 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
         plan.wake_by(end);
     }
     plan_ephemeral_containers(&context, &mut plan);
-    let main_containers_finished = spec.containers.iter().all(|container| is_finished(container, &context));
-    if !plan_init_containers(spec, &context, main_containers_finished, &mut plan) {
+    let main_containers_finished =
+        pod::spec::CONTAINERS.get(pod).all(|container| is_finished(container, &context));
+    if !plan_init_containers(&context, main_containers_finished, &mut plan) {
         return plan;
     }
     if main_containers_finished {
@@ -177,8 +177,8 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
         return plan_finished_pod(pod, sandbox, history, now);
     }
     let mut is_blocked = false;
-    for container in &spec.containers {
-        let has_run = newest_run(Some(sandbox), &container.name).is_some();
+    for container in pod::spec::CONTAINERS.get(pod) {
+        let has_run = newest_run(Some(sandbox), container::NAME.get(container)).is_some();
         if !has_run && is_finished(container, &context) {
             // It succeeded in an earlier sandbox that was lost.
             continue;
@@ -191,7 +191,12 @@ fn plan_active_pod(pod: &Pod, sandbox: Option<&Sandbox>, history: &PodHistory, n
 }
 
 /// Plans for a pod that has no sandbox yet, or has lost it.
-fn plan_without_sandbox(pod: &Pod, lost: Option<&Sandbox>, history: &PodHistory, now: Timestamp) -> PodPlan {
+fn plan_without_sandbox(
+    pod: &Object,
+    lost: Option<&Sandbox>,
+    history: &PodHistory,
+    now: Timestamp,
+) -> PodPlan {
     match lost {
         _ if lost_sandbox::pod_continues(pod, lost) => {
             let removed = lost.map(|_| PodStep::RemoveSandbox);
@@ -205,13 +210,12 @@ fn plan_without_sandbox(pod: &Pod, lost: Option<&Sandbox>, history: &PodHistory,
 /// Plans the init containers and keeps sidecars running. Returns `false` while an init container blocks the
 /// main containers.
 fn plan_init_containers(
-    spec: &PodSpec,
     context: &ContainerContext<'_>,
     main_containers_finished: bool,
     plan: &mut PodPlan,
 ) -> bool {
-    for container in spec.init_containers.iter().flatten() {
-        let is_sidecar = is_sidecar(container);
+    for container in pod::spec::INIT_CONTAINERS.get(context.pod) {
+        let is_sidecar = container::is_sidecar(container);
         if is_sidecar && main_containers_finished {
             continue;
         }
@@ -228,17 +232,17 @@ fn plan_init_containers(
 }
 
 fn plan_ephemeral_containers(context: &ContainerContext<'_>, plan: &mut PodPlan) {
-    for container in ephemeral_containers(context.pod) {
-        if earlier_run(context.pod, Some(context.sandbox), &container.name).is_none() {
-            plan_container(&container, &ContainerContext { policy: "Never", ..*context }, plan);
+    for container in pod::spec::EPHEMERAL_CONTAINERS.get(context.pod) {
+        if earlier_run(context.pod, Some(context.sandbox), container::NAME.get(container)).is_none() {
+            plan_container(container, &ContainerContext { policy: RestartPolicy::Never, ..*context }, plan);
         }
     }
 }
 
 /// When a pod with `activeDeadlineSeconds` must end.
-pub(crate) fn active_deadline(pod: &Pod) -> Option<Timestamp> {
-    let seconds = pod.spec.as_ref()?.active_deadline_seconds?;
-    let started = pod.status.as_ref()?.start_time.as_ref()?.0;
+pub(crate) fn active_deadline(pod: &Object) -> Option<Timestamp> {
+    let seconds = pod::spec::ACTIVE_DEADLINE_SECONDS.find(pod)?;
+    let started = pod::status::START_TIME.find(pod)?;
     Some(time_after(started, Duration::from_secs(seconds.max(0).unsigned_abs())))
 }
 
@@ -246,7 +250,7 @@ pub(crate) fn active_deadline(pod: &Pod) -> Option<Timestamp> {
 /// a sidecar must be started. A sidecar also counts as done when a later container has run: it was started
 /// before.
 pub(crate) fn is_init_done(
-    pod: &Pod,
+    pod: &Object,
     container: &Container,
     sandbox: &Sandbox,
     history: &PodHistory,
@@ -254,18 +258,20 @@ pub(crate) fn is_init_done(
     let current_run = |name: &str| {
         newest_run(Some(sandbox), name).filter(|(_, state)| !history.restarting.contains(&state.id))
     };
-    let run = current_run(&container.name);
-    if !is_sidecar(container) {
+    let name = container::NAME.get(container);
+    let run = current_run(name);
+    if !container::is_sidecar(container) {
         return run.is_some_and(|(_, state)| exit_code(state) == Some(0));
     }
     let is_started = run.is_some_and(|(_, state)| is_running(state) && history.started.contains(&state.id));
-    let mut later = regular_containers(pod).skip_while(|other| other.name != container.name).skip(1);
-    is_started || later.any(|other| current_run(&other.name).is_some())
+    let names = pod::regular_containers(pod).map(|other| container::NAME.get(other));
+    let mut later = names.skip_while(|other| *other != name).skip(1);
+    is_started || later.any(|other| current_run(other).is_some())
 }
 
 /// Plans for a finished pod: stops what still runs. When the API has the final status, the node keeps only
 /// the record of the sandbox and its logs.
-fn plan_finished_pod(pod: &Pod, sandbox: &Sandbox, history: &PodHistory, now: Timestamp) -> PodPlan {
+fn plan_finished_pod(pod: &Object, sandbox: &Sandbox, history: &PodHistory, now: Timestamp) -> PodPlan {
     if has_running_containers(sandbox) {
         let grace_seconds = history.forced_grace_seconds().unwrap_or_else(|| spec_grace_seconds(pod));
         return stop_containers(Some(pod), grace_seconds, sandbox, history, now);

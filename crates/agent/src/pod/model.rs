@@ -1,15 +1,12 @@
 //! The data types that the parts of a pod share, and accessors for its spec.
 
-use std::borrow::Cow;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
-use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::{Container, Volume, container, pod};
 
 use super::admission::isolation::PodRejection;
-use super::admission::spec_size;
-use super::ephemeral::find_ephemeral;
+use super::admission::{field_types, spec_size};
 
 /// The pod as the API wants it on this node.
 #[derive(Clone, Debug)]
@@ -35,53 +32,41 @@ impl DesiredPod {
     }
 }
 
-/// A pod that is bound to this node, as an object and as a typed value.
+/// A pod that is bound to this node and is safe to read.
 #[derive(Clone)]
 pub(crate) struct BoundPod {
     pub(crate) object: Arc<Object>,
-    pub(crate) pod: Arc<Pod>,
-    /// Set if the pod is [too large](spec_size). The typed pod then has an empty spec.
+    /// Set if the pod is [too large](spec_size). The object then has no spec, so that nothing works through it.
     pub(crate) size_rejection: Option<PodRejection>,
 }
 
 impl BoundPod {
-    /// Parses a pod from the API. Logs the error and returns `None` if the pod is malformed.
+    /// Checks a pod from the API. Logs the error and returns `None` if the pod is malformed.
     pub(crate) fn parse(object: &Arc<Object>) -> Option<Self> {
         let size_rejection = spec_size::find_rejection(object);
-        let typed = match size_rejection {
-            None => object.typed(),
-            Some(_) => {
-                let (metadata, status) = (object.get(&["metadata"]), object.get(&["status"]));
-                Object::from_typed(
-                    &json!({"metadata": metadata, "spec": {"containers": []}, "status": status}),
-                )
-                .typed()
-            }
-        };
-        match typed {
-            Ok(pod) => Some(Self { object: object.clone(), pod: Arc::new(pod), size_rejection }),
-            Err(error) => {
-                tracing::error!(%error, pod = object.name(), "failed to parse pod");
-                None
-            }
+        let object = if size_rejection.is_some() { Arc::new(without_spec(object)) } else { object.clone() };
+        if let Some(field) = field_types::find_mistyped_field(&object) {
+            tracing::error!(field, pod = object.name(), "failed to parse pod: a field has the wrong type");
+            return None;
         }
+        Some(Self { object, size_rejection })
     }
 
     /// Finds a container of any kind by name, also an ephemeral one.
-    pub(crate) fn container(&self, name: &str) -> Option<Cow<'_, Container>> {
-        let regular = find_container(&self.pod, name).map(Cow::Borrowed);
-        regular.or_else(|| find_ephemeral(&self.pod, name).map(Cow::Owned))
+    pub(crate) fn container(&self, name: &str) -> Option<&Container> {
+        pod::find_container(&self.object, name)
     }
 
     /// The volumes in the pod's spec.
-    pub(crate) fn volumes(&self) -> impl Iterator<Item = &xebec_model::Volume> {
-        xebec_model::pod::spec::VOLUMES.get(&self.object).filter(|_| self.size_rejection.is_none())
+    pub(crate) fn volumes(&self) -> impl Iterator<Item = &Volume> {
+        pod::spec::VOLUMES.get(&self.object)
     }
 }
 
-/// Converts between a part and its `k8s-openapi` type, while the crate has both.
-pub(crate) fn bridge<T: serde::de::DeserializeOwned>(value: &impl serde::Serialize) -> T {
-    serde_json::from_value(json!(value)).expect("the pod has been parsed")
+/// Copies the other fields. Removing the spec from a clone would copy it first.
+fn without_spec(pod: &Object) -> Object {
+    let fields = pod.as_map().iter().filter(|(name, _)| *name != pod::SPEC.name());
+    Object::from_map(fields.map(|(name, value)| (name.clone(), value.clone())).collect())
 }
 
 /// A message to a pod's worker from its probes, hooks, volumes or the eviction loop.
@@ -129,27 +114,6 @@ pub(crate) enum EvictionCause {
 }
 
 /// Finds an init container or a main container by name.
-pub(crate) fn find_container<'a>(pod: &'a Pod, name: &str) -> Option<&'a Container> {
-    regular_containers(pod).find(|container| container.name == name)
-}
-
-/// The init containers, then the main containers.
-pub(crate) fn regular_containers(pod: &Pod) -> impl Iterator<Item = &Container> {
-    pod.spec.iter().flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers))
-}
-
-/// Whether an init container keeps running beside the main containers.
-pub(crate) fn is_sidecar(container: &Container) -> bool {
-    container.restart_policy.as_deref() == Some("Always")
-}
-
-/// The `restartPolicy` of the pod.
-pub(crate) fn pod_restart_policy(pod: &Pod) -> &str {
-    pod.spec.as_ref().and_then(|spec| spec.restart_policy.as_deref()).unwrap_or("Always")
-}
-
-/// The main containers, then the sidecars.
-pub(crate) fn long_running_containers(spec: &PodSpec) -> impl Iterator<Item = &Container> {
-    let sidecars = spec.init_containers.iter().flatten().filter(|container| is_sidecar(container));
-    spec.containers.iter().chain(sidecars)
+pub(crate) fn find_regular_container<'a>(pod: &'a Object, name: &str) -> Option<&'a Container> {
+    pod::regular_containers(pod).find(|container| container::NAME.get(container) == name)
 }

@@ -1,9 +1,9 @@
 //! The priority of a pod on its node. Critical pods are never evicted for node pressure, and are always
 //! admitted.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::SYSTEM_PRIORITIES;
+use xebec_model::pod;
+use xebec_model::pod::SYSTEM_PRIORITIES;
 
 use super::static_pods::is_static_pod;
 use crate::node::drain_order::DrainStage;
@@ -13,11 +13,10 @@ const MIN_CRITICAL_PRIORITY: i64 = 2_000_000_000;
 
 /// `spec.priority`. Pods from before priorities existed have that of their system priority class.
 pub(crate) fn priority(pod: &Object) -> i64 {
-    let priority_field = pod.get(&["spec", "priority"]).and_then(Value::as_i64);
-    let class = pod.text(&["spec", "priorityClassName"]);
+    let class = pod::spec::PRIORITY_CLASS_NAME.get(pod);
     let class_priority =
         || SYSTEM_PRIORITIES.iter().find(|(name, _)| *name == class).map(|(_, value)| *value);
-    priority_field.or_else(class_priority).unwrap_or_default()
+    pod::spec::PRIORITY.find(pod).or_else(class_priority).unwrap_or_default()
 }
 
 /// A static pod is critical because no other node can take it.

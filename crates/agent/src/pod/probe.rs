@@ -10,9 +10,9 @@ use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt as _;
-use k8s_openapi::api::core::v1::Container;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
+use xebec_model::Container;
 
 pub(crate) use self::attempt::{ProbeTarget, http_get};
 pub(crate) use self::schedule::InitialProbeState;

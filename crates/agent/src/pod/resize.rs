@@ -24,7 +24,7 @@ use self::pod_size::PodSize;
 use self::totals::PodTotals;
 use super::api_status::reported_running;
 use super::container_run::{is_running, newest_run};
-use super::model::{BoundPod, bridge};
+use super::model::BoundPod;
 use super::runtime_spec::resources::effective_resources;
 
 /// What a worker knows about the size of its pod.
@@ -63,11 +63,7 @@ struct RunSize {
 impl RunSize {
     fn from_spec(id: &str, pod: &Object, container: &Container) -> Self {
         let requirements = container::RESOURCES.find(container).cloned().unwrap_or_default();
-        Self {
-            id: id.to_owned(),
-            requirements,
-            cgroup: Some(effective_resources(&bridge(pod.as_map()), &bridge(container))),
-        }
+        Self { id: id.to_owned(), requirements, cgroup: Some(effective_resources(pod, container)) }
     }
 }
 
@@ -99,9 +95,8 @@ impl PodSizing {
             };
             let mut size = RunSize::from_spec(&run.id, &bound.object, container);
             if has_changed {
-                let reported = reported_running(&bound.pod, &sandbox.pod_uid, &run.id);
-                let reported = reported.map(bridge);
-                let reported = reported.as_ref().and_then(|status| container_status::RESOURCES.find(status));
+                let reported = reported_running(&bound.object, &sandbox.pod_uid, &run.id);
+                let reported = reported.and_then(|status| container_status::RESOURCES.find(status));
                 size.requirements = reported.cloned().unwrap_or(size.requirements);
                 size.cgroup = None;
             }

@@ -9,75 +9,72 @@ mod merge;
 pub(crate) mod reporter;
 mod size;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::{PodPhase, PodStatus, object, owner_reference, pod, pod_status, stateful_set};
 
 use self::container::{ContainerSummary, container_status, ephemeral_status};
 use self::input::StatusInput;
 pub(crate) use self::merge::{is_equivalent, merge};
 use super::api_status::container_statuses;
-use super::ephemeral::ephemeral_containers;
 
 /// The limit for a message that quotes a pod or its output, in its status, a queue or the log.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 2048;
 
 /// Builds every field that the agent owns. The conditions have no times yet.
-pub(crate) fn pod_status(input: &StatusInput<'_>) -> Value {
-    let spec = input.pod.spec.clone().unwrap_or_default();
+pub(crate) fn pod_status(input: &StatusInput<'_>) -> PodStatus {
+    let pod = input.pod;
     let init: Vec<ContainerSummary> =
-        spec.init_containers.iter().flatten().map(|c| container_status(input, c, true)).collect();
+        pod::spec::INIT_CONTAINERS.get(pod).map(|c| container_status(input, c, true)).collect();
     let containers: Vec<ContainerSummary> =
-        spec.containers.iter().map(|c| container_status(input, c, false)).collect();
+        pod::spec::CONTAINERS.get(pod).map(|c| container_status(input, c, false)).collect();
     let phase = phase(input, &init, &containers);
     let mut ips: Vec<String> =
         input.sandbox.into_iter().flat_map(|s| &s.ips).map(ToString::to_string).collect();
-    if spec.host_network == Some(true) && input.sandbox.is_some() {
+    if pod::is_host_network(pod) && input.sandbox.is_some() {
         ips = vec![input.host_ip.clone()];
     }
-    let values =
-        |statuses: &[ContainerSummary]| statuses.iter().map(|status| status.value.clone()).collect::<Value>();
-    let mut status = json!({
+    let mut status = PodStatus::from(json!({
         "phase": phase,
         "hostIP": input.host_ip,
         "hostIPs": [{"ip": input.host_ip}],
         "conditions": conditions::pod_conditions(input, &init, &containers, phase),
-    });
+    }));
     // A failed pod is deleted without its node's confirmation, and its successor must not overlap with it.
-    if phase == "Failed"
+    if phase == PodPhase::Failed
         && is_stateful(input)
         && init.iter().chain(&containers).any(ContainerSummary::is_running)
     {
-        status["phase"] = "Running".into();
+        pod_status::PHASE.set(&mut status, PodPhase::Running);
     }
-    if let Some(generation) = input.pod.metadata.generation {
-        status["observedGeneration"] = generation.into();
+    if let Some(generation) = object::metadata::GENERATION.find(pod) {
+        pod_status::OBSERVED_GENERATION.set(&mut status, generation);
     }
     // A pod that the node rejected has no container statuses.
     if input.history.failure.is_none() || has_started(input) {
-        status["containerStatuses"] = values(&containers);
-        if !init.is_empty() {
-            status["initContainerStatuses"] = values(&init);
-        }
-        let ephemeral: Vec<Value> =
-            ephemeral_containers(input.pod).map(|c| ephemeral_status(input, &c)).collect();
-        if !ephemeral.is_empty() {
-            status["ephemeralContainerStatuses"] = ephemeral.into();
-        }
+        let values =
+            |all: Vec<ContainerSummary>| all.into_iter().map(|status| status.value).collect::<Vec<_>>();
+        let ephemeral: Vec<_> =
+            pod::spec::EPHEMERAL_CONTAINERS.get(pod).map(|c| ephemeral_status(input, c)).collect();
+        pod_status::CONTAINER_STATUSES.set(&mut status, values(containers));
+        pod_status::INIT_CONTAINER_STATUSES.set_or_omit(&mut status, values(init));
+        pod_status::EPHEMERAL_CONTAINER_STATUSES.set_or_omit(&mut status, ephemeral);
     }
     size::add_pod_size(input, &mut status);
     if let Some(ip) = ips.first() {
-        status["podIP"] = ip.as_str().into();
-        status["podIPs"] = ips.iter().map(|ip| json!({"ip": ip})).collect();
+        pod_status::POD_IP.set(&mut status, ip);
+        pod_status::POD_IPS.set(&mut status, ips.iter().map(|ip| json!({"ip": ip})).collect::<Vec<_>>());
     }
     if let Some(failure) = &input.history.failure {
-        status["reason"] = failure.reason.into();
-        status["message"] = failure.message.as_str().into();
+        pod_status::REASON.set(&mut status, failure.reason);
+        pod_status::MESSAGE.set(&mut status, &failure.message);
     }
     status
 }
 
 fn is_stateful(input: &StatusInput<'_>) -> bool {
-    input.pod.metadata.owner_references.iter().flatten().any(|owner| owner.kind == "StatefulSet")
+    let mut owners = object::metadata::OWNER_REFERENCES.get(input.pod);
+    owners.any(|owner| owner_reference::KIND.get(owner) == stateful_set::KIND.name)
 }
 
 /// Whether the node has ever started anything for the pod.
@@ -92,38 +89,38 @@ pub(crate) fn full_name(pod: &Object) -> String {
     format!("{}_{}({})", pod.name(), pod.namespace(), pod.uid())
 }
 
-fn phase(
-    input: &StatusInput<'_>,
-    init: &[ContainerSummary],
-    containers: &[ContainerSummary],
-) -> &'static str {
+fn phase(input: &StatusInput<'_>, init: &[ContainerSummary], containers: &[ContainerSummary]) -> PodPhase {
     if input.history.failure.is_some() {
-        return "Failed";
+        return PodPhase::Failed;
     }
-    let is_terminating = input.pod.metadata.deletion_timestamp.is_some();
+    let is_terminating = input.pod.is_terminating();
     let is_finished =
         |status: &ContainerSummary| status.exit_code().is_some() && (is_terminating || !status.runs_again);
     let failed = |status: &ContainerSummary| {
         !status.is_sidecar && status.exit_code() != Some(0) && is_finished(status)
     };
     if init.iter().any(failed) {
-        return "Failed";
+        return PodPhase::Failed;
     }
     // A deleted pod starts nothing more, so it cannot succeed with containers that never ran.
     let has_stopped = is_terminating && !init.iter().chain(containers).any(ContainerSummary::is_running);
-    let unstarted = if has_stopped { "Failed" } else { "Pending" };
+    let unstarted = if has_stopped { PodPhase::Failed } else { PodPhase::Pending };
     if init.iter().any(|status| !status.is_init_done) {
         // A pod whose containers all restart does not go back to `Pending`.
         let has_run = containers.iter().any(ContainerSummary::is_restarting);
-        return if has_run { "Running" } else { unstarted };
+        return if has_run { PodPhase::Running } else { unstarted };
     }
     let codes: Vec<Option<i32>> = containers.iter().map(ContainerSummary::exit_code).collect();
     let all_finished = containers.iter().all(is_finished);
     let sidecar_runs = init.iter().any(|status| status.is_sidecar && status.is_running());
     if all_finished && !sidecar_runs {
-        return if codes.iter().all(|code| *code == Some(0)) { "Succeeded" } else { "Failed" };
+        return if codes.iter().all(|code| *code == Some(0)) {
+            PodPhase::Succeeded
+        } else {
+            PodPhase::Failed
+        };
     }
-    if containers.iter().any(ContainerSummary::has_never_run) { unstarted } else { "Running" }
+    if containers.iter().any(ContainerSummary::has_never_run) { unstarted } else { PodPhase::Running }
 }
 
 #[cfg(test)]
@@ -133,15 +130,17 @@ mod tests {
     #[test]
     fn deleted_pod_that_never_ran_has_failed() {
         for init in [json!([]), json!([{"name": "init"}])] {
-            for (deleted_at, expected) in [(None, "Pending"), (Some("2026-01-01T00:00:30Z"), "Failed")] {
+            for (deleted_at, expected) in
+                [(None, PodPhase::Pending), (Some("2026-01-01T00:00:30Z"), PodPhase::Failed)]
+            {
                 let spec = json!({"initContainers": init, "containers": [{"name": "web"}]});
                 let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
-                let pod = &serde_json::from_value(pod).expect("a pod");
+                let pod = &Object::from_typed(&pod);
                 let (history, readiness) = (&Default::default(), &Default::default());
                 let (sizing, allocated, host_ip) = (&Default::default(), Default::default(), String::new());
                 let input =
                     StatusInput { pod, sandbox: None, history, readiness, sizing, allocated, host_ip };
-                assert_eq!(pod_status(&input)["phase"], expected);
+                assert_eq!(pod_status::PHASE.find(&pod_status(&input)), Some(expected));
             }
         }
     }

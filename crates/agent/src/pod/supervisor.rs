@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, Change, ListState};
+use xebec_model::pod;
 use xebec_runtime::Runtime;
 
 use super::model::{DesiredPod, EvictionCause, EvictionVictim, WorkerMessage};
@@ -105,7 +106,7 @@ impl PodSupervisor {
         for sandbox in sandboxes.iter().filter(|sandbox| sandbox.alive) {
             let pod = self.factory.volumes.restart_records.read_pod(&sandbox.pod_uid);
             // Recorded variables may hold an earlier address of the node.
-            if let Some(pod) = pod.filter(|pod| pod.text(&["status", "hostIP"]) == address) {
+            if let Some(pod) = pod.filter(|pod| pod::status::HOST_IP.get(pod) == address) {
                 tracing::info!(
                     pod = pod.name(),
                     "no master lists the pods: continuing from the pod's record"

@@ -7,11 +7,11 @@ use std::fs;
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 
-use k8s_openapi::api::core::v1::Container;
+use xebec_model::{Container, container, pod};
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
 use super::container_run::parse_run_id;
-use super::model::{BoundPod, regular_containers};
+use super::model::BoundPod;
 use crate::data_dir::DataDir;
 use crate::logs;
 
@@ -35,11 +35,11 @@ pub(super) fn prepare_message_file(
     container: &Container,
     attempt: u32,
 ) -> std::io::Result<Option<Mount>> {
-    let Some(path) = container.termination_message_path.as_deref().filter(|path| !path.is_empty()) else {
+    let Some(path) = container::TERMINATION_MESSAGE_PATH.non_empty(container) else {
         return Ok(None);
     };
-    let file = data_dir.termination_message(bound.object.uid(), &container.name, attempt);
-    fs::create_dir_all(data_dir.container_logs(bound.object.uid(), &container.name))?;
+    let file = data_dir.termination_message(bound.object.uid(), container::NAME.get(container), attempt);
+    fs::create_dir_all(data_dir.container_logs(bound.object.uid(), container::NAME.get(container)))?;
     fs::write(&file, "")?;
     fs::set_permissions(&file, fs::Permissions::from_mode(0o666))?;
     Ok(Some(Mount::bind(file, path, false)))
@@ -49,14 +49,14 @@ pub(super) fn prepare_message_file(
 pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &ContainerState) -> String {
     let Some((name, attempt)) = parse_run_id(&state.id) else { return String::new() };
     let Some(container) = bound.container(name) else { return String::new() };
-    let share_bytes = MAX_POD_BYTES / regular_containers(&bound.pod).count().max(1);
+    let share_bytes = MAX_POD_BYTES / pod::regular_containers(&bound.object).count().max(1);
     let mut message = Vec::new();
     if let Ok(file) = fs::File::open(data_dir.termination_message(bound.object.uid(), name, attempt)) {
         // An unreadable file counts as empty.
         let _ = file.take(MAX_FILE_BYTES.min(share_bytes) as u64).read_to_end(&mut message);
     }
     let failed = matches!(state.phase, ContainerPhase::Exited { code, .. } if code != 0);
-    let falls_back = container.termination_message_policy.as_deref() == Some("FallbackToLogsOnError");
+    let falls_back = container::TERMINATION_MESSAGE_POLICY.get(container) == "FallbackToLogsOnError";
     if message.is_empty() && failed && falls_back {
         let log = data_dir.run_log(bound.object.uid(), name, attempt);
         return logs::read_tail(&log, LOG_WINDOW_BYTES, MAX_LOG_LINES, MAX_LOG_BYTES.min(share_bytes));

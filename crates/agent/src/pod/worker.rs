@@ -21,19 +21,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
+use xebec_model::{PodPhase, PodStatus, container_status, pod};
 use xebec_runtime::{Runtime, Sandbox};
 
 use self::faults::{FaultCause, WorkerFault};
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::without_master::RecordedPod;
-use super::api_status::has_final_phase;
+use super::api_status::STATUS_LISTS;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
@@ -96,7 +97,7 @@ pub(crate) struct PodWorker {
     reporter: StatusReporter,
     last_reported: LastReportedStatus,
     /// The attempt of each container whose back-off has an event already.
-    recorded_backoffs: BTreeMap<String, u64>,
+    recorded_backoffs: BTreeMap<String, i64>,
     /// Running hooks.
     hooks: JoinSet<()>,
     /// Running `preStop` hooks, by run ID.
@@ -212,7 +213,7 @@ impl PodWorker {
     fn bind(&mut self, object: Arc<Object>) -> Result<BoundPod, FaultCause> {
         let mut bound = BoundPod::parse(&self.allocate(&object)).ok_or(FaultCause::UnreadablePod)?;
         self.stored = Some(object);
-        self.last_reported.overlay(&mut bound.pod);
+        self.last_reported.overlay(&mut bound.object);
         Ok(bound)
     }
 
@@ -234,7 +235,7 @@ impl PodWorker {
             self.cancel_obsolete_pulls(bound);
             self.remove_finished_volumes(bound, sandbox.as_ref());
             self.follow_permit(bound);
-            let plan = machine::plan_pod(bound.map(|b| &*b.pod), sandbox.as_ref(), &self.history, now);
+            let plan = machine::plan_pod(bound.map(|b| &*b.object), sandbox.as_ref(), &self.history, now);
             // Nothing is left to do, or only kills, which take effect later.
             let must_wait = plan.steps.iter().all(|step| matches!(step, PodStep::Kill { .. }));
             let needs_final_status = |step: &PodStep| matches!(step, PodStep::StopSandbox | PodStep::Forget);
@@ -279,8 +280,7 @@ impl PodWorker {
 
     /// The address of the pod.
     fn address(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
-        let spec = bound.and_then(|bound| bound.pod.spec.as_ref());
-        if spec.is_some_and(|spec| spec.host_network == Some(true)) {
+        if bound.is_some_and(|bound| pod::is_host_network(&bound.object)) {
             return Some(self.node_address);
         }
         sandbox.and_then(|sandbox| sandbox.ips.first().copied())
@@ -289,20 +289,20 @@ impl PodWorker {
     /// Reports the status, and records events for containers in back-off.
     fn report(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let (Some(bound), Some(stored)) = (bound, self.stored.clone()) else { return };
-        if sandbox.is_none_or(|sandbox| !sandbox.alive) && has_final_phase(&bound.pod) {
+        if sandbox.is_none_or(|sandbox| !sandbox.alive) && pod::is_terminal(&bound.object) {
             // The final status is complete.
             return;
         }
         if bound.size_rejection.is_some() {
-            // Its containers are not parsed, so it has no status but its rejection.
+            // Its spec is not read, so it has no status but its rejection.
             if let Some(PodFailure { reason, message, .. }) = &self.history.failure {
-                self.reporter
-                    .report(stored, json!({"phase": "Failed", "reason": reason, "message": message}));
+                let status = json!({"phase": PodPhase::Failed, "reason": reason, "message": message});
+                self.reporter.report(stored, status.into());
             }
             return;
         }
         let input = StatusInput {
-            pod: &bound.pod,
+            pod: &bound.object,
             sandbox,
             history: &self.history,
             readiness: &self.readiness,
@@ -316,26 +316,22 @@ impl PodWorker {
         self.reporter.report(stored, status);
     }
 
-    fn record_backoffs(&mut self, bound: &BoundPod, status: &Value) {
-        for container in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"]
-            .iter()
-            .flat_map(|list| status[list].as_array().into_iter().flatten())
-        {
-            let (name, run) = (container["name"].as_str().unwrap_or_default(), &container["restartCount"]);
-            let waiting = &container["state"]["waiting"];
-            let (kind, message) = match waiting["reason"].as_str() {
-                Some("CrashLoopBackOff") => {
+    fn record_backoffs(&mut self, bound: &BoundPod, status: &PodStatus) {
+        for container in STATUS_LISTS.iter().flat_map(|list| list.get(status)) {
+            let name = container_status::NAME.get(container);
+            let (kind, message) = match container_status::state::waiting::REASON.get(container) {
+                "CrashLoopBackOff" => {
                     let pod = status::full_name(&bound.object);
                     ("Warning", format!("Back-off restarting failed container {name} in pod {pod}"))
                 }
-                Some("ImagePullBackOff") => {
+                "ImagePullBackOff" => {
                     // The message begins with the image, which may be that of a volume.
-                    let message = waiting["message"].as_str().unwrap_or_default();
+                    let message = container_status::state::waiting::MESSAGE.get(container);
                     ("Normal", message.split(": ").next().unwrap_or_default().to_owned())
                 }
                 _ => continue,
             };
-            let run = run.as_u64().unwrap_or_default();
+            let run = container_status::RESTART_COUNT.get(container);
             if self.recorded_backoffs.insert(name.to_owned(), run) == Some(run) {
                 continue;
             }

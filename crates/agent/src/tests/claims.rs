@@ -9,7 +9,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
+use xebec_model::storage::{LOCAL_PATH_NODE, LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_runtime::fake::Behavior;
 use xebec_tests::skips::root_or_skip;
 

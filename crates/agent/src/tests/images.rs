@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use expect_test::expect;
-use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_runtime::fake::Behavior;
@@ -160,7 +160,7 @@ async fn missing_secret_is_reported_and_the_others_are_used() {
     let config = json!({"auths": {"docker.io": {"username": "u", "password": "p"}}});
     cluster.put(
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "hub", "namespace": "default"},
-        "data": {".dockerconfigjson": ByteString(config.to_string().into_bytes())}}),
+        "data": {".dockerconfigjson": BASE64_STANDARD.encode(config.to_string())}}),
     );
     let mut spec = pod_spec("app", "Always");
     spec["imagePullSecrets"] = json!([{"name": "gone"}, {"name": ""}, {"name": "hub"}]);

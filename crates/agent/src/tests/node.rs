@@ -2,9 +2,9 @@
 
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::list;
 use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{Cache, CacheSelection};
+use xebec_model::condition;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::TestCluster;
@@ -119,7 +119,7 @@ async fn ready_states(cluster: &TestCluster) -> Vec<String> {
     let states = std::cell::RefCell::new(Vec::new());
     let is_ready = |cluster: &TestCluster| {
         let node = cluster.api.store.get("nodes", "", "n1").unwrap_or_default();
-        let ready = list(&node, &["status", "conditions"]).find(|condition| condition["type"] == "Ready");
+        let ready = condition::find(&node, "Ready").map(|ready| ready.json());
         states.borrow_mut().extend(ready.map(|ready| format!("{} {}", ready["status"], ready["message"])));
         ready.is_some_and(|ready| ready["status"] == "True")
     };

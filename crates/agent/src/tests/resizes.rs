@@ -1,7 +1,7 @@
 //! Resizing pods in place.
 
 use serde_json::{Value, json};
-use xebec_model::untyped::pod::condition;
+use xebec_model::condition;
 use xebec_runtime::fake::Behavior;
 
 use super::test_cluster::{TestCluster, single_container};
@@ -39,7 +39,7 @@ fn resize(cluster: &TestCluster, resources: Value) {
 }
 
 fn resize_condition(cluster: &TestCluster, kind: &str) -> Value {
-    condition(&cluster.pod("a").expect("a pod"), kind).cloned().unwrap_or_default()
+    condition::get(&cluster.pod("a").expect("a pod"), kind).json().clone()
 }
 
 async fn until_reason(cluster: &TestCluster, kind: &str, reason: &str) {

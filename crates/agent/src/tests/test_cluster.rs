@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use jiff::Timestamp;
-use k8s_openapi::ByteString;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
@@ -205,7 +205,7 @@ impl TestCluster {
     /// Stores a ConfigMap or a Secret in the namespace of the pods.
     pub(super) fn put_source(&self, kind: &str, name: &str, entries: &[(&str, &str)]) {
         let encode = |text: &str| match kind {
-            "Secret" => json!(ByteString(text.into())),
+            "Secret" => json!(BASE64_STANDARD.encode(text)),
             _ => json!(text),
         };
         let data: Value = entries.iter().map(|(key, text)| (*key, encode(text))).collect();

@@ -1,6 +1,7 @@
 //! Decides which AppArmor profile a container gets. One that requests none is not confined by AppArmor. Pure.
 
-use k8s_openapi::api::core::v1::{Container, Pod};
+use xebec_api::object::Object;
+use xebec_model::{Container, ProfileType, app_armor_profile, container, pod};
 use xebec_runtime::AppArmorProfile;
 
 /// The older way to request a profile: one annotation for each container.
@@ -11,22 +12,15 @@ const ANNOTATION_PREFIX: &str = "container.apparmor.security.beta.kubernetes.io/
 /// # Errors
 /// The request is invalid, or the host cannot enforce it.
 pub(crate) fn resolve(
-    pod: &Pod,
+    pod: &Object,
     container: &Container,
     host_has_app_armor: bool,
 ) -> Result<Option<AppArmorProfile>, String> {
-    let own = container.security_context.as_ref().and_then(|context| context.app_armor_profile.as_ref());
-    let annotation = pod
-        .metadata
-        .annotations
-        .as_ref()
-        .and_then(|all| all.get(&format!("{ANNOTATION_PREFIX}{}", container.name)));
-    let shared =
-        pod.spec.as_ref().and_then(|spec| spec.security_context.as_ref()?.app_armor_profile.as_ref());
+    let own = container::security_context::APP_ARMOR_PROFILE.find(container);
+    let annotation = pod.annotation(&format!("{ANNOTATION_PREFIX}{}", container::NAME.get(container)));
+    let shared = pod::spec::security_context::APP_ARMOR_PROFILE.find(pod);
     let profile = match (own, annotation, shared) {
-        (Some(field), ..) | (None, None, Some(field)) => {
-            parse_field(&field.type_, field.localhost_profile.as_deref())?
-        }
+        (Some(field), ..) | (None, None, Some(field)) => parse_field(field)?,
         (None, Some(annotation), _) => parse_annotation(annotation)?,
         (None, None, None) => None,
     };
@@ -37,13 +31,24 @@ pub(crate) fn resolve(
     Ok(profile)
 }
 
-fn parse_field(kind: &str, name: Option<&str>) -> Result<Option<AppArmorProfile>, String> {
-    match (kind, name.unwrap_or_default().trim()) {
-        ("Unconfined", _) => Ok(None),
-        ("RuntimeDefault", _) => Ok(Some(AppArmorProfile::RuntimeDefault)),
-        ("Localhost", "") => Err("appArmorProfile.localhostProfile must name a profile".into()),
-        ("Localhost", name) => Ok(Some(AppArmorProfile::Localhost(name.to_owned()))),
-        _ => Err(format!("appArmorProfile.type {kind:?} must be RuntimeDefault, Unconfined or Localhost")),
+fn parse_field(field: &xebec_model::AppArmorProfile) -> Result<Option<AppArmorProfile>, String> {
+    match app_armor_profile::TYPE.find(field) {
+        Some(ProfileType::Unconfined) => Ok(None),
+        Some(ProfileType::RuntimeDefault) => Ok(Some(AppArmorProfile::RuntimeDefault)),
+        Some(ProfileType::Localhost) => {
+            localhost_profile(app_armor_profile::LOCALHOST_PROFILE.get(field)).map(Some)
+        }
+        None => {
+            let kind = app_armor_profile::TYPE.text(field);
+            Err(format!("appArmorProfile.type {kind:?} must be RuntimeDefault, Unconfined or Localhost"))
+        }
+    }
+}
+
+fn localhost_profile(name: &str) -> Result<AppArmorProfile, String> {
+    match name.trim() {
+        "" => Err("appArmorProfile.localhostProfile must name a profile".into()),
+        name => Ok(AppArmorProfile::Localhost(name.to_owned())),
     }
 }
 
@@ -51,7 +56,7 @@ fn parse_annotation(value: &str) -> Result<Option<AppArmorProfile>, String> {
     match (value, value.strip_prefix("localhost/")) {
         ("unconfined", _) => Ok(None),
         ("runtime/default" | "", _) => Ok(Some(AppArmorProfile::RuntimeDefault)),
-        (_, Some(name)) => parse_field("Localhost", Some(name)),
+        (_, Some(name)) => localhost_profile(name).map(Some),
         _ => Err(format!(
             "the AppArmor annotation {value:?} must be runtime/default, unconfined or localhost/NAME"
         )),
@@ -74,8 +79,7 @@ mod tests {
         let spec = json!({"securityContext": {"appArmorProfile": shared}, "containers": []});
         let pod = json!({"metadata": {"annotations": annotations}, "spec": spec});
         let container = json!({"name": "web", "securityContext": {"appArmorProfile": own}});
-        let (pod, container) = (serde_json::from_value(pod), serde_json::from_value(container));
-        resolve(&pod.expect("a pod"), &container.expect("a container"), enabled)
+        resolve(&Object::from_typed(&pod), &container.into(), enabled)
     }
 
     fn local(name: &str) -> Value {

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use xebec_api::object::Object;
+use xebec_model::{object, pod, pod_os};
 use xebec_runtime::host_has_app_armor;
 
 use super::{app_armor, sysctls};
@@ -21,45 +22,46 @@ pub(crate) struct PodRejection {
 }
 
 /// Finds a requested feature that this node does not have.
-pub(crate) fn find_rejection(pod: &Pod, allowed_unsafe_sysctls: &[String]) -> Option<PodRejection> {
-    let spec = pod.spec.as_ref()?;
+pub(crate) fn find_rejection(pod: &Object, allowed_unsafe_sysctls: &[String]) -> Option<PodRejection> {
     let checks = [
-        ("PodOSNotSupported", unsupported_os(spec)),
-        ("SysctlForbidden", sysctls::forbidden_reason(spec, allowed_unsafe_sysctls)),
-        ("AppArmor", unsupported_app_armor(pod, spec, host_has_app_armor())),
+        ("PodOSNotSupported", unsupported_os(pod)),
+        ("SysctlForbidden", sysctls::forbidden_reason(pod, allowed_unsafe_sysctls)),
+        ("AppArmor", unsupported_app_armor(pod)),
     ];
     checks.into_iter().find_map(|(reason, message)| Some(PodRejection { reason, message: message? }))
 }
 
 /// Whether to delay a rejection, so that a controller does not create failing pods in a tight loop.
-pub(crate) fn must_delay_rejection(pod: &Pod, now: Timestamp) -> bool {
-    let mut owners = pod.metadata.owner_references.iter().flatten();
-    let created = pod.metadata.creation_timestamp.as_ref();
+pub(crate) fn must_delay_rejection(pod: &Object, now: Timestamp) -> bool {
+    let created = object::metadata::CREATION_TIMESTAMP.find(pod);
     let is_young =
-        created.is_some_and(|created| now.duration_since(created.0).unsigned_abs() < CONTROLLED_POD_DELAY);
-    is_young && owners.any(|owner| owner.controller == Some(true))
+        created.is_some_and(|created| now.duration_since(created).unsigned_abs() < CONTROLLED_POD_DELAY);
+    is_young && pod.controller_uid().is_some()
 }
 
 /// Rejects a user namespace in a pod that also uses a namespace of the host.
-pub(crate) fn check_user_namespace(pod: &Pod) -> Result<(), String> {
-    let Some(spec) = pod.spec.as_ref().filter(|spec| spec.host_users == Some(false)) else { return Ok(()) };
-    let shared = [("hostNetwork", spec.host_network), ("hostPID", spec.host_pid), ("hostIPC", spec.host_ipc)];
-    match shared.into_iter().find(|(_, is_shared)| *is_shared == Some(true)) {
-        Some((field, _)) => {
-            Err(format!("spec.hostUsers is false, but spec.{field} is true: remove one of the two"))
+pub(crate) fn check_user_namespace(pod: &Object) -> Result<(), String> {
+    let shared = [pod::spec::HOST_NETWORK, pod::spec::HOST_PID, pod::spec::HOST_IPC];
+    match shared.into_iter().find(|field| field.get(pod)) {
+        Some(field) if has_user_namespace(pod) => {
+            Err(format!("spec.hostUsers is false, but {field} is true: remove one of the two"))
         }
-        None => Ok(()),
+        _ => Ok(()),
     }
 }
 
-fn unsupported_os(spec: &PodSpec) -> Option<String> {
-    let name = &spec.os.as_ref()?.name;
+pub(crate) fn has_user_namespace(pod: &Object) -> bool {
+    pod::spec::HOST_USERS.find(pod) == Some(false)
+}
+
+fn unsupported_os(pod: &Object) -> Option<String> {
+    let name = pod_os::NAME.get(pod::spec::OS.find(pod)?);
     (name != "linux").then(|| format!("spec.os.name is {name:?}, but this node runs linux"))
 }
 
-fn unsupported_app_armor(pod: &Pod, spec: &PodSpec, host_has_app_armor: bool) -> Option<String> {
-    let mut containers = spec.init_containers.iter().flatten().chain(&spec.containers);
-    containers.find_map(|container| app_armor::resolve(pod, container, host_has_app_armor).err())
+fn unsupported_app_armor(pod: &Object) -> Option<String> {
+    pod::regular_containers(pod)
+        .find_map(|container| app_armor::resolve(pod, container, host_has_app_armor()).err())
 }
 
 #[cfg(test)]
@@ -68,11 +70,11 @@ mod tests {
 
     use super::*;
 
-    fn pod(metadata: Value, mut spec: Value) -> Pod {
+    fn pod(metadata: Value, mut spec: Value) -> Object {
         if spec["containers"].is_null() {
             spec["containers"] = json!([{"name": "web"}]);
         }
-        serde_json::from_value(json!({"metadata": metadata, "spec": spec})).expect("a pod")
+        Object::from_typed(&json!({"metadata": metadata, "spec": spec}))
     }
 
     fn reason(metadata: Value, spec: Value) -> Option<&'static str> {

@@ -1,8 +1,9 @@
 //! Decides whether a node under pressure admits a pod, with the rules of the kubelet. Pure.
 
 use xebec_api::object::Object;
+use xebec_model::QosClass;
+use xebec_model::resources::qos_class;
 use xebec_model::taint::{Taint, tolerations};
-use xebec_model::untyped::pod::qos_class;
 
 use crate::node::pressure::NodePressure;
 use crate::pod::priority::is_critical;
@@ -13,7 +14,8 @@ pub(crate) fn pressure_rejection(pod: &Object, pressure: NodePressure) -> Option
         return None;
     }
     // Memory pressure affects only pods without requests. Other kinds affect all pods.
-    if pressure.is_memory_only() && (qos_class(pod) != "BestEffort" || tolerates_memory_pressure(pod)) {
+    if pressure.is_memory_only() && (qos_class(pod) != QosClass::BestEffort || tolerates_memory_pressure(pod))
+    {
         return None;
     }
     Some(format!("The node had condition: [{}]. ", pressure.names().join(" ")))

@@ -1,9 +1,9 @@
 //! Checks the RuntimeClass of a pod. This node has a single runtime handler, under the name that is usual on
 //! other nodes.
 
-use k8s_openapi::api::core::v1::Pod;
+use xebec_api::object::Object;
 use xebec_client::Client;
-use xebec_kinds::resource_table;
+use xebec_model::{pod, runtime_class};
 
 use crate::node::RUNTIME_HANDLER;
 
@@ -11,16 +11,12 @@ use crate::node::RUNTIME_HANDLER;
 ///
 /// # Errors
 /// The class does not exist, or names another handler.
-pub(crate) async fn check(client: &Client, pod: &Pod) -> Result<(), String> {
-    let name = pod.spec.as_ref().and_then(|spec| spec.runtime_class_name.as_deref()).unwrap_or_default();
-    if name.is_empty() {
-        return Ok(());
-    }
-    let resource = resource_table::find("node.k8s.io", "runtimeclasses").expect("a built-in kind");
-    let found = client.find(resource, "", name).await;
+pub(crate) async fn check(client: &Client, pod: &Object) -> Result<(), String> {
+    let Some(name) = pod::spec::RUNTIME_CLASS_NAME.non_empty(pod) else { return Ok(()) };
+    let found = client.find(runtime_class::KIND, "", name).await;
     let found = found.map_err(|error| format!("reading RuntimeClass {name:?}: {}", error.message))?;
     let class = found.ok_or_else(|| format!("RuntimeClass {name:?} does not exist: create it"))?;
-    match class.text(&["handler"]) {
+    match runtime_class::HANDLER.get(&class) {
         RUNTIME_HANDLER => Ok(()),
         handler => Err(format!(
             "RuntimeClass {name:?} has the handler {handler:?}, but this node has only {RUNTIME_HANDLER:?}: create the pod without spec.runtimeClassName"

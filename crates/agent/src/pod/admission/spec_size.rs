@@ -1,10 +1,10 @@
 //! Rejects a pod with so many parts that it would hurt the node. A part takes a few bytes in the spec, but costs
-//! kilobytes in a typed pod, a mount, requests to a master, or time that grows with the square of their number.
-//! So the check reads the object, before it is parsed. Pure.
+//! a mount, requests to a master, or time that grows with the square of their number. So this check comes
+//! before anything else reads the spec. Pure.
 
-use serde_json::Value;
 use xebec_api::json_size::ListItems;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{Volume, VolumeProjection, pod, volume, volume_projection};
 
 use super::isolation::PodRejection;
 
@@ -20,37 +20,38 @@ const MAX_LIST_ITEMS: usize = 32_768;
 
 /// Finds a list of the pod that is too long. A pod that an earlier agent has accepted stays.
 pub(crate) fn find_rejection(pod: &Object) -> Option<PodRejection> {
-    if list(pod, &["status", "containerStatuses"]).next().is_some() {
+    if !pod::status::CONTAINER_STATUSES.get(pod).is_empty() {
         return None;
     }
-    let items = |field: &str| list(pod, &["spec", field]);
-    let host_mounts = items("volumes").filter(|volume| is_mounted_on_host(volume)).count();
-    let projections =
-        items("volumes").filter_map(|volume| volume["projected"]["sources"].as_array()).flatten();
+    let volumes = pod::spec::VOLUMES.get(pod);
+    let host_mounts = volumes.clone().filter(|volume| is_mounted_on_host(volume)).count();
+    let projections = volumes.clone().flat_map(|volume| volume::projected::SOURCES.get(volume));
     let credentials = projections.filter(|source| is_credential(source)).count();
     let counts = [
-        ("containers", items("initContainers").chain(items("containers")).count(), MAX_CONTAINERS),
-        ("volumes", items("volumes").count(), MAX_VOLUMES),
+        ("containers", pod::regular_containers(pod).count(), MAX_CONTAINERS),
+        ("volumes", volumes.len(), MAX_VOLUMES),
         ("claims, NFS and CSI volumes and emptyDirs in memory", host_mounts, MAX_HOST_MOUNTS),
         ("projected tokens, certificates and trust bundles", credentials, MAX_CREDENTIALS),
-        ("dnsConfig.options", list(pod, &["spec", "dnsConfig", "options"]).count(), MAX_DNS_OPTIONS),
-        ("list items in its spec", ListItems::count(pod.get(&["spec"])).all, MAX_LIST_ITEMS),
+        ("dnsConfig.options", pod::spec::dns_config::OPTIONS.get(pod).len(), MAX_DNS_OPTIONS),
+        ("list items in its spec", ListItems::count(pod::SPEC.json(pod)).all, MAX_LIST_ITEMS),
     ];
     let (parts, count, max) = counts.into_iter().find(|(_, count, max)| count > max)?;
     let message = format!("the pod has {count} {parts}, and a node accepts {max}: use fewer");
     Some(PodRejection { reason: "PodTooLarge", message })
 }
 
-fn is_mounted_on_host(volume: &Value) -> bool {
-    let has_medium = volume["emptyDir"]["medium"].as_str().is_some_and(|medium| !medium.is_empty());
-    has_medium
-        || ["persistentVolumeClaim", "ephemeral", "nfs", "csi"].iter().any(|kind| volume[kind].is_object())
+fn is_mounted_on_host(volume: &Volume) -> bool {
+    !volume::empty_dir::MEDIUM.text(volume).is_empty()
+        || volume::PERSISTENT_VOLUME_CLAIM.is_set(volume)
+        || volume::EPHEMERAL.is_set(volume)
+        || volume::NFS.is_set(volume)
+        || volume::CSI.is_set(volume)
 }
 
-fn is_credential(source: &Value) -> bool {
-    ["serviceAccountToken", "podCertificate", "clusterTrustBundle"]
-        .iter()
-        .any(|kind| source[kind].is_object())
+fn is_credential(source: &VolumeProjection) -> bool {
+    volume_projection::SERVICE_ACCOUNT_TOKEN.is_set(source)
+        || volume_projection::POD_CERTIFICATE.is_set(source)
+        || volume_projection::CLUSTER_TRUST_BUNDLE.is_set(source)
 }
 
 #[cfg(test)]

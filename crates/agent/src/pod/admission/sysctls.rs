@@ -1,7 +1,8 @@
 //! Checks the sysctls that a pod sets. Those that Kubernetes calls safe are allowed: they are
 //! namespaced, and do not affect other pods. The node's configuration can allow more namespaced ones. Pure.
 
-use k8s_openapi::api::core::v1::{PodSpec, Sysctl};
+use xebec_api::object::Object;
+use xebec_model::{pod, sysctl};
 
 /// The supported kernels have all of them in each namespace.
 const SAFE_SYSCTLS: [&str; 14] = [
@@ -22,8 +23,8 @@ const SAFE_SYSCTLS: [&str; 14] = [
 ];
 
 /// Why a pod may not set one of its sysctls.
-pub(super) fn forbidden_reason(spec: &PodSpec, allowed_unsafe: &[String]) -> Option<String> {
-    requested_sysctls(spec).into_iter().find_map(|(name, _)| {
+pub(super) fn forbidden_reason(pod: &Object, allowed_unsafe: &[String]) -> Option<String> {
+    requested_sysctls(pod).into_iter().find_map(|(name, _)| {
         if !SAFE_SYSCTLS.contains(&name.as_str())
             && !allowed_unsafe.iter().any(|pattern| is_match(pattern, &name))
         {
@@ -32,14 +33,12 @@ pub(super) fn forbidden_reason(spec: &PodSpec, allowed_unsafe: &[String]) -> Opt
                 SAFE_SYSCTLS.join(", ")
             ));
         }
-        let (field, is_shared) = match name.starts_with("net.") {
-            true => ("hostNetwork", spec.host_network),
-            false => ("hostIPC", spec.host_ipc),
-        };
+        let field = if name.starts_with("net.") { pod::spec::HOST_NETWORK } else { pod::spec::HOST_IPC };
         let message = format!(
-            "forbidden sysctl {name:?}: with {field} it would apply to the host: remove one of the two"
+            "forbidden sysctl {name:?}: with {} it would apply to the host: remove one of the two",
+            field.name()
         );
-        (is_shared == Some(true)).then_some(message)
+        field.get(pod).then_some(message)
     })
 }
 
@@ -49,9 +48,11 @@ fn is_match(pattern: &str, name: &str) -> bool {
 }
 
 /// The pod's sysctls: dotted names and values.
-pub(crate) fn requested_sysctls(spec: &PodSpec) -> Vec<(String, String)> {
-    let requested = spec.security_context.iter().flat_map(|context| context.sysctls.iter().flatten());
-    requested.map(|Sysctl { name, value }| (to_dotted_name(name), value.clone())).collect()
+pub(crate) fn requested_sysctls(pod: &Object) -> Vec<(String, String)> {
+    let requested = pod::spec::security_context::SYSCTLS.get(pod);
+    requested
+        .map(|entry| (to_dotted_name(sysctl::NAME.get(entry)), sysctl::VALUE.get(entry).to_owned()))
+        .collect()
 }
 
 /// Converts a name with slashes: `net/ipv4/conf/eth0.1/x` is `net.ipv4.conf.eth0/1.x`. The first separator
@@ -75,11 +76,11 @@ mod tests {
 
     use super::*;
 
-    fn spec(names: &[&str], mut fields: Value) -> PodSpec {
+    fn spec(names: &[&str], mut fields: Value) -> Object {
         let sysctls: Vec<Value> = names.iter().map(|name| json!({"name": name, "value": "1"})).collect();
         fields["securityContext"] = json!({"sysctls": sysctls});
         fields["containers"] = json!([]);
-        serde_json::from_value(fields).expect("a spec")
+        Object::from_typed(&json!({"spec": fields}))
     }
 
     #[test]

@@ -4,8 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_model::{container, pod, volume};
 use xebec_runtime::Runtime;
 
 const COLLECTION_INTERVAL: Duration = Duration::from_secs(60);
@@ -30,11 +31,7 @@ async fn collect(runtime: &dyn Runtime, pods: &Cache) {
 }
 
 fn image_names(pod: &Object) -> impl Iterator<Item = String> {
-    let lists = ["initContainers", "containers", "ephemeralContainers"].into_iter();
-    let containers = lists.flat_map(|field| list(pod, &["spec", field]));
-    let volumes = list(pod, &["spec", "volumes"]).map(|volume| &volume["image"]["reference"]);
-    containers
-        .map(|container| &container["image"])
-        .chain(volumes)
-        .filter_map(|name| name.as_str().map(str::to_owned))
+    let containers = pod::all_containers(pod).filter_map(|container| container::IMAGE.find(container));
+    let volumes = pod::spec::VOLUMES.get(pod).filter_map(|volume| volume::image::REFERENCE.find(volume));
+    containers.chain(volumes).map(str::to_owned)
 }

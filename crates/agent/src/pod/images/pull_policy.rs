@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_model::PullPolicy;
 use xebec_runtime::ImageInfo;
 
 use crate::pod::machine::history::PullState;
@@ -35,7 +36,7 @@ pub(crate) enum ImageDecision {
 
 /// Decides by the `imagePullPolicy`, the node's image of that name, and the last pull for this start.
 pub(crate) fn decide(
-    policy: Option<&str>,
+    policy: Option<PullPolicy>,
     present: Option<&ImageInfo>,
     last_pull: Option<&PullState>,
     now: Timestamp,
@@ -44,10 +45,10 @@ pub(crate) fn decide(
         Some(PullState::Succeeded { at }) if now.duration_since(*at).unsigned_abs() < PULL_VALIDITY => {
             ImageDecision::UsePulled
         }
-        _ if present.is_some_and(|image| image.pinned || policy != Some("Always")) => {
+        _ if present.is_some_and(|image| image.pinned || policy != Some(PullPolicy::Always)) => {
             ImageDecision::UsePresent
         }
-        _ if policy == Some("Never") => ImageDecision::RefusePull,
+        _ if policy == Some(PullPolicy::Never) => ImageDecision::RefusePull,
         Some(PullState::Failed { cause }) => ImageDecision::ReportFailure { cause: cause.clone() },
         Some(PullState::BackingOff { cause, until }) if now < *until => {
             ImageDecision::BackOff { cause: cause.clone() }

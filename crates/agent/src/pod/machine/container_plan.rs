@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Container, Pod};
+use xebec_api::object::Object;
+use xebec_model::{Container, RestartPolicy, container, container_status};
 use xebec_runtime::{ContainerPhase, Sandbox};
 
 use super::backoff::{backoff, time_after};
@@ -11,14 +12,14 @@ use super::history::{PendingStop, PodHistory};
 use super::lost_sandbox;
 use super::plan::{PodPlan, PodStep};
 use super::restart_policy::{effective_restart_policy, restarts_after};
-use crate::pod::api_status::container_statuses;
+use crate::pod::api_status::find_status;
 use crate::pod::container_run::{exit_code, is_running, newest_run};
 
 /// The inputs for the plan of one container.
 #[derive(Clone, Copy)]
 pub(super) struct ContainerContext<'a> {
-    pub(super) pod: &'a Pod,
-    pub(super) policy: &'a str,
+    pub(super) pod: &'a Object,
+    pub(super) policy: RestartPolicy,
     pub(super) grace_seconds: i64,
     /// An earlier container still runs its `postStart` hook: this one must not start.
     pub(super) is_blocked: bool,
@@ -29,14 +30,15 @@ pub(super) struct ContainerContext<'a> {
 
 /// Plans the next step of one container.
 pub(super) fn plan_container(container: &Container, context: &ContainerContext<'_>, plan: &mut PodPlan) {
-    let run = newest_run(Some(context.sandbox), &container.name);
-    let must_wait = context.is_blocked || context.history.is_pulling(&container.name);
+    let name = container::NAME.get(container);
+    let run = newest_run(Some(context.sandbox), name);
+    let must_wait = context.is_blocked || context.history.is_pulling(name);
     if must_wait && !run.is_some_and(|(_, state)| is_running(state)) {
         return;
     }
-    let start = |attempt| PodStep::Start { container: container.name.clone(), attempt };
+    let start = |attempt| PodStep::Start { container: name.to_owned(), attempt };
     let restarts = |code: i32| restarts_after(container, context.policy, code);
-    if let Some(failed) = context.history.unresolved_start_failure(Some(context.sandbox), &container.name) {
+    if let Some(failed) = context.history.unresolved_start_failure(Some(context.sandbox), name) {
         if failed.exit_code.is_none_or(restarts) {
             let (at, attempt) = failed.next_attempt();
             plan.push_at(at, context.now, start(attempt));
@@ -44,7 +46,7 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
         return;
     }
     let Some((attempt, state)) = run else {
-        plan.steps.push(start(first_attempt(context.pod, context.history, &container.name)));
+        plan.steps.push(start(first_attempt(context.pod, context.history, name)));
         return;
     };
     let ContainerPhase::Exited { code, finished_at, .. } = &state.phase else {
@@ -56,7 +58,7 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
     if context.history.replaced.contains(&state.id) {
         plan.steps.push(start(attempt + 1));
     } else if restarts(*code) || context.history.restarting.contains(&state.id) {
-        let pause = backoff(context.history.backoff_count(&container.name));
+        let pause = backoff(context.history.backoff_count(name));
         plan.push_at(time_after(*finished_at, pause), context.now, start(attempt + 1));
     }
 }
@@ -79,34 +81,36 @@ pub(super) fn blocks_later_containers(
     context: &ContainerContext<'_>,
     plan: &PodPlan,
 ) -> bool {
+    let name = container::NAME.get(container);
     let starts_container =
-        |step: &PodStep| matches!(step, PodStep::Start { container: name, .. } if *name == container.name);
-    let has_hook = container.lifecycle.as_ref().is_some_and(|lifecycle| lifecycle.post_start.is_some());
-    let run = newest_run(Some(context.sandbox), &container.name).filter(|(_, state)| is_running(state));
+        |step: &PodStep| matches!(step, PodStep::Start { container, .. } if container == name);
+    let has_hook = container::lifecycle::POST_START.is_set(container);
+    let run = newest_run(Some(context.sandbox), name).filter(|(_, state)| is_running(state));
     let is_post_start_done =
         run.is_none_or(|(_, state)| !context.history.post_start_pending.contains(&state.id));
-    let is_starting = plan.steps.iter().any(starts_container) || context.history.is_pulling(&container.name);
+    let is_starting = plan.steps.iter().any(starts_container) || context.history.is_pulling(name);
     !is_post_start_done || has_hook && is_starting
 }
 
 /// Whether a main container has exited and does not restart.
 pub(super) fn is_finished(container: &Container, context: &ContainerContext<'_>) -> bool {
+    let name = container::NAME.get(container);
     let policy = effective_restart_policy(container, context.policy, false);
-    let run = newest_run(Some(context.sandbox), &container.name);
-    let failed = context.history.unresolved_start_failure(Some(context.sandbox), &container.name);
+    let run = newest_run(Some(context.sandbox), name);
+    let failed = context.history.unresolved_start_failure(Some(context.sandbox), name);
     let code = match failed {
         Some(failed) => failed.exit_code,
         None if run.is_some_and(|(_, state)| context.history.has_successor(&state.id)) => None,
         None => match run {
             Some((_, state)) => exit_code(state),
-            None => reported_exit_code(context.pod, &container.name),
+            None => reported_exit_code(context.pod, name),
         },
     };
     code.is_some_and(|code| !restarts_after(container, policy, code))
 }
 
 /// The exit code that the API has for a container, from any sandbox.
-fn reported_exit_code(pod: &Pod, container: &str) -> Option<i32> {
+fn reported_exit_code(pod: &Object, container: &str) -> Option<i32> {
     match lost_sandbox::last_run(pod, None, container) {
         lost_sandbox::LastRun::Exited(code) => Some(code),
         lost_sandbox::LastRun::NeverStarted | lost_sandbox::LastRun::Unknown => None,
@@ -115,9 +119,9 @@ fn reported_exit_code(pod: &Pod, container: &str) -> Option<i32> {
 
 /// The attempt for a container's first run in a sandbox. A new sandbox continues the count of the last one,
 /// so that `restartCount` never goes back.
-fn first_attempt(pod: &Pod, history: &PodHistory, container: &str) -> u32 {
-    let status =
-        container_statuses(pod).find(|status| status.name == container && status.container_id.is_some());
-    let reported = status.map(|status| u32::try_from(status.restart_count).unwrap_or_default());
+fn first_attempt(pod: &Object, history: &PodHistory, container: &str) -> u32 {
+    let status = find_status(pod, container).filter(|status| container_status::CONTAINER_ID.is_set(status));
+    let reported =
+        status.map(|status| u32::try_from(container_status::RESTART_COUNT.get(status)).unwrap_or_default());
     reported.max(history.newest_attempts.get(container).copied()).map_or(0, |last| last.saturating_add(1))
 }

@@ -1,13 +1,13 @@
 //! Decides whether a pod continues after its sandbox was lost, with its shim or with the whole host. The
 //! restart policy applies to the lost containers as to any others.
 
-use k8s_openapi::api::core::v1::{Container, Pod};
+use xebec_api::object::Object;
+use xebec_model::{Container, RestartPolicy, container, container_status, pod};
 use xebec_runtime::Sandbox;
 
 use super::restart_policy::{effective_restart_policy, restarts_after};
-use crate::pod::api_status::{container_statuses, is_reported_running};
+use crate::pod::api_status::{find_status, is_reported_running, state_exit_code};
 use crate::pod::container_run::{exit_code, newest_run};
-use crate::pod::model::{is_sidecar, pod_restart_policy};
 
 /// How a container's last run ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,42 +21,38 @@ pub(crate) enum LastRun {
 }
 
 /// Reads the last run from the lost sandbox, or else from the status in the API.
-pub(crate) fn last_run(pod: &Pod, lost: Option<&Sandbox>, container: &str) -> LastRun {
+pub(crate) fn last_run(pod: &Object, lost: Option<&Sandbox>, container: &str) -> LastRun {
     if let Some((_, state)) = newest_run(lost, container) {
         return exit_code(state).map_or(LastRun::Unknown, LastRun::Exited);
     }
-    let reported =
-        container_statuses(pod).find(|status| status.name == container && status.container_id.is_some());
+    let reported = find_status(pod, container).filter(|status| container_status::CONTAINER_ID.is_set(status));
     let Some(reported) = reported else { return LastRun::NeverStarted };
     if is_reported_running(reported) {
         return LastRun::Unknown;
     }
-    let ended = [&reported.state, &reported.last_state]
-        .into_iter()
-        .flatten()
-        .find_map(|state| state.terminated.as_ref());
-    ended.map_or(LastRun::Unknown, |ended| LastRun::Exited(ended.exit_code))
+    let states = [container_status::STATE, container_status::LAST_STATE].map(|state| state.get(reported));
+    states.into_iter().find_map(state_exit_code).map_or(LastRun::Unknown, LastRun::Exited)
 }
 
 /// Whether the pod gets a new sandbox. It does when a main container restarts, or when no main container has
 /// started and no init container has failed permanently.
-pub(crate) fn pod_continues(pod: &Pod, lost: Option<&Sandbox>) -> bool {
-    let Some(spec) = &pod.spec else { return true };
-    let last_run = |container: &Container| last_run(pod, lost, &container.name);
+pub(crate) fn pod_continues(pod: &Object, lost: Option<&Sandbox>) -> bool {
+    let last_run = |container: &Container| last_run(pod, lost, container::NAME.get(container));
     let runs_again = |container: &Container| {
-        let policy = effective_restart_policy(container, pod_restart_policy(pod), false);
+        let policy = effective_restart_policy(container, pod::restart_policy(pod), false);
         match last_run(container) {
             LastRun::Exited(code) => restarts_after(container, policy, code),
-            LastRun::NeverStarted | LastRun::Unknown => policy != "Never",
+            LastRun::NeverStarted | LastRun::Unknown => policy != RestartPolicy::Never,
         }
     };
     let has_failed_permanently = |container: &Container| {
         let has_failed = !matches!(last_run(container), LastRun::NeverStarted | LastRun::Exited(0));
-        has_failed && effective_restart_policy(container, pod_restart_policy(pod), true) == "Never"
+        has_failed
+            && effective_restart_policy(container, pod::restart_policy(pod), true) == RestartPolicy::Never
     };
-    let mut init = spec.init_containers.iter().flatten().filter(|container| !is_sidecar(container));
-    spec.containers.iter().any(runs_again)
-        || spec.containers.iter().all(|container| last_run(container) == LastRun::NeverStarted)
+    let mut init = pod::spec::INIT_CONTAINERS.get(pod).filter(|container| !container::is_sidecar(container));
+    pod::spec::CONTAINERS.get(pod).any(runs_again)
+        || pod::spec::CONTAINERS.get(pod).all(|container| last_run(container) == LastRun::NeverStarted)
             && !init.any(has_failed_permanently)
 }
 
@@ -68,7 +64,7 @@ mod tests {
     use super::*;
 
     /// A pod with an init container and a main container in these states.
-    fn pod(policy: &str, init: &Value, main: &Value) -> Pod {
+    fn pod(policy: &str, init: &Value, main: &Value) -> Object {
         let reported = |name: &str, state: &Value| {
             let id = if *state == json!({"waiting": {}}) { Value::Null } else { "xebec://u/x.0".into() };
             json!({"name": name, "containerID": id, "state": state, "image": "x", "imageID": "", "ready": false,
@@ -78,7 +74,7 @@ mod tests {
             "spec": {"restartPolicy": policy, "initContainers": [{"name": "init"}], "containers": [{"name": "main"}]},
             "status": {"initContainerStatuses": [reported("init", init)], "containerStatuses": [reported("main", main)]},
         });
-        serde_json::from_value(pod).expect("a pod")
+        Object::from_typed(&pod)
     }
 
     #[test]
@@ -86,7 +82,7 @@ mod tests {
         let ended = json!({"terminated": {"exitCode": 1}});
         let mut pod = pod("Never", &json!({"terminated": {"exitCode": 0}}), &ended);
         assert!(!pod_continues(&pod, None));
-        pod.spec.as_mut().expect("a spec").containers[0].restart_policy = Some("OnFailure".into());
+        pod.set(&["spec", "containers"], json!([{"name": "main", "restartPolicy": "OnFailure"}]));
         assert!(pod_continues(&pod, None));
     }
 

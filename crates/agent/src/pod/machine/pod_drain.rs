@@ -3,15 +3,15 @@
 //! back its `preStop` hook.
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
+use xebec_api::object::Object;
+use xebec_model::{container, pod};
 use xebec_runtime::Sandbox;
 
 use super::history::{PodFailure, PodHistory};
 use super::lost_sandbox::pod_continues;
 use crate::node::drain_order::{DrainOrder, DrainStage};
-use crate::pod::api_status::has_final_phase;
 use crate::pod::container_run::{has_running_containers, is_running, parse_run_id};
-use crate::pod::model::{find_container, is_sidecar};
+use crate::pod::model::find_regular_container;
 
 /// What the drain asks of one pod.
 #[derive(Clone, Copy, Debug)]
@@ -62,13 +62,13 @@ impl PodHistory {
 
     /// Fails a pod that the drain has interrupted and that does not restart, as the kubelet does. Its work is
     /// not done, even if it answers SIGTERM with exit code 0.
-    pub(crate) fn fail_if_interrupted(&mut self, pod: &Pod, sandbox: Option<&Sandbox>) {
-        if !self.is_stopped_by_drain() || self.failure.is_some() || has_final_phase(pod) {
+    pub(crate) fn fail_if_interrupted(&mut self, pod: &Object, sandbox: Option<&Sandbox>) {
+        if !self.is_stopped_by_drain() || self.failure.is_some() || pod::is_terminal(pod) {
             return;
         }
         let mut containers =
-            self.interrupted.iter().filter_map(|id| find_container(pod, parse_run_id(id)?.0));
-        if containers.any(|container| !is_sidecar(container)) && !pod_continues(pod, sandbox) {
+            self.interrupted.iter().filter_map(|id| find_regular_container(pod, parse_run_id(id)?.0));
+        if containers.any(|container| !container::is_sidecar(container)) && !pod_continues(pod, sandbox) {
             let message = "Pod was terminated in response to imminent node shutdown.".to_owned();
             self.failure =
                 Some(PodFailure { reason: "Terminated", message, grace_seconds: None, is_disruption: true });

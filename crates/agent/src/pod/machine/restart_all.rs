@@ -2,46 +2,52 @@
 //! first init container. It keeps its sandbox, and so its address and its volumes.
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Container, Pod};
+use xebec_api::object::Object;
+use xebec_model::{Container, container, container_restart_rule, container_status, pod};
 use xebec_runtime::{ContainerState, Sandbox};
 
 use super::backoff::time_after;
 use super::history::PodHistory;
 use super::plan::{KILL_RETRY_INTERVAL, PodPlan, PodStep};
 use super::restart_policy::matching_action;
-use crate::pod::api_status::{container_id, container_statuses, has_final_phase};
+use crate::pod::api_status::{container_id, container_statuses};
 use crate::pod::container_run::{exit_code, is_running, newest_run};
-use crate::pod::model::regular_containers;
 
 const RESTART_ALL_ACTION: &str = "RestartAllContainers";
 /// The reason why a container waits for its next run.
 pub(crate) const RESTARTING_REASON: &str = "RestartingAllContainers";
 
 /// Whether an exit of some container can restart them all.
-pub(crate) fn has_restart_all_rule(pod: &Pod) -> bool {
+pub(crate) fn has_restart_all_rule(pod: &Object) -> bool {
     let mut rules =
-        regular_containers(pod).flat_map(|container| container.restart_policy_rules.iter().flatten());
-    rules.any(|rule| rule.action == RESTART_ALL_ACTION)
+        pod::regular_containers(pod).flat_map(|container| container::RESTART_POLICY_RULES.get(container));
+    rules.any(|rule| container_restart_rule::ACTION.get(rule) == RESTART_ALL_ACTION)
 }
 
 impl PodHistory {
     /// Marks the latest run of every container if an exit has matched the rule. Returns the container that
     /// exited.
-    pub(crate) fn record_restart_of_all<'a>(&mut self, pod: &'a Pod, sandbox: &Sandbox) -> Option<&'a str> {
-        let is_ending = pod.metadata.deletion_timestamp.is_some() || self.failure.is_some();
-        if is_ending || has_final_phase(pod) || !has_restart_all_rule(pod) {
+    pub(crate) fn record_restart_of_all<'a>(
+        &mut self,
+        pod: &'a Object,
+        sandbox: &Sandbox,
+    ) -> Option<&'a str> {
+        let is_ending = pod.is_terminating() || self.failure.is_some();
+        if is_ending || pod::is_terminal(pod) || !has_restart_all_rule(pod) {
             return None;
         }
-        let with_run =
-            |container: &'a Container| Some((container, newest_run(Some(sandbox), &container.name)?.1));
-        let runs: Vec<(&Container, &ContainerState)> = regular_containers(pod).filter_map(with_run).collect();
+        let with_run = |container: &'a Container| {
+            Some((container, newest_run(Some(sandbox), container::NAME.get(container))?.1))
+        };
+        let runs: Vec<(&Container, &ContainerState)> =
+            pod::regular_containers(pod).filter_map(with_run).collect();
         // An earlier agent may have begun the restart.
         let begun = runs.iter().filter(|(_, run)| is_reported_restarting(pod, sandbox, run));
         self.restarting.extend(begun.map(|(_, run)| run.id.clone()));
         let (trigger, _) = runs.iter().find(|(container, run)| self.restarts_all(container, run))?;
         self.restarting.extend(runs.iter().map(|(_, run)| run.id.clone()));
         self.failed_starts.clear();
-        Some(&trigger.name)
+        Some(container::NAME.get(trigger))
     }
 
     /// A run that the node ended for its own reasons restarts nothing.
@@ -57,11 +63,10 @@ impl PodHistory {
     }
 }
 
-fn is_reported_restarting(pod: &Pod, sandbox: &Sandbox, run: &ContainerState) -> bool {
+fn is_reported_restarting(pod: &Object, sandbox: &Sandbox, run: &ContainerState) -> bool {
     let id = container_id(&sandbox.pod_uid, &run.id);
-    let status = container_statuses(pod).find(|status| status.container_id.as_ref() == Some(&id));
-    let waiting = status.and_then(|status| status.state.as_ref()?.waiting.as_ref());
-    waiting.is_some_and(|waiting| waiting.reason.as_deref() == Some(RESTARTING_REASON))
+    let status = container_statuses(pod).find(|status| container_status::CONTAINER_ID.get(status) == id);
+    status.is_some_and(|status| container_status::state::waiting::REASON.get(status) == RESTARTING_REASON)
 }
 
 /// Kills what still runs, without hooks and grace as in Kubernetes. `None` if nothing is left to kill.

@@ -5,18 +5,18 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
+use xebec_api::object::Object;
+use xebec_model::{container, pod};
 use xebec_runtime::{ContainerState, Sandbox};
 
 use super::backoff::time_after;
 use super::history::PodHistory;
 use super::plan::{KILL_RETRY_INTERVAL, PodPlan, PodStep};
 use crate::pod::container_run::{is_running, parse_run_id};
-use crate::pod::model::is_sidecar;
 
 /// Stops every running container: SIGTERM first, SIGKILL after the grace period.
 pub(super) fn stop_containers(
-    pod: Option<&Pod>,
+    pod: Option<&Object>,
     grace_seconds: i64,
     sandbox: &Sandbox,
     history: &PodHistory,
@@ -50,7 +50,7 @@ pub(super) fn stop_containers(
 }
 
 /// The runs to stop next: all main and init containers, or else the last sidecar.
-fn next_to_stop<'a>(pod: Option<&Pod>, running: &[&'a ContainerState]) -> Vec<&'a ContainerState> {
+fn next_to_stop<'a>(pod: Option<&Object>, running: &[&'a ContainerState]) -> Vec<&'a ContainerState> {
     let index = |state: &ContainerState| sidecar_index(pod?, parse_run_id(&state.id)?.0);
     let others: Vec<&ContainerState> =
         running.iter().filter(|state| index(state).is_none()).copied().collect();
@@ -61,7 +61,8 @@ fn next_to_stop<'a>(pod: Option<&Pod>, running: &[&'a ContainerState]) -> Vec<&'
 }
 
 /// The index of a sidecar among the init containers; `None` for any other container.
-fn sidecar_index(pod: &Pod, name: &str) -> Option<usize> {
-    let init = pod.spec.as_ref()?.init_containers.as_ref()?;
-    init.iter().position(|container| container.name == name && is_sidecar(container))
+fn sidecar_index(pod: &Object, name: &str) -> Option<usize> {
+    pod::spec::INIT_CONTAINERS
+        .get(pod)
+        .position(|container| container::NAME.get(container) == name && container::is_sidecar(container))
 }

@@ -10,12 +10,11 @@ use super::history::{FailedStart, PendingStop, PodFailure, PreStopState};
 use super::*;
 use crate::pod::container_run::{is_outdated, run_id};
 
-fn pod(policy: &str) -> Pod {
-    serde_json::from_value(json!({
+fn pod(policy: &str) -> Object {
+    Object::from_typed(&json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"},
         "spec": {"restartPolicy": policy, "containers": [{"name": "web", "image": "x"}]},
     }))
-    .expect("a pod")
 }
 
 fn at(second: i64) -> Timestamp {
@@ -64,10 +63,9 @@ fn pod_starts_sandbox_then_container() {
 #[test]
 fn later_containers_wait_for_post_start() {
     let hook = json!({"postStart": {"sleep": {"seconds": 9}}});
-    let pod: Pod = serde_json::from_value(json!({"spec": {"restartPolicy": "Always", "containers": [
+    let pod = Object::from_typed(&json!({"spec": {"restartPolicy": "Always", "containers": [
         {"name": "web", "image": "x", "lifecycle": hook}, {"name": "next", "image": "x"},
-    ]}}))
-    .expect("a pod");
+    ]}}));
     let steps =
         |sandbox: &Sandbox, history: &PodHistory| plan_pod(Some(&pod), Some(sandbox), history, at(110)).steps;
     let mut history = PodHistory::default();
@@ -101,10 +99,10 @@ fn restarts_follow_the_policy_and_the_backoff() {
 #[test]
 fn exit_code_rules_restart_a_container() {
     let mut pod = pod("Never");
-    let container = &mut pod.spec.as_mut().expect("a spec").containers[0];
-    container.restart_policy = Some("Never".into());
+    let container = pod::spec::CONTAINERS.items_mut(&mut pod).next().expect("a container");
+    container::RESTART_POLICY.set(container, RestartPolicy::Never);
     let rules = json!([{"action": "Restart", "exitCodes": {"operator": "In", "values": [42]}}]);
-    container.restart_policy_rules = serde_json::from_value(rules).expect("rules");
+    container::RESTART_POLICY_RULES.set(container, rules);
     let steps = |code| {
         plan_pod(Some(&pod), Some(&sandbox(&[(0, exited(code, 110))])), &PodHistory::default(), at(110)).steps
     };
@@ -143,19 +141,18 @@ fn replaced_run_restarts_at_once_with_any_policy() {
 #[test]
 fn run_with_another_image_is_outdated() {
     let up = sandbox(&[(0, ContainerPhase::Running)]);
-    let mut spec = pod("Always").spec.expect("a spec");
-    assert!(!is_outdated(&spec.containers[0], &up.containers[0]));
-    spec.containers[0].image = Some("y".into());
-    assert!(is_outdated(&spec.containers[0], &up.containers[0]));
-    assert!(!is_outdated(&spec.containers[0], &sandbox(&[(0, exited(0, 110))]).containers[0]));
+    let mut web = Container::from(json!({"name": "web", "image": "x"}));
+    assert!(!is_outdated(&web, &up.containers[0]));
+    container::IMAGE.set(&mut web, "y");
+    assert!(is_outdated(&web, &up.containers[0]));
+    assert!(!is_outdated(&web, &sandbox(&[(0, exited(0, 110))]).containers[0]));
 }
 
 #[test]
 fn deletion_sends_sigterm_first() {
     let mut deleted = pod("Always");
-    deleted.metadata.deletion_timestamp =
-        serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    deleted.metadata.deletion_grace_period_seconds = Some(20);
+    deleted.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:00Z");
+    deleted.set(&["metadata", "deletionGracePeriodSeconds"], 20);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let mut history = PodHistory::default();
     let id = run_id("web", 0);
@@ -177,11 +174,10 @@ fn deletion_sends_sigterm_first() {
 fn run_gets_sigterm_after_pre_stop_used_up_the_grace_period() {
     let id = run_id("web", 0);
     let mut deleted = pod("Always");
-    deleted.metadata.deletion_timestamp =
-        serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    deleted.metadata.deletion_grace_period_seconds = Some(20);
+    deleted.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:00Z");
+    deleted.set(&["metadata", "deletionGracePeriodSeconds"], 20);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
-    let steps = |pod: Option<&Pod>, pre_stop, now| {
+    let steps = |pod: Option<&Object>, pre_stop, now| {
         let pre_stops = BTreeMap::from([(id.clone(), pre_stop)]);
         let history = PodHistory {
             terminating_since: Some(at(200)),
@@ -242,7 +238,7 @@ fn failed_run_gets_sigterm_first() {
 #[test]
 fn nothing_starts_in_a_final_phase() {
     let mut done = pod("Always");
-    done.status = serde_json::from_value(json!({"phase": "Failed"})).expect("a status");
+    done.set(&["status"], json!({"phase": "Failed"}));
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let id = run_id("web", 0);
     let history = PodHistory::default();
@@ -253,7 +249,7 @@ fn nothing_starts_in_a_final_phase() {
 #[test]
 fn sandbox_stops_after_the_final_status_is_stored() {
     let steps =
-        |pod: &Pod, sandbox: &Sandbox| plan_pod(Some(pod), Some(sandbox), &PodHistory::default(), at(9));
+        |pod: &Object, sandbox: &Sandbox| plan_pod(Some(pod), Some(sandbox), &PodHistory::default(), at(9));
     let stop = PodPlan { steps: vec![PodStep::StopSandbox], wake_at: None };
     let mut down = sandbox(&[(0, exited(1, 5))]);
     let mut done = pod("Never");
@@ -264,7 +260,7 @@ fn sandbox_stops_after_the_final_status_is_stored() {
     );
     let mut with_status = |status: serde_json::Value| {
         let status = json!({"phase": "Failed", "containerStatuses": [status]});
-        done.status = serde_json::from_value(status).expect("a status");
+        done.set(&["status"], status);
         done.clone()
     };
     let reported = |state| json!({"name": "web", "restartCount": 0, "image": "x", "imageID": "", "ready": false, "state": state});
@@ -277,8 +273,7 @@ fn sandbox_stops_after_the_final_status_is_stored() {
     down.stopped = true;
     assert_eq!(steps(&ended, &down), PodPlan::default());
     let mut deleted = ended;
-    deleted.metadata.deletion_timestamp =
-        serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
+    deleted.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:00Z");
     assert_eq!(steps(&deleted, &down).steps, [PodStep::RemoveSandbox, PodStep::Forget]);
 }
 
@@ -311,9 +306,8 @@ fn evicted() -> PodFailure {
 #[test]
 fn eviction_shortens_the_grace_period_of_a_deletion() {
     let mut deleted = pod("Always");
-    deleted.metadata.deletion_timestamp =
-        serde_json::from_value(json!("2026-01-01T00:00:00Z")).expect("a time");
-    deleted.metadata.deletion_grace_period_seconds = Some(300);
+    deleted.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:00Z");
+    deleted.set(&["metadata", "deletionGracePeriodSeconds"], 300);
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     let id = run_id("web", 0);
     let mut history = PodHistory {
@@ -328,7 +322,7 @@ fn eviction_shortens_the_grace_period_of_a_deletion() {
         plan_pod(Some(&deleted), Some(&up), &history, at(210)).steps,
         [PodStep::Kill { id: id.clone() }]
     );
-    deleted.metadata.deletion_grace_period_seconds = Some(0);
+    deleted.set(&["metadata", "deletionGracePeriodSeconds"], 0);
     history = PodHistory { failure: Some(evicted()), ..PodHistory::default() };
     assert_eq!(
         plan_pod(Some(&deleted), Some(&up), &history, at(210)).steps,
@@ -340,8 +334,8 @@ fn eviction_shortens_the_grace_period_of_a_deletion() {
 #[test]
 fn plan_wakes_up_at_the_active_deadline() {
     let mut limited = pod("Always");
-    limited.spec.as_mut().expect("a spec").active_deadline_seconds = Some(60);
-    limited.status = serde_json::from_value(json!({"startTime": "1970-01-01T00:01:40Z"})).expect("a status");
+    limited.set(&["spec", "activeDeadlineSeconds"], 60);
+    limited.set(&["status"], json!({"startTime": "1970-01-01T00:01:40Z"}));
     let up = sandbox(&[(0, ContainerPhase::Running)]);
     assert_eq!(plan_pod(Some(&limited), Some(&up), &PodHistory::default(), at(110)).wake_at, Some(at(160)));
     assert_eq!(active_deadline(&limited), Some(at(160)));
@@ -352,6 +346,6 @@ fn new_sandbox_continues_the_restart_count() {
     let mut reported = pod("Always");
     let status = json!({"containerStatuses": [{"name": "web", "restartCount": 4, "containerID": "xebec://u/web.4",
         "image": "x", "imageID": "", "ready": true}]});
-    reported.status = serde_json::from_value(status).expect("a status");
+    reported.set(&["status"], status);
     assert_eq!(plan_pod(Some(&reported), Some(&sandbox(&[])), &PodHistory::default(), at(0)).steps, start(5));
 }

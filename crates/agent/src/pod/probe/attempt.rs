@@ -4,9 +4,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Container, ExecAction, HTTPGetAction, Probe};
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use tokio::net::TcpStream;
+use xebec_model::field::IntOrString;
+use xebec_model::{
+    Container, ExecAction, HttpGetAction, Probe, container, container_port, exec_action, grpc_action,
+    http_get_action, probe,
+};
 use xebec_runtime::Runtime;
 
 use super::{grpc, http};
@@ -29,8 +32,8 @@ pub(super) async fn try_once(
     container: &Container,
     probe: &Probe,
 ) -> Result<(), String> {
-    let timeout = seconds(probe.timeout_seconds, 1).max(Duration::from_secs(1));
-    if let Some(action) = &probe.exec {
+    let timeout = seconds(probe::TIMEOUT_SECONDS.find(probe), 1).max(Duration::from_secs(1));
+    if let Some(action) = probe::EXEC.find(probe) {
         return exec(target, action, timeout).await;
     }
     let outcome = tokio::time::timeout(timeout, probe_network(target, container, probe)).await;
@@ -38,16 +41,16 @@ pub(super) async fn try_once(
 }
 
 async fn probe_network(target: &ProbeTarget, container: &Container, probe: &Probe) -> Result<(), String> {
-    if let Some(action) = &probe.http_get {
+    if let Some(action) = probe::HTTP_GET.find(probe) {
         return http_get(action, container, target.ip).await;
     }
-    if let Some(action) = &probe.tcp_socket {
-        let address =
-            (resolve_host(action.host.as_deref(), target.ip)?, resolve_port(container, &action.port)?);
+    if probe::TCP_SOCKET.is_set(probe) {
+        let host = resolve_host(probe::tcp_socket::HOST.non_empty(probe), target.ip)?;
+        let address = (host, resolve_port(container, probe::tcp_socket::PORT.find(probe))?);
         return TcpStream::connect(address).await.map(drop).map_err(|error| error.to_string());
     }
-    if let Some(action) = &probe.grpc {
-        let port = resolve_port(container, &IntOrString::Int(action.port))?;
+    if let Some(action) = probe::GRPC.find(probe) {
+        let port = resolve_port(container, grpc_action::PORT.find(action).map(IntOrString::Int))?;
         return grpc::probe_grpc(&resolve_host(None, target.ip)?, port, action).await;
     }
     // An unknown kind of probe must not keep a pod from being ready.
@@ -59,25 +62,21 @@ async fn probe_network(target: &ProbeTarget, container: &Container, probe: &Prob
 /// # Errors
 /// As for [`try_once`].
 pub(crate) async fn http_get(
-    action: &HTTPGetAction,
+    action: &HttpGetAction,
     container: &Container,
     ip: Option<IpAddr>,
 ) -> Result<(), String> {
-    http::probe_http(
-        action,
-        &resolve_host(action.host.as_deref(), ip)?,
-        resolve_port(container, &action.port)?,
-    )
-    .await
+    let host = resolve_host(http_get_action::HOST.non_empty(action), ip)?;
+    http::probe_http(action, &host, resolve_port(container, http_get_action::PORT.find(action))?).await
 }
 
 fn resolve_host(named: Option<&str>, ip: Option<IpAddr>) -> Result<String, String> {
-    let named = named.filter(|named| !named.is_empty()).map(str::to_owned);
+    let named = named.map(str::to_owned);
     named.or_else(|| ip.map(|ip| ip.to_string())).ok_or_else(|| "the pod has no address".to_owned())
 }
 
 async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> Result<(), String> {
-    let command = action.command.clone().unwrap_or_default();
+    let command = exec_action::COMMAND.get(action).map(str::to_owned).collect();
     let outcome = target.runtime.exec_sync(&target.pod_uid, &target.run, command, timeout).await;
     let outcome = outcome.map_err(|error| error.to_string())?;
     let output = String::from_utf8_lossy(&outcome.output);
@@ -89,17 +88,20 @@ async fn exec(target: &ProbeTarget, action: &ExecAction, timeout: Duration) -> R
 }
 
 /// `xctl why` recognizes the errors by the words "there is no port".
-fn resolve_port(container: &Container, port: &IntOrString) -> Result<u16, String> {
+fn resolve_port(container: &Container, port: Option<IntOrString<'_>>) -> Result<u16, String> {
     let number = match port {
-        IntOrString::Int(number) => *number,
-        IntOrString::String(name) => {
-            let named = container.ports.iter().flatten().find(|port| port.name.as_deref() == Some(name));
-            named.ok_or_else(|| format!("there is no port named {name:?}"))?.container_port
+        None => 0,
+        Some(IntOrString::Int(number)) => number,
+        Some(IntOrString::String(name)) => {
+            let named =
+                container::PORTS.get(container).find(|port| container_port::NAME.find(port) == Some(name));
+            container_port::CONTAINER_PORT
+                .get(named.ok_or_else(|| format!("there is no port named {name:?}"))?)
         }
     };
     u16::try_from(number).map_err(|_| format!("there is no port {number}"))
 }
 
-pub(super) fn seconds(value: Option<i32>, default: u64) -> Duration {
+pub(super) fn seconds(value: Option<i64>, default: u64) -> Duration {
     Duration::from_secs(value.and_then(|value| u64::try_from(value).ok()).unwrap_or(default))
 }

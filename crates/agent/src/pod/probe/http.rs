@@ -6,21 +6,21 @@ use hyper::client::conn::{http1, http2};
 use hyper::header::{ACCEPT, HOST, HeaderMap, HeaderName, HeaderValue, USER_AGENT};
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use k8s_openapi::api::core::v1::HTTPGetAction;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use xebec_model::{HttpGetAction, http_get_action, http_header};
 
 use super::tls;
 
-pub(super) async fn probe_http(action: &HTTPGetAction, host: &str, port: u16) -> Result<(), String> {
+pub(super) async fn probe_http(action: &HttpGetAction, host: &str, port: u16) -> Result<(), String> {
     let request = build_request(action, host, port)?;
     let unreachable = |error| format!("Get {host}:{port}: {error}");
-    if action.scheme.as_deref() == Some("HTTPS") {
+    if http_get_action::SCHEME.get(action) == "HTTPS" {
         let stream = tls::connect(&tls::HTTP1, host, port).await.map_err(unreachable)?;
         return send_http1(stream, request).await;
     }
     let stream = TcpStream::connect((host, port)).await.map_err(unreachable)?;
-    if action.protocol.as_deref() == Some("HTTP2") {
+    if http_get_action::PROTOCOL.get(action) == "HTTP2" {
         send_http2(stream, request).await
     } else {
         send_http1(stream, request).await
@@ -28,11 +28,11 @@ pub(super) async fn probe_http(action: &HTTPGetAction, host: &str, port: u16) ->
 }
 
 fn build_request(
-    action: &HTTPGetAction,
+    action: &HttpGetAction,
     host: &str,
     port: u16,
 ) -> Result<Request<Empty<bytes::Bytes>>, String> {
-    let path = action.path.as_deref().filter(|path| !path.is_empty()).unwrap_or("/");
+    let path = http_get_action::PATH.get(action);
     let path = if path.starts_with('/') { path.to_owned() } else { format!("/{path}") };
     let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
     let request = Request::get(path).body(Empty::new());
@@ -44,11 +44,11 @@ fn build_request(
     headers.insert(ACCEPT, HeaderValue::from_static("*/*"));
     // The probe's headers replace the defaults. One name may occur several times.
     let mut custom = HeaderMap::new();
-    for header in action.http_headers.iter().flatten() {
-        let invalid_header = |cause: String| format!("httpHeaders {:?}: {cause}", header.name);
-        let name: HeaderName = header.name.parse().map_err(|error| invalid_header(format!("{error}")))?;
-        let value =
-            HeaderValue::from_str(&header.value).map_err(|error| invalid_header(error.to_string()))?;
+    for header in http_get_action::HTTP_HEADERS.get(action) {
+        let (name, value) = (http_header::NAME.get(header), http_header::VALUE.get(header));
+        let invalid_header = |cause: String| format!("httpHeaders {name:?}: {cause}");
+        let name: HeaderName = name.parse().map_err(|error| invalid_header(format!("{error}")))?;
+        let value = HeaderValue::from_str(value).map_err(|error| invalid_header(error.to_string()))?;
         custom.append(name, value);
     }
     headers.extend(custom);
@@ -107,7 +107,7 @@ mod tests {
     fn headers_may_repeat_and_replace_the_defaults() {
         let header = |name: &str, value: &str| json!({"name": name, "value": value});
         let headers = [header("X-Shop", "a"), header("Accept", "text/plain"), header("x-shop", "b")];
-        let action = serde_json::from_value(json!({"port": 80, "httpHeaders": headers})).expect("an action");
+        let action = json!({"port": 80, "httpHeaders": headers}).into();
         let request = build_request(&action, "192.0.2.1", 80).expect("a request");
         let mut output: Vec<String> = request
             .headers()

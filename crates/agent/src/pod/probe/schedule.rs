@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Container, Probe};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep};
+use xebec_model::{Container, Probe, container, probe};
 
 use xebec_api::excerpt::shorten;
 
@@ -36,24 +36,24 @@ pub(super) async fn run_probes(
     messages: mpsc::Sender<WorkerMessage>,
 ) {
     let prober = ContainerProber { target, container, initial, since: Instant::now(), messages };
-    if let Some(probe) = prober.container.startup_probe.as_ref().filter(|_| !initial.started) {
+    if let Some(probe) = container::STARTUP_PROBE.find(&prober.container).filter(|_| !initial.started) {
         if !prober.probe_until("Startup", probe, ProbeGoal::Success).await {
             prober.report_run_failure("startup probe", probe).await;
             return;
         }
         prober.send(WorkerMessage::StartupSucceeded { run: prober.target.run.clone() }).await;
-        if prober.container.readiness_probe.is_none() {
+        if !container::READINESS_PROBE.is_set(&prober.container) {
             prober.report_readiness(true).await;
         }
     }
     let readiness = async {
-        match &prober.container.readiness_probe {
+        match container::READINESS_PROBE.find(&prober.container) {
             Some(probe) => prober.run_readiness(probe).await,
             None => std::future::pending().await,
         }
     };
     let liveness = async {
-        if let Some(probe) = &prober.container.liveness_probe {
+        if let Some(probe) = container::LIVENESS_PROBE.find(&prober.container) {
             prober.probe_until("Liveness", probe, ProbeGoal::TooManyFailures).await;
             prober.report_run_failure("liveness probe", probe).await;
         }
@@ -83,7 +83,7 @@ impl ContainerProber {
     }
 
     async fn initial_delay(&self, probe: &Probe) {
-        sleep(seconds(probe.initial_delay_seconds, 0).saturating_sub(self.age())).await;
+        sleep(seconds(probe::INITIAL_DELAY_SECONDS.find(probe), 0).saturating_sub(self.age())).await;
     }
 
     /// Probes until the goal is reached. Returns whether that was a success, not too many failures in a row.
@@ -98,7 +98,7 @@ impl ContainerProber {
                 Err(message) => {
                     failures += 1;
                     self.report_probe_failure(kind, &message).await;
-                    if failures >= probe.failure_threshold.unwrap_or(3) {
+                    if failures >= probe::FAILURE_THRESHOLD.find(probe).unwrap_or(3) {
                         return false;
                     }
                 }
@@ -143,7 +143,7 @@ impl ContainerProber {
 
     async fn report_run_failure(&self, check: &'static str, probe: &Probe) {
         let run = self.target.run.clone();
-        let grace_seconds = probe.termination_grace_period_seconds;
+        let grace_seconds = probe::TERMINATION_GRACE_PERIOD_SECONDS.find(probe);
         self.send(WorkerMessage::RunFailed { run, check, grace_seconds }).await;
     }
 
@@ -162,19 +162,23 @@ impl ContainerProber {
     }
 }
 
-fn threshold(probe: &Probe, is_ready: bool) -> i32 {
-    if is_ready { probe.failure_threshold.unwrap_or(3) } else { probe.success_threshold.unwrap_or(1) }
+fn threshold(probe: &Probe, is_ready: bool) -> i64 {
+    if is_ready {
+        probe::FAILURE_THRESHOLD.find(probe).unwrap_or(3)
+    } else {
+        probe::SUCCESS_THRESHOLD.find(probe).unwrap_or(1)
+    }
 }
 
 /// The pause between attempts while a container starts. It grows with the container's age up to the probe's
 /// period. Commands are expensive: they always use their period.
 fn startup_pause(probe: &Probe, age: Duration) -> Option<Duration> {
     let pause = (age / 2).max(FIRST_PAUSE);
-    Some(pause).filter(|pause| probe.exec.is_none() && *pause < period(probe))
+    Some(pause).filter(|pause| !probe::EXEC.is_set(probe) && *pause < period(probe))
 }
 
 fn period(probe: &Probe) -> Duration {
-    seconds(probe.period_seconds, 10).max(Duration::from_secs(1))
+    seconds(probe::PERIOD_SECONDS.find(probe), 10).max(Duration::from_secs(1))
 }
 
 #[cfg(test)]
@@ -195,15 +199,12 @@ mod tests {
 
     #[test]
     fn requests_are_frequent_at_first_and_commands_are_not() {
-        let probe = |handler: &str| {
-            serde_json::from_value(json!({handler: {"port": 1}, "periodSeconds": 2})).expect("a probe")
-        };
+        let probe = |handler: &str| Probe::from(json!({handler: {"port": 1}, "periodSeconds": 2}));
         let early = [0, 50, 100, 150, 225, 337, 506, 759, 1139, 1708, 2562, 3844, 5766, 7766, 9766];
         for handler in ["httpGet", "tcpSocket", "grpc"] {
             assert_eq!(tries(&probe(handler), 9_999), early, "{handler}");
         }
-        let exec: Probe =
-            serde_json::from_value(json!({"exec": {"command": ["x"]}, "periodSeconds": 2})).expect("a probe");
+        let exec = Probe::from(json!({"exec": {"command": ["x"]}, "periodSeconds": 2}));
         assert_eq!(tries(&exec, 9_999), [0, 2000, 4000, 6000, 8000]);
         let http: Probe = probe("httpGet");
         assert_eq!(startup_pause(&http, Duration::from_secs(99)), None, "the startup phase is over");
@@ -215,9 +216,7 @@ mod tests {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let port = listener.local_addr().expect("bound").port();
         let probe = json!({"httpGet": {"port": port}, "periodSeconds": 10, "timeoutSeconds": 8, "failureThreshold": 3});
-        let container = |kind: &str| {
-            serde_json::from_value::<Container>(json!({"name": "web", kind: probe})).expect("a container")
-        };
+        let container = |kind: &str| Container::from(json!({"name": "web", kind: probe}));
         for (kind, expected) in [("livenessProbe", "liveness probe"), ("startupProbe", "startup probe")] {
             let (messages, mut inbox) = mpsc::channel(16);
             let target = ProbeTarget {

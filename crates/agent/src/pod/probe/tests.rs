@@ -3,11 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Container, Probe};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
+use xebec_model::{Container, Probe, probe};
 use xebec_runtime::fake::{Behavior, FakeRuntime};
 use xebec_runtime::{ContainerSpec, Runtime, SandboxSpec};
 
@@ -21,9 +21,9 @@ fn target(runtime: Arc<FakeRuntime>) -> ProbeTarget {
 }
 
 async fn probe(probe: Value) -> Result<(), String> {
-    let mut probe: Probe = serde_json::from_value(probe).expect("a probe");
+    let mut probe = Probe::from(probe);
     // The default of one second is too short for a busy machine.
-    probe.timeout_seconds.get_or_insert(30);
+    probe::TIMEOUT_SECONDS.set_default(&mut probe, 30);
     try_once(&target(Arc::new(FakeRuntime::new())), &Container::default(), &probe).await
 }
 
@@ -176,7 +176,7 @@ async fn exec_probe_checks_the_exit_code() {
     for (command, expected) in
         [(vec!["check"], Ok(())), (vec!["cat", "/ready"], Err("cat: /ready: not there".into()))]
     {
-        let probe: Probe = serde_json::from_value(json!({"exec": {"command": command}})).expect("a probe");
+        let probe = Probe::from(json!({"exec": {"command": command}}));
         assert_eq!(try_once(&target, &Container::default(), &probe).await, expected);
     }
 }

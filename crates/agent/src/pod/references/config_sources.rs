@@ -6,12 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Client, Reason};
-use xebec_kinds::resource_table;
+use xebec_model::{config_map, secret};
 
 use super::last_values::LastValues;
 
@@ -117,8 +116,7 @@ impl SourceCache {
     }
 
     async fn fetch(&self, (plural, namespace, name): &SourceKey) -> Result<SourceValue, SourceError> {
-        let resource = resource_table::find("", plural).expect("a built-in kind");
-        let found = self.client.find(resource, namespace, name).await?;
+        let found = self.client.find(("", *plural), namespace, name).await?;
         found.map(|object| parse_entries(&object).map(Arc::new)).transpose()
     }
 
@@ -149,15 +147,20 @@ pub(super) fn size_bytes(value: &SourceValue) -> usize {
 }
 
 fn parse_entries(object: &Object) -> Result<SourceEntries, SourceError> {
-    let unreadable =
-        |error| SourceError::Unreadable(format!("{} {:?}: {error}", object.kind(), object.name()));
-    if object.kind() == "Secret" {
-        let secret: Secret = object.typed().map_err(unreadable)?;
-        return Ok(secret.data.into_iter().flatten().map(|(key, value)| (key, value.0.into())).collect());
+    let is_secret = object.kind() == secret::KIND.name;
+    let binary = if is_secret { secret::DATA } else { config_map::BINARY_DATA }.get(object);
+    let mut entries = SourceEntries::new();
+    if !is_secret {
+        entries
+            .extend(config_map::DATA.get(object).map(|(key, text)| (key.to_owned(), text.to_owned().into())));
     }
-    let map: ConfigMap = object.typed().map_err(unreadable)?;
-    let text = map.data.into_iter().flatten().map(|(key, value)| (key, value.into()));
-    Ok(text.chain(map.binary_data.into_iter().flatten().map(|(key, value)| (key, value.0.into()))).collect())
+    for key in binary.keys() {
+        let unreadable =
+            || format!("{} {:?}: the value of {key:?} is not base64", object.kind(), object.name());
+        let bytes = binary.get(key).ok_or_else(|| SourceError::Unreadable(unreadable()))?;
+        entries.insert(key.to_owned(), bytes.into());
+    }
+    Ok(entries)
 }
 
 #[cfg(test)]

@@ -1,21 +1,20 @@
 //! The downward API: fields of a pod and resources of its containers, as values for variables and files.
 
-use k8s_openapi::api::core::v1::{Pod, ResourceFieldSelector};
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::{ResourceFieldSelector, container, object, pod, resource_field_selector};
 
 use crate::node::capacity::DefaultLimits;
-use crate::pod::model::find_container;
+use crate::pod::model::find_regular_container;
 
 /// A metadata field, which may change while the pod runs. `None` for any other path.
 pub(crate) fn metadata_field(object: &Object, path: &str) -> Option<String> {
     let by_key = |prefix: &str| path.strip_prefix(prefix).and_then(|rest| rest.strip_suffix("']"));
     if let Some(key) = by_key("metadata.labels['") {
-        return Some(object.text(&["metadata", "labels", key]).to_owned());
+        return Some(object::metadata::LABELS.get(object).text(key).to_owned());
     }
     if let Some(key) = by_key("metadata.annotations['") {
-        return Some(object.text(&["metadata", "annotations", key]).to_owned());
+        return Some(object::metadata::ANNOTATIONS.get(object).text(key).to_owned());
     }
     match path {
         "metadata.name" => Some(object.name().to_owned()),
@@ -39,29 +38,28 @@ fn lines<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
 /// # Errors
 /// The container, the resource or the divisor is invalid.
 pub(crate) fn resource_field(
-    pod: &Pod,
+    pod: &Object,
     container: &str,
     field: &ResourceFieldSelector,
     capacity: DefaultLimits,
 ) -> Result<String, String> {
-    let name = field.container_name.as_deref().filter(|name| !name.is_empty()).unwrap_or(container);
-    let found = find_container(pod, name)
+    let name = resource_field_selector::CONTAINER_NAME.non_empty(field).unwrap_or(container);
+    let found = find_regular_container(pod, name)
         .ok_or_else(|| format!("resourceFieldRef: the pod has no container {name:?}"))?;
-    let own = found.resources.as_ref();
-    let unsupported = || format!("resourceFieldRef: {:?} is not supported for containers", field.resource);
-    let (kind, resource) = field.resource.split_once('.').ok_or_else(unsupported)?;
-    let amount = match kind {
-        "limits" => {
-            // The limits in `spec.resources` apply to containers without their own.
-            let of_pod = pod.spec.as_ref().and_then(|spec| spec.resources.as_ref());
-            own.into_iter().chain(of_pod).find_map(|resources| resources.limits.as_ref()?.get(resource))
+    let path = resource_field_selector::RESOURCE.get(field);
+    let unsupported = || format!("resourceFieldRef: {path:?} is not supported for containers");
+    let (kind, resource) = path.split_once('.').ok_or_else(unsupported)?;
+    let amounts = match kind {
+        "limits" if container::resources::LIMITS.get(found).contains_key(resource) => {
+            container::resources::LIMITS.get(found)
         }
-        "requests" => own.and_then(|resources| resources.requests.as_ref()?.get(resource)),
+        // The limits in `spec.resources` apply to containers without their own.
+        "limits" => pod::spec::resources::LIMITS.get(pod),
+        "requests" => container::resources::REQUESTS.get(found),
         _ => return Err(unsupported()),
     };
-    let amount = amount
-        .map(|QuantityText(text)| Quantity::parse(text).map_err(|error| error.to_string()))
-        .transpose()?;
+    let parse = |text| Quantity::parse(text).map_err(|error| error.to_string());
+    let amount = amounts.contains_key(resource).then(|| parse(amounts.text(resource))).transpose()?;
     let fallback = |node_limit| if kind == "limits" { node_limit } else { Quantity::from_value(0) };
     let amount = amount.unwrap_or_else(|| match resource {
         "cpu" => fallback(Quantity::from_millis(capacity.cpu_millis)),
@@ -69,9 +67,9 @@ pub(crate) fn resource_field(
         "ephemeral-storage" => fallback(Quantity::from_bytes(capacity.disk_bytes)),
         _ => Quantity::from_value(0),
     });
-    let divisor = match field.divisor.as_ref().map(|QuantityText(text)| text.as_str()) {
-        None | Some("" | "0") => Quantity::from_value(1),
-        Some(text) => Quantity::parse(text).map_err(|error| error.to_string())?,
+    let divisor = match resource_field_selector::DIVISOR.text(field) {
+        "" | "0" => Quantity::from_value(1),
+        text => parse(text)?,
     };
     let (amount, divisor) = match resource {
         "cpu" => (amount.millis(), divisor.millis()),
@@ -80,7 +78,7 @@ pub(crate) fn resource_field(
         _ => return Err(unsupported()),
     };
     if divisor <= 0 {
-        return Err(format!("resourceFieldRef: the divisor of {:?} must be positive", field.resource));
+        return Err(format!("resourceFieldRef: the divisor of {path:?} must be positive"));
     }
     Ok((amount.max(0) as u128).div_ceil(divisor.unsigned_abs()).to_string())
 }
@@ -104,11 +102,10 @@ mod tests {
 
     #[test]
     fn resources_are_rounded_up_to_the_divisor() {
-        let pod: Pod = serde_json::from_value(json!({"spec": {"resources": {"limits": {"cpu": "3"}}, "containers": [
+        let pod = Object::from_typed(&json!({"spec": {"resources": {"limits": {"cpu": "3"}}, "containers": [
             {"name": "web", "resources": {"limits": {"cpu": "1500m", "memory": "100Mi"}, "requests": {"cpu": "250m"}}},
             {"name": "free"},
-        ]}}))
-        .expect("a pod");
+        ]}}));
         let capacity = DefaultLimits { cpu_millis: 4000, memory_bytes: 1 << 30, disk_bytes: 7 };
         for (container, field, divisor, expected) in [
             ("web", "limits.cpu", "", Ok("2")),
@@ -128,8 +125,7 @@ mod tests {
             ),
             ("gone", "limits.cpu", "", Err("resourceFieldRef: the pod has no container \"gone\"")),
         ] {
-            let selector = json!({"resource": field, "divisor": divisor});
-            let selector = serde_json::from_value(selector).expect("a selector");
+            let selector = json!({"resource": field, "divisor": divisor}).into();
             let found = resource_field(&pod, container, &selector, capacity);
             assert_eq!(
                 found,

@@ -6,8 +6,8 @@ use std::io::{self, Read};
 use std::os::fd::AsRawFd;
 use std::path::Path;
 
-use k8s_openapi::api::core::v1::FileKeySelector;
 use nix::fcntl::{OFlag, OpenHow, ResolveFlag, openat2};
+use xebec_model::{FileKeySelector, file_key_selector, volume};
 
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
@@ -24,13 +24,16 @@ pub(super) fn read_variable(
     bound: &BoundPod,
     selector: &FileKeySelector,
 ) -> Result<Option<String>, String> {
-    let FileKeySelector { volume_name, path, key, optional } = selector;
-    if !bound.volumes().any(|volume| {
-        xebec_model::volume::NAME.get(volume) == volume_name && xebec_model::volume::EMPTY_DIR.is_set(volume)
-    }) {
+    let [volume_name, path, key] =
+        [file_key_selector::VOLUME_NAME, file_key_selector::PATH, file_key_selector::KEY]
+            .map(|field| field.get(selector));
+    if !bound
+        .volumes()
+        .any(|volume| volume::NAME.get(volume) == volume_name && volume::EMPTY_DIR.is_set(volume))
+    {
         return Err(format!("fileKeyRef: the pod has no emptyDir volume {volume_name:?}"));
     }
-    let is_optional = *optional == Some(true);
+    let is_optional = file_key_selector::OPTIONAL.get(selector);
     let in_file = |cause: String| format!("fileKeyRef: file {path:?} of volume {volume_name:?}: {cause}");
     let text = match read_below(&data_dir.volume(bound.object.uid(), volume_name), path) {
         Err(error) if is_optional && error.kind() == io::ErrorKind::NotFound => return Ok(None),

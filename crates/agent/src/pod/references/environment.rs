@@ -5,10 +5,11 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Container, EnvVarSource};
 use xebec_api::object::Object;
 use xebec_client::Cache;
-use xebec_kinds::resource_table;
+use xebec_model::{
+    Container, EnvVarSource, container, env_from_source, env_var, env_var_source, object_field_selector, pod,
+};
 
 use super::config_sources::SourceError;
 use super::expansion::{ContainerEnvironment, ExpansionTooLarge};
@@ -17,7 +18,7 @@ use super::source_reader::{SourceReader, SourceRef};
 use super::{downward_api, env_file};
 use crate::data_dir::DataDir;
 use crate::node::capacity::CapacityReader;
-use crate::pod::model::{BoundPod, regular_containers};
+use crate::pod::model::BoundPod;
 use crate::pod::static_pods::is_static_uid;
 use crate::pod::volumes::RestartRecords;
 
@@ -66,8 +67,10 @@ impl EnvResolver {
     ) -> Result<ContainerEnvironment, EnvError> {
         match self.resolve_references(bound, container, pod_ip, sources).await {
             Err(error @ (EnvError::ServicesNotListed | EnvError::Source(SourceError::NoMaster(_)))) => {
-                let recorded =
-                    self.records.read_variables(bound.object.uid(), &container.name).ok_or(error)?;
+                let recorded = self
+                    .records
+                    .read_variables(bound.object.uid(), container::NAME.get(container))
+                    .ok_or(error)?;
                 let mut env = empty_environment(bound);
                 recorded.iter().try_for_each(|(name, value)| env.set(name, value))?;
                 Ok(env)
@@ -83,22 +86,24 @@ impl EnvResolver {
         pod_ip: &str,
         sources: &mut SourceReader<'_>,
     ) -> Result<ContainerEnvironment, EnvError> {
-        let value_sources =
-            container.env.iter().flatten().filter_map(|variable| variable.value_from.as_ref());
-        if value_sources.filter(|source| source.file_key_ref.is_some()).count() > MAX_FILE_REFERENCES {
+        let variables = container::ENV.get(container);
+        if variables.clone().filter(|variable| env_var::value_from::FILE_KEY_REF.is_set(variable)).count()
+            > MAX_FILE_REFERENCES
+        {
             return Err(EnvError::TooManyFileReferences);
         }
         let mut env = self.service_environment(bound)?;
-        for source in container.env_from.iter().flatten() {
+        for source in container::ENV_FROM.get(container) {
             let Some(reference) = SourceRef::from_env_from(source) else { continue };
-            let prefix = source.prefix.as_deref().unwrap_or_default();
+            let prefix = env_from_source::PREFIX.get(source);
             for (key, value) in sources.entries(reference).await?.iter() {
                 env.set(&format!("{prefix}{key}"), &String::from_utf8_lossy(value))?;
             }
         }
-        for variable in container.env.iter().flatten() {
-            let Some(source) = &variable.value_from else {
-                env.set_expanded(&variable.name, variable.value.as_deref().unwrap_or_default())?;
+        for variable in variables {
+            let name = env_var::NAME.get(variable);
+            let Some(source) = env_var::VALUE_FROM.find(variable) else {
+                env.set_expanded(name, env_var::VALUE.get(variable))?;
                 continue;
             };
             let value = match SourceRef::from_value_from(source) {
@@ -106,7 +111,7 @@ impl EnvResolver {
                 None => self.local_value(bound, container, source, pod_ip).await?,
             };
             if let Some(value) = value {
-                env.set(&variable.name, &value)?;
+                env.set(name, &value)?;
             }
         }
         Ok(env)
@@ -117,7 +122,7 @@ impl EnvResolver {
         if !self.services.is_synced() && !is_static_uid(bound.object.uid()) {
             return Err(EnvError::ServicesNotListed);
         }
-        let links = bound.pod.spec.as_ref().and_then(|spec| spec.enable_service_links) != Some(false);
+        let links = pod::spec::ENABLE_SERVICE_LINKS.find(&bound.object) != Some(false);
         let (services, mut env) = (self.services.list(), empty_environment(bound));
         service_variables(bound.object.namespace(), links, services.iter().map(AsRef::as_ref))
             .try_for_each(|(name, value)| env.set(&name, &value))
@@ -135,15 +140,16 @@ impl EnvResolver {
     ) -> Result<Option<String>, EnvError> {
         // Some of these read files, so other pods get their turn in between.
         tokio::task::yield_now().await;
-        let value = if let Some(selector) = &source.file_key_ref {
+        let value = if let Some(selector) = env_var_source::FILE_KEY_REF.find(source) {
             env_file::read_variable(&self.data_dir, bound, selector)
-        } else if let Some(field) = &source.field_ref {
-            self.field_value(&bound.object, &field.field_path, pod_ip).map(Some)
-        } else if let Some(field) = &source.resource_field_ref {
+        } else if let Some(field) = env_var_source::FIELD_REF.find(source) {
+            self.field_value(&bound.object, object_field_selector::FIELD_PATH.get(field), pod_ip).map(Some)
+        } else if let Some(field) = env_var_source::RESOURCE_FIELD_REF.find(source) {
             let limits = self.resources.default_limits();
-            downward_api::resource_field(&bound.pod, &container.name, field, limits).map(Some)
+            downward_api::resource_field(&bound.object, container::NAME.get(container), field, limits)
+                .map(Some)
         } else {
-            Err(format!("env of {}: valueFrom has no source", container.name))
+            Err(format!("env of {}: valueFrom has no source", container::NAME.get(container)))
         };
         value.map_err(EnvError::InvalidReference)
     }
@@ -152,7 +158,7 @@ impl EnvResolver {
         let address = || if pod_ip.is_empty() { self.node_address.to_string() } else { pod_ip.to_owned() };
         match path {
             "spec.nodeName" => Ok(self.node_name.clone()),
-            "spec.serviceAccountName" => Ok(object.text(&["spec", "serviceAccountName"]).to_owned()),
+            "spec.serviceAccountName" => Ok(pod::spec::SERVICE_ACCOUNT_NAME.get(object).to_owned()),
             "status.hostIP" | "status.hostIPs" => Ok(self.node_address.to_string()),
             "status.podIP" | "status.podIPs" => Ok(address()),
             // These maps are only available in volumes.
@@ -163,7 +169,7 @@ impl EnvResolver {
 }
 
 fn empty_environment(bound: &BoundPod) -> ContainerEnvironment {
-    ContainerEnvironment::new(regular_containers(&bound.pod).count())
+    ContainerEnvironment::new(pod::regular_containers(&bound.object).count())
 }
 
 /// One entry of a ConfigMap or a Secret; `None` if it is optional and missing.
@@ -177,8 +183,7 @@ async fn read_key(
         Some(value) => Ok(Some(String::from_utf8_lossy(value).into_owned())),
         None if reference.optional => Ok(None),
         None => {
-            let kind = resource_table::find("", reference.plural).expect("a built-in kind").kind();
-            let (namespace, name) = (pod.namespace(), reference.name);
+            let (kind, namespace, name) = (reference.kind.name, pod.namespace(), reference.name);
             Err(EnvError::InvalidReference(format!("couldn't find key {key} in {kind} {namespace}/{name}")))
         }
     }

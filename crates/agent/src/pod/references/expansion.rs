@@ -65,12 +65,12 @@ impl ContainerEnvironment {
     }
 
     /// Expands each word of `command` or `args`.
-    pub(crate) fn expand_words(
+    pub(crate) fn expand_words<'a>(
         &mut self,
         field: &str,
-        words: Option<&[String]>,
+        words: impl Iterator<Item = &'a str>,
     ) -> Result<Vec<String>, ExpansionTooLarge> {
-        words.into_iter().flatten().map(|word| self.expand(field, word)).collect()
+        words.map(|word| self.expand(field, word)).collect()
     }
 
     pub(crate) fn into_variables(self) -> Vec<(String, String)> {

@@ -1,6 +1,7 @@
 //! The variables through which a container finds Services. Pure.
 
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{Protocol, service, service_port};
 
 /// The variables for the Services of a namespace, if the pod enables service links. Those for
 /// `default/kubernetes` are always set: clients find the API with them.
@@ -17,21 +18,21 @@ pub(super) fn service_variables<'a>(
 }
 
 fn variables_of(service: &Object) -> Vec<(String, String)> {
-    let address = service.text(&["spec", "clusterIP"]);
+    let address = service::spec::CLUSTER_IP.get(service);
     if matches!(address, "" | "None") {
         return Vec::new();
     }
     let name = service.name().to_uppercase().replace('-', "_");
     let mut env = vec![(format!("{name}_SERVICE_HOST"), address.to_owned())];
-    for (index, port) in list(service, &["spec", "ports"]).enumerate() {
-        let number = port["port"].as_u64().unwrap_or_default();
-        let protocol = port["protocol"].as_str().unwrap_or("TCP").to_lowercase();
+    for (index, port) in service::spec::PORTS.get(service).enumerate() {
+        let number = service_port::PORT.get(port);
+        let protocol = service_port::PROTOCOL.find(port).unwrap_or(Protocol::Tcp).as_str().to_lowercase();
         let url = format!("{protocol}://{address}:{number}");
         if index == 0 {
             env.push((format!("{name}_SERVICE_PORT"), number.to_string()));
             env.push((format!("{name}_PORT"), url.clone()));
         }
-        if let Some(port_name) = port["name"].as_str() {
+        if let Some(port_name) = service_port::NAME.find(port) {
             let port_name = port_name.to_uppercase().replace('-', "_");
             env.push((format!("{name}_SERVICE_PORT_{port_name}"), number.to_string()));
         }

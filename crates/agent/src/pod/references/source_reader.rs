@@ -6,13 +6,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{EnvFromSource, EnvVarSource};
 use xebec_api::object::Object;
+use xebec_model::env_from_source::{self, config_map_ref, secret_ref};
+use xebec_model::env_var_source::{self, config_map_key_ref, secret_key_ref};
+use xebec_model::{
+    BuiltInKind, EnvFromSource, EnvVarSource, config_map, container, env_var, local_object_reference, pod,
+    secret,
+};
 
 use super::config_sources::{
     SourceCache, SourceEntries, SourceError, SourceFreshness, SourceKey, SourceValue, size_bytes,
 };
-use crate::pod::model::{BoundPod, regular_containers};
+use crate::pod::model::BoundPod;
 
 /// The limits for the objects of one task.
 const MAX_SOURCES: usize = 1024;
@@ -23,49 +28,58 @@ const MASTER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A reference to a ConfigMap or a Secret in the pod's namespace.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SourceRef<'a> {
-    pub(crate) plural: &'static str,
+    pub(crate) kind: BuiltInKind,
     pub(crate) name: &'a str,
     pub(crate) optional: bool,
 }
 
 impl<'a> SourceRef<'a> {
-    pub(crate) fn config_map(name: &'a str, optional: Option<bool>) -> Self {
-        Self { plural: "configmaps", name, optional: optional == Some(true) }
+    pub(crate) fn config_map(name: &'a str, optional: bool) -> Self {
+        Self { kind: config_map::KIND, name, optional }
     }
 
-    pub(crate) fn secret(name: &'a str, optional: Option<bool>) -> Self {
-        Self { plural: "secrets", name, optional: optional == Some(true) }
+    pub(crate) fn secret(name: &'a str, optional: bool) -> Self {
+        Self { kind: secret::KIND, name, optional }
     }
 
     pub(super) fn from_env_from(source: &'a EnvFromSource) -> Option<Self> {
-        let map = source.config_map_ref.as_ref().map(|map| Self::config_map(&map.name, map.optional));
-        map.or_else(|| source.secret_ref.as_ref().map(|secret| Self::secret(&secret.name, secret.optional)))
+        if env_from_source::CONFIG_MAP_REF.is_set(source) {
+            return Some(Self::config_map(
+                config_map_ref::NAME.get(source),
+                config_map_ref::OPTIONAL.get(source),
+            ));
+        }
+        let secret = Self::secret(secret_ref::NAME.get(source), secret_ref::OPTIONAL.get(source));
+        env_from_source::SECRET_REF.is_set(source).then_some(secret)
     }
 
     /// Also returns the key.
     pub(super) fn from_value_from(source: &'a EnvVarSource) -> Option<(Self, &'a str)> {
-        match (&source.config_map_key_ref, &source.secret_key_ref) {
-            (Some(map), _) => Some((Self::config_map(&map.name, map.optional), &map.key)),
-            (None, Some(secret)) => Some((Self::secret(&secret.name, secret.optional), &secret.key)),
-            (None, None) => None,
+        if env_var_source::CONFIG_MAP_KEY_REF.is_set(source) {
+            let map = Self::config_map(
+                config_map_key_ref::NAME.get(source),
+                config_map_key_ref::OPTIONAL.get(source),
+            );
+            return Some((map, config_map_key_ref::KEY.get(source)));
         }
+        let secret = Self::secret(secret_key_ref::NAME.get(source), secret_key_ref::OPTIONAL.get(source));
+        env_var_source::SECRET_KEY_REF.is_set(source).then_some((secret, secret_key_ref::KEY.get(source)))
     }
 
     /// The pod's `imagePullSecrets`.
     pub(crate) fn pull_secrets(bound: &'a BoundPod) -> Vec<Self> {
-        let secrets = bound.pod.spec.iter().flat_map(|spec| spec.image_pull_secrets.iter().flatten());
-        secrets
-            .filter(|secret| !secret.name.is_empty())
-            .map(|secret| Self::secret(&secret.name, None))
-            .collect()
+        let secrets = pod::spec::IMAGE_PULL_SECRETS.get(&bound.object);
+        let names = secrets.filter_map(|secret| local_object_reference::NAME.non_empty(secret));
+        names.map(|name| Self::secret(name, false)).collect()
     }
 
     /// What a start of any container reads beside its volumes.
     pub(crate) fn start_inputs(bound: &'a BoundPod) -> Vec<Self> {
         let mut all = Self::pull_secrets(bound);
-        for container in regular_containers(&bound.pod) {
-            all.extend(container.env_from.iter().flatten().filter_map(Self::from_env_from));
-            let values = container.env.iter().flatten().filter_map(|variable| variable.value_from.as_ref());
+        for container in pod::regular_containers(&bound.object) {
+            all.extend(container::ENV_FROM.get(container).filter_map(Self::from_env_from));
+            let values =
+                container::ENV.get(container).filter_map(|variable| env_var::VALUE_FROM.find(variable));
             all.extend(values.filter_map(Self::from_value_from).map(|(reference, _)| reference));
         }
         all
@@ -110,7 +124,7 @@ impl<'a> SourceReader<'a> {
         &mut self,
         reference: SourceRef<'_>,
     ) -> Result<Arc<SourceEntries>, SourceError> {
-        let SourceRef { plural, name, optional } = reference;
+        let SourceRef { kind: BuiltInKind { plural, .. }, name, optional } = reference;
         let key = (plural, self.pod.namespace().to_owned(), name.to_owned());
         if !self.outcomes.contains_key(&key) {
             if self.outcomes.len() >= MAX_SOURCES || self.size_bytes >= self.max_bytes {

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Container, Pod};
+use xebec_api::object::Object;
+use xebec_model::{Container, container};
 use xebec_runtime::{ContainerSpec, Sandbox, SelinuxLabels, host_has_selinux, parse_signal};
 
 use super::node_policy::NodePolicy;
@@ -44,69 +45,60 @@ impl ContainerSpecBuilder {
         attempt: u32,
         sandbox: Option<&Sandbox>,
     ) -> Result<ContainerSpec, StartError> {
-        let (object, pod) = (&bound.object, &bound.pod);
+        let pod = &*bound.object;
         let container =
-            &*bound.container(name).ok_or_else(|| StartError::invalid_config("no such container".into()))?;
+            bound.container(name).ok_or_else(|| StartError::invalid_config("no such container".into()))?;
         let pid_namespace_of =
             ephemeral::target_run(pod, sandbox, name).map_err(StartError::invalid_config)?;
-        resources::check_memory_limits(object, container).map_err(StartError::invalid_config)?;
+        resources::check_memory_limits(pod, container).map_err(StartError::invalid_config)?;
         let mut security = security_context::resolve(&self.node_name, &self.data_dir, pod, container)
             .map_err(StartError::cannot_create)?;
         security.selinux = self.selinux_labels(pod, container, sandbox).map_err(StartError::cannot_create)?;
-        let sources = &mut SourceReader::new(&self.sources, object, SourceFreshness::Fresh);
+        let sources = &mut SourceReader::new(&self.sources, pod, SourceFreshness::Fresh);
         self.volumes
-            .set_up_container(bound, &crate::pod::model::bridge(container), sources)
+            .set_up_container(bound, container, sources)
             .await
             .map_err(StartError::volume_not_ready)?;
         let pod_ip =
             sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
         let env = self.environment.resolve(bound, container, &pod_ip, sources).await;
         let mut env = env.map_err(|error| StartError::invalid_config(error.to_string()))?;
-        let mut mounts = self
-            .volumes
-            .mounts(bound, &crate::pod::model::bridge(container), &mut env)
-            .map_err(StartError::invalid_config)?;
+        let mut mounts =
+            self.volumes.mounts(bound, container, &mut env).map_err(StartError::invalid_config)?;
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
         mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
         if security.selinux.is_some() {
             self.volumes
-                .mark_for_relabeling(bound, &crate::pod::model::bridge(container), &mut mounts)
+                .mark_for_relabeling(bound, container, &mut mounts)
                 .map_err(StartError::invalid_config)?;
         }
         let resources = self.node_policy.resources(bound, container).await?;
-        let mut expand_all = |field, words: &Option<Vec<String>>| {
-            env.expand_words(field, words.as_deref())
-                .map_err(|error| StartError::invalid_config(error.to_string()))
+        let mut expand_all = |field, words| {
+            env.expand_words(field, words).map_err(|error| StartError::invalid_config(error.to_string()))
         };
         let mut spec = ContainerSpec {
             id: run_id(name, attempt),
-            image: container.image.clone().unwrap_or_default(),
-            command: expand_all("command", &container.command)?,
-            args: expand_all("args", &container.args)?,
-            working_dir: container.working_dir.clone(),
+            image: container::IMAGE.get(container).to_owned(),
+            command: expand_all("command", container::COMMAND.get(container))?,
+            args: expand_all("args", container::ARGS.get(container))?,
+            working_dir: container::WORKING_DIR.find(container).map(str::to_owned),
             mounts,
-            devices: self
-                .volumes
-                .devices(bound, &crate::pod::model::bridge(container))
-                .map_err(StartError::invalid_config)?,
+            devices: self.volumes.devices(bound, container).map_err(StartError::invalid_config)?,
             hooks: Vec::new(),
             resources,
             log_rotation: self.node_policy.log_rotation,
             security,
-            log_path: self.data_dir.run_log(object.uid(), name, attempt),
+            log_path: self.data_dir.run_log(pod.uid(), name, attempt),
             pid_namespace_of,
             stop_signal: stop_signal(container).map_err(StartError::invalid_config)?,
-            tty: container.tty.unwrap_or(false),
-            stdin: container.stdin.unwrap_or(false),
-            stdin_once: container.stdin_once.unwrap_or(false),
+            tty: container::TTY.get(container),
+            stdin: container::STDIN.get(container),
+            stdin_once: container::STDIN_ONCE.get(container),
             env: env.into_variables(),
         };
         self.volumes.restart_records.write_variables(bound, name, &spec.env);
-        self.devices
-            .attach(object, &crate::pod::model::bridge(container), &mut spec)
-            .await
-            .map_err(StartError::devices_not_ready)?;
+        self.devices.attach(pod, container, &mut spec).await.map_err(StartError::devices_not_ready)?;
         Ok(spec)
     }
 
@@ -114,7 +106,7 @@ impl ContainerSpecBuilder {
     /// manifests rely on that.
     fn selinux_labels(
         &self,
-        pod: &Pod,
+        pod: &Object,
         container: &Container,
         sandbox: Option<&Sandbox>,
     ) -> Result<Option<SelinuxLabels>, String> {
@@ -128,7 +120,7 @@ impl ContainerSpecBuilder {
 }
 
 fn stop_signal(container: &Container) -> Result<Option<i32>, String> {
-    let name = container.lifecycle.as_ref().and_then(|lifecycle| lifecycle.stop_signal.as_deref());
+    let name = container::lifecycle::STOP_SIGNAL.find(container);
     let unknown =
         |name: &str| format!("lifecycle.stopSignal {name:?} is not a signal: use one such as SIGQUIT");
     name.map(|name| parse_signal(name).ok_or_else(|| unknown(name))).transpose()

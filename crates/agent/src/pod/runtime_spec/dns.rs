@@ -5,7 +5,8 @@
 
 use std::fmt::Write as _;
 
-use k8s_openapi::api::core::v1::{PodDNSConfig, PodSpec};
+use xebec_api::object::Object;
+use xebec_model::{DnsPolicy, PodDnsConfig, pod, pod_dns_config, pod_dns_config_option};
 
 /// The domain of the cluster.
 const CLUSTER_DOMAIN: &str = "cluster.local";
@@ -22,26 +23,19 @@ struct ResolvConf {
 }
 
 /// Returns the text of the file, or `None` to use the host's file unchanged.
-pub(super) fn resolv_conf(
-    spec: &PodSpec,
-    namespace: &str,
-    server: Option<&str>,
-    host: &str,
-) -> Option<String> {
-    let policy = match spec.dns_policy.as_deref().unwrap_or("ClusterFirst") {
-        "ClusterFirst" if spec.host_network == Some(true) => "Default",
-        "ClusterFirstWithHostNet" => "ClusterFirst",
-        policy => policy,
+pub(super) fn resolv_conf(pod: &Object, namespace: &str, server: Option<&str>, host: &str) -> Option<String> {
+    let is_cluster_first = match pod::spec::DNS_POLICY.find(pod) {
+        Some(DnsPolicy::ClusterFirst) | None => !pod::is_host_network(pod),
+        Some(DnsPolicy::ClusterFirstWithHostNet) => true,
+        Some(DnsPolicy::Default | DnsPolicy::None) => false,
     };
-    let mut resolver = match (policy, server) {
-        ("None", _) => ResolvConf::default(),
-        ("ClusterFirst", Some(server)) => cluster_resolv_conf(namespace, server, &parse(host)),
-        _ if spec.dns_config.is_none() => return None,
+    let mut resolver = match server {
+        _ if pod::spec::DNS_POLICY.is(pod, DnsPolicy::None) => ResolvConf::default(),
+        Some(server) if is_cluster_first => cluster_resolv_conf(namespace, server, &parse(host)),
+        _ if !pod::spec::DNS_CONFIG.is_set(pod) => return None,
         _ => parse(host),
     };
-    if let Some(config) = &spec.dns_config {
-        apply_dns_config(&mut resolver, config);
-    }
+    apply_dns_config(&mut resolver, pod::spec::DNS_CONFIG.get(pod));
     Some(format_resolv_conf(&resolver))
 }
 
@@ -70,21 +64,22 @@ fn parse(text: &str) -> ResolvConf {
 }
 
 /// Adds the pod's own settings. Its options replace options of the same name.
-fn apply_dns_config(resolver: &mut ResolvConf, config: &PodDNSConfig) {
-    let append_missing = |list: &mut Vec<String>, extra: &Option<Vec<String>>| {
-        for item in extra.iter().flatten() {
-            if !list.contains(item) {
-                list.push(item.clone());
+fn apply_dns_config(resolver: &mut ResolvConf, config: &PodDnsConfig) {
+    for (list, extra) in [
+        (&mut resolver.nameservers, pod_dns_config::NAMESERVERS),
+        (&mut resolver.searches, pod_dns_config::SEARCHES),
+    ] {
+        for item in extra.get(config) {
+            if !list.iter().any(|known| known == item) {
+                list.push(item.to_owned());
             }
         }
-    };
-    append_missing(&mut resolver.nameservers, &config.nameservers);
-    append_missing(&mut resolver.searches, &config.searches);
-    for option in config.options.iter().flatten() {
-        let Some(name) = &option.name else { continue };
+    }
+    for option in pod_dns_config::OPTIONS.get(config) {
+        let Some(name) = pod_dns_config_option::NAME.find(option) else { continue };
         resolver.options.retain(|existing| existing.split(':').next() != Some(name));
-        let value = option.value.as_deref().filter(|value| !value.is_empty());
-        resolver.options.push(value.map_or_else(|| name.clone(), |value| format!("{name}:{value}")));
+        let value = pod_dns_config_option::VALUE.non_empty(option);
+        resolver.options.push(value.map_or_else(|| name.to_owned(), |value| format!("{name}:{value}")));
     }
 }
 
@@ -114,9 +109,7 @@ mod tests {
         nameserver 10.43.0.10\noptions ndots:5\n";
 
     fn text(spec: Value, server: Option<&str>) -> Option<String> {
-        let mut spec = spec;
-        spec["containers"] = json!([]);
-        resolv_conf(&serde_json::from_value(spec).expect("a spec"), "shop", server, HOST)
+        resolv_conf(&Object::from_typed(&json!({"spec": spec})), "shop", server, HOST)
     }
 
     #[test]

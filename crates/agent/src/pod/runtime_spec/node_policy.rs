@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::Container;
 use xebec_api::object::Object;
+use xebec_model::{Container, container};
 use xebec_runtime::{HugePageLimit, LogRotation, Resources};
 
 use super::start_error::StartError;
@@ -30,12 +30,12 @@ impl NodePolicy {
         bound: &BoundPod,
         container: &Container,
     ) -> Result<Resources, StartError> {
-        let mut resources = resources::effective_resources(&bound.pod, container);
-        let score = oom::oom_score_adj(&bound.object, &bound.pod, container, total_memory_bytes());
+        let mut resources = resources::effective_resources(&bound.object, container);
+        let score = oom::oom_score_adj(&bound.object, container, total_memory_bytes());
         resources.oom_score_adj = i32::try_from(score).ok();
         self.complete_huge_pages(&mut resources.huge_pages).map_err(StartError::cannot_create)?;
         if let Some(pinning) = &self.cpu_pinning {
-            let cpus = pinning.assign(&bound.object, &container.name).await;
+            let cpus = pinning.assign(&bound.object, container::NAME.get(container)).await;
             resources.cpuset = Some(cpus.map_err(StartError::cannot_create)?);
         }
         Ok(resources)

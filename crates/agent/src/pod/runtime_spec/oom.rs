@@ -1,12 +1,9 @@
 //! Computes `oom_score_adj`: which containers the kernel kills first when the host runs out of memory. The
 //! score follows the pod's QoS class and requests, as in the kubelet. Pure.
 
-use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod::{self, container_requests, qos_class, sum_containers};
-
-use crate::pod::model::is_sidecar;
+use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
+use xebec_model::{Container, QosClass, ResourceRequirements, container, pod, resource_requirements};
 
 /// For `Guaranteed` pods and node-critical pods.
 const GUARANTEED_SCORE: i64 = -997;
@@ -14,27 +11,27 @@ const GUARANTEED_SCORE: i64 = -997;
 const BEST_EFFORT_SCORE: i64 = 1000;
 
 /// The `oom_score_adj` of a container on a host with `memory_bytes`.
-pub(super) fn oom_score_adj(object: &Object, pod: &Pod, container: &Container, memory_bytes: u64) -> i64 {
-    if object.text(&["spec", "priorityClassName"]) == "system-node-critical" {
+pub(super) fn oom_score_adj(pod: &Object, container: &Container, memory_bytes: u64) -> i64 {
+    if pod::spec::PRIORITY_CLASS_NAME.get(pod) == "system-node-critical" {
         return GUARANTEED_SCORE;
     }
-    match qos_class(object) {
-        "Guaranteed" => GUARANTEED_SCORE,
-        "BestEffort" => BEST_EFFORT_SCORE,
-        _ => burstable_score(pod, container, spare_request(object, pod), memory_bytes),
+    match qos_class(pod) {
+        QosClass::Guaranteed => GUARANTEED_SCORE,
+        QosClass::BestEffort => BEST_EFFORT_SCORE,
+        QosClass::Burstable => burstable_score(pod, container, spare_request(pod), memory_bytes),
     }
 }
 
 /// The more memory a container requests, the lower its score, always between the two other classes. A
 /// sidecar's score is not above that of the main containers.
-fn burstable_score(pod: &Pod, container: &Container, spare_bytes: i128, memory_bytes: u64) -> i64 {
+fn burstable_score(pod: &Object, container: &Container, spare_bytes: i128, memory_bytes: u64) -> i64 {
     let score_for = |container: &Container| {
-        let bytes = i128::from(memory_request(container.resources.as_ref())) + spare_bytes;
+        let bytes = i128::from(memory_request(container::RESOURCES.get(container))) + spare_bytes;
         let requested = bytes * i128::from(BEST_EFFORT_SCORE) / i128::from(memory_bytes.max(1));
         BEST_EFFORT_SCORE - i64::try_from(requested).unwrap_or(BEST_EFFORT_SCORE)
     };
-    let main_score = pod.spec.iter().flat_map(|spec| &spec.containers).map(score_for).max();
-    let score = match main_score.filter(|_| is_sidecar(container)) {
+    let main_score = pod::spec::CONTAINERS.get(pod).map(score_for).max();
+    let score = match main_score.filter(|_| container::is_sidecar(container)) {
         Some(main_score) => main_score.min(score_for(container)),
         None => score_for(container),
     };
@@ -42,19 +39,16 @@ fn burstable_score(pod: &Pod, container: &Container, spare_bytes: i128, memory_b
 }
 
 /// Each container's equal share of the memory that the pod requests beyond its containers.
-fn spare_request(object: &Object, pod: &Pod) -> i128 {
-    let Some(spec) = &pod.spec else { return 0 };
-    let claimed = sum_containers(object, container_requests, pod::Resources::add, pod::Resources::raise_to);
-    let spare = i128::from(memory_request(spec.resources.as_ref())) - claimed.memory_bytes;
-    let count = spec.init_containers.iter().flatten().chain(&spec.containers).count();
+fn spare_request(pod: &Object) -> i128 {
+    let claimed = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
+    let spare = i128::from(memory_request(pod::spec::RESOURCES.get(pod))) - claimed.memory_bytes;
+    let count = pod::regular_containers(pod).count();
     spare.max(0) / count.max(1) as i128
 }
 
-fn memory_request(resources: Option<&ResourceRequirements>) -> i64 {
-    let requests = resources.and_then(|resources| resources.requests.as_ref());
-    let memory = requests.and_then(|requests| requests.get("memory"));
-    let bytes = memory.and_then(|text| Quantity::parse(&text.0).ok()).map(|bytes| bytes.value());
-    bytes.and_then(|bytes| i64::try_from(bytes).ok()).unwrap_or_default()
+fn memory_request(resources: &ResourceRequirements) -> i64 {
+    let memory = resource_requirements::REQUESTS.get(resources).get("memory");
+    memory.and_then(|bytes| i64::try_from(bytes.value()).ok()).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -65,12 +59,8 @@ mod tests {
 
     /// The scores of a pod's containers on a host with 1000 MiB, init containers first.
     fn scores(spec: Value) -> Vec<i64> {
-        let mut object = Object::default();
-        object.set(&["spec"], spec);
-        let pod: Pod = object.typed().expect("a pod");
-        let spec = pod.spec.as_ref().expect("a spec");
-        let all = spec.init_containers.iter().flatten().chain(&spec.containers);
-        all.map(|container| oom_score_adj(&object, &pod, container, 1000 << 20)).collect()
+        let pod = Object::from_typed(&json!({"spec": spec}));
+        pod::regular_containers(&pod).map(|container| oom_score_adj(&pod, container, 1000 << 20)).collect()
     }
 
     fn container(name: &str, requests: Value) -> Value {

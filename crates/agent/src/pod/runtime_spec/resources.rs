@@ -1,13 +1,9 @@
 //! Converts requests and limits of containers and pods for the runtime. A container without a CPU request
 //! gets the smallest CPU share, as in the kubelet; the kernel's default would be the share of a whole core.
 
-use std::collections::BTreeMap;
-
-use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity as QuantityText;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod;
+use xebec_model::{Container, ResourceRequirements, container, pod, resource_requirements, resources};
 use xebec_runtime::{HugePageLimit, Resources};
 
 use crate::node::huge_pages::page_size_bytes;
@@ -19,9 +15,9 @@ const MAX_SUGGESTED_MEBIBYTES: u32 = 32 << 10;
 
 /// The resources of a container in its pod. Where it has no limit, it gets that of `spec.resources`: programs
 /// size their heaps and thread pools by the limits of their own cgroup.
-pub(crate) fn effective_resources(pod: &Pod, container: &Container) -> Resources {
+pub(crate) fn effective_resources(pod: &Object, container: &Container) -> Resources {
     let mut own = container_resources(container);
-    let shared = convert(pod.spec.as_ref().and_then(|spec| spec.resources.as_ref()));
+    let shared = convert(pod::spec::RESOURCES.get(pod));
     own.cpu_limit_millis = own.cpu_limit_millis.or(shared.cpu_limit_millis);
     own.memory_limit_bytes = own.memory_limit_bytes.or(shared.memory_limit_bytes);
     for pages in shared.huge_pages {
@@ -34,30 +30,26 @@ pub(crate) fn effective_resources(pod: &Pod, container: &Container) -> Resources
 
 /// The resources that one container names. The CPU request defaults to the CPU limit.
 pub(crate) fn container_resources(container: &Container) -> Resources {
-    convert(container.resources.as_ref())
+    convert(container::RESOURCES.get(container))
 }
 
-fn convert(resources: Option<&ResourceRequirements>) -> Resources {
-    let quantity =
-        |list: Option<&BTreeMap<String, QuantityText>>, key: &str| Quantity::parse(&list?.get(key)?.0).ok();
-    let requests = resources.and_then(|resources| resources.requests.as_ref());
-    let limits = resources.and_then(|resources| resources.limits.as_ref());
-    let cpu_limit_millis = quantity(limits, "cpu").and_then(|cpu| limit(cpu.millis()));
-    let cpu_request = quantity(requests, "cpu").and_then(|cpu| u64::try_from(cpu.millis()).ok());
+fn convert(resources: &ResourceRequirements) -> Resources {
+    let requests = resource_requirements::REQUESTS.get(resources);
+    let limits = resource_requirements::LIMITS.get(resources);
+    let cpu_limit_millis = limits.get("cpu").and_then(|cpu| limit(cpu.millis()));
+    let cpu_request = requests.get("cpu").and_then(|cpu| u64::try_from(cpu.millis()).ok());
     Resources {
         cpu_request_millis: Some(cpu_request.or(cpu_limit_millis).unwrap_or_default()),
         cpu_limit_millis,
-        memory_limit_bytes: quantity(limits, "memory").and_then(|memory| limit(memory.value())),
-        huge_pages: (limits.into_iter().flatten())
-            .filter_map(|(name, amount)| huge_page_limit(name, Quantity::parse(&amount.0).ok()?.value()))
-            .collect(),
+        memory_limit_bytes: limits.get("memory").and_then(|memory| limit(memory.value())),
+        huge_pages: limits.filter_map(|(name, amount)| huge_page_limit(name, amount.value())).collect(),
         ..Resources::default()
     }
 }
 
 /// The resources of a whole pod, computed as in the scheduler and in quotas.
 pub(crate) fn pod_resources(object: &Object, pids_limit: Option<u64>) -> Resources {
-    let (requests, limits) = (pod::requests(object), pod::limits(object));
+    let (requests, limits) = (resources::requests(object), resources::limits(object));
     Resources {
         cpu_request_millis: Some(u64::try_from(requests.cpu_millis).unwrap_or_default()),
         cpu_limit_millis: limit(limits.cpu_millis),
@@ -84,11 +76,10 @@ fn limit(amount: i128) -> Option<u64> {
 /// # Errors
 /// Which field is too low, and the likely intention.
 pub(crate) fn check_memory_limits(object: &Object, container: &Container) -> Result<(), String> {
-    let limits = container.resources.as_ref().and_then(|resources| resources.limits.as_ref());
-    let container_limit = limits.and_then(|limits| limits.get("memory")).map_or("", |text| &text.0);
-    let pod_limit = object.text(&["spec", "resources", "limits", "memory"]);
-    check_memory("resources.limits.memory", container_limit)?;
-    check_memory("spec.resources.limits.memory", pod_limit)
+    let [own, shared] =
+        [container::resources::LIMITS.get(container), pod::spec::resources::LIMITS.get(object)];
+    check_memory("resources.limits.memory", own.text("memory"))?;
+    check_memory("spec.resources.limits.memory", shared.text("memory"))
 }
 
 fn check_memory(field: &str, text: &str) -> Result<(), String> {
@@ -128,7 +119,7 @@ mod tests {
     #[test]
     fn container_without_cpu_request_gets_the_smallest_share() {
         let share = |limits, requests| {
-            let container = serde_json::from_value(container(limits, requests)).expect("a container");
+            let container = Container::from(container(limits, requests));
             container_resources(&container).cpu_request_millis
         };
         assert_eq!(share(json!({}), json!({})), Some(0));
@@ -143,7 +134,7 @@ mod tests {
     fn too_small_memory_limit_is_refused_with_a_hint() {
         let check = |memory: &str| {
             let value = container(json!({"memory": memory}), json!({"memory": "1m"}));
-            check_memory_limits(&Object::default(), &serde_json::from_value(value).expect("a container"))
+            check_memory_limits(&Object::default(), &Container::from(value))
         };
         for memory in ["0", "64Ki", "128Mi", "128M", "134217728000m", "0.5Gi", "1e9", "nonsense"] {
             assert_eq!(check(memory), Ok(()), "{memory}");
@@ -160,7 +151,7 @@ mod tests {
             resources.limits.memory "65535" is 65535 bytes, but a container needs at least 64Ki: use a value such as "128Mi""#]].assert_eq(&output);
         let mut pod = Object::default();
         pod.set(&["spec"], json!({"resources": {"limits": {"memory": "256m"}}}));
-        let plain = serde_json::from_value(container(json!({}), json!({}))).expect("a container");
+        let plain = Container::from(container(json!({}), json!({})));
         let error = super::check_memory_limits(&pod, &plain).expect_err("the pod-level limit is too low");
         assert!(error.starts_with("spec.resources.limits.memory \"256m\" is 0.256 bytes"), "{error}");
     }
@@ -168,8 +159,7 @@ mod tests {
     #[test]
     fn huge_limits_are_capped() {
         let limits = json!({"cpu": "1e15", "memory": "16Ei"});
-        let found =
-            container_resources(&serde_json::from_value(container(limits, json!({}))).expect("a container"));
+        let found = container_resources(&Container::from(container(limits, json!({}))));
         let largest = Some(i64::MAX.unsigned_abs());
         assert_eq!(
             (found.memory_limit_bytes, found.cpu_limit_millis),
@@ -181,10 +171,8 @@ mod tests {
     fn container_without_a_limit_gets_that_of_its_pod() {
         let limits = json!({"cpu": "2", "memory": "1Gi", "hugepages-2Mi": "8Mi", "hugepages-1Gi": "1Gi"});
         let own = container(json!({"cpu": "1", "hugepages-2Mi": "2Mi"}), json!({}));
-        let pod =
-            serde_json::from_value(json!({"spec": {"containers": [], "resources": {"limits": limits}}}));
-        let found =
-            effective_resources(&pod.expect("a pod"), &serde_json::from_value(own).expect("a container"));
+        let pod = Object::from_typed(&json!({"spec": {"containers": [], "resources": {"limits": limits}}}));
+        let found = effective_resources(&pod, &own.into());
         assert_eq!((found.cpu_limit_millis, found.memory_limit_bytes), (Some(1000), Some(1 << 30)));
         let pages: Vec<u64> = found.huge_pages.iter().map(|pages| pages.limit_bytes).collect();
         assert_eq!(pages, [2 << 20, 1 << 30]);

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_model::{host_alias, pod, service};
 use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
 use super::{dns, resources, selinux};
@@ -30,49 +31,47 @@ pub(crate) struct SandboxSpecBuilder {
 
 impl SandboxSpecBuilder {
     /// Finds a requested feature that this node does not have.
-    pub(crate) fn find_rejection(&self, pod: &Pod) -> Option<PodRejection> {
+    pub(crate) fn find_rejection(&self, pod: &Object) -> Option<PodRejection> {
         isolation::find_rejection(pod, &self.allowed_unsafe_sysctls)
     }
 
     pub(crate) fn build(&self, bound: &BoundPod) -> SandboxSpec {
-        let (object, default) = (&bound.object, PodSpec::default());
-        let spec = bound.pod.spec.as_ref().unwrap_or(&default);
-        let names = [spec.hostname_override.as_deref(), spec.hostname.as_deref()];
-        let hostname =
-            hostname(names.into_iter().flatten().find(|name| !name.is_empty()).unwrap_or(object.name()));
+        let pod = &*bound.object;
+        let name = pod::spec::HOSTNAME_OVERRIDE.non_empty(pod).or(pod::spec::HOSTNAME.non_empty(pod));
+        let hostname = hostname(name.unwrap_or(pod.name()));
         // An overridden name has no domain. The cluster's DNS still uses `hostname` and `subdomain`.
         let subdomain =
-            spec.subdomain.as_deref().filter(|name| !name.is_empty() && spec.hostname_override.is_none());
-        let namespace = object.namespace();
+            pod::spec::SUBDOMAIN.non_empty(pod).filter(|_| !pod::spec::HOSTNAME_OVERRIDE.is_set(pod));
+        let namespace = pod.namespace();
         SandboxSpec {
-            pod_uid: object.uid().to_owned(),
+            pod_uid: pod.uid().to_owned(),
             namespace: namespace.to_owned(),
-            name: object.name().to_owned(),
+            name: pod.name().to_owned(),
             fqdn: subdomain.map(|subdomain| format!("{hostname}.{subdomain}.{namespace}.svc.cluster.local")),
             hostname,
-            host_network: spec.host_network.unwrap_or(false),
-            host_pid: spec.host_pid.unwrap_or(false),
-            host_ipc: spec.host_ipc.unwrap_or(false),
-            share_pid_namespace: spec.share_process_namespace.unwrap_or(false),
-            user_namespace: spec.host_users == Some(false),
-            hostname_as_fqdn: spec.set_hostname_as_fqdn.unwrap_or(false),
-            host_aliases: host_aliases(spec),
-            resolv_conf: self.resolv_conf(spec, namespace),
-            resources: resources::pod_resources(object, self.pids_limit),
+            host_network: pod::spec::HOST_NETWORK.get(pod),
+            host_pid: pod::spec::HOST_PID.get(pod),
+            host_ipc: pod::spec::HOST_IPC.get(pod),
+            share_pid_namespace: pod::spec::SHARE_PROCESS_NAMESPACE.get(pod),
+            user_namespace: isolation::has_user_namespace(pod),
+            hostname_as_fqdn: pod::spec::SET_HOSTNAME_AS_FQDN.get(pod),
+            host_aliases: host_aliases(pod),
+            resolv_conf: self.resolv_conf(pod, namespace),
+            resources: resources::pod_resources(pod, self.pids_limit),
             memory_dirs: volumes::memory_dirs(&self.data_dir, bound),
-            sysctls: sysctls::requested_sysctls(spec),
-            selinux_level: self.labels_pods.then(|| selinux::pod_level(&bound.pod)),
-            termination_grace_seconds: u64::try_from(spec_grace_seconds(&bound.pod)).unwrap_or_default(),
-            log_dir: self.data_dir.pod_logs(object.uid()),
+            sysctls: sysctls::requested_sysctls(pod),
+            selinux_level: self.labels_pods.then(|| selinux::pod_level(pod)),
+            termination_grace_seconds: u64::try_from(spec_grace_seconds(pod)).unwrap_or_default(),
+            log_dir: self.data_dir.pod_logs(pod.uid()),
         }
     }
 
-    fn resolv_conf(&self, spec: &PodSpec, namespace: &str) -> Option<String> {
+    fn resolv_conf(&self, pod: &Object, namespace: &str) -> Option<String> {
         let services = self.services.list();
         let server = services.iter().find(|s| s.namespace() == "kube-system" && s.name() == "kube-dns");
-        let server = server.map(|service| service.text(&["spec", "clusterIP"]));
+        let server = server.map(|service| service::spec::CLUSTER_IP.get(service));
         let server = server.filter(|address| !matches!(*address, "" | "None"));
-        dns::resolv_conf(spec, namespace, server, &host_resolv_conf())
+        dns::resolv_conf(pod, namespace, server, &host_resolv_conf())
     }
 }
 
@@ -85,11 +84,12 @@ fn hostname(name: &str) -> String {
     name[..end].trim_end_matches(['-', '.']).to_owned()
 }
 
-fn host_aliases(spec: &PodSpec) -> Vec<HostAlias> {
-    let aliases = spec.host_aliases.iter().flatten();
-    aliases
-        .map(|alias| HostAlias { ip: alias.ip.clone(), names: alias.hostnames.clone().unwrap_or_default() })
-        .collect()
+fn host_aliases(pod: &Object) -> Vec<HostAlias> {
+    let convert = |alias| HostAlias {
+        ip: host_alias::IP.get(alias).to_owned(),
+        names: host_alias::HOSTNAMES.get(alias).map(str::to_owned).collect(),
+    };
+    pod::spec::HOST_ALIASES.get(pod).map(convert).collect()
 }
 
 #[cfg(test)]

@@ -2,7 +2,10 @@
 
 use std::fs;
 
-use k8s_openapi::api::core::v1::{Container, Pod, SELinuxOptions};
+use xebec_api::object::Object;
+use xebec_model::field::{Field, Text};
+use xebec_model::se_linux_options::{LEVEL, ROLE, TYPE, USER};
+use xebec_model::{Container, SeLinuxOptions, container, pod};
 use xebec_runtime::SelinuxLabels;
 
 /// The SELinux type of containers that are not confined.
@@ -38,22 +41,22 @@ impl SelinuxPolicy {
     /// Which option cannot be part of a label.
     pub(crate) fn labels(
         &self,
-        pod: &Pod,
+        pod: &Object,
         container: &Container,
         level: &str,
     ) -> Result<SelinuxLabels, String> {
-        let options = effective_options(pod, container).cloned().unwrap_or_default();
+        let options = effective_options(pod, container).unwrap_or(SeLinuxOptions::unset());
         let [user, role, kind, default_level] = &self.process;
         let [file_user, file_role, file_kind, _] = &self.file;
-        let level = label_part("level", options.level.as_deref(), level)?;
-        let file_user = label_part("user", options.user.as_deref(), file_user)?;
+        let level = label_part(LEVEL, options, level)?;
+        let file_user = label_part(USER, options, file_user)?;
         let process = if is_privileged(container) {
             [user.as_str(), role, UNCONFINED_TYPE, default_level]
         } else {
             [
-                label_part("user", options.user.as_deref(), user)?,
-                label_part("role", options.role.as_deref(), role)?,
-                label_part("type", options.type_.as_deref(), kind)?,
+                label_part(USER, options, user)?,
+                label_part(ROLE, options, role)?,
+                label_part(TYPE, options, kind)?,
                 level,
             ]
         };
@@ -72,9 +75,13 @@ fn find_setting<'a>(text: &'a str, key: &str) -> Option<&'a str> {
 }
 
 /// A label becomes a mount option, so a part must not end it.
-fn label_part<'a>(field: &str, given: Option<&'a str>, default: &'a str) -> Result<&'a str, String> {
-    let part = given.filter(|text| !text.is_empty()).unwrap_or(default);
-    let symbols = if field == "level" { "_.-:," } else { "_.-" };
+fn label_part<'a>(
+    field: Field<SeLinuxOptions, Text>,
+    options: &'a SeLinuxOptions,
+    default: &'a str,
+) -> Result<&'a str, String> {
+    let part = field.non_empty(options).unwrap_or(default);
+    let symbols = if field == LEVEL { "_.-:," } else { "_.-" };
     if part.chars().all(|it| it.is_ascii_alphanumeric() || symbols.contains(it)) {
         return Ok(part);
     }
@@ -84,32 +91,25 @@ fn label_part<'a>(field: &str, given: Option<&'a str>, default: &'a str) -> Resu
 }
 
 pub(crate) fn is_privileged(container: &Container) -> bool {
-    container.security_context.as_ref().is_some_and(|context| context.privileged == Some(true))
+    container::security_context::PRIVILEGED.get(container)
 }
 
 /// A container's options replace all of its pod's.
-pub(crate) fn effective_options<'a>(pod: &'a Pod, container: &'a Container) -> Option<&'a SELinuxOptions> {
-    let own = container.security_context.as_ref().and_then(|context| context.se_linux_options.as_ref());
-    own.or_else(|| pod_options(pod))
-}
-
-fn pod_options(pod: &Pod) -> Option<&SELinuxOptions> {
-    pod.spec.as_ref()?.security_context.as_ref()?.se_linux_options.as_ref()
+pub(crate) fn effective_options<'a>(pod: &'a Object, container: &'a Container) -> Option<&'a SeLinuxOptions> {
+    let own = container::security_context::SE_LINUX_OPTIONS.find(container);
+    own.or_else(|| pod::spec::security_context::SE_LINUX_OPTIONS.find(pod))
 }
 
 /// The level that a pod asks for. Empty if it leaves that to the node.
-pub(super) fn pod_level(pod: &Pod) -> String {
-    pod_options(pod).and_then(|options| options.level.clone()).unwrap_or_default()
+pub(super) fn pod_level(pod: &Object) -> String {
+    pod::spec::security_context::se_linux_options::LEVEL.get(pod).to_owned()
 }
 
 /// Refuses options that would confine a container, for a sandbox without labels on a host with SELinux.
-pub(super) fn check_unlabeled(pod: &Pod, container: &Container) -> Result<(), String> {
-    let Some(SELinuxOptions { level, role, type_, user }) = effective_options(pod, container) else {
-        return Ok(());
-    };
-    let is_set = |text: &Option<String>| text.as_deref().is_some_and(|text| !text.is_empty());
-    let is_unconfined = is_privileged(container) || type_.as_deref() == Some(UNCONFINED_TYPE);
-    if is_unconfined || ![level, role, type_, user].into_iter().any(is_set) {
+pub(super) fn check_unlabeled(pod: &Object, container: &Container) -> Result<(), String> {
+    let Some(options) = effective_options(pod, container) else { return Ok(()) };
+    let is_unconfined = is_privileged(container) || TYPE.get(options) == UNCONFINED_TYPE;
+    if is_unconfined || [LEVEL, ROLE, TYPE, USER].iter().all(|part| part.get(options).is_empty()) {
         return Ok(());
     }
     Err("securityContext.seLinuxOptions: this node does not label the pod: set enable_selinux = true in the \
@@ -130,10 +130,10 @@ pub(crate) mod tests {
         SelinuxPolicy::parse(contexts).expect("both labels are there")
     }
 
-    fn pod_and_container(pod_options: Value, context: Value) -> (Pod, Container) {
+    fn pod_and_container(pod_options: Value, context: Value) -> (Object, Container) {
         let pod = json!({"spec": {"containers": [], "securityContext": {"seLinuxOptions": pod_options}}});
         let container = json!({"name": "a", "securityContext": context});
-        (serde_json::from_value(pod).expect("a pod"), serde_json::from_value(container).expect("a container"))
+        (Object::from_typed(&pod), container.into())
     }
 
     #[test]

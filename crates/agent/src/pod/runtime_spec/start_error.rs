@@ -1,5 +1,6 @@
 //! Why a container did not start, with the reasons and event messages of Kubernetes.
 
+use xebec_model::container;
 use xebec_runtime::RuntimeError;
 use xebec_runtime::image::NameError;
 
@@ -95,7 +96,10 @@ impl StartError {
             RuntimeError::Invalid(_) => ("CreateContainerConfigError", None),
             _ => ("CreateContainerError", None),
         };
-        let image = bound.container(container).and_then(|container| container.image.clone());
+        let image = bound
+            .container(container)
+            .and_then(|container| container::IMAGE.find(container))
+            .map(str::to_owned);
         let message = match (error, &image) {
             (RuntimeError::Start { command, message, .. }, _) => {
                 format!("cannot start {:?}: {message}", unexpanded_command(bound, container, command))
@@ -127,9 +131,9 @@ impl StartError {
 /// The command's first word before variables are expanded: their values may be secret.
 fn unexpanded_command(bound: &BoundPod, container: &str, expanded: &str) -> String {
     let Some(container) = bound.container(container) else { return expanded.to_owned() };
-    if let Some(first) = container.command.as_ref().and_then(|words| words.first()) {
-        return first.clone();
+    if let Some(first) = container::COMMAND.get(container).next() {
+        return first.to_owned();
     }
-    let first = container.args.as_ref().and_then(|words| words.first());
-    first.filter(|first| first.contains("$(")).map_or(expanded, String::as_str).to_owned()
+    let first = container::ARGS.get(container).next();
+    first.filter(|first| first.contains("$(")).unwrap_or(expanded).to_owned()
 }

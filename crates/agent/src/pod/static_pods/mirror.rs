@@ -100,9 +100,9 @@ impl MirrorSync {
             // A final phase cannot change, so the pod needs a new mirror.
             return self.delete(mirror).await;
         }
-        let old = pod::STATUS.get(mirror).json();
-        let merged = status::merge(old, pod::STATUS.get(&reported).json(), self.clock.now());
-        if status::is_equivalent(old, &merged) {
+        let old = pod::STATUS.get(mirror);
+        let merged = status::merge(old, pod::STATUS.get(&reported), self.clock.now());
+        if status::is_equivalent(old.json(), merged.json()) {
             return Ok(());
         }
         let mut mirror = mirror.clone();

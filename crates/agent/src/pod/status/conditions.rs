@@ -1,21 +1,20 @@
 //! Builds a pod's conditions with the reasons and messages of Kubernetes. The merge adds their times.
 
-use serde_json::{Value, json};
+use serde_json::json;
+use xebec_model::{Condition, ConditionStatus, PodPhase, condition, pod, pod_readiness_gate};
 
 use super::container::ContainerSummary;
 use super::input::StatusInput;
 use super::size::resize_conditions;
 use crate::pod::machine::restart_all::has_restart_all_rule;
 
-const FINISHED_REASONS: [(&str, &str); 2] = [("Succeeded", "PodCompleted"), ("Failed", "PodFailed")];
-
 /// All conditions, in the order of Kubernetes.
 pub(super) fn pod_conditions(
     input: &StatusInput<'_>,
     init: &[ContainerSummary],
     containers: &[ContainerSummary],
-    phase: &str,
-) -> Vec<Value> {
+    phase: PodPhase,
+) -> Vec<Condition> {
     let sandbox = input.sandbox.is_some_and(|sandbox| sandbox.alive);
     let ready = containers_ready(init, containers, phase);
     let mut all = vec![
@@ -32,7 +31,7 @@ pub(super) fn pod_conditions(
 }
 
 /// True from the exit that matched a restart rule until the other containers have ended.
-fn all_containers_restarting(input: &StatusInput<'_>) -> Value {
+fn all_containers_restarting(input: &StatusInput<'_>) -> Condition {
     let is_killing =
         input.sandbox.is_some_and(|sandbox| input.history.runs_to_kill(sandbox).next().is_some());
     let cause = || ("RestartAllContainersStarted", "container exited with restart policy rule".to_owned());
@@ -40,7 +39,7 @@ fn all_containers_restarting(input: &StatusInput<'_>) -> Value {
 }
 
 /// The condition of a pod that ended because its node was under pressure or shut down.
-fn disruption(input: &StatusInput<'_>) -> Option<Value> {
+fn disruption(input: &StatusInput<'_>) -> Option<Condition> {
     let failure = input.history.failure.as_ref().filter(|failure| failure.is_disruption)?;
     let cause = ("TerminationByKubelet", failure.message.clone());
     Some(condition("DisruptionTarget", true, Some(cause)))
@@ -48,17 +47,15 @@ fn disruption(input: &StatusInput<'_>) -> Option<Value> {
 
 type ConditionReason = (&'static str, String);
 
-fn condition_from_result(kind: &str, result: Result<(), ConditionReason>) -> Value {
+fn condition_from_result(kind: &str, result: Result<(), ConditionReason>) -> Condition {
     condition(kind, result.is_ok(), result.err())
 }
 
-fn condition(kind: &str, is_true: bool, cause: Option<ConditionReason>) -> Value {
-    let mut condition = json!({"type": kind, "status": if is_true { "True" } else { "False" }});
+fn condition(kind: &str, is_true: bool, cause: Option<ConditionReason>) -> Condition {
+    let mut condition = json!({"type": kind, "status": ConditionStatus::from(is_true)}).into();
     if let Some((reason, message)) = cause {
-        condition["reason"] = reason.into();
-        if !message.is_empty() {
-            condition["message"] = message.into();
-        }
+        condition::REASON.set(&mut condition, reason);
+        condition::MESSAGE.set_or_omit(&mut condition, message);
     }
     condition
 }
@@ -67,8 +64,8 @@ fn names(statuses: &[&ContainerSummary]) -> String {
     statuses.iter().map(|status| status.name()).collect::<Vec<_>>().join(" ")
 }
 
-fn initialized(init: &[ContainerSummary], phase: &str) -> Value {
-    if phase == "Succeeded" {
+fn initialized(init: &[ContainerSummary], phase: PodPhase) -> Condition {
+    if phase == PodPhase::Succeeded {
         return condition("Initialized", true, Some(("PodCompleted", String::new())));
     }
     let incomplete: Vec<&ContainerSummary> = init.iter().filter(|status| !status.is_init_done).collect();
@@ -83,10 +80,12 @@ fn initialized(init: &[ContainerSummary], phase: &str) -> Value {
 fn containers_ready(
     init: &[ContainerSummary],
     containers: &[ContainerSummary],
-    phase: &str,
+    phase: PodPhase,
 ) -> Result<(), ConditionReason> {
-    if let Some((_, reason)) = FINISHED_REASONS.iter().find(|(ended, _)| *ended == phase) {
-        return Err((reason, String::new()));
+    match phase {
+        PodPhase::Succeeded => return Err(("PodCompleted", String::new())),
+        PodPhase::Failed => return Err(("PodFailed", String::new())),
+        _ => {}
     }
     let sidecars = init.iter().filter(|status| status.is_sidecar);
     let unready: Vec<&ContainerSummary> =
@@ -99,14 +98,12 @@ fn containers_ready(
 
 /// Checks the conditions that the pod's readiness gates name.
 fn check_readiness_gates(input: &StatusInput<'_>) -> Result<(), ConditionReason> {
-    let reported = input.pod.status.as_ref().and_then(|status| status.conditions.as_ref());
-    let spec = input.pod.spec.iter();
-    for gate in spec.flat_map(|spec| spec.readiness_gates.iter().flatten()) {
-        let kind = &gate.condition_type;
-        let found = reported.into_iter().flatten().find(|condition| condition.type_ == *kind);
-        let cause = match found.map(|condition| condition.status.as_str()) {
-            Some("True") => continue,
-            Some(status) => {
+    for gate in pod::spec::READINESS_GATES.get(input.pod) {
+        let kind = pod_readiness_gate::CONDITION_TYPE.get(gate);
+        let cause = match condition::find(input.pod, kind) {
+            Some(found) if condition::STATUS.is(found, ConditionStatus::True) => continue,
+            Some(found) => {
+                let status = condition::STATUS.text(found);
                 format!("the status of pod readiness gate {kind:?} is not \"True\", but {status}")
             }
             None => format!("corresponding condition of pod readiness gate {kind:?} does not exist."),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::Pod;
+use xebec_api::object::Object;
 use xebec_runtime::Sandbox;
 
 use crate::pod::machine::history::PodHistory;
@@ -14,7 +14,7 @@ pub(crate) type ReadinessByRun = BTreeMap<String, bool>;
 
 /// The inputs of a pod's status.
 pub(crate) struct StatusInput<'a> {
-    pub(crate) pod: &'a Pod,
+    pub(crate) pod: &'a Object,
     pub(crate) sandbox: Option<&'a Sandbox>,
     pub(crate) history: &'a PodHistory,
     pub(crate) readiness: &'a ReadinessByRun,

@@ -3,42 +3,36 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::api::core::v1::{Pod, PodStatus};
-use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_model::{PodStatus, pod, pod_status};
 
-use crate::pod::api_status::has_final_phase;
+use super::is_equivalent;
+use crate::pod::api_status::STATUS_LISTS;
 
 /// The last reported container statuses.
 #[derive(Default)]
-pub(crate) struct LastReportedStatus {
-    json: Value,
-    typed: PodStatus,
-}
+pub(crate) struct LastReportedStatus(PodStatus);
 
 impl LastReportedStatus {
-    pub(crate) fn record(&mut self, status: &Value) {
-        let json = json!({
-            "initContainerStatuses": status["initContainerStatuses"],
-            "containerStatuses": status["containerStatuses"],
-            "ephemeralContainerStatuses": status["ephemeralContainerStatuses"],
-        });
-        if self.json != json {
-            // The agent wrote this JSON itself: it parses.
-            self.typed = serde_json::from_value(json.clone()).unwrap_or_default();
-            self.json = json;
+    pub(crate) fn record(&mut self, status: &PodStatus) {
+        if self.differs_from(status) {
+            STATUS_LISTS.iter().for_each(|list| list.copy(status, &mut self.0));
         }
     }
 
     /// Replaces the container statuses of the pod from the API. A pod in its final phase stays as it is:
     /// its sandbox is stopped only when the API has stored the final status.
-    pub(crate) fn overlay(&self, pod: &mut Arc<Pod>) {
-        let PodStatus { init_container_statuses: init, container_statuses: main, .. } = &self.typed;
-        if main.is_none() || has_final_phase(pod) {
-            return;
+    pub(crate) fn overlay(&self, pod: &mut Arc<Object>) {
+        let is_recorded = pod_status::CONTAINER_STATUSES.is_set(&self.0);
+        // A change copies the whole pod.
+        if is_recorded && !pod::is_terminal(pod) && self.differs_from(pod::STATUS.get(pod)) {
+            let status = pod::STATUS.ensure(Arc::make_mut(pod));
+            STATUS_LISTS.iter().for_each(|list| list.copy(&self.0, status));
         }
-        let status = Arc::make_mut(pod).status.get_or_insert_default();
-        status.init_container_statuses.clone_from(init);
-        status.container_statuses.clone_from(main);
-        status.ephemeral_container_statuses.clone_from(&self.typed.ephemeral_container_statuses);
+    }
+
+    fn differs_from(&self, status: &PodStatus) -> bool {
+        let mut lists = STATUS_LISTS.iter().map(|list| list.untyped());
+        !lists.all(|list| is_equivalent(list.get(&self.0), list.get(status)))
     }
 }

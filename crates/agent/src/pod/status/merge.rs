@@ -2,47 +2,46 @@
 //! time changes only with its status, and a final phase never changes.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
-use xebec_api::time::rfc3339;
+use serde_json::Value;
+use xebec_model::field::Parent as _;
+use xebec_model::{Condition, PodPhase, PodStatus, condition, pod_status};
 
 use super::size::RESIZE_CONDITIONS;
-use crate::pod::api_status::is_final;
 
 /// Returns the status to store.
-pub(crate) fn merge(old: &Value, reported: &Value, now: Timestamp) -> Value {
-    let mut merged = if old.is_object() { old.clone() } else { json!({}) };
-    for (key, value) in reported.as_object().into_iter().flatten() {
-        merged[key] = value.clone();
+pub(crate) fn merge(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> PodStatus {
+    let mut merged = old.clone();
+    merged.entries_mut().extend(reported.entries().cloned().unwrap_or_default());
+    if matches!(pod_status::PHASE.find(old), Some(PodPhase::Succeeded | PodPhase::Failed)) {
+        pod_status::PHASE.copy(old, &mut merged);
     }
-    if old["phase"].as_str().is_some_and(is_final) {
-        merged["phase"] = old["phase"].clone();
-    }
-    if merged["startTime"].is_null() {
-        merged["startTime"] = rfc3339(now).into();
-    }
-    merged["conditions"] = conditions(&old["conditions"], &reported["conditions"], now);
+    pod_status::START_TIME.set_default(&mut merged, now);
+    pod_status::CONDITIONS.set(&mut merged, conditions(old, reported, now));
     merged
 }
 
-fn conditions(old: &Value, reported: &Value, now: Timestamp) -> Value {
-    let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
-    let (old, reported) = (list(old), list(reported));
-    let is_own = |kind: &Value| {
-        reported.iter().any(|own| own["type"] == *kind) || RESIZE_CONDITIONS.iter().any(|own| kind == own)
+fn conditions(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> Vec<Condition> {
+    let (old, reported) = (pod_status::CONDITIONS.get(old), pod_status::CONDITIONS.get(reported));
+    let is_own = |kind: &str| {
+        reported.clone().any(|own| condition::TYPE.get(own) == kind) || RESIZE_CONDITIONS.contains(&kind)
     };
-    let mut merged: Vec<Value> = old.iter().filter(|c| !is_own(&c["type"])).cloned().collect();
-    for mut condition in reported {
-        let before =
-            old.iter().find(|c| c["type"] == condition["type"] && c["status"] == condition["status"]);
-        let since = before.map(|c| c["lastTransitionTime"].clone()).filter(Value::is_string);
-        condition["lastProbeTime"] = Value::Null;
-        condition["lastTransitionTime"] = since.unwrap_or_else(|| rfc3339(now).into());
+    let mut merged: Vec<Condition> =
+        old.clone().filter(|c| !is_own(condition::TYPE.get(c))).cloned().collect();
+    let identity = |condition| (condition::TYPE.get(condition), condition::STATUS.text(condition));
+    for own in reported {
+        let mut condition = own.clone();
+        if let Some(before) = old.clone().find(|before| identity(before) == identity(own)) {
+            condition::LAST_TRANSITION_TIME.copy(before, &mut condition);
+        }
+        condition::LAST_TRANSITION_TIME.set_default(&mut condition, now);
+        condition::LAST_PROBE_TIME.set(&mut condition, Value::Null);
         merged.push(condition);
     }
-    merged.into()
+    merged
 }
 
 /// Whether two statuses are equal. A null field equals a missing one.
+#[allow(clippy::disallowed_methods, reason = "it walks all fields")]
 pub(crate) fn is_equivalent(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Object(a), Value::Object(b)) => {
@@ -58,7 +57,13 @@ pub(crate) fn is_equivalent(one: &Value, other: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
+
+    fn merge(old: &Value, reported: &Value, now: Timestamp) -> Value {
+        super::merge(PodStatus::from_json(old), PodStatus::from_json(reported), now).into()
+    }
 
     #[test]
     fn other_fields_stay_and_times_change_with_their_status() {

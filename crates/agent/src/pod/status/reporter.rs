@@ -4,12 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Client, Reason};
-use xebec_kinds::resource_table;
+use xebec_model::{PodStatus, pod};
 
 use crate::clock::Clock;
 use crate::pod::model::DesiredPod;
@@ -28,7 +27,7 @@ const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Clone)]
 struct StatusReport {
     object: Arc<Object>,
-    status: Value,
+    status: PodStatus,
 }
 
 /// Writes the status of one pod.
@@ -49,7 +48,7 @@ impl StatusReporter {
         Self { reports, task: tokio::spawn(write_local_reports(pod, clock, receiver)) }
     }
 
-    pub(crate) fn report(&self, object: Arc<Object>, status: Value) {
+    pub(crate) fn report(&self, object: Arc<Object>, status: PodStatus) {
         self.reports.send_replace(Some(StatusReport { object, status }));
     }
 
@@ -93,11 +92,11 @@ async fn write_local_reports(
         let Some(report) = reports.borrow_and_update().clone() else { continue };
         pod.send_if_modified(|pod| {
             let DesiredPod::Bound(object) = pod else { return false };
-            let old = object.get(&["status"]).cloned().unwrap_or_default();
-            let merged = status::merge(&old, &report.status, clock.now());
-            let has_changed = !status::is_equivalent(&old, &merged);
+            let old = pod::STATUS.get(object);
+            let merged = status::merge(old, &report.status, clock.now());
+            let has_changed = !status::is_equivalent(old.json(), merged.json());
             if has_changed {
-                Arc::make_mut(object).set(&["status"], merged);
+                pod::STATUS.set(Arc::make_mut(object), merged);
             }
             has_changed
         });
@@ -111,24 +110,23 @@ async fn write(
     stored: &mut Option<Object>,
     report: &StatusReport,
 ) -> Result<(), ApiError> {
-    let resource = resource_table::find("", "pods").expect("a built-in kind");
     stored.take_if(|stored| revision(stored) <= revision(&report.object));
     let mut base = stored.as_ref().unwrap_or(&report.object).clone();
     for _ in 0..MAX_CONFLICTS {
-        let old = base.get(&["status"]).cloned().unwrap_or_default();
-        let merged = status::merge(&old, &report.status, clock.now());
-        if base.uid() != report.object.uid() || status::is_equivalent(&old, &merged) {
+        let old = pod::STATUS.get(&base);
+        let merged = status::merge(old, &report.status, clock.now());
+        if base.uid() != report.object.uid() || status::is_equivalent(old.json(), merged.json()) {
             return Ok(());
         }
-        base.set(&["status"], merged);
-        match client.update_status(resource, &base).await {
+        pod::STATUS.set(&mut base, merged);
+        match client.update_status(pod::KIND, &base).await {
             Ok(object) => {
                 *stored = Some(object);
                 return Ok(());
             }
             Err(error) if error.reason == Reason::NotFound => return Ok(()),
             Err(error) if error.reason == Reason::Conflict => {
-                match client.find(resource, base.namespace(), base.name()).await? {
+                match client.find(pod::KIND, base.namespace(), base.name()).await? {
                     Some(object) => base = object,
                     None => return Ok(()),
                 }

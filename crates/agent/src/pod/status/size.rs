@@ -1,8 +1,11 @@
 //! The part of a pod's status that is about its size: what is allocated, what is in effect, and why the two
 //! differ from the spec.
 
-use k8s_openapi::api::core::v1::Container;
-use serde_json::{Value, json};
+use serde_json::json;
+use xebec_model::{
+    Condition, ConditionStatus, Container, ContainerStatus, PodStatus, container, container_status, object,
+    pod_status,
+};
 
 use super::input::StatusInput;
 use crate::pod::container_run::{is_running, newest_run};
@@ -13,45 +16,47 @@ const IN_PROGRESS: &str = "PodResizeInProgress";
 pub(super) const RESIZE_CONDITIONS: [&str; 2] = [PENDING, IN_PROGRESS];
 
 /// Adds the size of a container. One that is not running shows the size that it will start with.
-pub(super) fn add_container_size(input: &StatusInput<'_>, container: &Container, status: &mut Value) {
-    let allocated = container.resources.clone().unwrap_or_default();
-    let run = newest_run(input.sandbox, &container.name).filter(|(_, run)| is_running(run));
-    let actual = run.and_then(|(_, run)| input.sizing.actual_requirements(&container.name, &run.id));
-    status["resources"] = actual.map_or_else(|| json!(allocated), |actual| json!(actual));
-    if let Some(requests) = allocated.requests.filter(|requests| !requests.is_empty()) {
-        status["allocatedResources"] = json!(requests);
+pub(super) fn add_container_size(
+    input: &StatusInput<'_>,
+    container: &Container,
+    status: &mut ContainerStatus,
+) {
+    let name = container::NAME.get(container);
+    let run = newest_run(input.sandbox, name).filter(|(_, run)| is_running(run));
+    let actual = run.and_then(|(_, run)| input.sizing.actual_requirements(name, &run.id));
+    let resources = actual.or(container::RESOURCES.find(container)).cloned().unwrap_or_default();
+    container_status::RESOURCES.set(status, resources);
+    if !container::resources::REQUESTS.get(container).is_empty() {
+        container::resources::REQUESTS.copy_to(container, container_status::ALLOCATED_RESOURCES, status);
     }
 }
 
 /// Adds the size of the pod. Quotas and the scheduler count at least that, so a pod that shrinks frees its room
 /// only when it has shrunk.
-pub(super) fn add_pod_size(input: &StatusInput<'_>, status: &mut Value) {
+pub(super) fn add_pod_size(input: &StatusInput<'_>, status: &mut PodStatus) {
     let actual = input.sizing.actual.unwrap_or(input.allocated);
-    for (field, amounts) in [("requests", actual.requests), ("limits", actual.limits)] {
-        let amounts = amounts.to_quantities();
-        if !amounts.is_empty() {
-            status["resources"][field] = amounts.into();
-        }
-    }
-    let allocated = input.allocated.requests.to_quantities();
-    if !allocated.is_empty() {
-        status["allocatedResources"] = allocated.into();
+    for (field, amounts) in [
+        (pod_status::resources::REQUESTS, actual.requests),
+        (pod_status::resources::LIMITS, actual.limits),
+        (pod_status::ALLOCATED_RESOURCES, input.allocated.requests),
+    ] {
+        field.set_or_omit(status, json!(amounts.to_quantities()));
     }
 }
 
-pub(super) fn resize_conditions(input: &StatusInput<'_>) -> impl Iterator<Item = Value> {
+pub(super) fn resize_conditions(input: &StatusInput<'_>) -> impl Iterator<Item = Condition> {
     let pending = input.sizing.refusal.as_ref().map(|refusal| {
         let (reason, message) = refusal.describe();
         json!({
-            "type": PENDING, "status": "True", "reason": reason, "message": message,
-            "observedGeneration": input.pod.metadata.generation,
+            "type": PENDING, "status": ConditionStatus::True, "reason": reason, "message": message,
+            "observedGeneration": object::metadata::GENERATION.find(input.pod),
         })
     });
     let in_progress = input.sizing.progress.as_ref().map(|progress| {
         json!({
-            "type": IN_PROGRESS, "status": "True", "reason": progress.error.as_ref().map(|_| "Error"),
+            "type": IN_PROGRESS, "status": ConditionStatus::True, "reason": progress.error.as_ref().map(|_| "Error"),
             "message": progress.error, "observedGeneration": progress.generation,
         })
     });
-    pending.into_iter().chain(in_progress)
+    pending.into_iter().chain(in_progress).map(Condition::from)
 }

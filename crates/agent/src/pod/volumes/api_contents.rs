@@ -14,8 +14,8 @@ use xebec_model::{
     VolumeProjection,
 };
 use xebec_model::{
-    downward_api_volume_file, key_to_path, pod_certificate_projection, service_account_token_projection,
-    volume, volume_projection,
+    config_map, downward_api_volume_file, key_to_path, pod_certificate_projection,
+    service_account_token_projection, volume, volume_projection,
 };
 
 use super::atomic_writer::VolumeFiles;
@@ -26,7 +26,7 @@ use super::token::{self, TokenCache};
 use super::trust_bundles::TrustBundles;
 use crate::clock::Clock;
 use crate::node::capacity::{CapacityReader, DefaultLimits};
-use crate::pod::model::{BoundPod, bridge};
+use crate::pod::model::BoundPod;
 use crate::pod::references::config_sources::SourceEntries;
 use crate::pod::references::downward_api;
 use crate::pod::references::source_reader::{SourceReader, SourceRef};
@@ -80,11 +80,11 @@ impl ApiContents {
         };
         if volume::CONFIG_MAP.is_set(volume) {
             let reference =
-                SourceRef::config_map(config_map::NAME.get(volume), config_map::OPTIONAL.find(volume));
+                SourceRef::config_map(config_map::NAME.get(volume), config_map::OPTIONAL.get(volume));
             let access = access(config_map::DEFAULT_MODE, config_map::DEFAULT_USER);
             reader.add_source(reference, config_map::ITEMS.get(volume), access).await?;
         } else if volume::SECRET.is_set(volume) {
-            let reference = SourceRef::secret(secret::SECRET_NAME.get(volume), secret::OPTIONAL.find(volume));
+            let reference = SourceRef::secret(secret::SECRET_NAME.get(volume), secret::OPTIONAL.get(volume));
             let access = access(secret::DEFAULT_MODE, secret::DEFAULT_USER);
             reader.add_source(reference, secret::ITEMS.get(volume), access).await?;
         } else if volume::DOWNWARD_API.is_set(volume) {
@@ -128,11 +128,11 @@ impl ContentsReader<'_, '_> {
         items: Items<'_, KeyToPath>,
         access: FileAccess,
     ) -> Result<(), ContentsError> {
-        let SourceRef { plural, name, optional } = reference;
+        let SourceRef { kind, name, optional } = reference;
         let entries = self.entries(reference).await?;
         add_items(&mut self.files, &entries, items, access, optional).map_err(|error| match error {
             ContentsError::Other(cause) => {
-                ContentsError::Other(format!("volume {:?}: {plural} {name:?}: {cause}", self.volume))
+                ContentsError::Other(format!("volume {:?}: {} {name:?}: {cause}", self.volume, kind.plural))
             }
             error => error,
         })
@@ -140,7 +140,7 @@ impl ContentsReader<'_, '_> {
 
     /// The token volume takes the CA from this node's disk, so that containers restart without a master.
     async fn entries(&mut self, reference: SourceRef<'_>) -> Result<Arc<SourceEntries>, ContentsError> {
-        let is_root_ca = (reference.plural, reference.name) == ("configmaps", ROOT_CA_CONFIG_MAP);
+        let is_root_ca = (reference.kind, reference.name) == (config_map::KIND, ROOT_CA_CONFIG_MAP);
         if !is_root_ca || !self.volume.starts_with(TOKEN_VOLUME_PREFIX) {
             return Ok(self.sources.entries(reference).await?);
         }
@@ -163,7 +163,7 @@ impl ContentsReader<'_, '_> {
                 self.metadata_field(field_ref::FIELD_PATH.get(item))?
             } else if let Some(field) = RESOURCE_FIELD_REF.find(item) {
                 let limits = *self.default_limits.get_or_insert_with(|| self.api.resources.default_limits());
-                downward_api::resource_field(&self.bound.pod, "", &bridge(field), limits)
+                downward_api::resource_field(&self.bound.object, "", field, limits)
                     .map_err(ContentsError::Other)?
                     .into()
             } else {
@@ -194,11 +194,11 @@ impl ContentsReader<'_, '_> {
 
         if projection::CONFIG_MAP.is_set(source) {
             let reference =
-                SourceRef::config_map(config_map::NAME.get(source), config_map::OPTIONAL.find(source));
+                SourceRef::config_map(config_map::NAME.get(source), config_map::OPTIONAL.get(source));
             return self.add_source(reference, config_map::ITEMS.get(source), access).await;
         }
         if projection::SECRET.is_set(source) {
-            let reference = SourceRef::secret(secret::NAME.get(source), secret::OPTIONAL.find(source));
+            let reference = SourceRef::secret(secret::NAME.get(source), secret::OPTIONAL.get(source));
             return self.add_source(reference, secret::ITEMS.get(source), access).await;
         }
         if projection::DOWNWARD_API.is_set(source) {

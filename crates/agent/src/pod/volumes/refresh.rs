@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use tokio::sync::{mpsc, watch};
+use xebec_api::object::Object;
 use xebec_model::{pod, volume};
 
 use super::bounded_files::ContentsError;
@@ -27,16 +28,17 @@ impl VolumeStore {
         mut desired: watch::Receiver<DesiredPod>,
         messages: mpsc::Sender<WorkerMessage>,
     ) {
-        let mut parsed: Option<BoundPod> = None;
+        let mut parsed: Option<(Arc<Object>, BoundPod)> = None;
         let mut last_warning = None;
         // The containers of a pod that an earlier agent has started may have to restart without a master too.
         let mut lacks_start_inputs =
             desired.borrow().object().is_some_and(|pod| pod::status::START_TIME.is_set(pod));
         loop {
             let DesiredPod::Bound(object) = desired.borrow_and_update().clone() else { return };
-            let unchanged = parsed.take().filter(|bound| Arc::ptr_eq(&bound.object, &object));
+            let unchanged =
+                parsed.take().filter(|(source, _)| Arc::ptr_eq(source, &object)).map(|(_, bound)| bound);
             let Some(bound) = unchanged.or_else(|| BoundPod::parse(&object)) else { return };
-            let bound = &*parsed.insert(bound);
+            let bound = &parsed.insert((object, bound)).1;
             if pod::is_terminal(&bound.object) {
                 return;
             }

@@ -42,7 +42,7 @@ impl RestartRecords {
     }
 
     pub(crate) fn write_variables(&self, bound: &BoundPod, container: &str, variables: &[(String, String)]) {
-        if is_ephemeral(&bound.pod, container) {
+        if is_ephemeral(&bound.object, container) {
             // It never restarts.
             return;
         }

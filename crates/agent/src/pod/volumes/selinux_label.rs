@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
-use xebec_model::{Container, container, persistent_volume, pod, volume, volume_mount};
+use xebec_model::{Container, container, persistent_volume, pod, se_linux_options, volume, volume_mount};
 use xebec_runtime::Mount;
 
 use super::external::is_external;
 use super::external::request::VolumeRequest;
 use super::{VolumeStore, mounts};
-use crate::pod::model::{BoundPod, bridge};
+use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::selinux::{SelinuxPolicy, effective_options, is_privileged};
 
 /// How an external volume gets its label.
@@ -52,12 +52,11 @@ impl VolumeLabel {
 /// The label of the confined containers that mount a volume, if each names a level and all agree.
 fn common_file_label(pod: &Object, volume: &str, policy: &SelinuxPolicy) -> Option<String> {
     let is_user = |container: &&Container| {
-        !is_privileged(&bridge(container))
+        !is_privileged(container)
             && container::VOLUME_MOUNTS.get(container).any(|mount| volume_mount::NAME.get(mount) == volume)
     };
     let file_label = |container: &Container| {
-        let (pod, container) = (&bridge(pod.as_map()), &bridge(container));
-        let level = effective_options(pod, container)?.level.as_deref().filter(|level| !level.is_empty())?;
+        let level = se_linux_options::LEVEL.non_empty(effective_options(pod, container)?)?;
         policy.labels(pod, container, level).ok().map(|labels| labels.file)
     };
     let users = pod::regular_containers(pod).filter(is_user);

@@ -109,5 +109,5 @@ impl ServiceAccountVolume {
 fn may_mount(bound: &BoundPod, container: &Container) -> bool {
     let mut mounts = container::VOLUME_MOUNTS.get(container);
     !mounts.any(|mount| Path::new(volume_mount::MOUNT_PATH.get(mount)) == Path::new(TOKEN_MOUNT_PATH))
-        && !is_ephemeral(&bound.pod, container::NAME.get(container))
+        && !is_ephemeral(&bound.object, container::NAME.get(container))
 }

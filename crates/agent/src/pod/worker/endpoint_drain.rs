@@ -7,6 +7,7 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::Cache;
+use xebec_model::service;
 
 use crate::pod::machine::deletion_grace_seconds;
 use crate::pod::machine::history::PodHistory;
@@ -18,7 +19,7 @@ const PROXY_UPDATE_TIME: Duration = Duration::from_millis(500);
 /// How long the containers of a deleted or drained pod run before they get SIGTERM. The delay is part of
 /// the grace period.
 pub(super) fn drain_delay(services: &Cache, bound: &BoundPod, history: &PodHistory) -> Duration {
-    let grace = deletion_grace_seconds(&bound.pod);
+    let grace = deletion_grace_seconds(&bound.object);
     let is_leaving = bound.object.is_terminating() || history.is_stopped_by_drain();
     let is_selected = || services.list().iter().any(|service| service_selects(service, &bound.object));
     if !is_leaving || grace <= 0 || !is_selected() {
@@ -28,7 +29,7 @@ pub(super) fn drain_delay(services: &Cache, bound: &BoundPod, history: &PodHisto
 }
 
 fn service_selects(service: &Object, pod: &Object) -> bool {
-    let mut labels = service.text_map(&["spec", "selector"]).peekable();
+    let mut labels = service::spec::SELECTOR.get(service).peekable();
     let selects = labels.peek().is_some() && LabelSelector::from_pairs(labels).matches(pod);
     selects && service.namespace() == pod.namespace()
 }

@@ -3,12 +3,11 @@
 use std::task::Poll;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::LifecycleHandler;
 use tokio::sync::watch;
 use xebec_api::excerpt::shorten;
 use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason};
-use xebec_kinds::resource_table;
+use xebec_model::{LifecycleHandler, container, pod};
 use xebec_runtime::{Runtime, RuntimeError};
 
 use super::hooks::HookTarget;
@@ -19,7 +18,7 @@ use crate::pod::admission::{host_ports, runtime_class};
 use crate::pod::container_run::{parse_run_id, run_id};
 use crate::pod::machine::history::{FailedStart, PreStopState};
 use crate::pod::machine::plan::PodStep;
-use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage, find_container};
+use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage, find_regular_container};
 use crate::pod::references::environment::EnvError;
 use crate::pod::resize::totals::PodTotals;
 use crate::pod::runtime_spec::start_error::StartError;
@@ -57,7 +56,8 @@ async fn run_pre_stop(
     events: &EventRecorder,
 ) {
     if let Err(error) = hook_target.run_hook(hook, MAX_HOOK_DURATION).await {
-        let (name, message) = (&hook_target.container.name, format!("PreStopHook failed: {error}"));
+        let (name, message) =
+            (container::NAME.get(&hook_target.container), format!("PreStopHook failed: {error}"));
         events.warning(object, name, "FailedPreStopHook", message);
     }
 }
@@ -112,19 +112,19 @@ impl PodWorker {
         let rejection = bound
             .size_rejection
             .clone()
-            .or_else(|| self.sandbox_specs.find_rejection(&bound.pod))
+            .or_else(|| self.sandbox_specs.find_rejection(&bound.object))
             .or_else(|| host_ports::find_conflict(&bound.object, &self.pods))
             .or_else(|| self.awaits_room.then(|| self.allocator.admit(&bound.object))?);
         if let Some(PodRejection { reason, message }) = rejection {
-            if isolation::must_delay_rejection(&bound.pod, self.clock.now()) {
+            if isolation::must_delay_rejection(&bound.object, self.clock.now()) {
                 return Err(RuntimeError::Invalid(message));
             }
             self.reject(bound, reason, message);
             return Ok(());
         }
         self.awaits_room = false;
-        isolation::check_user_namespace(&bound.pod).map_err(RuntimeError::Invalid)?;
-        runtime_class::check(&self.client, &bound.pod).await.map_err(RuntimeError::Invalid)?;
+        isolation::check_user_namespace(&bound.object).map_err(RuntimeError::Invalid)?;
+        runtime_class::check(&self.client, &bound.object).await.map_err(RuntimeError::Invalid)?;
         let prepared = self.volumes.prepare_sandbox(bound);
         prepared.map_err(|error| RuntimeError::io("mounting an emptyDir in memory", error))?;
         let spec = self.sandbox_specs.build(bound);
@@ -204,8 +204,10 @@ impl PodWorker {
             let worker_message = match hook_target.run_hook(&hook, MAX_HOOK_DURATION).await {
                 Ok(()) => WorkerMessage::PostStartSucceeded { run: hook_target.run },
                 Err(error) => {
-                    let (name, message) =
-                        (&hook_target.container.name, format!("PostStartHook failed: {error}"));
+                    let (name, message) = (
+                        container::NAME.get(&hook_target.container),
+                        format!("PostStartHook failed: {error}"),
+                    );
                     events.warning(&object, name, "FailedPostStartHook", message);
                     WorkerMessage::RunFailed {
                         run: hook_target.run,
@@ -220,14 +222,14 @@ impl PodWorker {
     }
 
     fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
-        let container = find_container(&bound?.pod, parse_run_id(id)?.0)?.clone();
-        container.lifecycle.as_ref()?;
+        let container = find_regular_container(&bound?.object, parse_run_id(id)?.0)?;
+        container::LIFECYCLE.find(container)?;
         let ip = self.address(bound, self.runtime.sandbox(&self.uid).as_ref());
         Some(HookTarget {
             runtime: self.runtime.clone(),
             pod_uid: self.uid.clone(),
             run: id.to_owned(),
-            container,
+            container: container.clone(),
             ip,
         })
     }
@@ -311,8 +313,8 @@ impl PodWorker {
         if self.ensure_images(bound, container, &spec).await?.is_pending() {
             return Ok(Poll::Pending);
         }
-        if let Some(container) = find_container(&bound.pod, container) {
-            self.sizing.record_run(&spec.id, &bound.object, &crate::pod::model::bridge(container));
+        if let Some(container) = find_regular_container(&bound.object, container) {
+            self.sizing.record_run(&spec.id, &bound.object, container);
         }
         let started = self.runtime.start_container(&self.uid, spec).await;
         started.map(Poll::Ready).map_err(|error| StartError::from_runtime_error(&error, bound, container))
@@ -363,10 +365,9 @@ impl PodWorker {
     async fn delete_from_api(&mut self, pod: &Object) -> Result<(), RuntimeError> {
         let next = StatusReporter::start(self.client.clone(), self.clock.clone());
         std::mem::replace(&mut self.reporter, next).finish().await;
-        let resource = resource_table::find("", "pods").expect("a built-in kind");
         let params =
             DeleteParams { grace_period_seconds: Some(0), uid: self.uid.clone(), ..DeleteParams::default() };
-        match self.client.delete(resource, pod.namespace(), pod.name(), &params).await {
+        match self.client.delete(pod::KIND, pod.namespace(), pod.name(), &params).await {
             Ok(_) => Ok(()),
             Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(()),
             Err(error) => {

@@ -7,15 +7,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::Instant;
 use xebec_api::object::Object;
+use xebec_model::{ConditionStatus, PodPhase, PodStatus, pod_status};
 use xebec_runtime::RuntimeError;
 
 use super::{PodWorker, RETRY_INTERVAL, SyncOutcome};
 use crate::pod::container_run::is_running;
-use crate::pod::machine::DEFAULT_GRACE_SECONDS;
 use crate::pod::machine::backoff::backoff;
+use crate::pod::machine::deletion_grace_seconds;
 
 /// The reason of the event and of the condition.
 const REASON: &str = "PodWorkerFailed";
@@ -79,7 +80,7 @@ impl PodWorker {
         pod: Option<&Arc<Object>>,
         pause: Duration,
     ) -> Result<SyncOutcome, RuntimeError> {
-        let grace_seconds = pod.map_or(0, |pod| requested_grace_seconds(pod));
+        let grace_seconds = pod.map_or(0, |pod| deletion_grace_seconds(pod));
         let grace_seconds = grace_seconds.min(self.history.forced_grace_seconds().unwrap_or(i64::MAX));
         if self.signal_runs(grace_seconds).await? {
             return Ok(SyncOutcome::Wait(RETRY_INTERVAL));
@@ -88,9 +89,9 @@ impl PodWorker {
             && let (Some(fault), Some(failure)) = (&self.fault, &self.history.failure)
         {
             let mut status = unready_status(fault.cause);
-            status["phase"] = "Failed".into();
-            status["reason"] = failure.reason.into();
-            status["message"] = failure.message.as_str().into();
+            pod_status::PHASE.set(&mut status, PodPhase::Failed);
+            pod_status::REASON.set(&mut status, failure.reason);
+            pod_status::MESSAGE.set(&mut status, &failure.message);
             self.reporter.report(evicted.clone(), status);
             return Ok(SyncOutcome::Wait(pause));
         }
@@ -118,11 +119,7 @@ impl PodWorker {
 }
 
 /// No probe's result is applied while the worker fails, so the pod leaves its Services.
-fn unready_status(cause: FaultCause) -> Value {
-    json!({"conditions": [{"type": "Ready", "status": "False", "reason": REASON, "message": cause.to_string()}]})
-}
-
-fn requested_grace_seconds(pod: &Object) -> i64 {
-    let fields = [["metadata", "deletionGracePeriodSeconds"], ["spec", "terminationGracePeriodSeconds"]];
-    fields.iter().find_map(|path| pod.get(path)?.as_i64()).unwrap_or(DEFAULT_GRACE_SECONDS)
+fn unready_status(cause: FaultCause) -> PodStatus {
+    let ready = json!({"type": "Ready", "status": ConditionStatus::False, "reason": REASON, "message": cause.to_string()});
+    json!({"conditions": [ready]}).into()
 }

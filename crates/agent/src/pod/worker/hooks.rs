@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::api::core::v1::{Container, LifecycleHandler};
+use xebec_model::{Container, LifecycleHandler, container, exec_action, lifecycle_handler, sleep_action};
 use xebec_runtime::{Runtime, RuntimeError};
 
 use crate::pod::probe;
@@ -22,11 +22,11 @@ pub(super) struct HookTarget {
 
 impl HookTarget {
     pub(super) fn post_start(&self) -> Option<LifecycleHandler> {
-        self.container.lifecycle.as_ref()?.post_start.clone()
+        container::lifecycle::POST_START.find(&self.container).cloned()
     }
 
     pub(super) fn pre_stop(&self) -> Option<LifecycleHandler> {
-        self.container.lifecycle.as_ref()?.pre_stop.clone()
+        container::lifecycle::PRE_STOP.find(&self.container).cloned()
     }
 
     /// Runs a hook until it ends or times out.
@@ -35,14 +35,15 @@ impl HookTarget {
     /// Why the hook failed, as the event shows it.
     pub(super) async fn run_hook(&self, hook: &LifecycleHandler, timeout: Duration) -> Result<(), String> {
         let call = async {
-            if let Some(exec) = &hook.exec {
-                return self.exec(exec.command.clone().unwrap_or_default(), timeout).await;
+            if let Some(exec) = lifecycle_handler::EXEC.find(hook) {
+                return self.exec(exec_action::COMMAND.get(exec).map(str::to_owned).collect(), timeout).await;
             }
-            if let Some(action) = &hook.http_get {
+            if let Some(action) = lifecycle_handler::HTTP_GET.find(hook) {
                 return probe::http_get(action, &self.container, self.ip).await;
             }
-            if let Some(sleep) = &hook.sleep {
-                tokio::time::sleep(Duration::from_secs(sleep.seconds.max(0).unsigned_abs())).await;
+            if let Some(sleep) = lifecycle_handler::SLEEP.find(hook) {
+                let seconds = sleep_action::SECONDS.get(sleep).max(0).unsigned_abs();
+                tokio::time::sleep(Duration::from_secs(seconds)).await;
                 return Ok(());
             }
             // The API accepts `tcpSocket` for old manifests, and Kubernetes fails such a hook too.

@@ -4,13 +4,12 @@
 use std::collections::BTreeMap;
 use std::task::Poll;
 
-use k8s_openapi::api::core::v1::ImageVolumeSource;
 use tokio::task::{AbortHandle, JoinSet};
+use xebec_model::{PullPolicy, Volume, container, pod, volume};
 use xebec_runtime::image::ImageName;
 use xebec_runtime::{ContainerSpec, MountSource};
 
 use super::PodWorker;
-use crate::pod::api_status::has_final_phase;
 use crate::pod::images::pull_policy::{self, ImageDecision};
 use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::images::pull_task::PullTask;
@@ -68,13 +67,15 @@ impl PodWorker {
     ) -> Result<Poll<()>, StartError> {
         for mount in &spec.mounts {
             let MountSource::Image { image, .. } = &mount.source else { continue };
-            let policy = find_image_volume(bound, image).and_then(|volume| volume.pull_policy.as_deref());
+            let policy =
+                find_image_volume(bound, image).and_then(|volume| volume::image::PULL_POLICY.find(volume));
             if self.ensure_image(bound, container, image, policy).await?.is_pending() {
                 return Ok(Poll::Pending);
             }
         }
-        let policy = bound.container(container).and_then(|container| container.image_pull_policy.clone());
-        self.ensure_image(bound, container, &spec.image, policy.as_deref()).await
+        let policy =
+            bound.container(container).and_then(|container| container::IMAGE_PULL_POLICY.find(container));
+        self.ensure_image(bound, container, &spec.image, policy).await
     }
 
     async fn ensure_image(
@@ -82,7 +83,7 @@ impl PodWorker {
         bound: &BoundPod,
         container: &str,
         image: &str,
-        policy: Option<&str>,
+        policy: Option<PullPolicy>,
     ) -> Result<Poll<()>, StartError> {
         let name =
             image.parse::<ImageName>().map_err(|error| StartError::invalid_image_name(image, &error))?;
@@ -128,7 +129,9 @@ impl PodWorker {
     /// Cancels a pull, and forgets its back-off, when the pod ends or the container gets another image.
     pub(super) fn cancel_obsolete_pulls(&mut self, bound: Option<&BoundPod>) {
         let active = bound.filter(|bound| {
-            !bound.object.is_terminating() && !has_final_phase(&bound.pod) && self.history.failure.is_none()
+            !bound.object.is_terminating()
+                && !pod::is_terminal(&bound.object)
+                && self.history.failure.is_none()
         });
         self.history.pulls.retain(|pull| active.is_some_and(|bound| is_needed(bound, pull)));
         self.pulls.retain(|container| self.history.is_pulling(container));
@@ -136,16 +139,10 @@ impl PodWorker {
 }
 
 fn is_needed(bound: &BoundPod, pull: &ImagePull) -> bool {
-    bound.container(&pull.container).is_some_and(|container| container.image.as_ref() == Some(&pull.image))
+    bound.container(&pull.container).is_some_and(|container| container::IMAGE.get(container) == pull.image)
         || find_image_volume(bound, &pull.image).is_some()
 }
 
-fn find_image_volume<'a>(bound: &'a BoundPod, image: &str) -> Option<&'a ImageVolumeSource> {
-    let mut sources = bound
-        .pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten())
-        .filter_map(|volume| volume.image.as_ref());
-    sources.find(|source| source.reference.as_deref() == Some(image))
+fn find_image_volume<'a>(bound: &'a BoundPod, image: &str) -> Option<&'a Volume> {
+    bound.volumes().find(|volume| volume::image::REFERENCE.find(volume) == Some(image))
 }

@@ -5,15 +5,16 @@ use std::collections::btree_map::Entry;
 
 use jiff::Timestamp;
 use xebec_api::excerpt::shorten;
+use xebec_model::{ContainerStatus, RestartPolicy, container, container_status, pod};
 use xebec_runtime::{ContainerState, Sandbox};
 
 use super::PodWorker;
 use crate::pod::admission::node_pressure::pressure_rejection;
-use crate::pod::api_status::{has_final_phase, is_final_status_stored, reported_running};
+use crate::pod::api_status::{is_final_status_stored, reported_running};
 use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_id};
 use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
-use crate::pod::machine::restart_policy::restarts_on_failure;
-use crate::pod::model::{BoundPod, WorkerMessage, long_running_containers, pod_restart_policy};
+use crate::pod::machine::restart_policy::{effective_restart_policy, restarts_on_failure};
+use crate::pod::model::{BoundPod, WorkerMessage};
 use crate::pod::priority::{drain_stage, is_critical};
 use crate::pod::resize::allocator::is_placed;
 use crate::pod::static_pods::is_static_uid;
@@ -40,23 +41,25 @@ impl PodWorker {
         self.history.pre_stops.retain(|id, _| still_runs(id));
         self.pre_stops.retain(|id, _| still_runs(id));
         self.probes.retain_runs(still_runs);
-        let Some(spec) = bound.and_then(|bound| bound.pod.spec.as_ref()) else { return };
+        let Some(pod) = bound.map(|bound| &*bound.object) else { return };
         let ip = self.address(bound, sandbox);
         for state in running.into_iter().filter(|state| !self.history.post_start_pending.contains(&state.id))
         {
             let Some((name, _)) = parse_run_id(&state.id) else { continue };
             // A plain init container has no probes and is never ready.
-            let container = long_running_containers(spec).find(|container| container.name == name);
+            let container =
+                pod::long_running_containers(pod).find(|container| container::NAME.get(container) == name);
             let Some(container) = container.filter(|_| !self.readiness.contains_key(&state.id)) else {
                 continue;
             };
-            let unprobed = container.readiness_probe.is_none() && container.startup_probe.is_none();
-            let reported = bound.and_then(|bound| reported_running(&bound.pod, &self.uid, &state.id));
-            let started = reported.is_some_and(|reported| reported.started == Some(true));
-            let ready = started
-                && (container.readiness_probe.is_none() || reported.is_some_and(|reported| reported.ready));
+            let has_readiness_probe = container::READINESS_PROBE.is_set(container);
+            let has_startup_probe = container::STARTUP_PROBE.is_set(container);
+            let reported = reported_running(pod, &self.uid, &state.id).unwrap_or(ContainerStatus::unset());
+            let started = container_status::STARTED.get(reported);
+            let ready = started && (!has_readiness_probe || container_status::READY.get(reported));
+            let unprobed = !has_readiness_probe && !has_startup_probe;
             self.readiness.insert(state.id.clone(), unprobed || ready);
-            if container.startup_probe.is_none() || started {
+            if !has_startup_probe || started {
                 self.history.started.insert(state.id.clone());
             }
             let age = self.clock.now().duration_since(state.started_at);
@@ -114,7 +117,7 @@ impl PodWorker {
     pub(super) fn follow_drain(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let Some(bound) = bound else { return };
         // The last exit of a canceled drain ends the pod's stop, so it is judged first.
-        self.history.fail_if_interrupted(&bound.pod, sandbox);
+        self.history.fail_if_interrupted(&bound.object, sandbox);
         let order = *self.drain_orders.borrow_and_update();
         // Without the lists, the drain signals the pod itself.
         let order = order.filter(|_| !self.lacks_lists());
@@ -132,7 +135,7 @@ impl PodWorker {
     /// Begins a restart of all containers if an exit has matched such a rule.
     pub(super) fn apply_restart_rules(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
-        if let Some(container) = self.history.record_restart_of_all(&bound.pod, sandbox) {
+        if let Some(container) = self.history.record_restart_of_all(&bound.object, sandbox) {
             let message =
                 format!("Container {container} matched a restart rule, all containers will be restarted");
             self.events.normal(&bound.object, container, "Killing", message);
@@ -142,17 +145,16 @@ impl PodWorker {
     /// Restarts containers whose image has changed.
     pub(super) fn replace_outdated_runs(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
-        let Some(spec) = &bound.pod.spec else { return };
-        let has_ended = self.history.failure.is_some() || has_final_phase(&bound.pod);
+        let has_ended = self.history.failure.is_some() || pod::is_terminal(&bound.object);
         if has_ended || bound.object.is_terminating() {
             return;
         }
-        for container in long_running_containers(spec) {
-            let run = newest_run(Some(sandbox), &container.name);
+        for container in pod::long_running_containers(&bound.object) {
+            let run = newest_run(Some(sandbox), container::NAME.get(container));
             let Some((_, state)) = run.filter(|(_, state)| is_outdated(container, state)) else {
                 continue;
             };
-            self.replace(bound, &container.name, &state.id, "definition changed");
+            self.replace(bound, container::NAME.get(container), &state.id, "definition changed");
         }
     }
 
@@ -168,20 +170,23 @@ impl PodWorker {
             return;
         }
         let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
-        let Some(spec) = bound.pod.spec.as_ref().filter(|spec| spec.host_network == Some(true)) else {
-            return;
-        };
-        let reported =
-            bound.pod.status.as_ref().and_then(|status| status.pod_ip.as_deref()).unwrap_or_default();
+        let pod = &*bound.object;
+        let reported = pod::status::POD_IP.get(pod);
         let has_moved = !reported.is_empty() && reported != self.node_address.to_string();
-        if !has_moved || bound.object.is_terminating() || has_final_phase(&bound.pod) {
+        if !pod::is_host_network(pod) || !has_moved || !pod::is_active(pod) {
             return;
         }
-        for container in long_running_containers(spec) {
-            let policy = container.restart_policy.as_deref().unwrap_or(pod_restart_policy(&bound.pod));
-            let run = newest_run(Some(sandbox), &container.name).filter(|(_, state)| is_running(state));
-            if let Some((_, state)) = run.filter(|_| policy == "Always") {
-                self.replace(bound, &container.name, &state.id, "uses the node's previous address");
+        for container in pod::long_running_containers(&bound.object) {
+            let policy = effective_restart_policy(container, pod::restart_policy(pod), false);
+            let run = newest_run(Some(sandbox), container::NAME.get(container))
+                .filter(|(_, state)| is_running(state));
+            if let Some((_, state)) = run.filter(|_| policy == RestartPolicy::Always) {
+                self.replace(
+                    bound,
+                    container::NAME.get(container),
+                    &state.id,
+                    "uses the node's previous address",
+                );
             }
         }
     }
@@ -204,13 +209,16 @@ impl PodWorker {
             return;
         }
         let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
-        let was_admitted = bound.pod.status.as_ref().is_some_and(|status| status.start_time.is_some());
-        if was_admitted || sandbox.is_some() || has_final_phase(&bound.pod) {
+        let was_admitted = pod::status::START_TIME.is_set(&bound.object);
+        if was_admitted || sandbox.is_some() || pod::is_terminal(&bound.object) {
             return;
         }
         self.awaits_room = !is_placed(&bound.object) && !is_critical(&bound.object);
         let pressure = *self.pressure.borrow();
-        let Some(cause) = pressure_rejection(&bound.object, pressure) else { return };
+        // Only the stored pod has a spec if it is too large.
+        let Some(cause) = pressure_rejection(self.stored.as_ref().unwrap_or(&bound.object), pressure) else {
+            return;
+        };
         self.reject(bound, "Evicted", cause);
     }
 
@@ -225,7 +233,9 @@ impl PodWorker {
     /// Fails a pod that exceeds its `activeDeadlineSeconds`.
     pub(super) fn enforce_deadline(&mut self, bound: Option<&BoundPod>, now: Timestamp) {
         let Some(bound) = bound.filter(|_| self.history.failure.is_none()) else { return };
-        if has_final_phase(&bound.pod) || machine::active_deadline(&bound.pod).is_none_or(|end| now < end) {
+        if pod::is_terminal(&bound.object)
+            || machine::active_deadline(&bound.object).is_none_or(|end| now < end)
+        {
             return;
         }
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
@@ -241,7 +251,10 @@ impl PodWorker {
     /// Removes the volumes of a finished pod once its sandbox is stopped and nothing has them mounted.
     pub(super) fn remove_finished_volumes(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let stopped = sandbox.is_some_and(|sandbox| sandbox.stopped);
-        if stopped && !self.volumes_removed && bound.is_some_and(|bound| is_final_status_stored(&bound.pod)) {
+        if stopped
+            && !self.volumes_removed
+            && bound.is_some_and(|bound| is_final_status_stored(&bound.object))
+        {
             self.volumes.remove_volumes(&self.uid);
             self.volumes_removed = true;
         }
@@ -298,7 +311,9 @@ impl PodWorker {
         grace_seconds: Option<i64>,
     ) {
         let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
-        if self.history.failure.is_some() || has_final_phase(&bound.pod) || self.history.is_stopped_by_drain()
+        if self.history.failure.is_some()
+            || pod::is_terminal(&bound.object)
+            || self.history.is_stopped_by_drain()
         {
             return;
         }
@@ -307,7 +322,7 @@ impl PodWorker {
         // A run that is already stopping keeps its grace period.
         let Entry::Vacant(entry) = self.history.pending_stops.entry(run) else { return };
         entry.insert(PendingStop { grace_seconds, requested_at: None });
-        let restarts = restarts_on_failure(&bound.pod, &name);
+        let restarts = restarts_on_failure(&bound.object, &name);
         let suffix = if restarts { ", will be restarted" } else { "" };
         let message = format!("Container {name} failed {check}{suffix}");
         self.events.normal(&bound.object, &name, "Killing", message);
@@ -320,7 +335,7 @@ impl PodWorker {
             failure.grace_seconds = failure.grace_seconds.min(grace_seconds);
             return;
         }
-        if bound.is_some_and(|bound| has_final_phase(&bound.pod)) {
+        if bound.is_some_and(|bound| pod::is_terminal(&bound.object)) {
             return;
         }
         if let Some(bound) = bound {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::is_active;
+use xebec_model::{container, pod};
 use xebec_runtime::{RuntimeError, Sandbox};
 
 use super::PodWorker;
@@ -29,7 +29,7 @@ impl PodWorker {
             return pod.clone();
         }
         let unchanged = Arc::new(allocated.apply_to(pod));
-        if !is_active(pod) {
+        if !pod::is_active(pod) {
             return unchanged;
         }
         if let Err(refusal) = self.request_size(&unchanged, pod) {
@@ -68,7 +68,7 @@ impl PodWorker {
     /// Brings the cgroups of the pod and its running containers to the allocated size.
     pub(super) async fn resize(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let Some(bound) = bound else { return };
-        let has_ended = !is_active(&bound.object) || self.history.failure.is_some();
+        let has_ended = !pod::is_active(&bound.object) || self.history.failure.is_some();
         let Some(sandbox) = sandbox.filter(|sandbox| sandbox.alive && !has_ended) else {
             // A new sandbox is created with the allocated size.
             self.sizing.progress = None;
@@ -100,7 +100,7 @@ impl PodWorker {
                 self.sizing.record_run(run, &bound.object, container);
             }
             ResizeStep::Restart { container, run } => {
-                self.replace(bound, xebec_model::container::NAME.get(container), run, "was resized")
+                self.replace(bound, container::NAME.get(container), run, "was resized")
             }
         }
         Ok(())

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use xebec_api::object::Object;
+use xebec_model::PullPolicy;
 
 use super::PodWorker;
 use crate::pod::static_pods::is_static_uid;
@@ -38,13 +39,17 @@ impl PodWorker {
 
     /// The pull policy for a start. Without a master the pull secrets are unknown, so a container restarts
     /// from the image that its pod has run.
-    pub(super) fn effective_pull_policy<'a>(&self, image: &str, policy: Option<&'a str>) -> Option<&'a str> {
+    pub(super) fn effective_pull_policy(
+        &self,
+        image: &str,
+        policy: Option<PullPolicy>,
+    ) -> Option<PullPolicy> {
         let has_run = || {
             let sandbox = self.runtime.sandbox(&self.uid);
             sandbox.is_some_and(|sandbox| sandbox.containers.iter().any(|run| run.image == image))
         };
-        if policy == Some("Always") && self.lacks_lists() && has_run() {
-            Some("IfNotPresent")
+        if policy == Some(PullPolicy::Always) && self.lacks_lists() && has_run() {
+            Some(PullPolicy::IfNotPresent)
         } else {
             policy
         }
