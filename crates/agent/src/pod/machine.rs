@@ -62,6 +62,7 @@ pub(crate) mod plan;
 mod pod_drain;
 pub(crate) mod restart_all;
 pub(crate) mod restart_policy;
+pub(crate) mod start_failure;
 mod stop_order;
 
 use std::time::Duration;

@@ -37,6 +37,7 @@ use self::without_master::RecordedPod;
 use super::api_status::STATUS_LISTS;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
+use super::machine::start_failure::StartFailure;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
 use super::references::config_sources::SourceCache;
 use super::resize::PodSizing;
@@ -318,29 +319,23 @@ impl PodWorker {
 
     fn record_backoffs(&mut self, bound: &BoundPod, status: &PodStatus) {
         for container in STATUS_LISTS.iter().flat_map(|list| list.get(status)) {
-            let name = container_status::NAME.get(container);
-            let (kind, message) = match container_status::state::waiting::REASON.get(container) {
-                "CrashLoopBackOff" => {
-                    let pod = status::full_name(&bound.object);
-                    ("Warning", format!("Back-off restarting failed container {name} in pod {pod}"))
-                }
-                "ImagePullBackOff" => {
-                    // The message begins with the image, which may be that of a volume.
-                    let message = container_status::state::waiting::MESSAGE.get(container);
-                    ("Normal", message.split(": ").next().unwrap_or_default().to_owned())
-                }
-                _ => continue,
-            };
+            let reason = container_status::state::waiting::REASON.get(container);
+            if !matches!(reason, "CrashLoopBackOff" | "ImagePullBackOff") {
+                continue;
+            }
+            let (pod, name) = (&bound.object, container_status::NAME.get(container));
             let run = container_status::RESTART_COUNT.get(container);
             if self.recorded_backoffs.insert(name.to_owned(), run) == Some(run) {
                 continue;
             }
-            if kind == "Warning" {
-                self.events.warning(&bound.object, name, "BackOff", message);
+            let cause = self.history.failed_starts.get(name).map(|failed| &failed.cause);
+            if let Some(StartFailure::PullBackOff { image }) = cause {
+                self.events.normal(pod, name, "BackOff", format!("Back-off pulling image {image:?}"));
+                self.events.warning(pod, name, "Failed", format!("Error: {reason}"));
             } else {
-                self.events.normal(&bound.object, name, "BackOff", message);
-                let message = "Error: ImagePullBackOff".to_owned();
-                self.events.warning(&bound.object, name, "Failed", message);
+                let message =
+                    format!("Back-off restarting failed container {name} in pod {}", status::full_name(pod));
+                self.events.warning(pod, name, "BackOff", message);
             }
         }
     }

@@ -39,7 +39,7 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
     let start = |attempt| PodStep::Start { container: name.to_owned(), attempt };
     let restarts = |code: i32| restarts_after(container, context.policy, code);
     if let Some(failed) = context.history.unresolved_start_failure(Some(context.sandbox), name) {
-        if failed.exit_code.is_none_or(restarts) {
+        if failed.cause.exit_code().is_none_or(restarts) {
             let (at, attempt) = failed.next_attempt();
             plan.push_at(at, context.now, start(attempt));
         }
@@ -99,7 +99,7 @@ pub(super) fn is_finished(container: &Container, context: &ContainerContext<'_>)
     let run = newest_run(Some(context.sandbox), name);
     let failed = context.history.unresolved_start_failure(Some(context.sandbox), name);
     let code = match failed {
-        Some(failed) => failed.exit_code,
+        Some(failed) => failed.cause.exit_code(),
         None if run.is_some_and(|(_, state)| context.history.has_successor(&state.id)) => None,
         None => match run {
             Some((_, state)) => exit_code(state),

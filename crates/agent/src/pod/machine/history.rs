@@ -8,6 +8,7 @@ use xebec_runtime::{ContainerPhase, Sandbox};
 
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
 use super::pod_drain::PodDrain;
+use super::start_failure::StartFailure;
 use crate::pod::container_run::{newest_run, parse_run_id};
 
 /// What the worker remembers about its pod. Runs are keyed by their ID.
@@ -118,9 +119,9 @@ impl PodHistory {
         // A retry keeps showing the last error. Before the first pull, it is about an input that has arrived.
         if previous.is_none()
             && let Some(failed) = self.failed_starts.get_mut(container)
-            && failed.exit_code.is_none()
+            && failed.cause.exit_code().is_none()
         {
-            failed.reason = "ContainerCreating";
+            failed.cause = StartFailure::InProgress;
             failed.message = format!("Pulling image {image:?}");
         }
         let failure_count = previous.map_or(0, |pull| pull.failure_count);
@@ -226,11 +227,8 @@ pub(crate) struct PodFailure {
 pub(crate) struct FailedStart {
     pub(crate) attempt: u32,
     pub(crate) at: Timestamp,
-    pub(crate) reason: &'static str,
+    pub(crate) cause: StartFailure,
     pub(crate) message: String,
-    /// The exit code, if the command could not be executed: this counts as a run. `None` if an input was
-    /// missing: the same attempt is retried.
-    pub(crate) exit_code: Option<i32>,
     /// How often the command could not be executed since the last run.
     pub(crate) failure_count: u32,
 }
@@ -238,7 +236,7 @@ pub(crate) struct FailedStart {
 impl FailedStart {
     /// The time and the attempt of the next start.
     pub(super) fn next_attempt(&self) -> (Timestamp, u32) {
-        match self.exit_code {
+        match self.cause.exit_code() {
             Some(_) => (time_after(self.at, backoff(self.failure_count)), self.attempt + 1),
             None => (time_after(self.at, MISSING_INPUT_DELAY), self.attempt),
         }

@@ -7,6 +7,7 @@ use xebec_runtime::{ContainerPhase, ContainerState};
 
 use super::backoff::backoff;
 use super::history::{FailedStart, PendingStop, PodFailure, PreStopState};
+use super::start_failure::StartFailure;
 use super::*;
 use crate::pod::container_run::{is_outdated, run_id};
 
@@ -198,20 +199,19 @@ fn run_gets_sigterm_after_pre_stop_used_up_the_grace_period() {
 
 #[test]
 fn failed_start_is_retried_after_a_pause() {
-    let failed = |exit_code, failure_count| {
+    let failed = |cause, failure_count| {
         let message = String::new();
-        let start =
-            FailedStart { attempt: 0, at: at(100), reason: "Error", message, exit_code, failure_count };
+        let start = FailedStart { attempt: 0, at: at(100), cause, message, failure_count };
         PodHistory { failed_starts: BTreeMap::from([("web".into(), start)]), ..PodHistory::default() }
     };
     let steps = |policy, history: &PodHistory, now| {
         plan_pod(Some(&pod(policy)), Some(&sandbox(&[])), history, at(now))
     };
     let wait = |second| PodPlan { steps: vec![], wake_at: Some(at(second)) };
-    let absent = failed(None, 7);
+    let absent = failed(StartFailure::InvalidConfig, 7);
     assert_eq!(steps("Never", &absent, 104), wait(105));
     assert_eq!(steps("Never", &absent, 105).steps, start(0), "it is the same run");
-    let broken = failed(Some(127), 2);
+    let broken = failed(StartFailure::CannotExecute { exit_code: 127 }, 2);
     assert_eq!(steps("Always", &broken, 119), wait(120));
     assert_eq!(steps("OnFailure", &broken, 120).steps, start(1), "it counts as a run");
     assert_eq!(steps("Never", &broken, 999), PodPlan::default());

@@ -1,139 +1,97 @@
 //! Why a container did not start, with the reasons and event messages of Kubernetes.
 
-use xebec_model::container;
+use xebec_model::{Container, container};
 use xebec_runtime::RuntimeError;
 use xebec_runtime::image::NameError;
 
+use crate::pod::machine::start_failure::StartFailure;
 use crate::pod::model::BoundPod;
 
 /// Why a run did not start, as the pod's status shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct StartError {
-    pub(crate) reason: &'static str,
+    pub(crate) cause: StartFailure,
     pub(crate) message: String,
-    /// If the command could not be executed: the exit code that a shell would return.
-    pub(crate) exit_code: Option<i32>,
-    /// The reason of the event, while the container waits for a volume or a device.
-    waiting_event: Option<&'static str>,
-    /// The image that could not be used.
-    image: Option<String>,
 }
 
 impl StartError {
-    /// The container refers to something that is missing or invalid.
     pub(crate) fn invalid_config(message: String) -> Self {
-        Self {
-            reason: "CreateContainerConfigError",
-            message,
-            exit_code: None,
-            waiting_event: None,
-            image: None,
-        }
+        Self { cause: StartFailure::InvalidConfig, message }
     }
 
-    /// This node cannot create the container as specified.
     pub(super) fn cannot_create(message: String) -> Self {
-        Self { reason: "CreateContainerError", ..Self::invalid_config(message) }
+        Self { cause: StartFailure::CannotCreate, message }
     }
 
-    /// A volume is not ready: the container is still being created.
     pub(crate) fn volume_not_ready(message: String) -> Self {
-        Self {
-            reason: "ContainerCreating",
-            message,
-            exit_code: None,
-            waiting_event: Some("FailedMount"),
-            image: None,
-        }
+        Self { cause: StartFailure::VolumeNotReady, message }
     }
 
-    /// The devices of a ResourceClaim are not ready: the container is still being created.
     pub(super) fn devices_not_ready(message: String) -> Self {
-        Self { waiting_event: Some("FailedPrepareDynamicResources"), ..Self::volume_not_ready(message) }
+        Self { cause: StartFailure::DevicesNotReady, message }
     }
 
     pub(crate) fn invalid_image_name(image: &str, error: &NameError) -> Self {
-        Self::for_image(
-            "InvalidImageName",
-            image,
-            format!("Failed to apply default image tag {image:?}: {error}"),
-        )
+        let message = format!("Failed to apply default image tag {image:?}: {error}");
+        Self { cause: StartFailure::InvalidImageName, message }
     }
 
     pub(crate) fn never_pulled(image: &str) -> Self {
         let message = format!("Container image {image:?} is not present with pull policy of Never");
-        Self::for_image("ErrImageNeverPull", image, message)
+        Self { cause: StartFailure::NeverPulled, message }
     }
 
-    pub(crate) fn pull_failed(image: &str, cause: String) -> Self {
-        Self::for_image("ErrImagePull", image, cause)
+    pub(crate) fn pull_failed(image: &str, message: String) -> Self {
+        Self { cause: StartFailure::PullFailed { image: image.to_owned() }, message }
     }
 
     pub(crate) fn pull_backoff(image: &str, cause: &str) -> Self {
         let message = format!("Back-off pulling image {image:?}: ErrImagePull: {cause}");
-        Self::for_image("ImagePullBackOff", image, message)
-    }
-
-    fn for_image(reason: &'static str, image: &str, message: String) -> Self {
-        Self { reason, message, exit_code: None, waiting_event: None, image: Some(image.to_owned()) }
-    }
-
-    /// The runtime is still starting the container, for example from a slow disk. It appears later, or the
-    /// same attempt is retried.
-    fn still_starting() -> Self {
-        let message = "the container is still being started: the node's disk may be slow".to_owned();
-        Self { reason: "ContainerCreating", message, exit_code: None, waiting_event: None, image: None }
+        Self { cause: StartFailure::PullBackOff { image: image.to_owned() }, message }
     }
 
     /// Converts an error of the runtime.
     pub(crate) fn from_runtime_error(error: &RuntimeError, bound: &BoundPod, container: &str) -> Self {
-        if matches!(error, RuntimeError::NoAnswer { .. } | RuntimeError::Exists { .. }) {
-            return Self::still_starting();
-        }
-        let (reason, exit_code) = match error {
-            RuntimeError::ImageNotFound { .. } | RuntimeError::Image { .. } => ("ErrImagePull", None),
-            RuntimeError::Start { exit_code, .. } => ("RunContainerError", Some(*exit_code)),
-            RuntimeError::Invalid(_) => ("CreateContainerConfigError", None),
-            _ => ("CreateContainerError", None),
-        };
-        let image = bound
-            .container(container)
-            .and_then(|container| container::IMAGE.find(container))
-            .map(str::to_owned);
-        let message = match (error, &image) {
-            (RuntimeError::Start { command, message, .. }, _) => {
-                format!("cannot start {:?}: {message}", unexpanded_command(bound, container, command))
+        let container = bound.container(container).unwrap_or(Container::unset());
+        match error {
+            // The run appears later, or the same attempt is retried.
+            RuntimeError::NoAnswer { .. } | RuntimeError::Exists { .. } => {
+                let message = "the container is still being started: the node's disk may be slow".to_owned();
+                Self { cause: StartFailure::InProgress, message }
             }
-            _ => error.to_string(),
-        };
-        Self { reason, message, exit_code, waiting_event: None, image }
+            RuntimeError::ImageNotFound { .. } | RuntimeError::Image { .. } => {
+                Self::pull_failed(container::IMAGE.get(container), error.to_string())
+            }
+            RuntimeError::Start { command, message, exit_code, .. } => {
+                let message = format!("cannot start {:?}: {message}", unexpanded_command(container, command));
+                Self { cause: StartFailure::CannotExecute { exit_code: *exit_code }, message }
+            }
+            RuntimeError::Invalid(_) => Self::invalid_config(error.to_string()),
+            _ => Self::cannot_create(error.to_string()),
+        }
     }
 
     /// The reasons and messages of the events to record.
     pub(crate) fn events(&self) -> Vec<(&'static str, String)> {
-        if let Some(reason) = self.waiting_event {
-            return vec![(reason, self.message.clone())];
-        }
-        let summary = ("Failed", format!("Error: {}", self.reason));
-        match (self.reason, &self.image) {
-            ("ErrImagePull", Some(image)) => {
-                vec![("Failed", format!("Failed to pull image {image:?}: {}", self.message)), summary]
+        let message = self.message.clone();
+        let summary = ("Failed", format!("Error: {}", self.cause.reason()));
+        match &self.cause {
+            StartFailure::VolumeNotReady => vec![("FailedMount", message)],
+            StartFailure::DevicesNotReady => vec![("FailedPrepareDynamicResources", message)],
+            StartFailure::PullFailed { image } => {
+                vec![("Failed", format!("Failed to pull image {image:?}: {message}")), summary]
             }
             // The worker records one event for the whole back-off.
-            ("ImagePullBackOff", _) => Vec::new(),
-            ("InvalidImageName", _) => vec![("InspectFailed", self.message.clone()), summary],
-            ("ErrImageNeverPull", _) => vec![("ErrImageNeverPull", self.message.clone()), summary],
-            _ => vec![("Failed", format!("Error: {}", self.message))],
+            StartFailure::PullBackOff { .. } => Vec::new(),
+            StartFailure::InvalidImageName => vec![("InspectFailed", message), summary],
+            StartFailure::NeverPulled => vec![("ErrImageNeverPull", message), summary],
+            _ => vec![("Failed", format!("Error: {message}"))],
         }
     }
 }
 
 /// The command's first word before variables are expanded: their values may be secret.
-fn unexpanded_command(bound: &BoundPod, container: &str, expanded: &str) -> String {
-    let Some(container) = bound.container(container) else { return expanded.to_owned() };
-    if let Some(first) = container::COMMAND.get(container).next() {
-        return first.to_owned();
-    }
-    let first = container::ARGS.get(container).next();
-    first.filter(|first| first.contains("$(")).unwrap_or(expanded).to_owned()
+fn unexpanded_command<'a>(container: &'a Container, expanded: &'a str) -> &'a str {
+    let first_argument = container::ARGS.get(container).next().filter(|first| first.contains("$("));
+    container::COMMAND.get(container).next().or(first_argument).unwrap_or(expanded)
 }

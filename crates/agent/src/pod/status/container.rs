@@ -326,15 +326,15 @@ fn may_restart(input: &StatusInput<'_>) -> bool {
 }
 
 fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedStart, init: bool) -> Value {
-    if let (Some(ended), Some(code)) = (start_error(failed), failed.exit_code)
+    if let (Some(ended), Some(code)) = (start_error(failed), failed.cause.exit_code())
         && !restarts_after(input, container, code, init)
     {
         return json!({"terminated": ended});
     }
-    if failed.exit_code.is_some() && failed.failure_count > 1 {
+    if failed.cause.exit_code().is_some() && failed.failure_count > 1 {
         return crash_loop_state(input, container, failed.failure_count);
     }
-    json!({"waiting": {"reason": failed.reason, "message": failed.message}})
+    json!({"waiting": {"reason": failed.cause.reason(), "message": failed.message}})
 }
 
 fn crash_loop_state(input: &StatusInput<'_>, container: &Container, backoff_count: u32) -> Value {
@@ -373,7 +373,7 @@ fn run_state(input: &StatusInput<'_>, container: &Container, state: &ContainerSt
 fn start_error(failed: &FailedStart) -> Option<Value> {
     let at = rfc3339(failed.at);
     Some(json!({
-        "exitCode": failed.exit_code?, "reason": "StartError", "message": failed.message,
+        "exitCode": failed.cause.exit_code()?, "reason": "StartError", "message": failed.message,
         "startedAt": at, "finishedAt": at,
     }))
 }

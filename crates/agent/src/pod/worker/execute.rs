@@ -254,12 +254,18 @@ impl PodWorker {
         let events = error.events();
         if !events.is_empty() {
             let pod = bound.object.name();
-            tracing::warn!(pod, container, reason = error.reason, error.message, "failed to start container");
+            tracing::warn!(
+                pod,
+                container,
+                reason = error.cause.reason(),
+                error.message,
+                "failed to start container"
+            );
         }
         for (reason, message) in events {
             self.events.warning(&bound.object, container, reason, message);
         }
-        let counts_as_run = error.exit_code.is_some();
+        let counts_as_run = error.cause.exit_code().is_some();
         if counts_as_run {
             self.history.forget_pulls(container);
             termination_message::remove_run_files(
@@ -274,9 +280,8 @@ impl PodWorker {
         let failed = FailedStart {
             attempt,
             at: self.clock.now(),
-            reason: error.reason,
+            cause: error.cause,
             message: error.message,
-            exit_code: error.exit_code,
             failure_count: failure_count + u32::from(counts_as_run),
         };
         self.history.failed_starts.insert(container.to_owned(), failed);
