@@ -30,6 +30,7 @@ use xebec_client::{Cache, Client};
 use xebec_model::{PodPhase, PodStatus, container_status, pod};
 use xebec_runtime::{Runtime, Sandbox};
 
+use self::execute::StepOutcome;
 use self::faults::{FaultCause, WorkerFault};
 use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
@@ -248,8 +249,8 @@ impl PodWorker {
             }
             for step in &plan.steps {
                 match self.execute(step, bound).await {
-                    Ok(true) => return SyncOutcome::Finished,
-                    Ok(false) => {}
+                    Ok(StepOutcome::PodRemoved) => return SyncOutcome::Finished,
+                    Ok(StepOutcome::Continue) => {}
                     Err(error) => {
                         self.record_step_error(bound, step, &error);
                         self.report(bound, sandbox.as_ref());

@@ -62,13 +62,20 @@ async fn run_pre_stop(
     }
 }
 
+/// What is left to do after a step.
+pub(super) enum StepOutcome {
+    Continue,
+    /// The pod is removed from this node, and its worker ends.
+    PodRemoved,
+}
+
 impl PodWorker {
-    /// Executes one step. Returns `true` when the pod needs no more work.
+    /// Executes one step.
     pub(super) async fn execute(
         &mut self,
         step: &PodStep,
         bound: Option<&BoundPod>,
-    ) -> Result<bool, RuntimeError> {
+    ) -> Result<StepOutcome, RuntimeError> {
         match (step, bound) {
             (PodStep::RunSandbox, Some(bound)) => self.run_sandbox(bound).await?,
             (PodStep::Start { container, attempt }, Some(bound)) => {
@@ -97,11 +104,11 @@ impl PodWorker {
             (PodStep::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
             (PodStep::Forget, _) => {
                 self.forget(bound.map(|bound| &*bound.object)).await?;
-                return Ok(true);
+                return Ok(StepOutcome::PodRemoved);
             }
             (PodStep::RunSandbox | PodStep::Start { .. }, None) => {}
         }
-        Ok(false)
+        Ok(StepOutcome::Continue)
     }
 
     /// Creates the sandbox, unless this node cannot give the pod the isolation, the ports or the room that it requests.
