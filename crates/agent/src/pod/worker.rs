@@ -25,6 +25,7 @@ use serde_json::json;
 use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
+use tracing::{Instrument as _, Span};
 use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
 use xebec_model::{PodPhase, PodStatus, container_status, pod};
@@ -121,6 +122,13 @@ enum SyncOutcome {
     Wait(Duration),
 }
 
+/// The span of a pod's tasks. A pod that the API no longer has is known only by its UID.
+fn pod_span(uid: &str, desired: &DesiredPod) -> Span {
+    let (namespace, name) = desired.object().map(|pod| (pod.namespace(), pod.name())).unzip();
+    // A lower level would leave errors without the name when the log is filtered.
+    tracing::error_span!("pod", namespace, name, uid)
+}
+
 /// Waits for an event of the runtime about this pod.
 async fn wait_for_runtime_event(
     runtime_events: &mut broadcast::Receiver<xebec_runtime::RuntimeEvent>,
@@ -138,7 +146,16 @@ async fn wait_for_runtime_event(
 
 impl PodWorker {
     /// Runs until the pod is removed from this node or the agent stops. Returns the pod's UID.
-    pub(crate) async fn run(
+    pub(crate) fn run(
+        self,
+        inbox: mpsc::Receiver<WorkerMessage>,
+        stop: CancellationToken,
+    ) -> impl Future<Output = String> {
+        let span = pod_span(&self.uid, &self.desired.borrow());
+        self.run_rounds(inbox, stop).instrument(span)
+    }
+
+    async fn run_rounds(
         mut self,
         mut inbox: mpsc::Receiver<WorkerMessage>,
         stop: CancellationToken,

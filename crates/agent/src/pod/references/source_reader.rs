@@ -153,7 +153,7 @@ impl<'a> SourceReader<'a> {
                 Ok(Err(SourceError::NoMaster(_))) | Err(_) => self.uses_last_values = true,
                 Ok(outcome) => return outcome,
             }
-            tracing::info!(pod = pod.name(), "no master answers: using the last ConfigMaps and Secrets");
+            tracing::info!("no master answers: using the last ConfigMaps and Secrets");
         }
         Ok(last)
     }

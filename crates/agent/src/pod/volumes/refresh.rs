@@ -109,13 +109,13 @@ impl VolumeStore {
                 Err(error) => Err(error.to_string()),
             };
             if let Err(error) = outcome {
-                tracing::debug!(pod = bound.object.name(), volume = name, error, "failed to refresh volume");
+                tracing::debug!(volume = name, error, "failed to refresh volume");
             }
         }
         if is_written(service_account::VOLUME_NAME)
             && let Err(error) = self.service_account.write(bound).await
         {
-            tracing::debug!(pod = bound.object.name(), error, "failed to refresh the token volume");
+            tracing::debug!(error, "failed to refresh the token volume");
         }
         warning
     }

@@ -61,7 +61,7 @@ impl RestartRecords {
         if let Err(error) = outcome
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(uid, file, %error, "failed to write the record for restarts without a master");
+            tracing::warn!(file, %error, "failed to write the record for restarts without a master");
         }
     }
 

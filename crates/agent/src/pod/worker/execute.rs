@@ -4,6 +4,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use tokio::sync::watch;
+use tracing::Instrument as _;
 use xebec_api::excerpt::shorten;
 use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason};
@@ -177,7 +178,7 @@ impl PodWorker {
         let (runtime, uid, run) = (self.runtime.clone(), self.uid.clone(), id.to_owned());
         let (object, messages) = (bound.map(|bound| bound.object.clone()), self.messages.clone());
         let events = self.events.clone();
-        let task = self.hooks.spawn(async move {
+        let stop = async move {
             let pre_stop = async {
                 if let (Some((hook_target, hook)), Some(object)) = (hook, object) {
                     run_pre_stop(&hook_target, &hook, &object, &events).await;
@@ -189,8 +190,8 @@ impl PodWorker {
             }
             // The worker may have ended.
             let _ = messages.send(WorkerMessage::SigtermSent { run }).await;
-        });
-        self.pre_stops.insert(id.to_owned(), task);
+        };
+        self.pre_stops.insert(id.to_owned(), self.hooks.spawn(stop.in_current_span()));
         self.history.pre_stops.insert(id.to_owned(), PreStopState::Running);
         Ok(())
     }
@@ -260,9 +261,7 @@ impl PodWorker {
         error.message = shorten(error.message, MAX_MESSAGE_BYTES);
         let events = error.events();
         if !events.is_empty() {
-            let pod = bound.object.name();
             tracing::warn!(
-                pod,
                 container,
                 reason = error.cause.reason(),
                 error.message,
@@ -348,7 +347,7 @@ impl PodWorker {
 
     pub(super) fn record_step_error(&self, bound: Option<&BoundPod>, step: &PodStep, error: &RuntimeError) {
         let cause = shorten(error.to_string(), MAX_MESSAGE_BYTES);
-        tracing::warn!(uid = self.uid, ?step, error = %cause, "pod step failed; retrying");
+        tracing::warn!(?step, error = %cause, "pod step failed; retrying");
         let (reason, message) = match step {
             PodStep::RunSandbox => {
                 ("FailedCreatePodSandBox", format!("Failed to create pod sandbox: {cause}"))

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use tracing::Instrument as _;
 use xebec_client::{Cache, Client};
 use xebec_runtime::Runtime;
 
-use super::PodWorker;
 use super::image_pulls::RunningPulls;
+use super::{PodWorker, pod_span};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
@@ -62,6 +63,7 @@ impl WorkerFactory {
         messages: mpsc::Sender<WorkerMessage>,
         reporter: StatusReporter,
     ) -> PodWorker {
+        let span = pod_span(&uid, &desired.borrow());
         PodWorker {
             node_address: self.node_address,
             data_dir: self.data_dir.clone(),
@@ -99,7 +101,9 @@ impl WorkerFactory {
             admission_checked: false,
             awaits_room: false,
             address_checked: false,
-            refresher: tokio::spawn(self.volumes.clone().keep_updated(desired, messages.clone())),
+            refresher: tokio::spawn(
+                self.volumes.clone().keep_updated(desired, messages.clone()).instrument(span),
+            ),
             messages,
         }
     }

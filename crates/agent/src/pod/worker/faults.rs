@@ -45,8 +45,7 @@ impl PodWorker {
         let count = self.fault.as_ref().map_or(1, |fault| fault.count.saturating_add(1));
         let retry_at = Instant::now() + backoff(count);
         self.fault = Some(WorkerFault { cause, count, retry_at, was_wanted: desired.is_wanted() });
-        let name = desired.object().map(|pod| format!("{}/{}", pod.namespace(), pod.name()));
-        tracing::error!(uid = self.uid, pod = name, ?cause, count, "pod worker failed; retrying");
+        tracing::error!(?cause, count, "pod worker failed; retrying");
         if let Some(pod) = desired.object() {
             self.events.warning(pod, "", REASON, cause.to_string());
             self.reporter.report(pod.clone(), unready_status(cause));
@@ -70,7 +69,7 @@ impl PodWorker {
             return SyncOutcome::Wait(pause);
         }
         self.end_pod(pod, pause).await.unwrap_or_else(|error| {
-            tracing::warn!(uid = self.uid, %error, "failed to end the pod of a failed worker; retrying");
+            tracing::warn!(%error, "failed to end the pod of a failed worker; retrying");
             SyncOutcome::Wait(RETRY_INTERVAL)
         })
     }

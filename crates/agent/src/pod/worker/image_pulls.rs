@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::task::Poll;
 
 use tokio::task::{AbortHandle, JoinSet};
+use tracing::Instrument as _;
 use xebec_model::{PullPolicy, Volume, container, pod, volume};
 use xebec_runtime::image::ImageName;
 use xebec_runtime::{ContainerSpec, MountSource};
@@ -30,7 +31,8 @@ impl RunningPulls {
     }
 
     fn spawn(&mut self, task: PullTask) {
-        let previous = self.by_container.insert(task.container.clone(), self.tasks.spawn(task.run()));
+        let previous =
+            self.by_container.insert(task.container.clone(), self.tasks.spawn(task.run().in_current_span()));
         debug_assert!(previous.is_none(), "no start is planned during a pull");
     }
 
