@@ -32,11 +32,11 @@ impl DesiredPod {
     }
 }
 
-/// A pod that is bound to this node and is safe to read.
+/// A pod that is bound to this node, after the checks of its size and its fields' types.
 #[derive(Clone)]
 pub(crate) struct BoundPod {
     pub(crate) object: Arc<Object>,
-    /// Set if the pod is [too large](spec_size). The object then has no spec, so that nothing works through it.
+    /// Set if the pod is [too large](spec_size). The object then has no spec, so its size costs no work.
     pub(crate) size_rejection: Option<PodRejection>,
 }
 

@@ -110,15 +110,11 @@ fn phase(input: &StatusInput<'_>, init: &[ContainerSummary], containers: &[Conta
         let has_run = containers.iter().any(ContainerSummary::is_restarting);
         return if has_run { PodPhase::Running } else { unstarted };
     }
-    let codes: Vec<Option<i32>> = containers.iter().map(ContainerSummary::exit_code).collect();
     let all_finished = containers.iter().all(is_finished);
     let sidecar_runs = init.iter().any(|status| status.is_sidecar && status.is_running());
     if all_finished && !sidecar_runs {
-        return if codes.iter().all(|code| *code == Some(0)) {
-            PodPhase::Succeeded
-        } else {
-            PodPhase::Failed
-        };
+        let has_succeeded = containers.iter().all(|status| status.exit_code() == Some(0));
+        return if has_succeeded { PodPhase::Succeeded } else { PodPhase::Failed };
     }
     if containers.iter().any(ContainerSummary::has_never_run) { unstarted } else { PodPhase::Running }
 }

@@ -32,8 +32,7 @@ impl PodHistory {
         pod: &'a Object,
         sandbox: &Sandbox,
     ) -> Option<&'a str> {
-        let is_ending = pod.is_terminating() || self.failure.is_some();
-        if is_ending || pod::is_terminal(pod) || !has_restart_all_rule(pod) {
+        if !pod::is_active(pod) || self.failure.is_some() || !has_restart_all_rule(pod) {
             return None;
         }
         let with_run = |container: &'a Container| {

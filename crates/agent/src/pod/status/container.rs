@@ -262,21 +262,17 @@ fn last_terminated_state(
     if let Some(ended) = failed.and_then(start_error) {
         return (!has_ended).then_some(ended);
     }
+    let name = container::NAME.get(container);
     let Some((attempt, state)) = run else {
-        let before =
-            || last_state::TERMINATED.json(reported_status(input, container::NAME.get(container))?).cloned();
-        return if has_ended {
-            before()
-        } else {
-            last_state_in_lost_sandbox(input, container::NAME.get(container))
-        };
+        let before = || last_state::TERMINATED.json(reported_status(input, name)?).cloned();
+        return if has_ended { before() } else { last_state_in_lost_sandbox(input, name) };
     };
     if !is_running(state) && !has_ended {
         return terminated(input, state);
     }
-    match find_run(input.sandbox, container::NAME.get(container), attempt.checked_sub(1)?) {
+    match find_run(input.sandbox, name, attempt.checked_sub(1)?) {
         Some(before) => terminated(input, before),
-        None => last_state_in_lost_sandbox(input, container::NAME.get(container)),
+        None => last_state_in_lost_sandbox(input, name),
     }
 }
 
@@ -319,10 +315,7 @@ fn is_post_start_pending(input: &StatusInput<'_>, state: &ContainerState) -> boo
 
 /// Whether containers of the pod may start again.
 fn may_restart(input: &StatusInput<'_>) -> bool {
-    !input.pod.is_terminating()
-        && input.history.failure.is_none()
-        && !pod::is_terminal(input.pod)
-        && !is_abandoned(input)
+    pod::is_active(input.pod) && input.history.failure.is_none() && !is_abandoned(input)
 }
 
 fn failed_state(input: &StatusInput<'_>, container: &Container, failed: &FailedStart, init: bool) -> Value {

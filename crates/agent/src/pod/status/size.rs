@@ -54,8 +54,8 @@ pub(super) fn resize_conditions(input: &StatusInput<'_>) -> impl Iterator<Item =
     });
     let in_progress = input.sizing.progress.as_ref().map(|progress| {
         json!({
-            "type": IN_PROGRESS, "status": ConditionStatus::True, "reason": progress.error.as_ref().map(|_| "Error"),
-            "message": progress.error, "observedGeneration": progress.generation,
+            "type": IN_PROGRESS, "status": ConditionStatus::True, "observedGeneration": progress.generation,
+            "reason": progress.error.as_ref().map(|_| "Error"), "message": progress.error,
         })
     });
     pending.into_iter().chain(in_progress).map(Condition::from)

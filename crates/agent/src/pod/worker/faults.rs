@@ -119,6 +119,6 @@ impl PodWorker {
 
 /// No probe's result is applied while the worker fails, so the pod leaves its Services.
 fn unready_status(cause: FaultCause) -> PodStatus {
-    let ready = json!({"type": "Ready", "status": ConditionStatus::False, "reason": REASON, "message": cause.to_string()});
-    json!({"conditions": [ready]}).into()
+    let (status, message) = (ConditionStatus::False, cause.to_string());
+    json!({"conditions": [{"type": "Ready", "status": status, "reason": REASON, "message": message}]}).into()
 }

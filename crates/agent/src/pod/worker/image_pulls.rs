@@ -130,11 +130,7 @@ impl PodWorker {
 
     /// Cancels a pull, and forgets its back-off, when the pod ends or the container gets another image.
     pub(super) fn cancel_obsolete_pulls(&mut self, bound: Option<&BoundPod>) {
-        let active = bound.filter(|bound| {
-            !bound.object.is_terminating()
-                && !pod::is_terminal(&bound.object)
-                && self.history.failure.is_none()
-        });
+        let active = bound.filter(|bound| pod::is_active(&bound.object) && self.history.failure.is_none());
         self.history.pulls.retain(|pull| active.is_some_and(|bound| is_needed(bound, pull)));
         self.pulls.retain(|container| self.history.is_pulling(container));
     }

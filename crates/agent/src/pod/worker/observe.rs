@@ -176,17 +176,12 @@ impl PodWorker {
         if !pod::is_host_network(pod) || !has_moved || !pod::is_active(pod) {
             return;
         }
-        for container in pod::long_running_containers(&bound.object) {
+        for container in pod::long_running_containers(pod) {
+            let name = container::NAME.get(container);
             let policy = effective_restart_policy(container, pod::restart_policy(pod), false);
-            let run = newest_run(Some(sandbox), container::NAME.get(container))
-                .filter(|(_, state)| is_running(state));
+            let run = newest_run(Some(sandbox), name).filter(|(_, state)| is_running(state));
             if let Some((_, state)) = run.filter(|_| policy == RestartPolicy::Always) {
-                self.replace(
-                    bound,
-                    container::NAME.get(container),
-                    &state.id,
-                    "uses the node's previous address",
-                );
+                self.replace(bound, name, &state.id, "uses the node's previous address");
             }
         }
     }
@@ -215,7 +210,7 @@ impl PodWorker {
         }
         self.awaits_room = !is_placed(&bound.object) && !is_critical(&bound.object);
         let pressure = *self.pressure.borrow();
-        // Only the stored pod has a spec if it is too large.
+        // The bound copy of a pod that is too large has no spec.
         let Some(cause) = pressure_rejection(self.stored.as_ref().unwrap_or(&bound.object), pressure) else {
             return;
         };
@@ -233,9 +228,8 @@ impl PodWorker {
     /// Fails a pod that exceeds its `activeDeadlineSeconds`.
     pub(super) fn enforce_deadline(&mut self, bound: Option<&BoundPod>, now: Timestamp) {
         let Some(bound) = bound.filter(|_| self.history.failure.is_none()) else { return };
-        if pod::is_terminal(&bound.object)
-            || machine::active_deadline(&bound.object).is_none_or(|end| now < end)
-        {
+        let deadline = machine::active_deadline(&bound.object);
+        if pod::is_terminal(&bound.object) || deadline.is_none_or(|end| now < end) {
             return;
         }
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
@@ -251,10 +245,8 @@ impl PodWorker {
     /// Removes the volumes of a finished pod once its sandbox is stopped and nothing has them mounted.
     pub(super) fn remove_finished_volumes(&mut self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) {
         let stopped = sandbox.is_some_and(|sandbox| sandbox.stopped);
-        if stopped
-            && !self.volumes_removed
-            && bound.is_some_and(|bound| is_final_status_stored(&bound.object))
-        {
+        let is_stored = |bound: &BoundPod| is_final_status_stored(&bound.object);
+        if stopped && !self.volumes_removed && bound.is_some_and(is_stored) {
             self.volumes.remove_volumes(&self.uid);
             self.volumes_removed = true;
         }
@@ -310,11 +302,8 @@ impl PodWorker {
         check: &str,
         grace_seconds: Option<i64>,
     ) {
-        let Some(bound) = bound.filter(|bound| !bound.object.is_terminating()) else { return };
-        if self.history.failure.is_some()
-            || pod::is_terminal(&bound.object)
-            || self.history.is_stopped_by_drain()
-        {
+        let Some(bound) = bound.filter(|bound| pod::is_active(&bound.object)) else { return };
+        if self.history.failure.is_some() || self.history.is_stopped_by_drain() {
             return;
         }
         let Some((name, _)) = parse_run_id(&run) else { return };
