@@ -6,7 +6,6 @@ mod api_contents;
 mod atomic_writer;
 mod bounded_files;
 mod certificate_request;
-mod csi;
 mod empty_dir;
 mod empty_dir_usage;
 mod external;
@@ -20,7 +19,6 @@ mod refresh;
 mod restart_records;
 mod sandbox_writer;
 mod secret_memory;
-mod selinux_label;
 mod service_account;
 mod token;
 mod trust_bundles;
@@ -40,12 +38,12 @@ use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
 use self::bounded_files::ContentsError;
-pub(crate) use self::csi::drivers::CsiDrivers;
-pub(crate) use self::external::ExternalVolumes;
+pub(crate) use self::external::{CsiDrivers, ExternalVolumes};
 use self::mounts::ContainerVolumes;
 pub(crate) use self::mounts::is_recursively_read_only;
 pub(crate) use self::restart_records::RestartRecords;
 use self::sandbox_writer::SandboxWriter;
+use self::secret_memory::TOKEN_VOLUME;
 pub(crate) use self::secret_memory::memory_dirs;
 use self::service_account::ServiceAccountVolume;
 use super::model::BoundPod;
@@ -135,7 +133,7 @@ impl VolumeStore {
         self.container_volumes(bound, container).check_modes()?;
         if self.service_account.should_mount(bound, container).await? {
             let write = self.service_account.write(bound);
-            if self.writer.is_written(bound, service_account::VOLUME_NAME) {
+            if self.writer.is_written(bound, TOKEN_VOLUME) {
                 timeout_at(deadline, write).await.unwrap_or(Ok(()))?;
             } else {
                 write.await?;
@@ -213,10 +211,29 @@ impl VolumeStore {
     ) -> Result<Vec<Mount>, String> {
         let mut mounts = self.container_volumes(bound, container).mounts(env)?;
         if self.service_account.is_mounted(bound, container) {
-            let source = self.data_dir.volume(bound.object.uid(), service_account::VOLUME_NAME);
+            let source = self.data_dir.volume(bound.object.uid(), TOKEN_VOLUME);
             mounts.push(Mount { takes_mount_points: true, ..Mount::bind(source, TOKEN_MOUNT_PATH, true) });
         }
         Ok(mounts)
+    }
+
+    /// Marks the mounts whose files the runtime gives the container's SELinux label. The mounts after the
+    /// container's own are files that the node writes for this pod, and they always get it.
+    ///
+    /// # Errors
+    /// A volume or its record is missing.
+    pub(crate) fn mark_for_relabeling(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        mounts: &mut [Mount],
+    ) -> Result<(), String> {
+        let volumes = self.container_volumes(bound, container);
+        let mut own = container::VOLUME_MOUNTS.get(container);
+        for mount in mounts {
+            mount.relabel = own.next().map_or(Ok(true), |own| volumes.is_relabeled(own))?;
+        }
+        Ok(())
     }
 
     /// The block devices of a container. The volumes must be set up.

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use nix::unistd::geteuid;
 
-use super::visible_files;
+use super::visible_files::{self, DATA_LINK};
 
 /// A file in a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -30,8 +30,6 @@ pub(crate) struct VolumeFile {
 
 /// The files of a volume by relative path.
 pub(crate) type VolumeFiles = BTreeMap<PathBuf, VolumeFile>;
-
-pub(super) const DATA_LINK: &str = "..data";
 
 /// Makes the folder hold exactly these files, owned by `group`. Returns whether anything changed.
 pub(super) fn write(dir: &Path, files: &VolumeFiles, group: Option<u32>, now: Timestamp) -> io::Result<bool> {

@@ -5,26 +5,27 @@
 //! pod's own folder, and releasing one removes no file.
 
 mod cleanup;
+mod csi;
 mod host_volume;
 mod local_path;
 mod local_path_reclaim;
 mod mount_program;
 mod node_fields;
 pub(super) mod records;
-pub(super) mod request;
+mod request;
+mod selinux_label;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use xebec_client::Client;
 use xebec_model::{AccessMode, Volume, persistent_volume, volume};
 
+use self::csi::CsiVolumes;
+pub(crate) use self::csi::drivers::CsiDrivers;
 use self::local_path::LocalPathRoot;
-use self::records::{VolumeBackend, VolumeRecord, VolumeRecords};
+use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
-use super::csi::CsiVolumes;
-use super::csi::drivers::CsiDrivers;
 use super::ownership;
-use super::selinux_label::VolumeLabel;
 use super::token::TokenCache;
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;

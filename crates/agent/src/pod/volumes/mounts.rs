@@ -10,7 +10,7 @@ use xebec_model::{
 use xebec_runtime::{BlockDevice, Mount, MountSource};
 
 use super::external;
-use super::external::records::{VolumeRecord, VolumeRecords};
+use super::external::records::{VolumeLabel, VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
 use crate::pod::references::expansion::{ContainerEnvironment, ExpansionTooLarge};
@@ -56,6 +56,17 @@ impl ContainerVolumes<'_> {
 
     pub(super) fn devices(&self) -> Result<Vec<BlockDevice>, String> {
         container::VOLUME_DEVICES.get(self.container).map(|device| self.device(device)).collect()
+    }
+
+    /// Whether the runtime gives the files of a mount the container's SELinux label.
+    pub(super) fn is_relabeled(&self, mount: &VolumeMount) -> Result<bool, String> {
+        let name = volume_mount::NAME.get(mount);
+        let volume = find_volume(self.bound, name)?;
+        if !external::is_external(volume) {
+            return Ok(!volume::HOST_PATH.is_set(volume) && !volume::IMAGE.is_set(volume));
+        }
+        let record = self.records.get_ready(self.bound.object.uid(), name)?;
+        Ok(record.is_some_and(|record| record.label == VolumeLabel::Recursive && !record.read_only))
     }
 
     fn mount(&self, mount: &VolumeMount, env: &mut ContainerEnvironment) -> Result<Mount, String> {

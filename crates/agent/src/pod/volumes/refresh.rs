@@ -12,7 +12,8 @@ use xebec_api::object::Object;
 use xebec_model::{pod, volume};
 
 use super::bounded_files::ContentsError;
-use super::{VolumeStore, empty_dir_usage, service_account};
+use super::secret_memory::TOKEN_VOLUME;
+use super::{VolumeStore, empty_dir_usage};
 use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
 use crate::pod::priority::is_critical;
 use crate::pod::references::config_sources::{SourceError, SourceFreshness};
@@ -112,7 +113,7 @@ impl VolumeStore {
                 tracing::debug!(volume = name, error, "failed to refresh volume");
             }
         }
-        if is_written(service_account::VOLUME_NAME)
+        if is_written(TOKEN_VOLUME)
             && let Err(error) = self.service_account.write(bound).await
         {
             tracing::debug!(error, "failed to refresh the token volume");

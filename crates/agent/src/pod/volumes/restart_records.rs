@@ -13,13 +13,11 @@ use xebec_api::object::Object;
 use xebec_model::pod::regular_containers;
 use xebec_runtime::Runtime;
 
-use super::secret_memory::path_in_sandbox;
+use super::secret_memory::{RESTART_RECORD_VOLUME, path_in_sandbox};
 use crate::data_dir::DataDir;
 use crate::pod::ephemeral::is_ephemeral;
 use crate::pod::model::BoundPod;
 
-/// A user's volume cannot have this name.
-pub(super) const VOLUME_NAME: &str = ".restart-record";
 const POD_FILE: &str = "pod.json";
 /// The limit for the variables of a pod, of which each container has an equal share.
 const MAX_VARIABLES_BYTES: usize = 4 << 20;
@@ -70,7 +68,7 @@ impl RestartRecords {
     }
 
     fn path(&self, uid: &str, file: &str) -> Option<PathBuf> {
-        Some(path_in_sandbox(&*self.runtime, &self.data_dir, uid, VOLUME_NAME)?.join(file))
+        Some(path_in_sandbox(&*self.runtime, &self.data_dir, uid, RESTART_RECORD_VOLUME)?.join(file))
     }
 }
 

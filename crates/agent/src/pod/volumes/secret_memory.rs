@@ -10,10 +10,13 @@ use std::{fs, io};
 use xebec_model::{Volume, pod, volume};
 use xebec_runtime::Runtime;
 
-use super::{restart_records, service_account};
 use crate::data_dir::DataDir;
 use crate::host_mounts;
 use crate::pod::model::BoundPod;
+
+// The agent's own volumes. A user's volume cannot have a name that starts with a dot.
+pub(super) const TOKEN_VOLUME: &str = ".kube-api-access";
+pub(super) const RESTART_RECORD_VOLUME: &str = ".restart-record";
 
 pub(super) fn is_secret(volume: &Volume) -> bool {
     volume::SECRET.is_set(volume) || volume::PROJECTED.is_set(volume)
@@ -22,9 +25,9 @@ pub(super) fn is_secret(volume: &Volume) -> bool {
 /// The folders that the sandbox replaces with memory.
 pub(crate) fn memory_dirs(data_dir: &DataDir, bound: &BoundPod) -> Vec<PathBuf> {
     let wants_token = pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(&bound.object).unwrap_or(true);
-    let token = wants_token.then_some(service_account::VOLUME_NAME);
+    let token = wants_token.then_some(TOKEN_VOLUME);
     let names = bound.volumes().filter(|volume| is_secret(volume)).map(|volume| volume::NAME.get(volume));
-    let names = names.chain(token).chain([restart_records::VOLUME_NAME]);
+    let names = names.chain(token).chain([RESTART_RECORD_VOLUME]);
     names.map(|name| data_dir.volume(bound.object.uid(), name)).collect()
 }
 

@@ -12,12 +12,10 @@ use xebec_model::{Container, container, pod, service_account, volume_mount};
 use super::atomic_writer::VolumeFiles;
 use super::file_access::FileAccess;
 use super::sandbox_writer::SandboxWriter;
+use super::secret_memory::TOKEN_VOLUME;
 use super::token::{self, TokenCache};
 use crate::pod::ephemeral::is_ephemeral;
 use crate::pod::model::BoundPod;
-
-/// A user's volume cannot have this name.
-pub(super) const VOLUME_NAME: &str = ".kube-api-access";
 
 /// Provides the ServiceAccount folder of each pod.
 pub(super) struct ServiceAccountVolume {
@@ -52,7 +50,7 @@ impl ServiceAccountVolume {
         if let Some(setting) = pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(&bound.object) {
             return Ok(setting);
         }
-        if self.writer.is_written(bound, VOLUME_NAME) {
+        if self.writer.is_written(bound, TOKEN_VOLUME) {
             // Another container of the pod has it.
             return Ok(true);
         }
@@ -60,7 +58,6 @@ impl ServiceAccountVolume {
         if let Some(automount) = self.automounts().get(uid).copied() {
             return Ok(automount);
         }
-
         let name = token::service_account_name(&bound.object);
         let account = self.client.find(service_account::KIND, bound.object.namespace(), name).await;
         let account = account.map_err(|error| format!("ServiceAccount {name:?}: {}", error.message))?;
@@ -73,13 +70,13 @@ impl ServiceAccountVolume {
     /// Whether the folder is mounted into a container: it exists, and the container has no mount of its own
     /// there.
     pub(super) fn is_mounted(&self, bound: &BoundPod, container: &Container) -> bool {
-        may_mount(bound, container) && self.writer.is_written(bound, VOLUME_NAME)
+        may_mount(bound, container) && self.writer.is_written(bound, TOKEN_VOLUME)
     }
 
     /// Writes the folder with a valid token.
     pub(super) async fn write(&self, bound: &BoundPod) -> Result<(), String> {
         let files = self.files(bound).await?;
-        self.writer.write(bound, VOLUME_NAME, &files)
+        self.writer.write(bound, TOKEN_VOLUME, &files)
     }
 
     /// Forgets the setting of a pod that is gone.

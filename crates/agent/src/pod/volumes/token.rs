@@ -76,7 +76,6 @@ impl TokenCache {
             "spec": {"expirationSeconds": seconds, "audiences": audiences, "boundObjectRef": owner},
         }));
         let issued = self.clock.now();
-
         let response = self
             .client
             .create_subresource(service_account::KIND, pod.namespace(), account, "token", &request)

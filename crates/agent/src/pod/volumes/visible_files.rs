@@ -17,7 +17,7 @@ use std::io;
 use std::os::unix::fs::{MetadataExt, chown, symlink};
 use std::path::{Path, PathBuf};
 
-use super::atomic_writer::DATA_LINK;
+pub(super) const DATA_LINK: &str = "..data";
 
 /// Makes the visible names match the files in `..data`.
 pub(super) fn update(dir: &Path) -> io::Result<()> {

@@ -11,9 +11,9 @@ use xebec_client::{Cache, CacheSelection, Patch};
 use xebec_model::{node, object};
 
 use super::ExternalVolumes;
+use super::csi::csi_node::{self, NODE_ID_ANNOTATION};
+use super::csi::drivers::DriverTable;
 use super::records::VolumeBackend;
-use crate::pod::volumes::csi::csi_node::{self, NODE_ID_ANNOTATION};
-use crate::pod::volumes::csi::drivers::DriverTable;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 

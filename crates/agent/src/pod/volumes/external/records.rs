@@ -13,10 +13,9 @@ use std::{fs, io};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use xebec_files::{create_folder, write_durably};
+use xebec_model::storage::csi_volume_name;
 
 use crate::host_mounts;
-use crate::pod::volumes::csi::CsiVolume;
-use crate::pod::volumes::selinux_label::VolumeLabel;
 
 /// One external volume of a pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +59,48 @@ pub(crate) enum VolumeBackend {
         source: String,
     },
     Csi(CsiVolume),
+}
+
+/// What a record holds about a volume of a CSI driver.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CsiVolume {
+    pub(super) driver: String,
+    pub(super) handle: String,
+    /// Where the driver stages the volume, if it does.
+    pub(super) staging_path: Option<PathBuf>,
+    /// The volume needs a VolumeAttachment.
+    pub(super) is_attached: bool,
+    /// The driver expands the volume on the node, or wants it published again from time to time.
+    pub(super) needs_refresh: bool,
+}
+
+impl CsiVolume {
+    /// The name in the Node's `volumesInUse`.
+    pub(super) fn unique_name(&self) -> String {
+        csi_volume_name(&self.driver, &self.handle)
+    }
+}
+
+/// How an external volume gets its label.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum VolumeLabel {
+    /// It keeps the labels that it has.
+    #[default]
+    Unchanged,
+    /// The runtime labels each file, unless the volume is read-only.
+    Recursive,
+    /// Its CSI driver mounts it with this label for all files.
+    MountOption(String),
+}
+
+impl VolumeLabel {
+    pub(crate) fn is_unchanged(&self) -> bool {
+        *self == Self::Unchanged
+    }
+
+    pub(crate) fn mount_option(&self) -> Option<String> {
+        if let Self::MountOption(label) = self { Some(format!("context=\"{label}\"")) } else { None }
+    }
 }
 
 /// The records of all pods. Errors are never taken for missing records: those permit an unmount or a removal.

@@ -11,7 +11,7 @@ use xebec_model::{
     BuiltInKind, ClaimPhase, Volume, VolumeMode, node, object, persistent_volume_claim, pod, volume,
 };
 
-use crate::pod::volumes::selinux_label::VolumeLabel;
+use super::records::VolumeLabel;
 
 /// An external volume that a pod asks for.
 pub(crate) struct VolumeRequest {

@@ -1,29 +1,14 @@
-//! Decides how volumes get a container's SELinux label, as the kubelet does. `hostPath` and NFS volumes never do.
+//! Decides how external volumes get a container's SELinux label, as the kubelet does.
+//! `hostPath` and NFS volumes never do.
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
-use xebec_model::{Container, container, persistent_volume, pod, se_linux_options, volume, volume_mount};
-use xebec_runtime::Mount;
+use xebec_model::{Container, container, persistent_volume, pod, se_linux_options, volume_mount};
 
-use super::external::is_external;
-use super::external::request::VolumeRequest;
-use super::{VolumeStore, mounts};
-use crate::pod::model::BoundPod;
+use super::records::VolumeLabel;
+use super::request::VolumeRequest;
 use crate::pod::runtime_spec::selinux::{SelinuxPolicy, effective_options, is_privileged};
-
-/// How an external volume gets its label.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum VolumeLabel {
-    /// It keeps the labels that it has.
-    #[default]
-    Unchanged,
-    /// The runtime labels each file, unless the volume is read-only.
-    Recursive,
-    /// Its CSI driver mounts it with this label for all files.
-    MountOption(String),
-}
 
 impl VolumeLabel {
     /// What the pod asks for. A driver that takes no mount option turns that into `Recursive`.
@@ -38,14 +23,6 @@ impl VolumeLabel {
             return Self::Recursive;
         }
         common_file_label(&request.pod, &request.name, policy).map_or(Self::Recursive, Self::MountOption)
-    }
-
-    pub(crate) fn is_unchanged(&self) -> bool {
-        *self == Self::Unchanged
-    }
-
-    pub(crate) fn mount_option(&self) -> Option<String> {
-        if let Self::MountOption(label) = self { Some(format!("context=\"{label}\"")) } else { None }
     }
 }
 
@@ -62,36 +39,6 @@ fn common_file_label(pod: &Object, volume: &str, policy: &SelinuxPolicy) -> Opti
     let users = pod::regular_containers(pod).filter(is_user);
     let mut labels: BTreeSet<String> = users.map(file_label).collect::<Option<_>>()?;
     labels.pop_first().filter(|_| labels.is_empty())
-}
-
-impl VolumeStore {
-    /// Marks the mounts whose files the runtime labels. Those after the container's own are files of the node for
-    /// this pod.
-    ///
-    /// # Errors
-    /// A volume or its record is missing.
-    pub(crate) fn mark_for_relabeling(
-        &self,
-        bound: &BoundPod,
-        container: &Container,
-        mounts: &mut [Mount],
-    ) -> Result<(), String> {
-        let mut own = container::VOLUME_MOUNTS.get(container);
-        for mount in mounts {
-            mount.relabel =
-                own.next().map_or(Ok(true), |own| self.is_relabeled(bound, volume_mount::NAME.get(own)))?;
-        }
-        Ok(())
-    }
-
-    fn is_relabeled(&self, bound: &BoundPod, name: &str) -> Result<bool, String> {
-        let volume = mounts::find_volume(bound, name)?;
-        if !is_external(volume) {
-            return Ok(!volume::HOST_PATH.is_set(volume) && !volume::IMAGE.is_set(volume));
-        }
-        let record = self.external.records.get_ready(bound.object.uid(), name)?;
-        Ok(record.is_some_and(|record| record.label == VolumeLabel::Recursive && !record.read_only))
-    }
 }
 
 #[cfg(test)]

@@ -10,9 +10,10 @@ use xebec_client::Reason;
 use xebec_model::storage::attachment_name;
 use xebec_model::volume_attachment::{self, status};
 
-use super::volume_context::TextMap;
+use super::CsiVolumes;
+use super::publication::TextMap;
 use super::volume_limits::update_period;
-use super::{CsiVolume, CsiVolumes};
+use crate::pod::volumes::external::records::CsiVolume;
 
 /// How long one attempt waits. The pod's worker is busy meanwhile.
 const MAX_WAIT: Duration = Duration::from_secs(5);

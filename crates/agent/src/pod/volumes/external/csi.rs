@@ -18,45 +18,24 @@ mod volume_limits;
 mod volume_locks;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 use xebec_client::Client;
-use xebec_model::storage::csi_volume_name;
 use xebec_model::{csi_driver, persistent_volume};
 
+use self::driver_client::DriverCapability;
 use self::drivers::CsiDrivers;
-use self::publication::CsiPublication;
+use self::publication::{CsiPublication, check_lifecycle};
 use self::volume_locks::VolumeLocks;
-use super::external::records::{VolumeBackend, VolumeRecord, VolumeRecords};
-use super::external::request::VolumeRequest;
-use super::token::TokenCache;
+use super::records::{CsiVolume, VolumeBackend, VolumeRecord, VolumeRecords};
+use super::request::VolumeRequest;
 use crate::host_mounts;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::plugins::proto::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
-
-/// What a record holds about a volume of a CSI driver.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CsiVolume {
-    driver: String,
-    handle: String,
-    /// Where the driver stages the volume, if it does.
-    staging_path: Option<PathBuf>,
-    /// The volume needs a VolumeAttachment.
-    pub(super) is_attached: bool,
-    /// The driver expands the volume on the node, or wants it published again from time to time.
-    pub(super) needs_refresh: bool,
-}
-
-impl CsiVolume {
-    /// The name in the Node's `volumesInUse`.
-    pub(super) fn unique_name(&self) -> String {
-        csi_volume_name(&self.driver, &self.handle)
-    }
-}
+use crate::pod::volumes::token::TokenCache;
 
 /// Has drivers mount and unmount the volumes of this node's pods.
 pub(super) struct CsiVolumes {
@@ -107,6 +86,35 @@ impl CsiVolumes {
         Ok((record, publication.needs_group_from_agent()))
     }
 
+    async fn plan_publication<'a>(&self, request: &'a VolumeRequest) -> Result<CsiPublication<'a>, String> {
+        let (name, is_inline) = (request.csi_driver().unwrap_or_default(), request.claim.is_none());
+        let driver = self.drivers.connect(name).await?;
+        let settings = self.client.find(csi_driver::KIND, "", name).await;
+        let settings = settings.map_err(|error| error.message)?.unwrap_or_default();
+        check_lifecycle(name, &settings, is_inline)?;
+        let capabilities = driver.capabilities().await?;
+        let has = |capability| !is_inline && capabilities.contains(&capability);
+        let (handle, folder) = if is_inline {
+            (format!("csi-{}", sha256_hex(&[request.pod.uid(), &request.name])), request.name.as_str())
+        } else {
+            (
+                persistent_volume::spec::csi::VOLUME_HANDLE.get(&request.volume).to_owned(),
+                request.volume.name(),
+            )
+        };
+        let volume = CsiVolume {
+            driver: name.to_owned(),
+            staging_path: has(DriverCapability::StageUnstageVolume)
+                .then(|| self.kubelet_dir.csi_staging(name, &sha256_hex(&[&handle]))),
+            handle,
+            is_attached: !is_inline && csi_driver::spec::ATTACH_REQUIRED.find(&settings).unwrap_or(true),
+            needs_refresh: has(DriverCapability::ExpandVolume)
+                || csi_driver::spec::REQUIRES_REPUBLISH.get(&settings),
+        };
+        let target = self.kubelet_dir.pod_volume(request.pod.uid(), "csi", folder).join("mount");
+        Ok(CsiPublication { request, volume, target, driver, settings, capabilities })
+    }
+
     /// A file system has one SELinux mount option for all its mounts.
     fn check_same_label(&self, uid: &str, record: &VolumeRecord) -> Result<(), String> {
         if record.label.is_unchanged() {
@@ -146,7 +154,7 @@ impl CsiVolumes {
                 staging_target_path: self.staging_path(volume),
                 volume_capability: Some(publication.capability()),
                 secrets: self.secrets(request, persistent_volume::spec::csi::NODE_STAGE_SECRET_REF).await?,
-                volume_context: volume_context::attributes(request),
+                volume_context: publication.attributes(),
             };
             driver.stage(stage).await?;
         }

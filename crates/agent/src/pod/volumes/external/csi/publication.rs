@@ -1,6 +1,7 @@
 //! Decides how a volume is published for a pod, from the volume, the CSIDriver object and the driver's
 //! capabilities. The defaults are the kubelet's.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use xebec_api::object::Object;
@@ -8,13 +9,13 @@ use xebec_model::persistent_volume::spec::{ACCESS_MODES, csi};
 use xebec_model::{AccessMode, csi_driver, pod};
 
 use super::driver_client::{DriverCapability, DriverClient};
-use super::{CsiVolume, CsiVolumes, sha256_hex};
 use crate::plugins::proto::csi::VolumeCapability;
 use crate::plugins::proto::csi::volume_capability::access_mode::Mode;
 use crate::plugins::proto::csi::volume_capability::{self, AccessType, BlockVolume, MountVolume};
-use crate::pod::volumes::external::records::{VolumeBackend, VolumeRecord};
+use crate::pod::volumes::external::records::{CsiVolume, VolumeBackend, VolumeLabel, VolumeRecord};
 use crate::pod::volumes::external::request::VolumeRequest;
-use crate::pod::volumes::selinux_label::VolumeLabel;
+
+pub(super) type TextMap = BTreeMap<String, String>;
 
 /// One volume for one pod, and the connection to its driver.
 pub(super) struct CsiPublication<'a> {
@@ -25,37 +26,6 @@ pub(super) struct CsiPublication<'a> {
     /// The CSIDriver; empty if there is none.
     pub(super) settings: Object,
     pub(super) capabilities: Vec<DriverCapability>,
-}
-
-impl CsiVolumes {
-    pub(super) async fn plan_publication<'a>(
-        &self,
-        request: &'a VolumeRequest,
-    ) -> Result<CsiPublication<'a>, String> {
-        let (name, is_inline) = (request.csi_driver().unwrap_or_default(), request.claim.is_none());
-        let driver = self.drivers.connect(name).await?;
-        let settings = self.client.find(csi_driver::KIND, "", name).await;
-        let settings = settings.map_err(|error| error.message)?.unwrap_or_default();
-        check_lifecycle(name, &settings, is_inline)?;
-        let capabilities = driver.capabilities().await?;
-        let has = |capability| !is_inline && capabilities.contains(&capability);
-        let (handle, folder) = if is_inline {
-            (format!("csi-{}", sha256_hex(&[request.pod.uid(), &request.name])), request.name.as_str())
-        } else {
-            (csi::VOLUME_HANDLE.get(&request.volume).to_owned(), request.volume.name())
-        };
-        let volume = CsiVolume {
-            driver: name.to_owned(),
-            staging_path: has(DriverCapability::StageUnstageVolume)
-                .then(|| self.kubelet_dir.csi_staging(name, &sha256_hex(&[&handle]))),
-            handle,
-            is_attached: !is_inline && csi_driver::spec::ATTACH_REQUIRED.find(&settings).unwrap_or(true),
-            needs_refresh: has(DriverCapability::ExpandVolume)
-                || csi_driver::spec::REQUIRES_REPUBLISH.get(&settings),
-        };
-        let target = self.kubelet_dir.pod_volume(request.pod.uid(), "csi", folder).join("mount");
-        Ok(CsiPublication { request, volume, target, driver, settings, capabilities })
-    }
 }
 
 impl CsiPublication<'_> {
@@ -119,13 +89,18 @@ impl CsiPublication<'_> {
         }
     }
 
+    pub(super) fn attributes(&self) -> TextMap {
+        let attributes = csi::VOLUME_ATTRIBUTES.get(&self.request.volume);
+        attributes.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    }
+
     fn fs_type(&self) -> &str {
         csi::FS_TYPE.get(&self.request.volume)
     }
 }
 
 /// Anybody who may create a pod chooses the attributes of an inline volume, so a driver must ask for those.
-fn check_lifecycle(driver: &str, settings: &Object, is_inline: bool) -> Result<(), String> {
+pub(super) fn check_lifecycle(driver: &str, settings: &Object, is_inline: bool) -> Result<(), String> {
     let modes = csi_driver::spec::VOLUME_LIFECYCLE_MODES.get(settings);
     let needed = if is_inline { "Ephemeral" } else { "Persistent" };
     if modes.contains(needed) || (modes.is_empty() && !is_inline) {

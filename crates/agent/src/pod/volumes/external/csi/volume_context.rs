@@ -1,8 +1,6 @@
 //! The attributes, facts about the pod, Secrets and tokens that a driver gets with a call. They are read for each
 //! call, and never stored on the node.
 
-use std::collections::BTreeMap;
-
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use jiff::Timestamp;
@@ -15,19 +13,11 @@ use xebec_model::persistent_volume::spec::csi;
 use xebec_model::{SecretReference, csi_driver, csi_token_request, secret, secret_reference};
 
 use super::CsiVolumes;
-use super::publication::CsiPublication;
+use super::publication::{CsiPublication, TextMap};
 use crate::pod::volumes::external::request::VolumeRequest;
 use crate::pod::volumes::token::{DEFAULT_SECONDS, service_account_name};
 
 const KEY_PREFIX: &str = "csi.storage.k8s.io/";
-
-pub(super) type TextMap = BTreeMap<String, String>;
-
-/// The `volumeAttributes`.
-pub(super) fn attributes(request: &VolumeRequest) -> TextMap {
-    let attributes = csi::VOLUME_ATTRIBUTES.get(&request.volume);
-    attributes.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
-}
 
 impl CsiVolumes {
     /// The volume context and the secrets of NodePublishVolume.
@@ -35,7 +25,7 @@ impl CsiVolumes {
         &self,
         publication: &CsiPublication<'_>,
     ) -> Result<(TextMap, TextMap), String> {
-        let mut context = attributes(publication.request);
+        let mut context = publication.attributes();
         let mut secrets = self.secrets(publication.request, csi::NODE_PUBLISH_SECRET_REF).await?;
         if csi_driver::spec::POD_INFO_ON_MOUNT.get(&publication.settings) {
             context.extend(pod_info(publication.request));
