@@ -24,6 +24,10 @@ pub(crate) fn unmount_and_remove(folder: &Path) -> io::Result<()> {
     };
     if !folder.is_symlink() {
         unmount_all(|path| path.starts_with(&resolved))?;
+        debug_assert!(
+            mount_points(&|path| path.starts_with(&resolved))?.is_empty(),
+            "the removal would descend into a mount"
+        );
     }
     fs::remove_dir_all(folder)
 }

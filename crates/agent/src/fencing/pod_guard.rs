@@ -37,7 +37,8 @@ impl<'a> PodGuard<'a> {
 
     /// Stops the pods or feeds the watchdog, as the lease demands.
     pub(super) async fn enforce(&mut self) -> Result<(), AgentError> {
-        match self.record.plan_step(self.clock.now()) {
+        let step = self.record.plan_step(self.clock.now());
+        match step {
             FenceStep::RunPods => {}
             FenceStep::AwaitLease => drop(self.node.permits.send_replace(StartPermit::NONE)),
             FenceStep::StopPods => {
@@ -47,6 +48,10 @@ impl<'a> PodGuard<'a> {
                 }
             }
         }
+        debug_assert!(
+            step == FenceStep::RunPods || self.record.pods.is_empty(),
+            "the watchdog would be fed while pods run without a lease"
+        );
         self.feed().map_err(|source| self.watchdog_error(source))
     }
 

@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
 use xebec_files::{create_folder, sync_folder, write_durably};
+use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
-use xebec_model::{object, persistent_volume};
+use xebec_model::{ReclaimPolicy, VolumePhase, object};
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;
@@ -35,7 +36,7 @@ impl LocalPathRoot {
 
     /// The folder of a volume, if the provisioner has put it below this root.
     pub(super) fn folder(&self, volume: &Object) -> Option<PathBuf> {
-        let path = Path::new(persistent_volume::spec::local::PATH.get(volume));
+        let path = Path::new(spec::local::PATH.get(volume));
         let is_own = volume.annotation(PROVISIONED_BY) == Some(LOCAL_PATH_PROVISIONER)
             && path.parent() == Some(&self.root)
             && path.file_name().is_some_and(|name| name == volume.name());
@@ -88,10 +89,19 @@ impl LocalPathRoot {
     /// Removes the folder of a volume with all its data.
     pub(super) fn remove(&self, volume: &Object) -> io::Result<()> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
+        assert!(is_to_be_deleted(volume), "only a released volume with the policy Delete loses its data");
+        assert_eq!(folder.parent(), Some(&*self.root), "only folders directly below the root are removed");
         host_mounts::unmount_and_remove(&folder)?;
         match fs::remove_file(self.marks.join(volume.name())) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         }
     }
+}
+
+pub(super) fn is_to_be_deleted(volume: &Object) -> bool {
+    status::PHASE.is(volume, VolumePhase::Released)
+        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
+        // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
+        && !spec::claim_ref::UID.get(volume).is_empty()
 }

@@ -10,11 +10,11 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, DeleteParams, ListParams, Reason};
-use xebec_model::persistent_volume::{KIND as VOLUMES, spec, status};
+use xebec_model::persistent_volume::KIND as VOLUMES;
 use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
-use xebec_model::{ReclaimPolicy, VolumePhase};
 
 use super::ExternalVolumes;
+use super::local_path::is_to_be_deleted;
 use super::records::{VolumeBackend, VolumeRecord};
 
 /// The pause before the next attempt at a volume that is still there.
@@ -79,13 +79,6 @@ impl ExternalVolumes {
         }
         Ok(())
     }
-}
-
-fn is_to_be_deleted(volume: &Object) -> bool {
-    status::PHASE.is(volume, VolumePhase::Released)
-        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
-        // Without the UID, a user is binding the volume anew, and the phase has not followed yet.
-        && !spec::claim_ref::UID.get(volume).is_empty()
 }
 
 fn uses_folder(record: &VolumeRecord, folder: &Path) -> bool {
