@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use futures::future::BoxFuture;
 
-pub(crate) use self::plugin_socket::{PluginConnection, call_plugin};
+pub(crate) use self::plugin_socket::{PluginConnection, PluginError, call_plugin};
 pub(crate) use self::watcher::PluginWatcher;
 
 /// What a plugin has said about itself.

@@ -54,8 +54,8 @@ impl DeviceDrivers {
             let mut client = DraPluginClient::new(connection.channel());
             let call =
                 client.node_prepare_resources(NodePrepareResourcesRequest { claims: references(claim) });
-            let result =
-                call_plugin("NodePrepareResources", CALL_TIMEOUT, call).await?.claims.remove(&claim.uid);
+            let answer = call_plugin("NodePrepareResources", CALL_TIMEOUT, call).await;
+            let result = answer.map_err(|error| error.to_string())?.claims.remove(&claim.uid);
             check(driver, claim, result.as_ref().map(|result| result.error.as_str()))?;
             devices.extend(result.into_iter().flat_map(|result| result.devices));
         }
@@ -68,7 +68,8 @@ impl DeviceDrivers {
             let mut client = DraPluginClient::new(connection.channel());
             let call =
                 client.node_unprepare_resources(NodeUnprepareResourcesRequest { claims: references(claim) });
-            let results = call_plugin("NodeUnprepareResources", CALL_TIMEOUT, call).await?.claims;
+            let answer = call_plugin("NodeUnprepareResources", CALL_TIMEOUT, call).await;
+            let results = answer.map_err(|error| error.to_string())?.claims;
             check(driver, claim, results.get(&claim.uid).map(|result| result.error.as_str()))?;
         }
         Ok(())
@@ -77,7 +78,7 @@ impl DeviceDrivers {
     async fn connect(&self, driver: &str) -> Result<PluginConnection, String> {
         let socket = self.sockets().get(driver).cloned();
         let missing = || format!("DRA driver {driver} is not registered: check its pod on this node");
-        PluginConnection::open(&socket.ok_or_else(missing)?).await
+        PluginConnection::open(&socket.ok_or_else(missing)?).await.map_err(|error| error.to_string())
     }
 
     fn sockets(&self) -> MutexGuard<'_, BTreeMap<String, PathBuf>> {

@@ -3,8 +3,8 @@
 //!
 //! Nothing in it is removed recursively: a folder that looks unmounted may still hold a volume's data.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use crate::host_mounts;
 
@@ -49,10 +49,12 @@ impl KubeletDir {
     }
 
     /// Creates the folders that plugins expect, on a mount that passes mounts on between them and the agent.
-    pub(crate) fn prepare(&self) -> Result<(), String> {
+    pub(crate) fn prepare(&self) -> io::Result<()> {
         let created = FOLDERS.iter().try_for_each(|folder| fs::create_dir_all(self.0.join(folder)));
         let shared = created.and_then(|()| host_mounts::share(&self.0));
-        shared.map_err(|error| format!("cannot make {} a shared mount: {error}", self.0.display()))
+        shared.map_err(|error| {
+            io::Error::other(format!("cannot make {} a shared mount: {error}", self.0.display()))
+        })
     }
 
     /// Removes a former mount point and its parents, as far as they are empty.

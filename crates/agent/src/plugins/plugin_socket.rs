@@ -3,13 +3,24 @@
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Response, Status};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Why a call has failed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PluginError {
+    #[error("cannot connect to {socket}: {cause}")]
+    Connect { socket: PathBuf, cause: String },
+    #[error("{method} failed with {:?}: {}", .status.code(), .status.message())]
+    Refused { method: &'static str, status: Status },
+    #[error("{method} had no answer within {limit:?}")]
+    Timeout { method: &'static str, limit: Duration },
+}
 
 /// A connection for a few calls. A plugin that restarts has a new socket, so connections are not kept.
 pub(crate) struct PluginConnection {
@@ -19,9 +30,11 @@ pub(crate) struct PluginConnection {
 }
 
 impl PluginConnection {
-    pub(crate) async fn open(path: &Path) -> Result<Self, String> {
-        let describe =
-            |cause: &dyn std::fmt::Display| format!("cannot connect to {}: {cause}", path.display());
+    pub(crate) async fn open(path: &Path) -> Result<Self, PluginError> {
+        let describe = |cause: &dyn std::fmt::Display| PluginError::Connect {
+            socket: path.to_owned(),
+            cause: cause.to_string(),
+        };
         let socket = File::options().read(true).custom_flags(libc::O_PATH).open(path);
         let socket = socket.map_err(|error| describe(&error))?;
         let endpoint = Endpoint::from_shared(format!("unix:///proc/self/fd/{}", socket.as_raw_fd()));
@@ -38,15 +51,15 @@ impl PluginConnection {
     }
 }
 
-/// Awaits the answer to a call. Errors start with the name of the method.
+/// Awaits the answer to a call.
 pub(crate) async fn call_plugin<T>(
-    method: &str,
+    method: &'static str,
     limit: Duration,
     call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, String> {
+) -> Result<T, PluginError> {
     match tokio::time::timeout(limit, call).await {
         Ok(Ok(response)) => Ok(response.into_inner()),
-        Ok(Err(status)) => Err(format!("{method} failed with {:?}: {}", status.code(), status.message())),
-        Err(_) => Err(format!("{method} had no answer within {limit:?}")),
+        Ok(Err(status)) => Err(PluginError::Refused { method, status }),
+        Err(_) => Err(PluginError::Timeout { method, limit }),
     }
 }

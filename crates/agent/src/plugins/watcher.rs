@@ -93,16 +93,16 @@ impl PluginWatcher {
     }
 
     async fn register(&self, path: &Path) -> Result<SocketState, String> {
-        let connection = PluginConnection::open(path).await?;
+        let connection = PluginConnection::open(path).await.map_err(|error| error.to_string())?;
         let mut client = RegistrationClient::new(connection.channel());
-        let info = call_plugin("GetInfo", CALL_TIMEOUT, client.get_info(InfoRequest {})).await?;
-        let outcome = self.hand_over(path, info).await;
+        let info = call_plugin("GetInfo", CALL_TIMEOUT, client.get_info(InfoRequest {})).await;
+        let outcome = self.hand_over(path, info.map_err(|error| error.to_string())?).await;
         let error = outcome.as_ref().err().cloned().unwrap_or_default();
         let notice = client
             .notify_registration_status(RegistrationStatus { plugin_registered: outcome.is_ok(), error });
         // The handler has decided. A plugin that misses the answer makes a new socket.
         if let Err(error) = call_plugin("NotifyRegistrationStatus", CALL_TIMEOUT, notice).await {
-            tracing::debug!(socket = %path.display(), error, "failed to tell a plugin its status");
+            tracing::debug!(socket = %path.display(), %error, "failed to tell a plugin its status");
         }
         outcome
     }

@@ -8,6 +8,7 @@ mod bounded_files;
 mod certificate_request;
 mod empty_dir;
 mod empty_dir_usage;
+mod error;
 mod external;
 mod file_access;
 mod fs_group;
@@ -38,6 +39,7 @@ use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
 use self::bounded_files::ContentsError;
+use self::error::VolumeError;
 pub(crate) use self::external::{CsiDrivers, ExternalVolumes};
 use self::mounts::ContainerVolumes;
 pub(crate) use self::mounts::is_recursively_read_only;
@@ -126,20 +128,29 @@ impl VolumeStore {
         names.retain(|name| seen.insert(*name));
         let deadline = Instant::now() + UPDATE_TIMEOUT;
         for name in names {
-            let volume = mounts::find_volume(bound, name)?;
+            let volume = mounts::find_volume(bound, name).map_err(|error| error.to_string())?;
             let outcome = self.set_up_volume(bound, volume, sources, deadline).await;
             outcome.map_err(|cause| format!("MountVolume.SetUp failed for volume {name:?} : {cause}"))?;
         }
-        self.container_volumes(bound, container).check_modes()?;
-        if self.service_account.should_mount(bound, container).await? {
-            let write = self.service_account.write(bound);
-            if self.writer.is_written(bound, TOKEN_VOLUME) {
-                timeout_at(deadline, write).await.unwrap_or(Ok(()))?;
-            } else {
-                write.await?;
-            }
+        self.container_volumes(bound, container).check_modes().map_err(|error| error.to_string())?;
+        self.set_up_service_account(bound, container, deadline).await.map_err(|error| error.to_string())
+    }
+
+    async fn set_up_service_account(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+        deadline: Instant,
+    ) -> Result<(), VolumeError> {
+        if !self.service_account.should_mount(bound, container).await? {
+            return Ok(());
         }
-        Ok(())
+        let write = self.service_account.write(bound);
+        if self.writer.is_written(bound, TOKEN_VOLUME) {
+            timeout_at(deadline, write).await.unwrap_or(Ok(()))
+        } else {
+            write.await
+        }
     }
 
     async fn set_up_volume(
@@ -148,18 +159,16 @@ impl VolumeStore {
         volume: &Volume,
         sources: &mut SourceReader<'_>,
         deadline: Instant,
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         let name = volume::NAME.get(volume);
         if volume::EMPTY_DIR.is_set(volume) {
             // Volumes in memory are mounted before the sandbox is created.
-            let created = if empty_dir::is_memory(volume) {
-                Ok(())
-            } else {
+            if !empty_dir::is_memory(volume) {
                 let path = self.data_dir.volume(bound.object.uid(), name);
-                empty_dir::create_folder(&path, volume)
-                    .and_then(|()| fs_group::assign_folder(&path, fs_group::fs_group(&bound.object)))
-            };
-            return created.map_err(|error| error.to_string());
+                empty_dir::create_folder(&path, volume)?;
+                fs_group::assign_folder(&path, fs_group::fs_group(&bound.object))?;
+            }
+            return Ok(());
         }
         if volume::HOST_PATH.is_set(volume) {
             return self
@@ -186,13 +195,13 @@ impl VolumeStore {
         } else {
             read.await
         };
-        match files.map_err(|error| error.to_string())? {
+        match files? {
             Some(files) => self.writer.write(bound, name, &files),
             None => Err(unsupported::explain(volume)),
         }
     }
 
-    fn set_up_host_path(&self, path: &str, kind: &str) -> Result<(), String> {
+    fn set_up_host_path(&self, path: &str, kind: &str) -> Result<(), VolumeError> {
         let kubelet_dir = self.data_dir.kubelet_dir();
         let Some(moved) = kubelet_dir.to_host(Path::new(path)) else { return host_path::set_up(path, kind) };
         kubelet_dir.prepare()?;
@@ -209,7 +218,8 @@ impl VolumeStore {
         container: &Container,
         env: &mut ContainerEnvironment,
     ) -> Result<Vec<Mount>, String> {
-        let mut mounts = self.container_volumes(bound, container).mounts(env)?;
+        let mut mounts =
+            self.container_volumes(bound, container).mounts(env).map_err(|error| error.to_string())?;
         if self.service_account.is_mounted(bound, container) {
             let source = self.data_dir.volume(bound.object.uid(), TOKEN_VOLUME);
             mounts.push(Mount { takes_mount_points: true, ..Mount::bind(source, TOKEN_MOUNT_PATH, true) });
@@ -231,7 +241,8 @@ impl VolumeStore {
         let volumes = self.container_volumes(bound, container);
         let mut own = container::VOLUME_MOUNTS.get(container);
         for mount in mounts {
-            mount.relabel = own.next().map_or(Ok(true), |own| volumes.is_relabeled(own))?;
+            let relabel = own.next().map_or(Ok(true), |own| volumes.is_relabeled(own));
+            mount.relabel = relabel.map_err(|error| error.to_string())?;
         }
         Ok(())
     }
@@ -245,7 +256,7 @@ impl VolumeStore {
         bound: &BoundPod,
         container: &Container,
     ) -> Result<Vec<BlockDevice>, String> {
-        self.container_volumes(bound, container).devices()
+        self.container_volumes(bound, container).devices().map_err(|error| error.to_string())
     }
 
     fn container_volumes<'a>(
@@ -266,7 +277,7 @@ impl VolumeStore {
     /// # Errors
     /// Which volume is still mounted, and why. The call can be repeated.
     pub(crate) async fn release(&self, uid: &str) -> Result<(), String> {
-        Box::pin(self.external.release(uid)).await
+        Box::pin(self.external.release(uid)).await.map_err(|error| error.to_string())
     }
 
     /// Removes a pod's volumes and logs from the node's disk.

@@ -31,10 +31,10 @@ impl CsiRelay for CsiRelayService {
     async fn relay(&self, request: Request<RelayRequest>) -> Result<Response<RelayResponse>, Status> {
         let RelayRequest { driver, method, message } = request.into_inner();
         let path = relayed_path(&method)?;
-        let socket = self.0.socket(&driver).map_err(Status::unavailable)?;
-        let connection = PluginConnection::open(&socket).await.map_err(Status::unavailable)?;
+        let socket = self.0.socket(&driver).map_err(unavailable)?;
+        let connection = PluginConnection::open(&socket).await.map_err(unavailable)?;
         let mut client = Grpc::new(connection.channel());
-        client.ready().await.map_err(|error| Status::unavailable(error.to_string()))?;
+        client.ready().await.map_err(unavailable)?;
         let call = client.unary(Request::new(message), path, EncodedMessages);
         let response = match tokio::time::timeout(CALL_TIMEOUT, call).await {
             Ok(Ok(answer)) => RelayResponse { message: answer.into_inner(), ..Default::default() },
@@ -51,6 +51,10 @@ impl CsiRelay for CsiRelayService {
         };
         Ok(Response::new(response))
     }
+}
+
+fn unavailable(cause: impl ToString) -> Status {
+    Status::unavailable(cause.to_string())
 }
 
 fn relayed_path(method: &str) -> Result<PathAndQuery, Status> {

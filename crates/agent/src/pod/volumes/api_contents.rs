@@ -227,7 +227,8 @@ impl ContentsReader<'_, '_> {
         let seconds = EXPIRATION_SECONDS.find(projection).unwrap_or(token::DEFAULT_SECONDS);
         let token = self.api.tokens.current(&self.bound.object, AUDIENCE.get(projection), seconds).await;
         let access = access.for_credential(USER.find(projection));
-        self.files.insert(PATH.get(projection), access.file(token.map_err(ContentsError::Other)?))
+        let token = token.map_err(|error| ContentsError::Other(error.to_string()))?;
+        self.files.insert(PATH.get(projection), access.file(token))
     }
 
     async fn add_certificate(

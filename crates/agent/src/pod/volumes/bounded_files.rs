@@ -13,7 +13,7 @@ const BLOCK_BYTES: usize = 4096;
 
 /// Why a volume has no files.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum ContentsError {
+pub(crate) enum ContentsError {
     #[error(transparent)]
     Source(#[from] SourceError),
     #[error(transparent)]
@@ -24,7 +24,7 @@ pub(super) enum ContentsError {
 
 /// A limit on a pod's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum FileLimit {
+pub(crate) enum FileLimit {
     #[error(
         "the pod's files from ConfigMaps, Secrets and its own fields exceed {} MiB: mount fewer or smaller items",
         MAX_POD_BYTES >> 20

@@ -25,6 +25,7 @@ pub(crate) use self::csi::drivers::CsiDrivers;
 use self::local_path::LocalPathRoot;
 use self::records::{VolumeBackend, VolumeLabel, VolumeRecord, VolumeRecords};
 use self::request::VolumeRequest;
+use super::error::VolumeError;
 use super::ownership;
 use super::token::TokenCache;
 use crate::config::AgentConfig;
@@ -84,14 +85,15 @@ impl ExternalVolumes {
     }
 
     /// Makes a volume available at the path of its record. May be repeated after a failure or a cancellation.
-    pub(super) async fn set_up(&self, bound: &BoundPod, name: &str) -> Result<(), String> {
+    pub(super) async fn set_up(&self, bound: &BoundPod, name: &str) -> Result<(), VolumeError> {
         let uid = bound.object.uid();
         if self.records.get_ready(uid, name)?.is_some_and(|record| record.is_in_place()) {
             return Ok(());
         }
         let mut request = VolumeRequest::resolve(&self.client, &bound.object, name).await?;
         if self.labels_pods {
-            request.label = VolumeLabel::for_request(&request, &SelinuxPolicy::load()?);
+            let policy = SelinuxPolicy::load().map_err(VolumeError::SelinuxPolicy)?;
+            request.label = VolumeLabel::for_request(&request, &policy);
         }
         request.check_node(&self.client, &self.node_name).await?;
         self.check_sole_user(&request)?;
@@ -109,18 +111,17 @@ impl ExternalVolumes {
     }
 
     /// The scheduler does not see pods that name their node, or that were deleted by force and still run.
-    fn check_sole_user(&self, request: &VolumeRequest) -> Result<(), String> {
+    fn check_sole_user(&self, request: &VolumeRequest) -> Result<(), VolumeError> {
         let is_exclusive =
             persistent_volume::spec::ACCESS_MODES.get(&request.volume).contains(AccessMode::ReadWriteOncePod);
         if is_exclusive && !self.records.other_users(request.pod.uid(), request.volume.uid())?.is_empty() {
-            return Err("volume uses the ReadWriteOncePod access mode and is already in use by another pod"
-                .to_owned());
+            return Err(VolumeError::UsedByOtherPod);
         }
         Ok(())
     }
 
     /// A claim whose finalizer was removed by hand can return with another volume.
-    async fn release_if_replaced(&self, request: &VolumeRequest) -> Result<(), String> {
+    async fn release_if_replaced(&self, request: &VolumeRequest) -> Result<(), VolumeError> {
         let (uid, name) = (request.pod.uid(), request.name.as_str());
         match self.records.get(uid, name)? {
             Some(record) if record.volume_uid != request.volume.uid() => {
@@ -131,18 +132,18 @@ impl ExternalVolumes {
     }
 
     /// Unmounts all volumes of a pod whose containers have ended. One failure does not hold up the others.
-    pub(super) async fn release(&self, uid: &str) -> Result<(), String> {
+    pub(super) async fn release(&self, uid: &str) -> Result<(), VolumeError> {
         self.records.clear_ready(uid)?;
         let mut outcome = Ok(());
         for (name, record) in self.records.list_pod(uid)? {
             let released = self.release_volume(uid, &name, record).await;
-            let describe = |cause| format!("UnmountVolume.TearDown failed for volume {name:?} : {cause}");
+            let describe = |cause| VolumeError::TearDown { name, source: Box::new(cause) };
             outcome = outcome.and(released.map_err(describe));
         }
         outcome.and_then(|()| self.records.remove_pod(uid))
     }
 
-    async fn release_volume(&self, uid: &str, name: &str, record: VolumeRecord) -> Result<(), String> {
+    async fn release_volume(&self, uid: &str, name: &str, record: VolumeRecord) -> Result<(), VolumeError> {
         match &record.backend {
             VolumeBackend::Csi(volume) => return self.csi.release(uid, name, &record.path, volume).await,
             VolumeBackend::MountProgram { .. } => {

@@ -4,14 +4,16 @@ use std::fs;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
 
+use super::error::VolumeError;
+
 /// Creates missing files and folders if the type allows it. A path without a type also gets its folder, as in
 /// other container runtimes.
 ///
 /// # Errors
 /// The path is not of the expected type.
-pub(super) fn set_up(path: &str, kind: &str) -> Result<(), String> {
+pub(super) fn set_up(path: &str, kind: &str) -> Result<(), VolumeError> {
     let host_path = Path::new(path);
-    let describe = |error: std::io::Error| format!("hostPath {path:?}: {error}");
+    let describe = |source| VolumeError::Host { subject: format!("hostPath {path:?}"), source };
     if matches!(kind, "" | "DirectoryOrCreate") && !host_path.exists() {
         let mode = fs::Permissions::from_mode(0o755);
         fs::create_dir_all(host_path)
@@ -32,7 +34,11 @@ pub(super) fn set_up(path: &str, kind: &str) -> Result<(), String> {
         ("BlockDevice", Some(found)) => found.is_block_device(),
         _ => false,
     };
-    if has_type { Ok(()) } else { Err(format!("hostPath {path:?} is not of type {kind}")) }
+    if has_type {
+        Ok(())
+    } else {
+        Err(VolumeError::WrongHostPathType { path: path.to_owned(), kind: kind.to_owned() })
+    }
 }
 
 #[cfg(test)]
@@ -41,6 +47,7 @@ mod tests {
 
     #[test]
     fn path_must_have_the_expected_type() {
+        let set_up = |path: &str, kind| set_up(path, kind).map_err(|error| error.to_string());
         let dir = tempfile::tempdir().expect("a folder");
         let host_path = |name: &str| dir.path().join(name);
         let path = |name: &str| host_path(name).display().to_string();

@@ -9,23 +9,12 @@ use xebec_model::{
 };
 use xebec_runtime::{BlockDevice, Mount, MountSource};
 
+use super::error::VolumeError;
 use super::external;
 use super::external::records::{VolumeLabel, VolumeRecord, VolumeRecords};
 use crate::data_dir::DataDir;
 use crate::pod::model::BoundPod;
-use crate::pod::references::expansion::{ContainerEnvironment, ExpansionTooLarge};
-
-/// Why a `subPathExpr` has no value.
-#[derive(Debug, thiserror::Error)]
-enum SubPathError {
-    /// Without the value, pods would share a folder that is meant to be their own.
-    #[error(
-        "subPathExpr: missing value for {0}: give the container a variable of this name that is not empty"
-    )]
-    MissingValue(String),
-    #[error(transparent)]
-    TooLarge(#[from] ExpansionTooLarge),
-}
+use crate::pod::references::expansion::ContainerEnvironment;
 
 /// The volumes of one container.
 pub(super) struct ContainerVolumes<'a> {
@@ -37,29 +26,27 @@ pub(super) struct ContainerVolumes<'a> {
 
 impl ContainerVolumes<'_> {
     /// Checks that the container mounts no block volume, and maps no file system.
-    pub(super) fn check_modes(&self) -> Result<(), String> {
+    pub(super) fn check_modes(&self) -> Result<(), VolumeError> {
         for mount in container::VOLUME_MOUNTS.get(self.container) {
             let name = volume_mount::NAME.get(mount);
             if self.record(find_volume(self.bound, name)?)?.is_some_and(|record| record.is_block) {
-                return Err(format!(
-                    "volume {name:?} has volumeMode Block, but is specified in volumeMounts: use volumeDevices"
-                ));
+                return Err(VolumeError::BlockInMounts(name.to_owned()));
             }
         }
         self.devices().map(drop)
     }
 
     /// The mounts, in their order.
-    pub(super) fn mounts(&self, env: &mut ContainerEnvironment) -> Result<Vec<Mount>, String> {
+    pub(super) fn mounts(&self, env: &mut ContainerEnvironment) -> Result<Vec<Mount>, VolumeError> {
         container::VOLUME_MOUNTS.get(self.container).map(|mount| self.mount(mount, env)).collect()
     }
 
-    pub(super) fn devices(&self) -> Result<Vec<BlockDevice>, String> {
+    pub(super) fn devices(&self) -> Result<Vec<BlockDevice>, VolumeError> {
         container::VOLUME_DEVICES.get(self.container).map(|device| self.device(device)).collect()
     }
 
     /// Whether the runtime gives the files of a mount the container's SELinux label.
-    pub(super) fn is_relabeled(&self, mount: &VolumeMount) -> Result<bool, String> {
+    pub(super) fn is_relabeled(&self, mount: &VolumeMount) -> Result<bool, VolumeError> {
         let name = volume_mount::NAME.get(mount);
         let volume = find_volume(self.bound, name)?;
         if !external::is_external(volume) {
@@ -69,9 +56,9 @@ impl ContainerVolumes<'_> {
         Ok(record.is_some_and(|record| record.label == VolumeLabel::Recursive && !record.read_only))
     }
 
-    fn mount(&self, mount: &VolumeMount, env: &mut ContainerEnvironment) -> Result<Mount, String> {
+    fn mount(&self, mount: &VolumeMount, env: &mut ContainerEnvironment) -> Result<Mount, VolumeError> {
         let volume = find_volume(self.bound, volume_mount::NAME.get(mount))?;
-        let part = sub_path(mount, env).map_err(|error| error.to_string())?;
+        let part = sub_path(mount, env)?;
         let (source, is_always_read_only) = self.source(volume, part)?;
         let read_only = volume_mount::READ_ONLY.get(mount) || is_always_read_only;
         let propagation = volume_mount::MOUNT_PROPAGATION.find(mount);
@@ -93,7 +80,7 @@ impl ContainerVolumes<'_> {
         &self,
         volume: &Volume,
         part: Option<(PathBuf, String)>,
-    ) -> Result<(MountSource, bool), String> {
+    ) -> Result<(MountSource, bool), VolumeError> {
         if volume::IMAGE.is_set(volume) {
             let image = volume::image::REFERENCE.get(volume).to_owned();
             return Ok((MountSource::Image { image, sub_path: part.map(|(path, _)| path) }, true));
@@ -115,33 +102,31 @@ impl ContainerVolumes<'_> {
         })
     }
 
-    fn device(&self, device: &VolumeDevice) -> Result<BlockDevice, String> {
+    fn device(&self, device: &VolumeDevice) -> Result<BlockDevice, VolumeError> {
         let (name, container_path) =
             (volume_device::NAME.get(device), volume_device::DEVICE_PATH.get(device));
         match self.record(find_volume(self.bound, name)?)? {
             Some(VolumeRecord { path, is_block: true, read_only, .. }) => {
                 Ok(BlockDevice { host_path: path, container_path: container_path.into(), read_only })
             }
-            _ => Err(format!(
-                "volume {name:?} has volumeMode Filesystem, but is specified in volumeDevices: use volumeMounts"
-            )),
+            _ => Err(VolumeError::FilesystemInDevices(name.to_owned())),
         }
     }
 
     /// The record of an external volume; `None` for any other.
-    fn record(&self, volume: &Volume) -> Result<Option<VolumeRecord>, String> {
+    fn record(&self, volume: &Volume) -> Result<Option<VolumeRecord>, VolumeError> {
         if !external::is_external(volume) {
             return Ok(None);
         }
         let name = volume::NAME.get(volume);
         let record = self.records.get_ready(self.bound.object.uid(), name)?;
-        record.map(Some).ok_or_else(|| format!("volume {name:?} is not set up"))
+        record.map(Some).ok_or_else(|| VolumeError::NotSetUp(name.to_owned()))
     }
 }
 
-pub(super) fn find_volume<'a>(bound: &'a BoundPod, name: &str) -> Result<&'a Volume, String> {
+pub(super) fn find_volume<'a>(bound: &'a BoundPod, name: &str) -> Result<&'a Volume, VolumeError> {
     let volume = bound.volumes().find(|volume| volume::NAME.get(volume) == name);
-    volume.ok_or_else(|| format!("volume {name:?} is not in the pod's volumes"))
+    volume.ok_or_else(|| VolumeError::UnknownVolume(name.to_owned()))
 }
 
 /// Whether the mounts below a mount are read-only too. `IfPossible` is always possible: a container does not
@@ -186,11 +171,11 @@ fn has_api_contents(volume: &Volume) -> bool {
 fn sub_path(
     mount: &VolumeMount,
     env: &mut ContainerEnvironment,
-) -> Result<Option<(PathBuf, String)>, SubPathError> {
+) -> Result<Option<(PathBuf, String)>, VolumeError> {
     let (path, written) = match (volume_mount::SUB_PATH_EXPR.find(mount), volume_mount::SUB_PATH.find(mount))
     {
         (Some(text), _) => match env.find_missing(text) {
-            Some(name) => return Err(SubPathError::MissingValue(name.to_owned())),
+            Some(name) => return Err(VolumeError::MissingVariable(name.to_owned())),
             None => (env.expand("subPathExpr", text)?, text),
         },
         (None, Some(path)) => (path.to_owned(), path),

@@ -9,12 +9,13 @@ use xebec_api::object::Object;
 use xebec_model::pod;
 use xebec_runtime::walk_tree;
 
+use super::error::VolumeError;
 use super::fs_group::{FOLDER_BITS, fs_group};
 
 const FILE_BITS: u32 = 0o660;
 
 /// Applies the pod's `fsGroup` and `fsGroupChangePolicy`.
-pub(super) async fn assign_volume(path: &Path, pod: &Object) -> Result<(), String> {
+pub(super) async fn assign_volume(path: &Path, pod: &Object) -> Result<(), VolumeError> {
     let Some(group) = fs_group(pod) else { return Ok(()) };
     let policy = pod::spec::security_context::FS_GROUP_CHANGE_POLICY.get(pod);
     let (root, trusts_root) = (path.to_owned(), policy == "OnRootMismatch");
@@ -22,7 +23,7 @@ pub(super) async fn assign_volume(path: &Path, pod: &Object) -> Result<(), Strin
     assigned
         .map_err(io::Error::other)
         .flatten()
-        .map_err(|error| format!("cannot apply fsGroup {group}: {error}"))
+        .map_err(|source| VolumeError::Host { subject: format!("cannot apply fsGroup {group}"), source })
 }
 
 /// A root with the group proves a complete run.

@@ -107,16 +107,16 @@ impl VolumeStore {
                     warning.get_or_insert_with(|| format!("Volume {name:?} keeps its old files: {error}"));
                     Ok(())
                 }
-                Err(error) => Err(error.to_string()),
+                Err(error) => Err(error.into()),
             };
             if let Err(error) = outcome {
-                tracing::debug!(volume = name, error, "failed to refresh volume");
+                tracing::debug!(volume = name, %error, "failed to refresh volume");
             }
         }
         if is_written(TOKEN_VOLUME)
             && let Err(error) = self.service_account.write(bound).await
         {
-            tracing::debug!(error, "failed to refresh the token volume");
+            tracing::debug!(%error, "failed to refresh the token volume");
         }
         warning
     }

@@ -9,6 +9,7 @@ use xebec_model::{Volume, volume};
 use xebec_runtime::Runtime;
 
 use super::bounded_files::{BoundedFiles, stored_bytes};
+use super::error::VolumeError;
 use super::mounts::nested_mount_points;
 use super::{atomic_writer, fs_group, secret_memory, visible_files};
 use crate::clock::Clock;
@@ -61,7 +62,7 @@ impl SandboxWriter {
         bound: &BoundPod,
         name: &str,
         files: &atomic_writer::VolumeFiles,
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         let path = self.path_in_sandbox(bound, name)?;
         let mut written = self.written();
         let volumes = written.entry(bound.object.uid().to_owned()).or_default();
@@ -74,7 +75,7 @@ impl SandboxWriter {
         let points = if is_new { nested_mount_points(bound, name) } else { BTreeSet::new() };
         atomic_writer::write(&path, &fs_group::readable(files, group), group, self.clock.now())
             .and_then(|_| points.iter().try_for_each(|point| visible_files::pin(&path, point)))
-            .map_err(|error| format!("{}: {error}", path.display()))?;
+            .map_err(VolumeError::at(&path))?;
         let stored_bytes = files.iter().map(|(path, file)| stored_bytes(path, file)).sum();
         volumes
             .insert(name.to_owned(), WrittenVolume { hash: Some(self.hasher.hash_one(files)), stored_bytes });
@@ -87,7 +88,7 @@ impl SandboxWriter {
         bound: &BoundPod,
         name: &str,
         files: &atomic_writer::VolumeFiles,
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         let last = self.written().get(bound.object.uid()).and_then(|volumes| volumes.get(name)?.hash);
         if last == Some(self.hasher.hash_one(files)) { Ok(()) } else { self.write(bound, name, files) }
     }
@@ -110,8 +111,8 @@ impl SandboxWriter {
     ///
     /// # Errors
     /// The pod has no sandbox.
-    fn path_in_sandbox(&self, bound: &BoundPod, name: &str) -> Result<PathBuf, String> {
+    fn path_in_sandbox(&self, bound: &BoundPod, name: &str) -> Result<PathBuf, VolumeError> {
         secret_memory::path_in_sandbox(&*self.runtime, &self.data_dir, bound.object.uid(), name)
-            .ok_or_else(|| "the pod has no sandbox".to_owned())
+            .ok_or(VolumeError::NoSandbox)
     }
 }

@@ -10,6 +10,7 @@ use xebec_model::well_known::{TOKEN_MOUNT_PATH, TOKEN_SECONDS};
 use xebec_model::{Container, container, pod, service_account, volume_mount};
 
 use super::atomic_writer::VolumeFiles;
+use super::error::VolumeError;
 use super::file_access::FileAccess;
 use super::sandbox_writer::SandboxWriter;
 use super::secret_memory::TOKEN_VOLUME;
@@ -43,7 +44,11 @@ impl ServiceAccountVolume {
     ///
     /// # Errors
     /// The ServiceAccount cannot be read.
-    pub(super) async fn should_mount(&self, bound: &BoundPod, container: &Container) -> Result<bool, String> {
+    pub(super) async fn should_mount(
+        &self,
+        bound: &BoundPod,
+        container: &Container,
+    ) -> Result<bool, VolumeError> {
         if !may_mount(bound, container) {
             return Ok(false);
         }
@@ -60,7 +65,8 @@ impl ServiceAccountVolume {
         }
         let name = token::service_account_name(&bound.object);
         let account = self.client.find(service_account::KIND, bound.object.namespace(), name).await;
-        let account = account.map_err(|error| format!("ServiceAccount {name:?}: {}", error.message))?;
+        let account = account
+            .map_err(|source| VolumeError::Request { subject: format!("ServiceAccount {name:?}"), source })?;
         let automount =
             account.and_then(|it| service_account::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(&it)).unwrap_or(true);
         self.automounts().insert(uid.to_owned(), automount);
@@ -74,7 +80,7 @@ impl ServiceAccountVolume {
     }
 
     /// Writes the folder with a valid token.
-    pub(super) async fn write(&self, bound: &BoundPod) -> Result<(), String> {
+    pub(super) async fn write(&self, bound: &BoundPod) -> Result<(), VolumeError> {
         let files = self.files(bound).await?;
         self.writer.write(bound, TOKEN_VOLUME, &files)
     }
@@ -88,10 +94,9 @@ impl ServiceAccountVolume {
         self.automounts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn files(&self, bound: &BoundPod) -> Result<VolumeFiles, String> {
+    async fn files(&self, bound: &BoundPod) -> Result<VolumeFiles, VolumeError> {
         let token = self.tokens.current(&bound.object, "", TOKEN_SECONDS).await?;
-        let ca = &self.ca_certificate;
-        let ca = std::fs::read(ca).map_err(|error| format!("{}: {error}", ca.display()))?;
+        let ca = std::fs::read(&self.ca_certificate).map_err(VolumeError::at(&self.ca_certificate))?;
         let namespace = bound.object.namespace().as_bytes().to_vec();
         let file = |name: &str, bytes: Vec<u8>| (PathBuf::from(name), FileAccess::DEFAULT.file(bytes));
         Ok(VolumeFiles::from([

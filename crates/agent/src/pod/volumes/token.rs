@@ -10,6 +10,7 @@ use xebec_api::object::Object;
 use xebec_client::Client;
 use xebec_model::{pod, service_account, token_request};
 
+use super::error::VolumeError;
 use crate::clock::Clock;
 
 /// The default life of a token.
@@ -41,7 +42,12 @@ impl TokenCache {
     ///
     /// # Errors
     /// There is no valid token, and the API does not issue one.
-    pub(super) async fn current(&self, pod: &Object, audience: &str, seconds: i64) -> Result<String, String> {
+    pub(super) async fn current(
+        &self,
+        pod: &Object,
+        audience: &str,
+        seconds: i64,
+    ) -> Result<String, VolumeError> {
         let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
         let (cached, now) = (self.get(&key), self.clock.now());
         if let Some(token) = cached.as_ref().filter(|token| now < token.renewal_time) {
@@ -54,7 +60,7 @@ impl TokenCache {
             }
             // The old token is still valid, and the renewal is retried soon.
             (Err(error), Some(token)) if now < token.expires_at => {
-                tracing::warn!(error, pod = pod.name(), "failed to renew ServiceAccount token");
+                tracing::warn!(%error, pod = pod.name(), "failed to renew ServiceAccount token");
                 Ok(token.text)
             }
             (Err(error), _) => Err(error),
@@ -66,7 +72,7 @@ impl TokenCache {
         pod: &Object,
         audience: &str,
         seconds: i64,
-    ) -> Result<ServiceAccountToken, String> {
+    ) -> Result<ServiceAccountToken, VolumeError> {
         let account = service_account_name(pod);
         let audiences: Vec<&str> =
             Some(audience).filter(|audience| !audience.is_empty()).into_iter().collect();
@@ -80,7 +86,10 @@ impl TokenCache {
             .client
             .create_subresource(service_account::KIND, pod.namespace(), account, "token", &request)
             .await;
-        let response = response.map_err(|error| format!("token of ServiceAccount {account:?}: {error}"))?;
+        let response = response.map_err(|source| VolumeError::Request {
+            subject: format!("token of ServiceAccount {account:?}"),
+            source,
+        })?;
         let requested_expiry = issued.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(issued);
         let expires_at =
             token_request::status::EXPIRATION_TIMESTAMP.find(&response).unwrap_or(requested_expiry);

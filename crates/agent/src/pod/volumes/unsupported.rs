@@ -3,6 +3,8 @@
 use xebec_model::field::{Field, Json};
 use xebec_model::{Volume, volume};
 
+use super::error::VolumeError;
+
 /// The types that Kubernetes has removed.
 const REMOVED: [Field<Volume, Json>; 8] = [
     volume::CEPHFS.untyped(),
@@ -28,16 +30,16 @@ const IN_TREE: [Field<Volume, Json>; 10] = [
     volume::VSPHERE_VOLUME.untyped(),
 ];
 
-/// The message for a pod's volume, or for the spec of a PersistentVolume.
-pub(super) fn explain(volume: &Volume) -> String {
+/// The error for a pod's volume, or for the spec of a PersistentVolume.
+pub(super) fn explain(volume: &Volume) -> VolumeError {
     let has = |kind: &Field<Volume, Json>| kind.is_set(volume);
     if volume::GIT_REPO.is_set(volume) {
-        "Kubernetes has removed gitRepo volumes: clone into an emptyDir with an init container".to_owned()
+        VolumeError::GitRepo
     } else if let Some(kind) = REMOVED.into_iter().find(has) {
-        format!("Kubernetes has removed {kind} volumes: use a CSI driver for this storage")
+        VolumeError::RemovedType(kind.name())
     } else if let Some(kind) = IN_TREE.into_iter().find(has) {
-        format!("Xebec has no built-in driver for {kind} volumes: use a CSI driver for this storage")
+        VolumeError::InTreeType(kind.name())
     } else {
-        "this node does not know the volume's type: upgrade it".to_owned()
+        VolumeError::UnknownType
     }
 }

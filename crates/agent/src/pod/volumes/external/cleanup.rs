@@ -13,6 +13,7 @@ use xebec_runtime::Runtime;
 use super::ExternalVolumes;
 use super::records::VolumeBackend;
 use super::request::VolumeRequest;
+use crate::pod::volumes::error::VolumeError;
 
 const RELEASE_INTERVAL: Duration = Duration::from_secs(2);
 /// A node may not watch claims, so it asks this often whether they have grown.
@@ -29,7 +30,7 @@ impl ExternalVolumes {
         let release = async {
             loop {
                 if let Err(error) = self.release_unused(&pods, &*runtime).await {
-                    tracing::warn!(error, "failed to release a volume; retrying");
+                    tracing::warn!(%error, "failed to release a volume; retrying");
                     tokio::time::sleep(REFRESH_INTERVAL).await;
                 }
                 tokio::time::sleep(RELEASE_INTERVAL).await;
@@ -40,7 +41,7 @@ impl ExternalVolumes {
                 tokio::time::sleep(REFRESH_INTERVAL).await;
                 for pod in pods.list() {
                     if let Err(error) = self.refresh_pod(&pod).await {
-                        tracing::warn!(pod = pod.name(), error, "failed to refresh a CSI volume");
+                        tracing::warn!(pod = pod.name(), %error, "failed to refresh a CSI volume");
                     }
                 }
             }
@@ -48,7 +49,7 @@ impl ExternalVolumes {
         stop.run_until_cancelled(Box::pin(futures::future::join(release, refresh))).await;
     }
 
-    async fn release_unused(&self, pods: &Cache, runtime: &dyn Runtime) -> Result<(), String> {
+    async fn release_unused(&self, pods: &Cache, runtime: &dyn Runtime) -> Result<(), VolumeError> {
         // In this order: a pod is in the cache before it has a sandbox, and has a sandbox before it has records.
         let mut unused = self.records.pods()?;
         let active = |uid: &str, pod: &Object| pod.uid() == uid && !is_terminal(pod);
@@ -57,7 +58,7 @@ impl ExternalVolumes {
             unused.retain(|uid| !pods.iter().any(|pod| active(uid, pod)));
         }
         if !unused.is_empty() {
-            let sandboxes = runtime.list().await.map_err(|error| error.to_string())?;
+            let sandboxes = runtime.list().await?;
             unused.retain(|uid| !sandboxes.iter().any(|sandbox| sandbox.pod_uid == *uid && !sandbox.stopped));
         }
         let mut outcome = Ok(());
@@ -67,7 +68,7 @@ impl ExternalVolumes {
         outcome
     }
 
-    async fn refresh_pod(&self, pod: &Arc<Object>) -> Result<(), String> {
+    async fn refresh_pod(&self, pod: &Arc<Object>) -> Result<(), VolumeError> {
         let mut outcome = Ok(());
         for (name, record) in self.records.list_pod(pod.uid())? {
             if matches!(&record.backend, VolumeBackend::Csi(volume) if volume.needs_refresh) {

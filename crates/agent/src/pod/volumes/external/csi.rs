@@ -35,6 +35,7 @@ use super::request::VolumeRequest;
 use crate::host_mounts;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::plugins::proto::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
+use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::token::TokenCache;
 
 /// Has drivers mount and unmount the volumes of this node's pods.
@@ -72,7 +73,7 @@ impl CsiVolumes {
     }
 
     /// Returns the record, and whether the agent must apply the pod's `fsGroup`.
-    pub(super) async fn set_up(&self, request: &VolumeRequest) -> Result<(VolumeRecord, bool), String> {
+    pub(super) async fn set_up(&self, request: &VolumeRequest) -> Result<(VolumeRecord, bool), VolumeError> {
         let publication = self.plan_publication(request).await?;
         let _turn = self.locks.lock(publication.volume.unique_name()).await;
         let record = publication.record();
@@ -81,16 +82,18 @@ impl CsiVolumes {
         self.publish(&publication, true).await?;
         // The volume works at its old size. The claim shows the error, and the next refresh tries again.
         if let Err(error) = self.expand_if_pending(&publication).await {
-            tracing::warn!(volume = request.volume.name(), error, "failed to expand volume");
+            tracing::warn!(volume = request.volume.name(), %error, "failed to expand volume");
         }
         Ok((record, publication.needs_group_from_agent()))
     }
 
-    async fn plan_publication<'a>(&self, request: &'a VolumeRequest) -> Result<CsiPublication<'a>, String> {
+    async fn plan_publication<'a>(
+        &self,
+        request: &'a VolumeRequest,
+    ) -> Result<CsiPublication<'a>, VolumeError> {
         let (name, is_inline) = (request.csi_driver().unwrap_or_default(), request.claim.is_none());
         let driver = self.drivers.connect(name).await?;
-        let settings = self.client.find(csi_driver::KIND, "", name).await;
-        let settings = settings.map_err(|error| error.message)?.unwrap_or_default();
+        let settings = self.client.find(csi_driver::KIND, "", name).await?.unwrap_or_default();
         check_lifecycle(name, &settings, is_inline)?;
         let capabilities = driver.capabilities().await?;
         let has = |capability| !is_inline && capabilities.contains(&capability);
@@ -116,7 +119,7 @@ impl CsiVolumes {
     }
 
     /// A file system has one SELinux mount option for all its mounts.
-    fn check_same_label(&self, uid: &str, record: &VolumeRecord) -> Result<(), String> {
+    fn check_same_label(&self, uid: &str, record: &VolumeRecord) -> Result<(), VolumeError> {
         if record.label.is_unchanged() {
             return Ok(());
         }
@@ -124,13 +127,11 @@ impl CsiVolumes {
         if users.iter().all(|other| other.label.mount_option() == record.label.mount_option()) {
             return Ok(());
         }
-        Err("another pod on this node has mounted the volume with another SELinux label: give both the same \
-             seLinuxOptions, or seLinuxChangePolicy Recursive"
-            .to_owned())
+        Err(VolumeError::ConflictingLabel)
     }
 
     /// Expands the volume of a running pod, and publishes it again if the driver asks for that.
-    pub(super) async fn refresh(&self, request: &VolumeRequest) -> Result<(), String> {
+    pub(super) async fn refresh(&self, request: &VolumeRequest) -> Result<(), VolumeError> {
         let publication = self.plan_publication(request).await?;
         let _turn = self.locks.lock(publication.volume.unique_name()).await;
         let record = self.records.get_ready(request.pod.uid(), &request.name)?;
@@ -143,7 +144,7 @@ impl CsiVolumes {
         self.expand_if_pending(&publication).await
     }
 
-    async fn publish(&self, publication: &CsiPublication<'_>, is_first: bool) -> Result<(), String> {
+    async fn publish(&self, publication: &CsiPublication<'_>, is_first: bool) -> Result<(), VolumeError> {
         let CsiPublication { request, volume, driver, target, .. } = publication;
         let publish_context = self.wait_for_attachment(volume, &publication.settings).await?;
         if let Some(staging_path) = volume.staging_path.as_ref().filter(|_| is_first) {
@@ -173,12 +174,7 @@ impl CsiVolumes {
         };
         driver.publish(publish).await?;
         if !publication.record().is_in_place() {
-            let advice =
-                "its pod must mount /var/lib/kubelet/pods from the host, with mountPropagation Bidirectional";
-            return Err(format!(
-                "CSI driver {:?} has mounted nothing that the node can see: {advice}",
-                volume.driver
-            ));
+            return Err(VolumeError::InvisibleMount(volume.driver.clone()));
         }
         Ok(())
     }
@@ -190,7 +186,7 @@ impl CsiVolumes {
         name: &str,
         target: &Path,
         volume: &CsiVolume,
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         let _turn = self.locks.lock(volume.unique_name()).await;
         // The pod's worker and the cleanup may both have read the record.
         if self.records.get(uid, name)?.is_none() {
@@ -210,9 +206,9 @@ impl CsiVolumes {
     }
 
     /// A volume that is still mounted must stay in use, or it would be detached.
-    fn remove_mount_point(&self, path: &Path) -> Result<(), String> {
-        if host_mounts::is_mount_point(path).map_err(|error| error.to_string())? {
-            return Err(format!("the CSI driver has left {} mounted", path.display()));
+    fn remove_mount_point(&self, path: &Path) -> Result<(), VolumeError> {
+        if host_mounts::is_mount_point(path)? {
+            return Err(VolumeError::LeftMounted(path.to_owned()));
         }
         self.kubelet_dir.remove_if_empty(path);
         Ok(())
@@ -224,8 +220,8 @@ impl CsiVolumes {
     }
 }
 
-fn create_folder(path: &Path) -> Result<(), String> {
-    fs::create_dir_all(path).map_err(|error| format!("{}: {error}", path.display()))
+fn create_folder(path: &Path) -> Result<(), VolumeError> {
+    fs::create_dir_all(path).map_err(VolumeError::at(path))
 }
 
 /// The hash of the joined parts, from which Kubernetes derives the handles of inline volumes and the staging paths.

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::os::unix::fs::FileTypeExt;
-use std::path::Path;
 
 use xebec_model::Volume;
 use xebec_model::persistent_volume::{SPEC, spec};
@@ -11,6 +10,7 @@ use super::ExternalVolumes;
 use super::mount_program::HostMount;
 use super::records::{VolumeBackend, VolumeRecord};
 use super::request::VolumeRequest;
+use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::{host_path, unsupported};
 
 /// What a volume is on this host.
@@ -25,7 +25,7 @@ impl ExternalVolumes {
     pub(super) async fn set_up_on_host(
         &self,
         request: &VolumeRequest,
-    ) -> Result<(VolumeRecord, bool), String> {
+    ) -> Result<(VolumeRecord, bool), VolumeError> {
         let (uid, name, volume) = (request.pod.uid(), request.name.as_str(), &request.volume);
         let is_local = spec::LOCAL.is_set(volume);
         let source = self.find_source(request)?;
@@ -57,7 +57,7 @@ impl ExternalVolumes {
         Ok((record, gets_group))
     }
 
-    fn find_source<'a>(&self, request: &'a VolumeRequest) -> Result<HostSource<'a>, String> {
+    fn find_source<'a>(&self, request: &'a VolumeRequest) -> Result<HostSource<'a>, VolumeError> {
         let volume = &request.volume;
 
         if let Some(path) = spec::local::PATH.find(volume) {
@@ -69,7 +69,7 @@ impl ExternalVolumes {
             return path_source(request, path, "auto");
         }
         match (spec::nfs::SERVER.find(volume), spec::nfs::PATH.find(volume)) {
-            (Some(_), _) if request.is_block() => Err("an NFS share cannot have volumeMode Block".to_owned()),
+            (Some(_), _) if request.is_block() => Err(VolumeError::BlockOnNfs),
             (Some(server), Some(path)) => {
                 Ok(HostSource::Mount(HostMount::nfs(server, path, options(request))))
             }
@@ -79,16 +79,21 @@ impl ExternalVolumes {
     }
 }
 
-fn path_source<'a>(request: &VolumeRequest, path: &'a str, fs_type: &str) -> Result<HostSource<'a>, String> {
-    let describe =
-        |problem: String| format!("path {path:?} of PersistentVolume {:?} {problem}", request.volume.name());
-    let found =
-        fs::metadata(Path::new(path)).map_err(|error| describe(format!("cannot be used: {error}")))?;
+fn path_source<'a>(
+    request: &VolumeRequest,
+    path: &'a str,
+    fs_type: &str,
+) -> Result<HostSource<'a>, VolumeError> {
+    let volume = request.volume.name();
+    let found = fs::metadata(path).map_err(|source| {
+        let subject = format!("path {path:?} of PersistentVolume {volume:?} cannot be used");
+        VolumeError::Host { subject, source }
+    })?;
     let mount =
         |fs_type: &str, options| HostMount { fs_type: fs_type.to_owned(), source: path.to_owned(), options };
     match (request.is_block(), found.file_type().is_block_device()) {
         (true, true) => Ok(HostSource::Path(path)),
-        (true, false) => Err(describe("is no block device, but its volumeMode is Block".to_owned())),
+        (true, false) => Err(VolumeError::NoBlockDevice { path: path.to_owned(), volume: volume.to_owned() }),
         (false, true) => Ok(HostSource::Mount(mount(fs_type, options(request)))),
         (false, false) if request.mount_options().is_empty() => Ok(HostSource::Path(path)),
         (false, false) => {

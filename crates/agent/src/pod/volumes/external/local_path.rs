@@ -15,6 +15,7 @@ use xebec_model::{ReclaimPolicy, VolumePhase, object};
 
 use crate::data_dir::DataDir;
 use crate::host_mounts;
+use crate::pod::volumes::error::VolumeError;
 
 /// The file among the marks that dates the data folder. No volume's name starts with a dot.
 const FIRST_START: &str = ".first-start";
@@ -44,15 +45,12 @@ impl LocalPathRoot {
     }
 
     /// Creates the folder of a local-path volume, but only once: a database must not take a loss for a first start.
-    pub(super) fn provide(&self, volume: &Object) -> Result<(), String> {
+    pub(super) fn provide(&self, volume: &Object) -> Result<(), VolumeError> {
         let Some(folder) = self.folder(volume) else { return Ok(()) };
         let mark = self.marks.join(volume.name());
-        let describe = |error: io::Error| format!("{}: {error}", folder.display());
-        if !folder.exists() && (mark.exists() || self.is_from_earlier_install(volume).map_err(describe)?) {
-            let (folder, name) = (folder.display(), volume.name());
-            return Err(format!(
-                "folder {folder} of PersistentVolume {name:?} is gone: restore it, or create it to start without the data"
-            ));
+        let describe = VolumeError::at(&folder);
+        if !folder.exists() && (mark.exists() || self.is_from_earlier_install(volume).map_err(&describe)?) {
+            return Err(VolumeError::FolderLost { folder: folder.clone(), volume: volume.name().to_owned() });
         }
         if mark.exists() { Ok(()) } else { self.create(&folder, &mark).map_err(describe) }
     }

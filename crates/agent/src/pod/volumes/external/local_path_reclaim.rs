@@ -16,6 +16,7 @@ use xebec_model::storage::{LOCAL_PATH_NODE, local_path_node_label};
 use super::ExternalVolumes;
 use super::local_path::is_to_be_deleted;
 use super::records::{VolumeBackend, VolumeRecord};
+use crate::pod::volumes::error::VolumeError;
 
 /// The pause before the next attempt at a volume that is still there.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -59,7 +60,7 @@ impl ExternalVolumes {
         outcome
     }
 
-    async fn reclaim(&self, volume: Object) -> Result<(), String> {
+    async fn reclaim(&self, volume: Object) -> Result<(), VolumeError> {
         let Some(folder) = self.local_path.folder(&volume) else { return Ok(()) };
         // A pod that was deleted by force may outlive its claim.
         if self.records.list()?.iter().any(|record| uses_folder(record, &folder)) {
@@ -68,13 +69,13 @@ impl ExternalVolumes {
         let (name, uid, root) = (volume.name().to_owned(), volume.uid().to_owned(), self.local_path.clone());
         let is_terminating = volume.is_terminating();
         let removed = tokio::task::spawn_blocking(move || root.remove(&volume)).await;
-        removed.map_err(io::Error::other).flatten().map_err(|error| error.to_string())?;
+        removed.map_err(io::Error::other)??;
         if is_terminating {
             // It only waits for its finalizer, and a node may not delete a volume that is gone.
             return Ok(());
         }
         match self.client.delete(VOLUMES, "", &name, &DeleteParams { uid, ..DeleteParams::default() }).await {
-            Err(error) if error.reason != Reason::NotFound => return Err(error.message),
+            Err(error) if error.reason != Reason::NotFound => return Err(error.into()),
             _ => tracing::info!(volume = name, "deleted a released volume and its folder"),
         }
         Ok(())

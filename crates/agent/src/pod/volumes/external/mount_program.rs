@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use tokio::process::Command;
 
 use crate::host_mounts;
+use crate::pod::volumes::error::VolumeError;
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -29,9 +30,13 @@ impl HostMount {
     }
 
     /// Mounts, unless something is mounted there.
-    pub(super) async fn mount_at(&self, target: &Path) -> Result<(), String> {
+    pub(super) async fn mount_at(&self, target: &Path) -> Result<(), VolumeError> {
         let mounted = self.run("mount", target).await;
-        mounted.map_err(|error| format!("cannot mount {}: {error}{}", self.source, self.advice()))
+        mounted.map_err(|source| VolumeError::Mount {
+            device: self.source.clone(),
+            source,
+            advice: self.advice(),
+        })
     }
 
     async fn run(&self, program: &str, target: &Path) -> io::Result<()> {
@@ -103,12 +108,12 @@ impl Drop for ProcessGroupGuard {
 }
 
 /// Unmounts what [`HostMount::mount_at`] has mounted.
-pub(super) async fn unmount(target: &Path) -> Result<(), String> {
+pub(super) async fn unmount(target: &Path) -> io::Result<()> {
     let target = target.to_owned();
     // A share whose server is gone can block.
     let unmounted =
         tokio::task::spawn_blocking(move || host_mounts::unmount_all(|path| path.starts_with(&target)));
-    unmounted.await.map_err(io::Error::other).flatten().map_err(|error| error.to_string())
+    unmounted.await.map_err(io::Error::other).flatten()
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use super::ExternalVolumes;
 use super::csi::csi_node::{self, NODE_ID_ANNOTATION};
 use super::csi::drivers::DriverTable;
 use super::records::VolumeBackend;
+use crate::pod::volumes::error::VolumeError;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -32,7 +33,7 @@ impl ExternalVolumes {
                 if let Some(node) = cache.get("", &self.node_name)
                     && let Err(error) = self.report(&node, table, &mut written).await
                 {
-                    tracing::warn!(error, "failed to report the node's storage; retrying");
+                    tracing::warn!(%error, "failed to report the node's storage; retrying");
                     tokio::time::sleep(RETRY_INTERVAL).await;
                     continue;
                 }
@@ -53,7 +54,7 @@ impl ExternalVolumes {
         node: &Object,
         drivers: DriverTable,
         written: &mut Option<(String, DriverTable)>,
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         self.report_volumes_in_use(node).await?;
         // The annotation is the sign that an earlier agent had drivers, so it changes after the CSINode.
         let has_csi_node =
@@ -64,14 +65,11 @@ impl ExternalVolumes {
             *written = wanted;
         }
         let Some(patch) = metadata_patch(node, &drivers) else { return Ok(()) };
-        self.client
-            .patch(node::KIND, "", node.name(), &Patch::Merge(patch))
-            .await
-            .map(drop)
-            .map_err(|error| error.message)
+        self.client.patch(node::KIND, "", node.name(), &Patch::Merge(patch)).await?;
+        Ok(())
     }
 
-    async fn report_volumes_in_use(&self, node: &Object) -> Result<(), String> {
+    async fn report_volumes_in_use(&self, node: &Object) -> Result<(), VolumeError> {
         let attached = self.records.list()?.into_iter().filter_map(|record| match record.backend {
             VolumeBackend::Csi(volume) if volume.is_attached => Some(volume.unique_name()),
             _ => None,
@@ -82,8 +80,7 @@ impl ExternalVolumes {
         if !node::status::VOLUMES_IN_USE.get(node).eq(&in_use) {
             let patch =
                 Patch::Merge(json!({"status": {"volumesInUse": (!in_use.is_empty()).then_some(&in_use)}}));
-            let patched = self.client.patch_subresource(node::KIND, "", node.name(), "status", &patch).await;
-            patched.map_err(|error| error.message)?;
+            self.client.patch_subresource(node::KIND, "", node.name(), "status", &patch).await?;
         }
         self.csi.reported_in_use.send_replace(in_use);
         Ok(())

@@ -16,6 +16,7 @@ use xebec_files::{create_folder, write_durably};
 use xebec_model::storage::csi_volume_name;
 
 use crate::host_mounts;
+use crate::pod::volumes::error::VolumeError;
 
 /// One external volume of a pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -123,18 +124,18 @@ impl VolumeRecords {
         self.root.join(uid).join(format!("{name}.{extension}"))
     }
 
-    pub(crate) fn get(&self, uid: &str, name: &str) -> Result<Option<VolumeRecord>, String> {
+    pub(crate) fn get(&self, uid: &str, name: &str) -> Result<Option<VolumeRecord>, VolumeError> {
         let path = self.file(uid, name, "json");
         let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes).map_err(io::Error::other);
         unless_missing(&path, fs::read(&path).and_then(parse))
     }
 
     /// The record of a volume that is set up.
-    pub(crate) fn get_ready(&self, uid: &str, name: &str) -> Result<Option<VolumeRecord>, String> {
+    pub(crate) fn get_ready(&self, uid: &str, name: &str) -> Result<Option<VolumeRecord>, VolumeError> {
         if self.file(uid, name, "ready").exists() { self.get(uid, name) } else { Ok(None) }
     }
 
-    pub(crate) fn put(&self, uid: &str, name: &str, record: &VolumeRecord) -> Result<(), String> {
+    pub(crate) fn put(&self, uid: &str, name: &str, record: &VolumeRecord) -> Result<(), VolumeError> {
         if self.get(uid, name)?.as_ref() == Some(record) {
             return Ok(());
         }
@@ -143,43 +144,43 @@ impl VolumeRecords {
             create_folder(&self.root.join(uid))?;
             write_durably(&path, &serde_json::to_vec(record)?)
         };
-        write().map_err(|error| describe(&path, &error))?;
+        write().map_err(VolumeError::at(&path))?;
         self.changes.send_replace(());
         Ok(())
     }
 
     /// The mark need not survive a power failure, since the sandbox does not.
-    pub(super) fn mark_ready(&self, uid: &str, name: &str) -> Result<(), String> {
+    pub(super) fn mark_ready(&self, uid: &str, name: &str) -> Result<(), VolumeError> {
         let path = self.file(uid, name, "ready");
-        fs::write(&path, "").map_err(|error| describe(&path, &error))
+        fs::write(&path, "").map_err(VolumeError::at(&path))
     }
 
     /// Has all volumes of a pod set up again before their next use.
-    pub(crate) fn clear_ready(&self, uid: &str) -> Result<(), String> {
+    pub(crate) fn clear_ready(&self, uid: &str) -> Result<(), VolumeError> {
         let names = list_folder(&self.root.join(uid))?;
         let mut marks = names.iter().filter_map(|file| file.strip_suffix(".ready"));
         marks.try_for_each(|name| remove_file(&self.file(uid, name, "ready")))
     }
 
-    pub(crate) fn remove(&self, uid: &str, name: &str) -> Result<(), String> {
+    pub(crate) fn remove(&self, uid: &str, name: &str) -> Result<(), VolumeError> {
         remove_file(&self.file(uid, name, "json"))?;
         self.changes.send_replace(());
         Ok(())
     }
 
     /// Removes the folder of a pod that has no records, with what an interrupted write has left.
-    pub(super) fn remove_pod(&self, uid: &str) -> Result<(), String> {
+    pub(super) fn remove_pod(&self, uid: &str) -> Result<(), VolumeError> {
         let folder = self.root.join(uid);
         unless_missing(&folder, fs::remove_dir_all(&folder)).map(drop)
     }
 
     /// The UIDs of the pods that have records.
-    pub(super) fn pods(&self) -> Result<Vec<String>, String> {
+    pub(super) fn pods(&self) -> Result<Vec<String>, VolumeError> {
         list_folder(&self.root)
     }
 
     /// The records of a pod, with the names of their volumes.
-    pub(crate) fn list_pod(&self, uid: &str) -> Result<Vec<(String, VolumeRecord)>, String> {
+    pub(crate) fn list_pod(&self, uid: &str) -> Result<Vec<(String, VolumeRecord)>, VolumeError> {
         let mut records = Vec::new();
         for name in list_folder(&self.root.join(uid))?.iter().filter_map(|file| file.strip_suffix(".json")) {
             records.extend(self.get(uid, name)?.map(|record| (name.to_owned(), record)));
@@ -188,7 +189,7 @@ impl VolumeRecords {
     }
 
     /// The records of the other pods for which a PersistentVolume is set up.
-    pub(crate) fn other_users(&self, uid: &str, volume_uid: &str) -> Result<Vec<VolumeRecord>, String> {
+    pub(crate) fn other_users(&self, uid: &str, volume_uid: &str) -> Result<Vec<VolumeRecord>, VolumeError> {
         let mut users = Vec::new();
         for other in self.pods()?.iter().filter(|other| *other != uid) {
             for (name, record) in self.list_pod(other)? {
@@ -201,7 +202,7 @@ impl VolumeRecords {
     }
 
     /// The records of all pods.
-    pub(crate) fn list(&self) -> Result<Vec<VolumeRecord>, String> {
+    pub(crate) fn list(&self) -> Result<Vec<VolumeRecord>, VolumeError> {
         let mut records = Vec::new();
         for uid in self.pods()? {
             records.extend(self.list_pod(&uid)?.into_iter().map(|(_, record)| record));
@@ -210,23 +211,19 @@ impl VolumeRecords {
     }
 }
 
-fn list_folder(path: &Path) -> Result<Vec<String>, String> {
+fn list_folder(path: &Path) -> Result<Vec<String>, VolumeError> {
     let name = |entry: io::Result<fs::DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
     let names = fs::read_dir(path).and_then(|entries| entries.map(name).collect());
     Ok(unless_missing(path, names)?.unwrap_or_default())
 }
 
-fn remove_file(path: &Path) -> Result<(), String> {
+fn remove_file(path: &Path) -> Result<(), VolumeError> {
     unless_missing(path, fs::remove_file(path)).map(drop)
 }
 
-fn unless_missing<T>(path: &Path, outcome: io::Result<T>) -> Result<Option<T>, String> {
+fn unless_missing<T>(path: &Path, outcome: io::Result<T>) -> Result<Option<T>, VolumeError> {
     match outcome {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        outcome => outcome.map(Some).map_err(|error| describe(path, &error)),
+        outcome => outcome.map(Some).map_err(VolumeError::at(path)),
     }
-}
-
-fn describe(path: &Path, error: &io::Error) -> String {
-    format!("{}: {error}", path.display())
 }

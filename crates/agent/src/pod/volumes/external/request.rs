@@ -7,11 +7,10 @@ use xebec_client::Client;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::persistent_volume::{self, spec};
 use xebec_model::storage::{CLAIM_PROTECTION, claim_name};
-use xebec_model::{
-    BuiltInKind, ClaimPhase, Volume, VolumeMode, node, object, persistent_volume_claim, pod, volume,
-};
+use xebec_model::{ClaimPhase, Volume, VolumeMode, node, object, persistent_volume_claim, pod, volume};
 
 use super::records::VolumeLabel;
+use crate::pod::volumes::error::VolumeError;
 
 /// An external volume that a pod asks for.
 pub(crate) struct VolumeRequest {
@@ -26,14 +25,14 @@ pub(crate) struct VolumeRequest {
 }
 
 impl VolumeRequest {
-    pub(super) async fn resolve(client: &Client, pod: &Arc<Object>, name: &str) -> Result<Self, String> {
+    pub(super) async fn resolve(client: &Client, pod: &Arc<Object>, name: &str) -> Result<Self, VolumeError> {
         let source = pod::spec::VOLUMES.get(pod).find(|volume| volume::NAME.get(volume) == name);
-        let source = source.ok_or("it is not in the pod's volumes")?;
+        let source = source.ok_or(VolumeError::NotInPod)?;
         let (volume, claim) = match claim_name(pod, source) {
             Some(claim) => {
-                let claim = get(client, persistent_volume_claim::KIND, pod.namespace(), &claim).await?;
+                let claim = client.get(persistent_volume_claim::KIND, pod.namespace(), &claim).await?;
                 let volume = bound_volume_name(pod, source, &claim)?;
-                let volume = get(client, persistent_volume::KIND, "", volume).await?;
+                let volume = client.get(persistent_volume::KIND, "", volume).await?;
                 check_binding(&claim, &volume)?;
                 (volume, Some(claim))
             }
@@ -55,17 +54,14 @@ impl VolumeRequest {
     }
 
     /// A pod that names its node has not passed the scheduler, and the same path on another node has other data.
-    pub(super) async fn check_node(&self, client: &Client, node_name: &str) -> Result<(), String> {
+    pub(super) async fn check_node(&self, client: &Client, node_name: &str) -> Result<(), VolumeError> {
         let Some(required) = spec::node_affinity::REQUIRED.find(&self.volume) else { return Ok(()) };
         if NodeAffinity::from_node_selector(required)
-            .matches_node(&get(client, node::KIND, "", node_name).await?)
+            .matches_node(&client.get(node::KIND, "", node_name).await?)
         {
             return Ok(());
         }
-        let name = self.volume.name();
-        Err(format!(
-            "the nodeAffinity of PersistentVolume {name:?} excludes node {node_name:?}: run the pod on the volume's node"
-        ))
+        Err(VolumeError::WrongNode { volume: self.volume.name().to_owned(), node: node_name.to_owned() })
     }
 
     pub(crate) fn csi_driver(&self) -> Option<&str> {
@@ -81,30 +77,24 @@ impl VolumeRequest {
     }
 }
 
-async fn get(client: &Client, kind: BuiltInKind, namespace: &str, name: &str) -> Result<Object, String> {
-    client.get(kind, namespace, name).await.map_err(|error| error.message)
-}
-
-fn bound_volume_name<'a>(pod: &Object, source: &Volume, claim: &'a Object) -> Result<&'a str, String> {
+fn bound_volume_name<'a>(pod: &Object, source: &Volume, claim: &'a Object) -> Result<&'a str, VolumeError> {
     let name = claim.name();
     if volume::EPHEMERAL.is_set(source) && claim.controller_uid() != Some(pod.uid()) {
-        return Err(format!(
-            "claim {name:?} was not created for this pod: delete the claim, or rename the pod or its volume"
-        ));
+        return Err(VolumeError::ForeignClaim(name.to_owned()));
     }
     // With its finalizer, a terminating claim stays for as long as the pod.
     if claim.is_terminating() && !object::metadata::FINALIZERS.get(claim).contains(CLAIM_PROTECTION) {
-        return Err(format!("claim {name:?} is being deleted"));
+        return Err(VolumeError::TerminatingClaim(name.to_owned()));
     }
     match persistent_volume_claim::spec::VOLUME_NAME.non_empty(claim) {
         Some(volume) if persistent_volume_claim::status::PHASE.is(claim, ClaimPhase::Bound) => Ok(volume),
-        _ => Err(format!("claim {name:?} is not bound to a volume: `xctl why pvc {name}` tells why")),
+        _ => Err(VolumeError::UnboundClaim(name.to_owned())),
     }
 }
 
-fn check_binding(claim: &Object, volume: &Object) -> Result<(), String> {
+fn check_binding(claim: &Object, volume: &Object) -> Result<(), VolumeError> {
     if spec::claim_ref::UID.get(volume) == claim.uid() {
         return Ok(());
     }
-    Err(format!("PersistentVolume {:?} is not bound to claim {:?}", volume.name(), claim.name()))
+    Err(VolumeError::BoundToOtherClaim { volume: volume.name().to_owned(), claim: claim.name().to_owned() })
 }

@@ -13,6 +13,7 @@ use xebec_model::volume_attachment::{self, status};
 use super::CsiVolumes;
 use super::publication::TextMap;
 use super::volume_limits::update_period;
+use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::external::records::CsiVolume;
 
 /// How long one attempt waits. The pod's worker is busy meanwhile.
@@ -26,14 +27,14 @@ impl CsiVolumes {
         &self,
         volume: &CsiVolume,
         settings: &Object,
-    ) -> Result<TextMap, String> {
+    ) -> Result<TextMap, VolumeError> {
         if !volume.is_attached {
             return Ok(TextMap::new());
         }
         let (deadline, unique_name) = (Instant::now() + MAX_WAIT, volume.unique_name());
         let mut in_use = self.reported_in_use.subscribe();
         if timeout_at(deadline, in_use.wait_for(|names| names.contains(&unique_name))).await.is_err() {
-            return Err("the Node's status.volumesInUse does not list the volume yet".to_owned());
+            return Err(VolumeError::NotReportedInUse);
         }
         let name = attachment_name(&volume.driver, &volume.handle, &self.node_name);
         loop {
@@ -45,10 +46,10 @@ impl CsiVolumes {
                 }
                 Ok(attachment) => publish_context(&attachment),
                 // A node is told of no attachment but its own.
-                Err(error) if matches!(error.reason, Reason::NotFound | Reason::Forbidden) => Err(format!(
-                    "VolumeAttachment {name} does not exist yet: another node may still use the volume"
-                )),
-                Err(error) => Err(error.message),
+                Err(error) if matches!(error.reason, Reason::NotFound | Reason::Forbidden) => {
+                    Err(VolumeError::NoAttachment(name.clone()))
+                }
+                Err(error) => Err(error.into()),
             };
             if outcome.is_ok() || Instant::now() >= deadline {
                 return outcome;
@@ -62,17 +63,17 @@ fn is_over_limit(attachment: &Object) -> bool {
     status::attach_error::ERROR_CODE.get(attachment) == Code::ResourceExhausted as i64
 }
 
-fn publish_context(attachment: &Object) -> Result<TextMap, String> {
-    let name = attachment.name();
+fn publish_context(attachment: &Object) -> Result<TextMap, VolumeError> {
+    let name = || attachment.name().to_owned();
     if attachment.is_terminating() {
-        return Err(format!("VolumeAttachment {name} is being detached"));
+        return Err(VolumeError::Detaching(name()));
     }
     if status::ATTACHED.get(attachment) {
         let metadata = status::ATTACHMENT_METADATA.get(attachment);
         return Ok(metadata.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
     }
     Err(match status::attach_error::MESSAGE.get(attachment) {
-        "" => format!("VolumeAttachment {name} is not attached yet: check that the driver's attacher runs"),
-        error => format!("VolumeAttachment {name} is not attached: {error}"),
+        "" => VolumeError::NotAttachedYet(name()),
+        message => VolumeError::AttachFailed { name: name(), message: message.to_owned() },
     })
 }

@@ -9,6 +9,7 @@ use xebec_model::csi_node_driver::{NAME, NODE_ID, TOPOLOGY_KEYS, allocatable};
 use xebec_model::{CsiNodeDriver, object};
 
 use super::drivers::{DriverTable, RegisteredDriver};
+use crate::pod::volumes::error::VolumeError;
 
 /// The annotation of a Node with its ID for each driver. Older attachers read it.
 pub(crate) const NODE_ID_ANNOTATION: &str = "csi.volume.kubernetes.io/nodeid";
@@ -20,9 +21,11 @@ pub(crate) fn node_ids(drivers: &DriverTable) -> Option<String> {
 }
 
 /// Makes the CSINode list exactly these drivers.
-pub(crate) async fn write(client: &Client, node: &Object, drivers: &DriverTable) -> Result<(), String> {
+pub(crate) async fn write(client: &Client, node: &Object, drivers: &DriverTable) -> Result<(), VolumeError> {
     let entries: Vec<CsiNodeDriver> = drivers.iter().map(|(name, driver)| entry(name, driver)).collect();
-    write_entries(client, node, entries).await.map_err(|error| format!("CSINode: {}", error.message))
+    write_entries(client, node, entries)
+        .await
+        .map_err(|source| VolumeError::Request { subject: "CSINode".to_owned(), source })
 }
 
 async fn write_entries(client: &Client, node: &Object, entries: Vec<CsiNodeDriver>) -> Result<(), ApiError> {

@@ -12,7 +12,7 @@ use crate::plugins::proto::csi::{
     NodeExpandVolumeRequest, NodeGetCapabilitiesRequest, NodeGetInfoRequest, NodeGetInfoResponse,
     NodePublishVolumeRequest, NodeStageVolumeRequest, NodeUnpublishVolumeRequest, NodeUnstageVolumeRequest,
 };
-use crate::plugins::{PluginConnection, call_plugin};
+use crate::plugins::{PluginConnection, PluginError, call_plugin};
 
 /// The kubelet's limit. Staging may format a disk.
 const VOLUME_CALL_TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,7 +25,7 @@ pub(super) type DriverCapability = rpc::Type;
 pub(super) struct DriverClient(PluginConnection);
 
 impl DriverClient {
-    pub(super) async fn connect(socket: &Path) -> Result<Self, String> {
+    pub(super) async fn connect(socket: &Path) -> Result<Self, PluginError> {
         PluginConnection::open(socket).await.map(Self)
     }
 
@@ -33,11 +33,11 @@ impl DriverClient {
         NodeClient::new(self.0.channel())
     }
 
-    pub(super) async fn info(&self) -> Result<NodeGetInfoResponse, String> {
+    pub(super) async fn info(&self) -> Result<NodeGetInfoResponse, PluginError> {
         call_plugin("NodeGetInfo", QUERY_TIMEOUT, self.node().node_get_info(NodeGetInfoRequest {})).await
     }
 
-    pub(super) async fn capabilities(&self) -> Result<Vec<DriverCapability>, String> {
+    pub(super) async fn capabilities(&self) -> Result<Vec<DriverCapability>, PluginError> {
         let mut node = self.node();
         let call = node.node_get_capabilities(NodeGetCapabilitiesRequest {});
         let all = call_plugin("NodeGetCapabilities", QUERY_TIMEOUT, call).await?.capabilities;
@@ -45,31 +45,31 @@ impl DriverClient {
         Ok(kinds.map(|node_service_capability::Type::Rpc(call)| call.r#type()).collect())
     }
 
-    pub(super) async fn stage(&self, request: NodeStageVolumeRequest) -> Result<(), String> {
+    pub(super) async fn stage(&self, request: NodeStageVolumeRequest) -> Result<(), PluginError> {
         call_plugin("NodeStageVolume", VOLUME_CALL_TIMEOUT, self.node().node_stage_volume(request))
             .await
             .map(drop)
     }
 
-    pub(super) async fn publish(&self, request: NodePublishVolumeRequest) -> Result<(), String> {
+    pub(super) async fn publish(&self, request: NodePublishVolumeRequest) -> Result<(), PluginError> {
         call_plugin("NodePublishVolume", VOLUME_CALL_TIMEOUT, self.node().node_publish_volume(request))
             .await
             .map(drop)
     }
 
-    pub(super) async fn expand(&self, request: NodeExpandVolumeRequest) -> Result<(), String> {
+    pub(super) async fn expand(&self, request: NodeExpandVolumeRequest) -> Result<(), PluginError> {
         call_plugin("NodeExpandVolume", VOLUME_CALL_TIMEOUT, self.node().node_expand_volume(request))
             .await
             .map(drop)
     }
 
-    pub(super) async fn unpublish(&self, handle: &str, target_path: String) -> Result<(), String> {
+    pub(super) async fn unpublish(&self, handle: &str, target_path: String) -> Result<(), PluginError> {
         let request = NodeUnpublishVolumeRequest { volume_id: handle.to_owned(), target_path };
         let call = async { unless_unknown(self.node().node_unpublish_volume(request).await) };
         call_plugin("NodeUnpublishVolume", VOLUME_CALL_TIMEOUT, call).await
     }
 
-    pub(super) async fn unstage(&self, handle: &str, staging_target_path: String) -> Result<(), String> {
+    pub(super) async fn unstage(&self, handle: &str, staging_target_path: String) -> Result<(), PluginError> {
         let request = NodeUnstageVolumeRequest { volume_id: handle.to_owned(), staging_target_path };
         let call = async { unless_unknown(self.node().node_unstage_volume(request).await) };
         call_plugin("NodeUnstageVolume", VOLUME_CALL_TIMEOUT, call).await

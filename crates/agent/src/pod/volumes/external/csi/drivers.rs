@@ -10,6 +10,7 @@ use xebec_model::node_labels::is_set_by_agents;
 
 use super::driver_client::DriverClient;
 use crate::plugins::{PluginHandler, RegisteredPlugin};
+use crate::pod::volumes::error::VolumeError;
 
 /// The limit of the specification.
 const MAX_NAME_BYTES: usize = 63;
@@ -36,25 +37,21 @@ impl CsiDrivers {
         self.0.subscribe()
     }
 
-    pub(super) async fn connect(&self, name: &str) -> Result<DriverClient, String> {
-        DriverClient::connect(&self.socket(name)?).await
+    pub(super) async fn connect(&self, name: &str) -> Result<DriverClient, VolumeError> {
+        Ok(DriverClient::connect(&self.socket(name)?).await?)
     }
 
-    pub(crate) fn socket(&self, name: &str) -> Result<PathBuf, String> {
+    pub(crate) fn socket(&self, name: &str) -> Result<PathBuf, VolumeError> {
         let socket = self.0.borrow().get(name).map(|driver| driver.socket.clone());
-        let missing = || {
-            format!(
-                "CSI driver {name:?} is not registered on this node: check that its node plugin runs here"
-            )
-        };
-        socket.ok_or_else(missing)
+        socket.ok_or_else(|| VolumeError::UnregisteredDriver(name.to_owned()))
     }
 
     /// Asks a driver for its limit of volumes. After a failure, the old limit stays.
     pub(super) async fn update_limit(&self, name: &str) {
-        let limit = match async { self.connect(name).await?.info().await }.await {
+        let info = async { self.connect(name).await?.info().await.map_err(VolumeError::Driver) };
+        let limit = match info.await {
             Ok(info) => info.max_volumes_per_node,
-            Err(error) => return tracing::warn!(driver = name, error, "failed to read the limit of volumes"),
+            Err(error) => return tracing::warn!(driver = name, %error, "failed to read the limit of volumes"),
         };
         self.0.send_if_modified(|drivers| {
             drivers.get_mut(name).is_some_and(|driver| mem::replace(&mut driver.max_volumes, limit) != limit)
@@ -63,7 +60,8 @@ impl CsiDrivers {
 
     async fn add(&self, plugin: &RegisteredPlugin) -> Result<(), String> {
         check_plugin(plugin)?;
-        let info = DriverClient::connect(&plugin.socket).await?.info().await?;
+        let info = async { DriverClient::connect(&plugin.socket).await?.info().await };
+        let info = info.await.map_err(|error| error.to_string())?;
         let topology = info.accessible_topology.unwrap_or_default().segments;
         if info.node_id.is_empty() {
             return Err("NodeGetInfo has returned no node_id".to_owned());

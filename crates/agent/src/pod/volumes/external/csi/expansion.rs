@@ -12,6 +12,7 @@ use super::CsiVolumes;
 use super::driver_client::DriverCapability;
 use super::publication::CsiPublication;
 use crate::plugins::proto::csi::{CapacityRange, NodeExpandVolumeRequest};
+use crate::pod::volumes::error::VolumeError;
 
 const PENDING: &str = "FileSystemResizePending";
 const FAILED: &str = "NodeResizeError";
@@ -19,7 +20,10 @@ const FAILED: &str = "NodeResizeError";
 const RESIZE_CONDITIONS: [&str; 4] = ["Resizing", "ControllerResizeError", PENDING, FAILED];
 
 impl CsiVolumes {
-    pub(super) async fn expand_if_pending(&self, publication: &CsiPublication<'_>) -> Result<(), String> {
+    pub(super) async fn expand_if_pending(
+        &self,
+        publication: &CsiPublication<'_>,
+    ) -> Result<(), VolumeError> {
         let request = publication.request;
         let can_expand = publication.capabilities.contains(&DriverCapability::ExpandVolume);
         let Some(claim) = request.claim.as_ref().filter(|claim| can_expand && is_pending(claim)) else {
@@ -34,11 +38,11 @@ impl CsiVolumes {
         let claims = persistent_volume_claim::KIND;
         let patched =
             self.client.patch_subresource(claims, claim.namespace(), claim.name(), "status", &patch).await;
-        outcome.and(patched.map(drop).map_err(|error| error.message))
+        outcome.and(patched.map(drop).map_err(VolumeError::Api))
     }
 
-    async fn expand(&self, publication: &CsiPublication<'_>, size: &str) -> Result<(), String> {
-        let bytes = Quantity::parse(size).map_err(|error| error.to_string())?.value();
+    async fn expand(&self, publication: &CsiPublication<'_>, size: &str) -> Result<(), VolumeError> {
+        let bytes = Quantity::parse(size)?.value();
         let request = NodeExpandVolumeRequest {
             volume_id: publication.volume.handle.clone(),
             volume_path: self.kubelet_dir.to_plugin(&publication.target),
@@ -49,7 +53,7 @@ impl CsiVolumes {
                 .secrets(publication.request, persistent_volume::spec::csi::NODE_EXPAND_SECRET_REF)
                 .await?,
         };
-        publication.driver.expand(request).await
+        Ok(publication.driver.expand(request).await?)
     }
 }
 
@@ -59,7 +63,7 @@ fn is_pending(claim: &Object) -> bool {
 }
 
 /// A merge patch of the claim's status.
-fn status_after(claim: &Object, size: &str, outcome: &Result<(), String>) -> Value {
+fn status_after(claim: &Object, size: &str, outcome: &Result<(), VolumeError>) -> Value {
     let without = |kinds: &[&str]| -> Vec<Condition> {
         status::CONDITIONS
             .get(claim)
@@ -73,9 +77,9 @@ fn status_after(claim: &Object, size: &str, outcome: &Result<(), String>) -> Val
             "allocatedResourceStatuses": {"storage": null},
             "conditions": without(&RESIZE_CONDITIONS),
         }),
-        Err(message) => {
+        Err(error) => {
             let mut conditions = without(&[FAILED]);
-            conditions.push(json!({"type": FAILED, "status": "True", "message": message}).into());
+            conditions.push(json!({"type": FAILED, "status": "True", "message": error.to_string()}).into());
             json!({"conditions": conditions})
         }
     }

@@ -12,6 +12,7 @@ use super::driver_client::{DriverCapability, DriverClient};
 use crate::plugins::proto::csi::VolumeCapability;
 use crate::plugins::proto::csi::volume_capability::access_mode::Mode;
 use crate::plugins::proto::csi::volume_capability::{self, AccessType, BlockVolume, MountVolume};
+use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::external::records::{CsiVolume, VolumeBackend, VolumeLabel, VolumeRecord};
 use crate::pod::volumes::external::request::VolumeRequest;
 
@@ -100,13 +101,13 @@ impl CsiPublication<'_> {
 }
 
 /// Anybody who may create a pod chooses the attributes of an inline volume, so a driver must ask for those.
-pub(super) fn check_lifecycle(driver: &str, settings: &Object, is_inline: bool) -> Result<(), String> {
+pub(super) fn check_lifecycle(driver: &str, settings: &Object, is_inline: bool) -> Result<(), VolumeError> {
     let modes = csi_driver::spec::VOLUME_LIFECYCLE_MODES.get(settings);
     let needed = if is_inline { "Ephemeral" } else { "Persistent" };
     if modes.contains(needed) || (modes.is_empty() && !is_inline) {
         return Ok(());
     }
-    Err(format!("this volume needs a CSIDriver {driver:?} with {needed} in spec.volumeLifecycleModes"))
+    Err(VolumeError::WrongLifecycle { driver: driver.to_owned(), needed })
 }
 
 fn access_mode(mode: Option<AccessMode>, counts_writers: bool) -> Mode {

@@ -14,6 +14,7 @@ use xebec_model::{SecretReference, csi_driver, csi_token_request, secret, secret
 
 use super::CsiVolumes;
 use super::publication::{CsiPublication, TextMap};
+use crate::pod::volumes::error::VolumeError;
 use crate::pod::volumes::external::request::VolumeRequest;
 use crate::pod::volumes::token::{DEFAULT_SECONDS, service_account_name};
 
@@ -24,7 +25,7 @@ impl CsiVolumes {
     pub(super) async fn publish_inputs(
         &self,
         publication: &CsiPublication<'_>,
-    ) -> Result<(TextMap, TextMap), String> {
+    ) -> Result<(TextMap, TextMap), VolumeError> {
         let mut context = publication.attributes();
         let mut secrets = self.secrets(publication.request, csi::NODE_PUBLISH_SECRET_REF).await?;
         if csi_driver::spec::POD_INFO_ON_MOUNT.get(&publication.settings) {
@@ -46,7 +47,7 @@ impl CsiVolumes {
         &self,
         request: &VolumeRequest,
         field: Field<Object, SecretReference>,
-    ) -> Result<TextMap, String> {
+    ) -> Result<TextMap, VolumeError> {
         let (reference, field) = (field.get(&request.volume), field.name());
         let name = secret_reference::NAME.get(reference);
         if name.is_empty() {
@@ -58,20 +59,21 @@ impl CsiVolumes {
             request.pod.namespace()
         };
         let secret = self.client.get(secret::KIND, namespace, name).await;
-        let secret = secret.map_err(|error| format!("{field}: {}", error.message))?;
+        let secret = secret.map_err(|source| VolumeError::Request { subject: field.to_owned(), source })?;
         let data = secret::DATA.get(&secret);
         let decode = |(key, _): (&str, _)| {
             let text = data.get(key).and_then(|bytes| String::from_utf8(bytes).ok());
-            Ok((
-                key.to_owned(),
-                text.ok_or_else(|| format!("{field}: key {key:?} of Secret {name:?} is not UTF-8"))?,
-            ))
+            let error = || VolumeError::BinarySecret { field, key: key.to_owned(), secret: name.to_owned() };
+            Ok((key.to_owned(), text.ok_or_else(error)?))
         };
         data.untyped().map(decode).collect()
     }
 
     /// The tokens of the CSIDriver's `tokenRequests` by audience, as JSON.
-    async fn requested_tokens(&self, publication: &CsiPublication<'_>) -> Result<Option<String>, String> {
+    async fn requested_tokens(
+        &self,
+        publication: &CsiPublication<'_>,
+    ) -> Result<Option<String>, VolumeError> {
         let mut tokens = Map::new();
         for wanted in csi_driver::spec::TOKEN_REQUESTS.get(&publication.settings) {
             let audience = csi_token_request::AUDIENCE.get(wanted);

@@ -1,0 +1,134 @@
+//! Why a volume cannot be set up, mounted or released. The texts appear in the pod's status and events.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use xebec_api::quantity::QuantityError;
+use xebec_client::ApiError;
+use xebec_runtime::RuntimeError;
+
+use super::bounded_files::ContentsError;
+use crate::plugins::PluginError;
+use crate::pod::references::expansion::ExpansionTooLarge;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum VolumeError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("{subject}: {source}")]
+    Host { subject: String, source: io::Error },
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error("{subject}: {source}")]
+    Request { subject: String, source: ApiError },
+    #[error(transparent)]
+    Runtime(#[from] RuntimeError),
+    #[error(transparent)]
+    Contents(#[from] ContentsError),
+    #[error("the pod has no sandbox")]
+    NoSandbox,
+    #[error("{0}")]
+    SelinuxPolicy(String),
+    #[error("UnmountVolume.TearDown failed for volume {name:?} : {source}")]
+    TearDown { name: String, source: Box<Self> },
+
+    // Types of volumes that are not supported.
+    #[error("Kubernetes has removed gitRepo volumes: clone into an emptyDir with an init container")]
+    GitRepo,
+    #[error("Kubernetes has removed {0} volumes: use a CSI driver for this storage")]
+    RemovedType(&'static str),
+    #[error("Xebec has no built-in driver for {0} volumes: use a CSI driver for this storage")]
+    InTreeType(&'static str),
+    #[error("this node does not know the volume's type: upgrade it")]
+    UnknownType,
+
+    // The mounts of a container.
+    #[error("volume {0:?} is not in the pod's volumes")]
+    UnknownVolume(String),
+    #[error("volume {0:?} is not set up")]
+    NotSetUp(String),
+    #[error("volume {0:?} has volumeMode Block, but is specified in volumeMounts: use volumeDevices")]
+    BlockInMounts(String),
+    #[error("volume {0:?} has volumeMode Filesystem, but is specified in volumeDevices: use volumeMounts")]
+    FilesystemInDevices(String),
+    /// Without the value, pods would share a folder that is meant to be their own.
+    #[error(
+        "subPathExpr: missing value for {0}: give the container a variable of this name that is not empty"
+    )]
+    MissingVariable(String),
+    #[error(transparent)]
+    SubPathTooLarge(#[from] ExpansionTooLarge),
+
+    // Claims.
+    #[error("it is not in the pod's volumes")]
+    NotInPod,
+    #[error("claim {0:?} was not created for this pod: delete the claim, or rename the pod or its volume")]
+    ForeignClaim(String),
+    #[error("claim {0:?} is being deleted")]
+    TerminatingClaim(String),
+    #[error("claim {0:?} is not bound to a volume: `xctl why pvc {0}` tells why")]
+    UnboundClaim(String),
+    #[error("PersistentVolume {volume:?} is not bound to claim {claim:?}")]
+    BoundToOtherClaim { volume: String, claim: String },
+    #[error(
+        "the nodeAffinity of PersistentVolume {volume:?} excludes node {node:?}: run the pod on the volume's node"
+    )]
+    WrongNode { volume: String, node: String },
+    #[error("volume uses the ReadWriteOncePod access mode and is already in use by another pod")]
+    UsedByOtherPod,
+
+    // Volumes that need no driver.
+    #[error("hostPath {path:?} is not of type {kind}")]
+    WrongHostPathType { path: String, kind: String },
+    #[error("path {path:?} of PersistentVolume {volume:?} is no block device, but its volumeMode is Block")]
+    NoBlockDevice { path: String, volume: String },
+    #[error("an NFS share cannot have volumeMode Block")]
+    BlockOnNfs,
+    #[error("cannot mount {device}: {source}{advice}")]
+    Mount { device: String, source: io::Error, advice: &'static str },
+    #[error(
+        "folder {folder} of PersistentVolume {volume:?} is gone: restore it, or create it to start without the data"
+    )]
+    FolderLost { folder: PathBuf, volume: String },
+
+    // CSI.
+    #[error(transparent)]
+    Driver(#[from] PluginError),
+    #[error("CSI driver {0:?} is not registered on this node: check that its node plugin runs here")]
+    UnregisteredDriver(String),
+    #[error("this volume needs a CSIDriver {driver:?} with {needed} in spec.volumeLifecycleModes")]
+    WrongLifecycle { driver: String, needed: &'static str },
+    #[error(
+        "another pod on this node has mounted the volume with another SELinux label: give both the same \
+         seLinuxOptions, or seLinuxChangePolicy Recursive"
+    )]
+    ConflictingLabel,
+    #[error("{field}: key {key:?} of Secret {secret:?} is not UTF-8")]
+    BinarySecret { field: &'static str, key: String, secret: String },
+    #[error("the Node's status.volumesInUse does not list the volume yet")]
+    NotReportedInUse,
+    #[error("VolumeAttachment {0} does not exist yet: another node may still use the volume")]
+    NoAttachment(String),
+    #[error("VolumeAttachment {0} is not attached yet: check that the driver's attacher runs")]
+    NotAttachedYet(String),
+    #[error("VolumeAttachment {name} is not attached: {message}")]
+    AttachFailed { name: String, message: String },
+    #[error("VolumeAttachment {0} is being detached")]
+    Detaching(String),
+    #[error(
+        "CSI driver {0:?} has mounted nothing that the node can see: its pod must mount /var/lib/kubelet/pods \
+         from the host, with mountPropagation Bidirectional"
+    )]
+    InvisibleMount(String),
+    #[error("the CSI driver has left {0} mounted")]
+    LeftMounted(PathBuf),
+    #[error(transparent)]
+    InvalidSize(#[from] QuantityError),
+}
+
+impl VolumeError {
+    /// For `map_err`: adds the path to the error of a file operation.
+    pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        |source| Self::Host { subject: path.display().to_string(), source }
+    }
+}
