@@ -4,6 +4,5 @@ pub(crate) mod cluster_facts;
 pub mod condition_health;
 pub(crate) mod container;
 pub mod event_time;
-pub(crate) mod json_fields;
 pub(crate) mod log_tail;
 pub(crate) mod pod_references;

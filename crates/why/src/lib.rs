@@ -7,6 +7,8 @@
 //!   its pods, an Ingress to its Service.
 //! - The first sentence always contains the cause and its fix. Commands in the text can be pasted as they are.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod causes;
 mod evidence;
 mod explanation;
@@ -17,6 +19,8 @@ mod tests;
 mod wording;
 
 use xebec_api::object::Object;
+use xebec_model::ServiceType;
+use xebec_model::service::spec;
 
 use causes::{preemption, terminating};
 pub use evidence::cluster_facts::{ClusterFacts, LogKey};
@@ -40,7 +44,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "HorizontalPodAutoscaler" => autoscaler::explain(facts, object),
         "Job" => job::explain(facts, object),
         "CronJob" => cron_job::explain(facts, object),
-        "Service" if object.text(&["spec", "type"]) == "LoadBalancer" => {
+        "Service" if spec::TYPE.is(object, ServiceType::LoadBalancer) => {
             load_balancer::explain(facts, object)
         }
         "Service" => service::explain(facts, object),

@@ -2,14 +2,14 @@
 //! relevant, not the exit codes of its containers.
 
 use xebec_api::object::Object;
+use xebec_model::pod;
 
 use crate::explanation::Explanation;
 use crate::wording::{inline_message, kind_and_name};
 
 /// Explains the failure. `None` if the pod has no reason of its own, and its containers explain it.
 pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
-    let (reason, message) =
-        (pod.text(&["status", "reason"]), inline_message(pod.text(&["status", "message"])));
+    let (reason, message) = (pod::status::REASON.get(pod), inline_message(pod::status::MESSAGE.get(pod)));
     let lower = message.to_lowercase();
     let (outcome, fix) = match reason {
         "" => return None,

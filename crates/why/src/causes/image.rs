@@ -2,10 +2,10 @@
 //! the failure, such as `access denied: `.
 
 use xebec_api::object::Object;
+use xebec_model::{event, local_object_reference, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::wording::{inline_message, kind_and_name, since};
 
@@ -13,8 +13,8 @@ const NAME_FIX: &str = "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, i
 
 /// Explains why a node does not have an image, and how to provide it.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let (image, node) = (text(container.spec, "/image"), pod.text(&["spec", "nodeName"]));
-    let message = container.status_text("/state/waiting/message");
+    let (image, node) = (container.image(), pod::spec::NODE_NAME.get(pod));
+    let message = container.waiting_message();
     // A back-off message contains the image and the reason before the cause.
     let cause = inline_message(message.split_once("ErrImagePull: ").map_or(message, |(_, cause)| cause));
     // Each node has its own image store in its data directory.
@@ -38,7 +38,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     let secret_warning = facts
         .latest_event(pod, "FailedToRetrieveImagePullSecret")
         .filter(|_| cause.starts_with("access denied"))
-        .map(|event| format!("The node has reported: {}.", inline_message(event.text(&["message"]))));
+        .map(|event| format!("The node has reported: {}.", inline_message(event::MESSAGE.get(event))));
     Explanation::unhealthy(pod, summary).fix(fix).reason_if_some(secret_warning)
 }
 
@@ -48,14 +48,14 @@ pub(crate) fn explain_running_pull(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> Option<Explanation> {
-    let (image, node) = (text(container.spec, "/image"), pod.text(&["spec", "nodeName"]));
+    let (image, node) = (container.image(), pod::spec::NODE_NAME.get(pod));
     let quoted_image = format!("{image:?}");
     let find_event = |reason: &str| {
-        let mut events = facts.events(pod).filter(|event| event.text(&["reason"]) == reason);
-        events.find(|event| event.text(&["message"]).contains(&quoted_image))
+        let mut events = facts.events(pod).filter(|event| event::REASON.get(event) == reason);
+        events.find(|event| event::MESSAGE.get(event).contains(&quoted_image))
     };
     let pulling = find_event("Pulling").filter(|_| find_event("Pulled").is_none())?;
-    let since = since(pulling.text(&["lastTimestamp"]), facts.now);
+    let since = since(event::LAST_TIMESTAMP.text(pulling), facts.now);
     let summary = format!(
         "{} is waiting for the image {image}, which node {node} has been pulling{since}.",
         kind_and_name(pod)
@@ -71,7 +71,7 @@ fn reason_for_not_pulling(container: &ContainerInfo<'_>, cause: &str) -> Option<
         Some("the imagePullPolicy is Never")
     } else if !cause.contains("is not on this node") {
         None
-    } else if registry_host(text(container.spec, "/image")) == "xebec.local" {
+    } else if registry_host(container.image()) == "xebec.local" {
         Some("names under xebec.local are never pulled")
     } else {
         Some("that node's version does not pull from registries")
@@ -80,7 +80,7 @@ fn reason_for_not_pulling(container: &ContainerInfo<'_>, cause: &str) -> Option<
 
 /// The fix for a failed pull. `None` if the cause is not a pull's.
 fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, cause: &str) -> Option<String> {
-    let (registry, node) = (registry_host(image), pod.text(&["spec", "nodeName"]));
+    let (registry, node) = (registry_host(image), pod::spec::NODE_NAME.get(pod));
     let settings = format!("in /etc/xebec/registries.yaml on {node} and restart its agent");
     Some(match cause.split_once(": ")?.0 {
         "invalid name" => NAME_FIX.to_owned(),
@@ -109,8 +109,8 @@ fn pull_fix(facts: &ClusterFacts, pod: &Object, image: &str, cause: &str) -> Opt
 
 /// Registries also deny access to repositories that do not exist, so the name may be the mistake.
 fn credentials_fix(facts: &ClusterFacts, pod: &Object, registry: &str) -> String {
-    let secrets: Vec<&str> =
-        object_items(pod, &["spec", "imagePullSecrets"]).map(|secret| text(secret, "/name")).collect();
+    let secrets = pod::spec::IMAGE_PULL_SECRETS.get(pod);
+    let secrets: Vec<&str> = secrets.map(|secret| local_object_reference::NAME.get(secret)).collect();
     let name = if let [name] = secrets[..] { name } else { "NAME" };
     let flags = format!("--docker-server {registry} --docker-username USER --docker-password PASSWORD");
     let create = facts.command(pod.namespace(), format!("create secret docker-registry {name} {flags}"));

@@ -2,6 +2,7 @@
 //! use. The newest line with a known pattern counts.
 
 use xebec_api::object::Object;
+use xebec_model::pod;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::similar;
@@ -73,9 +74,7 @@ fn missing_permission(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<
     let (namespace, account) = between(&line, "system:serviceaccount:", "\"")?.split_once(':')?;
     // A log can contain any text, so permissions are only suggested for the pod's own
     // ServiceAccount.
-    let pod_account = Some(pod.text(&["spec", "serviceAccountName"]))
-        .filter(|pod_account| !pod_account.is_empty())
-        .unwrap_or("default");
+    let pod_account = pod::spec::SERVICE_ACCOUNT_NAME.non_empty(pod).unwrap_or("default");
     if (namespace, account) != (pod.namespace(), pod_account) {
         return None;
     }

@@ -1,13 +1,13 @@
 //! Explains a container that cannot start because its environment or a volume refers to a missing
 //! ConfigMap, Secret or key. Output contains names and keys, but never values.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::event;
 
 use super::unbound_claim;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::pod_references::{ObjectReference, references};
+use crate::evidence::pod_references::{ObjectReference, data_keys, references};
 use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{inline_message, kind_and_name, list};
@@ -18,7 +18,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     match first_missing(facts, pod, container) {
         Some((cause, fix)) => Explanation::unhealthy(pod, format!("{opening}{cause}.")).fix(fix),
         None => {
-            let message = inline_message(container.status_text("/state/waiting/message"));
+            let message = inline_message(container.waiting_message());
             let fix = if message.contains("runAsNonRoot") || message.contains("non-root") {
                 "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root \
                  user."
@@ -47,7 +47,7 @@ pub(crate) fn explain_volume(
     if let Some((cause, fix)) = first_missing(facts, pod, container) {
         return Some(Explanation::unhealthy(pod, format!("{opening}{cause}.")).fix(fix));
     }
-    let summary = format!("{opening}{}.", inline_message(event.text(&["message"])));
+    let summary = format!("{opening}{}.", inline_message(event::MESSAGE.get(event)));
     Some(
         Explanation::unhealthy(pod, summary)
             .fix("Correct the volume in the pod's manifest, or the object that it refers to."),
@@ -98,7 +98,7 @@ fn describe_missing(
         return Some((cause, fix));
     }
     let object = facts.find(reference.kind, namespace, reference.name)?;
-    let keys = data_keys(object);
+    let keys: Vec<&str> = data_keys(object).collect();
     let key = reference.key.filter(|key| !keys.contains(key))?;
     let existing_keys =
         if keys.is_empty() { "has no keys".to_owned() } else { format!("only has {}", list(&keys)) };
@@ -124,10 +124,4 @@ fn create_command(facts: &ClusterFacts, namespace: &str, reference: &ObjectRefer
     let subcommand = if reference.kind == "Secret" { "secret generic" } else { "configmap" };
     let key = reference.key.unwrap_or("KEY");
     facts.command(namespace, format!("create {subcommand} {} --from-literal {key}=VALUE", reference.name))
-}
-
-/// The keys of a ConfigMap or Secret.
-fn data_keys(object: &Object) -> Vec<&str> {
-    let maps = ["data", "binaryData"].into_iter().filter_map(|field| object.get(&[field]));
-    maps.filter_map(Value::as_object).flat_map(|map| map.keys().map(String::as_str)).collect()
 }

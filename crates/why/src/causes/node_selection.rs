@@ -1,32 +1,36 @@
 //! Explains a pod whose nodeSelector or node affinity matches no node. Labels that identify a node,
 //! such as its name, zone or operating system, are never suggested for a change.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::node_selector::NODE_SELECTOR_TERMS;
+use xebec_model::node_selector_requirement::{KEY, OPERATOR, VALUES};
+use xebec_model::node_selector_term::{MATCH_EXPRESSIONS, MATCH_FIELDS};
+use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION;
+use xebec_model::{NodeSelectorRequirement, NodeSelectorTerm, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{items, object_items, text};
 use crate::similar;
 use crate::wording::{alternatives, list};
 
 /// Returns the unmatched requirement, as the end of a sentence about the pod, and the fix. `candidates`
 /// lists the nodes that satisfy all other requirements.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, candidates: &[&str]) -> (String, String) {
-    let pairs: Vec<(&str, &str)> = pod.text_map(&["spec", "nodeSelector"]).collect();
+    let pairs: Vec<(&str, &str)> = pod::spec::NODE_SELECTOR.get(pod).collect();
     let is_on_any_node =
         |pair: &(&str, &str)| facts.objects("Node").any(|node| node.labels().any(|label| label == *pair));
     let missing: Vec<(&str, &str)> = pairs.iter().copied().filter(|pair| !is_on_any_node(pair)).collect();
+    let terms = NODE_SELECTOR_TERMS.get(REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION.get(pod));
     match (missing.first(), pairs.is_empty()) {
         (Some((key, value)), _) => {
             let summary = format!("its nodeSelector requires {}, which no node has", format_labels(&missing));
             (summary, suggest_fix(facts, key, value, &missing, candidates))
         }
-        (None, false) if !has_affinity(pod) => (
+        (None, false) if terms.is_empty() => (
             format!("its nodeSelector requires {}, and no node has all of them", format_labels(&pairs)),
             "Remove one of them from the nodeSelector.".to_owned(),
         ),
         _ => (
-            format!("its node affinity requires {}, which no node satisfies", format_terms(pod)),
+            format!("its node affinity requires {}, which no node satisfies", format_terms(terms)),
             "Change the affinity, or label a node so that it matches.".to_owned(),
         ),
     }
@@ -83,31 +87,18 @@ fn is_system_label(key: &str) -> bool {
     (is_under("kubernetes.io") || is_under("k8s.io")) && !is_for_users
 }
 
-const REQUIRED_TERMS_PATH: [&str; 5] = [
-    "spec",
-    "affinity",
-    "nodeAffinity",
-    "requiredDuringSchedulingIgnoredDuringExecution",
-    "nodeSelectorTerms",
-];
-
-fn has_affinity(pod: &Object) -> bool {
-    object_items(pod, &REQUIRED_TERMS_PATH).next().is_some()
-}
-
 /// Formats the terms as `disk In ssd or nvme`.
-fn format_terms(pod: &Object) -> String {
-    let format_expression = |expression: &Value| {
-        let values: Vec<&str> = items(expression, "/values").filter_map(Value::as_str).collect();
-        let words =
-            [text(expression, "/key"), text(expression, "/operator"), &alternatives(&values)].join(" ");
+fn format_terms<'a>(terms: impl Iterator<Item = &'a NodeSelectorTerm>) -> String {
+    let format_expression = |expression: &NodeSelectorRequirement| {
+        let values: Vec<&str> = VALUES.get(expression).collect();
+        let words = [KEY.get(expression), OPERATOR.text(expression), &alternatives(&values)].join(" ");
         words.trim_end().to_owned()
     };
-    let term = |term: &Value| {
-        let all = items(term, "/matchExpressions").chain(items(term, "/matchFields"));
+    let term = |term: &NodeSelectorTerm| {
+        let all = MATCH_EXPRESSIONS.get(term).chain(MATCH_FIELDS.get(term));
         list(&all.map(format_expression).collect::<Vec<_>>())
     };
-    alternatives(&object_items(pod, &REQUIRED_TERMS_PATH).map(term).collect::<Vec<_>>())
+    alternatives(&terms.map(term).collect::<Vec<_>>())
 }
 
 #[cfg(test)]

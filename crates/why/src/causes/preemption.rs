@@ -1,7 +1,9 @@
 //! Explains both sides of a preemption: the nominated pod that waits, and its victims.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{condition, is_terminal, node_name};
+use xebec_model::event::involved_object;
+use xebec_model::pod::{is_terminal, node_name};
+use xebec_model::{ConditionStatus, condition, event, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
@@ -11,7 +13,7 @@ const VICTIM_FIX: &str = "Add a node, or give the pod a higher priorityClassName
 
 /// Explains a pending pod that waits for others to leave its nominated node.
 pub(crate) fn explain_nominated(facts: &ClusterFacts, pod: &Object, opening: &str) -> Option<Explanation> {
-    let node = Some(pod.text(&["status", "nominatedNodeName"])).filter(|node| !node.is_empty())?;
+    let node = pod::status::NOMINATED_NODE_NAME.non_empty(pod)?;
     let summary = format!("{opening}it is nominated for node {node}, where other pods make room for it.");
     let leaving: Vec<String> = facts
         .objects("Pod")
@@ -29,8 +31,8 @@ pub(crate) fn explain_nominated(facts: &ClusterFacts, pod: &Object, opening: &st
 
 /// Explains why a terminating pod was deleted, if the scheduler did it.
 pub(crate) fn explain_victim(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
-    condition(pod, "DisruptionTarget")
-        .filter(|it| it["status"] == "True" && it["reason"] == "PreemptionByScheduler")?;
+    condition::find_with(pod, "DisruptionTarget", ConditionStatus::True)
+        .filter(|it| condition::REASON.get(it) == "PreemptionByScheduler")?;
     let summary = victim_summary(facts, &kind_and_name(pod), facts.latest_event(pod, "Preempted"));
     Some(Explanation::unhealthy(pod, summary).fix(VICTIM_FIX))
 }
@@ -43,16 +45,16 @@ pub(crate) fn describe_removed_victim(
     name: &str,
 ) -> Option<String> {
     let event = facts.in_namespace("Event", namespace).into_iter().find(|event| {
-        let subject = ["kind", "name"].map(|field| event.text(&["involvedObject", field]));
-        event.text(&["reason"]) == "Preempted" && subject == [kind, name]
+        let subject = [involved_object::KIND, involved_object::NAME].map(|field| field.get(event));
+        event::REASON.get(event) == "Preempted" && subject == [kind, name]
     })?;
     Some(format!("{} {VICTIM_FIX}", victim_summary(facts, "It", Some(event))))
 }
 
 /// The Event names the preemptor only by its uid.
 fn victim_summary(facts: &ClusterFacts, subject: &str, event: Option<&Object>) -> String {
-    let uid =
-        event.and_then(|event| event.text(&["message"]).strip_prefix("Preempted by pod ")?.split(' ').next());
+    let uid = event
+        .and_then(|event| event::MESSAGE.get(event).strip_prefix("Preempted by pod ")?.split(' ').next());
     let preemptor = facts.objects("Pod").find(|pod| Some(pod.uid()) == uid);
     let name = preemptor.map(|pod| format!(", {}/{}", pod.namespace(), pod.name())).unwrap_or_default();
     format!("{subject} was preempted to make room for a pod of higher priority{name}.")

@@ -1,20 +1,58 @@
 //! Explains a container that runs but is not ready: which probe fails, what it requests, and what
 //! the response is.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_model::field::IntOrString;
+use xebec_model::{Probe, container, event, probe};
 
 use super::{log_clue, service_dependency};
 use crate::evidence::cluster_facts::{ClusterFacts, occurrences};
 use crate::evidence::container::{ContainerInfo, format_ports};
-use crate::evidence::json_fields::{items, text};
 use crate::evidence::{event_time, log_tail};
 use crate::explanation::Explanation;
 use crate::wording::{ago, alternatives, count, inline_message, kind_and_name, since};
 
 /// The time after its start in which a container may not listen yet.
 const STARTING_SECONDS: i64 = 30;
+
+/// One of the three probes of a container.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ProbeKind {
+    Startup,
+    Readiness,
+    Liveness,
+}
+
+impl ProbeKind {
+    /// The word in front of `probe` within a sentence.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Startup => "startup",
+            Self::Readiness => "readiness",
+            Self::Liveness => "liveness",
+        }
+    }
+
+    /// The container's probe of this kind.
+    pub(crate) fn find<'a>(self, container: &ContainerInfo<'a>) -> Option<&'a Probe> {
+        let field = match self {
+            Self::Startup => container::STARTUP_PROBE,
+            Self::Readiness => container::READINESS_PROBE,
+            Self::Liveness => container::LIVENESS_PROBE,
+        };
+        field.find(container.spec)
+    }
+
+    /// How the message of a failure event starts.
+    fn failure_prefix(self) -> &'static str {
+        match self {
+            Self::Startup => "Startup probe failed",
+            Self::Readiness => "Readiness probe failed",
+            Self::Liveness => "Liveness probe failed",
+        }
+    }
+}
 
 /// The result of a failed probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,26 +93,26 @@ impl ProbeResult {
 
 /// The message of a probe event, without the common prefix.
 fn failure_text(event: &Object) -> String {
-    let message = event.text(&["message"]);
+    let message = event::MESSAGE.get(event);
     inline_message(message.split_once("probe failed: ").map_or(message, |(_, detail)| detail))
 }
 
 /// Explains why a running container is not ready.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let starting = container.spec.get("startupProbe").filter(|_| !container.is_started());
-    let (kind, probe) = match (starting, container.spec.get("readinessProbe")) {
-        (Some(probe), _) => ("Startup", probe),
-        (None, Some(probe)) => ("Readiness", probe),
+    let starting = ProbeKind::Startup.find(container).filter(|_| !container.is_started());
+    let (kind, probe) = match (starting, ProbeKind::Readiness.find(container)) {
+        (Some(probe), _) => (ProbeKind::Startup, probe),
+        (None, Some(probe)) => (ProbeKind::Readiness, probe),
         (None, None) => return explain_just_started(facts, pod, container),
     };
     let log = log_tail::for_current_run(facts, pod, container);
     let Some(event) = latest_failure(facts, pod, container, kind) else {
-        let since = since(container.status_text("/state/running/startedAt"), facts.now);
+        let since = since(container.running_since(), facts.now);
         let summary = format!(
             "{} is not ready yet: its {} has been running{since} and has not passed its {} probe ({}).",
             kind_and_name(pod),
             container.description(),
-            kind.to_ascii_lowercase(),
+            kind.name(),
             describe_request(probe)
         );
         return Explanation::unhealthy(pod, summary)
@@ -99,7 +137,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
             Explanation::unhealthy(pod, summary).fix(fix)
         }
     };
-    let subject = format!("Its {} probe ({})", kind.to_ascii_lowercase(), describe_request(probe));
+    let subject = format!("Its {} probe ({})", kind.name(), describe_request(probe));
     let explanation = explanation.reason(describe_failures(facts, &subject, event));
     if !may_wait {
         return explanation;
@@ -109,7 +147,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
 }
 
 fn explain_just_started(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let since = since(container.status_text("/state/running/startedAt"), facts.now);
+    let since = since(container.running_since(), facts.now);
     let summary = format!(
         "{} is not ready yet: its {} has been running{since}.",
         kind_and_name(pod),
@@ -123,14 +161,14 @@ fn cause_and_fix(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    probe: &Value,
+    probe: &Probe,
     result: &ProbeResult,
 ) -> (String, String) {
     if let Some(fix) = undeclared_port_fix(container, probe, result) {
         return ("is probed on a port where nothing is listening".to_owned(), fix);
     }
     let logs = facts.command(pod.namespace(), format!("logs {} -c {}", pod.name(), container.name()));
-    let port = format_port(probed_port(probe));
+    let port = format_port(probe);
     match result {
         ProbeResult::Refused if is_starting(facts, container) => (
             format!("has just started and is not listening on port {port} yet"),
@@ -161,13 +199,13 @@ fn cause_and_fix(
                 .to_owned(),
         ),
         ProbeResult::Timeout => {
-            let timeout = probe.get("timeoutSeconds").and_then(Value::as_i64).unwrap_or(1);
+            let timeout = probe::TIMEOUT_SECONDS.find(probe).unwrap_or(1);
             (
                 format!("does not answer its probe within {timeout}s"),
                 format!("Run {logs} to see what delays it, or raise the probe's timeoutSeconds."),
             )
         }
-        ProbeResult::Other(output) if probe.get("exec").is_some() => (
+        ProbeResult::Other(output) if probe::EXEC.is_set(probe) => (
             format!("fails its exec probe: {output}"),
             format!("Fix the reported problem, or correct the probe's command (see {logs})."),
         ),
@@ -180,21 +218,21 @@ fn cause_and_fix(
 }
 
 fn is_starting(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> bool {
-    let started = time::parse(container.status_text("/state/running/startedAt"));
+    let started = time::parse(container.running_since());
     started.is_some_and(|started| facts.now - started.as_second() < STARTING_SECONDS)
 }
 
 /// Whether the readiness probe has failed since the container started.
 pub(crate) fn fails_readiness(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
-    let started = time::parse(container.status_text("/state/running/startedAt"));
-    let event = latest_failure(facts, pod, container, "Readiness");
+    let started = time::parse(container.running_since());
+    let event = latest_failure(facts, pod, container, ProbeKind::Readiness);
     container.is_running()
         && event.is_some_and(|event| time::parse(event_time::last_observed_at(event)) >= started)
 }
 
 /// Whether an event is about this container. Events without a field path are about the whole pod.
 pub(crate) fn is_about(event: &Object, container: &ContainerInfo<'_>) -> bool {
-    let field = event.text(&["involvedObject", "fieldPath"]);
+    let field = event::involved_object::FIELD_PATH.get(event);
     field.is_empty() || field.contains(&format!("{{{}}}", container.name()))
 }
 
@@ -203,12 +241,11 @@ pub(crate) fn latest_failure<'a>(
     facts: &'a ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    kind: &str,
+    kind: ProbeKind,
 ) -> Option<&'a Object> {
-    let opening = format!("{kind} probe failed");
     let events = facts.events(pod).filter(|event| {
-        event.text(&["reason"]) == "Unhealthy"
-            && event.text(&["message"]).starts_with(&opening)
+        event::REASON.get(event) == "Unhealthy"
+            && event::MESSAGE.get(event).starts_with(kind.failure_prefix())
             && is_about(event, container)
     });
     events.max_by_key(|event| event_time::last_observed_at(event))
@@ -224,46 +261,42 @@ pub(crate) fn describe_failures(facts: &ClusterFacts, subject: &str, event: &Obj
 }
 
 /// Describes what a probe requests.
-pub(crate) fn describe_request(probe: &Value) -> String {
-    let port = format_port(probed_port(probe));
-    if let Some(get) = probe.get("httpGet") {
-        let path = Some(text(get, "/path")).filter(|path| !path.is_empty()).unwrap_or("/");
+pub(crate) fn describe_request(probe: &Probe) -> String {
+    let port = format_port(probe);
+    if probe::HTTP_GET.is_set(probe) {
+        let path = probe::http_get::PATH.non_empty(probe).unwrap_or("/");
         format!("HTTP GET {path} on port {port}")
-    } else if probe.get("tcpSocket").is_some() {
+    } else if probe::TCP_SOCKET.is_set(probe) {
         format!("TCP connection to port {port}")
-    } else if probe.get("grpc").is_some() {
+    } else if probe::GRPC.is_set(probe) {
         format!("gRPC health check on port {port}")
     } else {
-        let command: Vec<&str> = items(probe, "/exec/command").filter_map(Value::as_str).collect();
+        let command: Vec<&str> = probe::exec::COMMAND.get(probe).collect();
         format!("the command `{}`", command.join(" "))
     }
 }
 
-fn probed_port(probe: &Value) -> Option<&Value> {
-    ["/httpGet/port", "/tcpSocket/port", "/grpc/port"].into_iter().find_map(|pointer| probe.pointer(pointer))
+fn probed_port(probe: &Probe) -> Option<IntOrString<'_>> {
+    let port = probe::http_get::PORT.find(probe).or_else(|| probe::tcp_socket::PORT.find(probe));
+    port.or_else(|| probe::grpc::PORT.find(probe).map(IntOrString::Int))
 }
 
-fn format_port(value: Option<&Value>) -> String {
-    match value {
-        Some(Value::String(name)) => name.clone(),
-        Some(other) => other.to_string(),
-        None => String::new(),
-    }
+fn format_port(probe: &Probe) -> String {
+    probed_port(probe).map(|port| port.to_string()).unwrap_or_default()
 }
 
 /// The fix for a probe that uses a port which the container does not declare and does not answer
 /// on.
 pub(crate) fn undeclared_port_fix(
     container: &ContainerInfo<'_>,
-    probe: &Value,
+    probe: &Probe,
     result: &ProbeResult,
 ) -> Option<String> {
     let probed = probed_port(probe)?;
     let declared = container.ports();
     let is_declared = match probed {
-        Value::Number(number) => declared.iter().any(|(port, _)| Some(*port) == number.as_i64()),
-        Value::String(name) => declared.iter().any(|(_, known)| known == name),
-        _ => true,
+        IntOrString::Int(number) => declared.iter().any(|(port, _)| *port == number),
+        IntOrString::String(name) => declared.iter().any(|(_, known)| *known == name),
     };
     // An answer shows that the port is open, declared or not.
     let is_unanswered = match result {
@@ -273,9 +306,8 @@ pub(crate) fn undeclared_port_fix(
     };
     (is_unanswered && !is_declared && !declared.is_empty()).then(|| {
         format!(
-            "Point the probe at the declared port {} instead of {}.",
-            alternatives(&format_ports(&declared)),
-            format_port(Some(probed))
+            "Point the probe at the declared port {} instead of {probed}.",
+            alternatives(&format_ports(&declared))
         )
     })
 }

@@ -4,17 +4,18 @@
 //! If the events have expired or were dropped, the duration and exit code of the last run are used
 //! instead.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, REASON, STARTED_AT};
+use xebec_model::{Probe, event, pod, probe};
 
 use super::probe::{
-    ProbeResult, describe_failures, describe_request, is_about, latest_failure, undeclared_port_fix,
+    ProbeKind, ProbeResult, describe_failures, describe_request, is_about, latest_failure,
+    undeclared_port_fix,
 };
 use super::service_dependency;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::text;
 use crate::evidence::{event_time, log_tail};
 use crate::explanation::Explanation;
 
@@ -34,13 +35,12 @@ struct ProbeTiming {
 }
 
 impl ProbeTiming {
-    fn from_probe(probe: &Value) -> Self {
-        let number = |field: &str, default: i64| probe.get(field).and_then(Value::as_i64).unwrap_or(default);
+    fn from_probe(probe: &Probe) -> Self {
         Self {
-            delay: number("initialDelaySeconds", 0),
-            period: number("periodSeconds", 10),
-            failures: number("failureThreshold", 3),
-            timeout: number("timeoutSeconds", 1),
+            delay: probe::INITIAL_DELAY_SECONDS.get(probe),
+            period: probe::PERIOD_SECONDS.find(probe).unwrap_or(10),
+            failures: probe::FAILURE_THRESHOLD.find(probe).unwrap_or(3),
+            timeout: probe::TIMEOUT_SECONDS.find(probe).unwrap_or(1),
         }
     }
 
@@ -58,8 +58,8 @@ impl ProbeTiming {
 
 /// A container run that ended because of a probe, and its duration in seconds.
 struct ProbeKill<'a> {
-    kind: &'static str,
-    probe: &'a Value,
+    kind: ProbeKind,
+    probe: &'a Probe,
     run_seconds: i64,
     /// Whether the container had never answered the probe.
     is_early: bool,
@@ -68,7 +68,7 @@ struct ProbeKill<'a> {
 impl ProbeKill<'_> {
     /// Formats the probe as `liveness probe (HTTP GET / on port 8080)`.
     fn description(&self) -> String {
-        format!("{} probe ({})", self.kind.to_ascii_lowercase(), describe_request(self.probe))
+        format!("{} probe ({})", self.kind.name(), describe_request(self.probe))
     }
 }
 
@@ -107,7 +107,7 @@ pub(crate) fn explain(
             return Some(dependency);
         }
         let duration = time::human_duration(kill.run_seconds);
-        let kind = kill.kind.to_ascii_lowercase();
+        let kind = kill.kind.name();
         let fallback = format!("If it does start within that time, correct its {kind} probe.");
         (
             format!("is killed by its {probe} {duration} after each start, before it is up"),
@@ -131,7 +131,7 @@ pub(crate) fn explain(
 
 fn suggest_more_time(kill: &ProbeKill<'_>) -> String {
     let timing = ProbeTiming::from_probe(kill.probe);
-    if kill.kind == "Startup" {
+    if kill.kind == ProbeKind::Startup {
         return format!(
             "Give it more time to start: raise the startupProbe's failureThreshold, which is {}.",
             timing.failures
@@ -145,7 +145,7 @@ fn suggest_more_time(kill: &ProbeKill<'_>) -> String {
 }
 
 fn last_start_time(container: &ContainerInfo<'_>) -> Option<i64> {
-    time::parse(text(container.last_termination()?, "/startedAt")).map(|time| time.as_second())
+    STARTED_AT.find(container.last_termination()?).map(|time| time.as_second())
 }
 
 /// Reads the kill from the container's `Killing` event.
@@ -155,16 +155,16 @@ fn kill_from_event<'a>(
     container: &ContainerInfo<'a>,
 ) -> Option<ProbeKill<'a>> {
     let killing =
-        facts.events(pod).filter(|event| event.text(&["reason"]) == "Killing" && is_about(event, container));
+        facts.events(pod).filter(|event| event::REASON.get(event) == "Killing" && is_about(event, container));
     let killing = killing.max_by_key(|event| event_time::last_observed_at(event))?;
-    let kind = ["Liveness", "Startup"].into_iter().find(|kind| {
-        killing.text(&["message"]).contains(&format!("failed {} probe", kind.to_ascii_lowercase()))
-    })?;
-    let probe = container.spec.get(format!("{}Probe", kind.to_ascii_lowercase()))?;
+    let kind = [ProbeKind::Liveness, ProbeKind::Startup]
+        .into_iter()
+        .find(|kind| event::MESSAGE.get(killing).contains(&format!("failed {} probe", kind.name())))?;
+    let probe = kind.find(container)?;
     let run_seconds =
         time::parse(event_time::last_observed_at(killing))?.as_second() - last_start_time(container)?;
     // An event before the start belongs to an earlier run.
-    let is_early = kind == "Startup" || run_seconds <= ProbeTiming::from_probe(probe).latest_kill();
+    let is_early = kind == ProbeKind::Startup || run_seconds <= ProbeTiming::from_probe(probe).latest_kill();
     (run_seconds >= 0).then_some(ProbeKill { kind, probe, run_seconds, is_early })
 }
 
@@ -175,20 +175,20 @@ fn kill_from_timing<'a>(
     container: &ContainerInfo<'a>,
 ) -> Option<ProbeKill<'a>> {
     let termination = container.last_termination()?;
-    let code = termination.get("exitCode").and_then(Value::as_i64)?;
-    if matches!(text(termination, "/reason"), "OOMKilled" | "ContainerStatusUnknown") {
+    let code = EXIT_CODE.find(termination)?;
+    if matches!(REASON.get(termination), "OOMKilled" | "ContainerStatusUnknown") {
         return None;
     }
-    let finished = time::parse(text(termination, "/finishedAt"))?.as_second();
+    let finished = FINISHED_AT.find(termination)?.as_second();
     let run_seconds = finished - last_start_time(container)?;
     // A process that handles `SIGTERM` exits with 0, and so does one that ends by itself.
-    let exited_on_sigterm = |kind: &str| {
+    let exited_on_sigterm = |kind: ProbeKind| {
         let events_expired = facts.now - finished > EVENT_TTL_SECONDS;
         code == 0 && (events_expired || latest_failure(facts, pod, container, kind).is_some())
     };
-    let probes = [("Startup", "startupProbe"), ("Liveness", "livenessProbe")];
-    let mut probes = probes.into_iter().filter_map(|(kind, field)| Some((kind, container.spec.get(field)?)));
-    let grace = pod.get(&["spec", "terminationGracePeriodSeconds"]).and_then(Value::as_i64);
+    let probes = [ProbeKind::Startup, ProbeKind::Liveness];
+    let mut probes = probes.into_iter().filter_map(|kind| Some((kind, kind.find(container)?)));
+    let grace = pod::spec::TERMINATION_GRACE_PERIOD_SECONDS.find(pod);
     probes.find_map(|(kind, probe)| {
         let timing = ProbeTiming::from_probe(probe);
         let latest = timing.latest_kill() + grace.unwrap_or(DEFAULT_GRACE_SECONDS);

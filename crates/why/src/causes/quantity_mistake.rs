@@ -3,9 +3,10 @@
 
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::container::resources;
+use xebec_model::pod;
 
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::wording::{kind_and_name, thousandths};
 
@@ -16,7 +17,7 @@ const IMPLAUSIBLE_CPUS: i128 = 100;
 
 /// Explains a container whose memory limit is only some bytes.
 pub(crate) fn explain_memory_limit(pod: &Object, container: &ContainerInfo<'_>) -> Option<Explanation> {
-    let declared = text(container.spec, "/resources/limits/memory");
+    let declared = container.memory_limit();
     let amount = Quantity::parse(declared).ok()?;
     let number = declared.trim_end_matches('m');
     let is_mistake = !amount.is_zero()
@@ -35,10 +36,9 @@ pub(crate) fn explain_memory_limit(pod: &Object, container: &ContainerInfo<'_>) 
 
 /// Suggests millicores for an unusually large CPU request, such as `500m` for `500`.
 pub(crate) fn suggest_millicores(pod: &Object) -> Option<String> {
-    object_items(pod, &["spec", "containers"]).find_map(|container| {
-        let declared = ["requests", "limits"]
-            .into_iter()
-            .find_map(|field| container.pointer(&format!("/resources/{field}/cpu")))?;
+    pod::spec::CONTAINERS.get(pod).find_map(|container| {
+        let fields = [resources::REQUESTS, resources::LIMITS];
+        let declared = fields.into_iter().find_map(|field| field.get(container).json("cpu"))?;
         // The API normalizes 1000 to 1k.
         let number = Quantity::from_json(declared)?.value();
         (number >= IMPLAUSIBLE_CPUS).then(|| format!("Write cpu: {number}m if you meant millicores."))

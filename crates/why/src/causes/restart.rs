@@ -3,15 +3,15 @@
 //! events have expired.
 
 use jiff::SignedDuration;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::time;
-use xebec_model::untyped::pod::phase;
+use xebec_model::container_state_terminated::{EXIT_CODE, FINISHED_AT, MESSAGE, REASON, SIGNAL, STARTED_AT};
+use xebec_model::pod::phase;
+use xebec_model::{ContainerStateTerminated, PodPhase, RestartPolicy, pod};
 
 use super::{log_clue, probe_kill, service_dependency};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::text;
 use crate::evidence::log_tail::{self, LogTail};
 use crate::explanation::Explanation;
 use crate::wording::{ago, count, inline_message, kind_and_name, list};
@@ -26,7 +26,7 @@ const MIN_STABLE_SECONDS: i64 = 60;
 /// Explains why a container does not keep running.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let opening = match (phase(pod), container.restarts()) {
-        ("Failed", _) => format!("{} has failed", kind_and_name(pod)),
+        (PodPhase::Failed, _) => format!("{} has failed", kind_and_name(pod)),
         (_, 0) => format!("{} does not stay up", kind_and_name(pod)),
         (_, 1) => format!("{} was restarted", kind_and_name(pod)),
         _ => format!("{} keeps restarting", kind_and_name(pod)),
@@ -46,13 +46,12 @@ fn explain_termination(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    termination: &Value,
+    termination: &ContainerStateTerminated,
     opening: &str,
 ) -> Explanation {
     let log = log_tail::for_last_run(facts, pod, container);
-    let is_failure = exit_code(termination) != 0
-        && !is_killed(termination)
-        && text(termination, "/reason") != "StartError";
+    let is_failure =
+        EXIT_CODE.get(termination) != 0 && !is_killed(termination) && REASON.get(termination) != "StartError";
     let explanation =
         match service_dependency::explain(facts, pod, container, &log.lines).filter(|_| is_failure) {
             Some(dependency) => dependency,
@@ -66,7 +65,7 @@ fn explain_termination(
                     .fix(fix)
             }
         };
-    if text(termination, "/reason") == "StartError" {
+    if REASON.get(termination) == "StartError" {
         return explanation;
     }
     let excerpt = &log.lines[log.lines.len().saturating_sub(MAX_LOG_LINES)..];
@@ -80,18 +79,17 @@ fn explain_termination(
 /// Whether a running container will probably terminate again, since it has not yet run much longer
 /// than the last time.
 pub(crate) fn is_unstable(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> bool {
-    let second = |text: &str| time::parse(text).map(|time| time.as_second());
     let Some(termination) = container.last_termination().filter(|_| container.restarts() > 0) else {
         return false;
     };
-    let Some(started) = second(container.status_text("/state/running/startedAt")) else { return false };
-    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| second(text(termination, field)));
-    let lasted = end.zip(start).map_or(0, |(end, start)| end - start);
+    let Some(started) = time::parse(container.running_since()) else { return false };
+    let [start, end] = [STARTED_AT, FINISHED_AT].map(|field| field.find(termination));
+    let lasted = end.zip(start).map_or(0, |(end, start)| end.as_second() - start.as_second());
     let stable_after = (2 * lasted).clamp(MIN_STABLE_SECONDS, RECOVERED_SECONDS);
     // A container that was lost with its node did not fail.
-    let is_lost = text(termination, "/reason") == "ContainerStatusUnknown";
+    let is_lost = REASON.get(termination) == "ContainerStatusUnknown";
     let is_killed = || is_killed(termination) || probe_kill::killing_probe(facts, pod, container).is_some();
-    facts.now - started < stable_after && !is_lost && (container.restarts() > 1 || is_killed())
+    facts.now - started.as_second() < stable_after && !is_lost && (container.restarts() > 1 || is_killed())
 }
 
 /// Formats the last termination as `, most recently 5m ago, when it was killed …`. Empty if unknown.
@@ -105,34 +103,30 @@ pub(crate) fn describe_last_termination(
         || format!("it {}", describe_termination(termination)),
         |probe| format!("it was killed by its {probe}"),
     );
-    let ago = ago(text(termination, "/finishedAt"), facts.now);
+    let ago = ago(FINISHED_AT.text(termination), facts.now);
     ago.map(|ago| format!(", most recently {ago} ago, when {outcome}")).unwrap_or_default()
 }
 
-fn exit_code(termination: &Value) -> i64 {
-    termination.get("exitCode").and_then(Value::as_i64).unwrap_or_default()
-}
-
 /// Whether the container was killed, by the kernel's OOM killer or by `SIGKILL`.
-fn is_killed(termination: &Value) -> bool {
-    text(termination, "/reason") == "OOMKilled"
-        || signal(termination) == Some(9) && text(termination, "/reason") != "ContainerStatusUnknown"
+fn is_killed(termination: &ContainerStateTerminated) -> bool {
+    REASON.get(termination) == "OOMKilled"
+        || signal(termination) == Some(9) && REASON.get(termination) != "ContainerStatusUnknown"
 }
 
 /// The signal that ended a run. Shells report it as exit code 128 plus the signal number.
-fn signal(termination: &Value) -> Option<i64> {
+fn signal(termination: &ContainerStateTerminated) -> Option<i64> {
     let by_code =
-        Some(exit_code(termination)).filter(|code| (129..=192).contains(code)).map(|code| code - 128);
-    termination.get("signal").and_then(Value::as_i64).or(by_code)
+        Some(EXIT_CODE.get(termination)).filter(|code| (129..=192).contains(code)).map(|code| code - 128);
+    SIGNAL.find(termination).or(by_code)
 }
 
 /// Describes how a run ended.
-fn describe_termination(termination: &Value) -> String {
-    match (text(termination, "/reason"), exit_code(termination), signal(termination)) {
+fn describe_termination(termination: &ContainerStateTerminated) -> String {
+    match (REASON.get(termination), EXIT_CODE.get(termination), signal(termination)) {
         ("OOMKilled", code, _) => {
             format!("was killed for exceeding its memory limit (OOMKilled, exit code {code})")
         }
-        ("StartError", ..) => format!("could not start: {}", inline_message(text(termination, "/message"))),
+        ("StartError", ..) => format!("could not start: {}", inline_message(MESSAGE.get(termination))),
         ("ContainerStatusUnknown", ..) => "was lost with its node or its agent".to_owned(),
         (_, 0, _) => "exited successfully (exit code 0)".to_owned(),
         (_, code, Some(signal)) => format!("was terminated by {} (exit code {code})", signal_name(signal)),
@@ -163,7 +157,7 @@ fn describe_history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Opti
         ));
     }
     let termination = container.last_termination()?;
-    let [start, end] = ["/startedAt", "/finishedAt"].map(|field| time::parse(text(termination, field)));
+    let [start, end] = [STARTED_AT, FINISHED_AT].map(|field| field.find(termination));
     if let (Some(start), Some(end)) = (start, end) {
         let lasted = time::human_duration(end.as_second() - start.as_second());
         parts.push(format!(
@@ -176,10 +170,10 @@ fn describe_history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Opti
 
 /// When the next restart is due, from the back-off in the container's status.
 fn describe_next_restart(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
-    let message = container.status_text("/state/waiting/message");
+    let message = container.waiting_message();
     let back_off = message.strip_prefix("back-off ")?.split_whitespace().next()?;
     let back_off = back_off.parse::<SignedDuration>().ok()?.as_secs();
-    let finished = time::parse(text(container.last_termination()?, "/finishedAt"))?.as_second();
+    let finished = FINISHED_AT.find(container.last_termination()?)?.as_second();
     let remaining = finished + back_off - facts.now;
     Some(match remaining {
         ..=0 => "The next restart is due now.".to_owned(),
@@ -188,7 +182,7 @@ fn describe_next_restart(facts: &ClusterFacts, container: &ContainerInfo<'_>) ->
 }
 
 fn explain_never_started(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let message = inline_message(container.status_text("/state/waiting/message"));
+    let message = inline_message(container.waiting_message());
     Explanation::unhealthy(
         pod,
         format!("{} cannot start its {}: {message}.", kind_and_name(pod), container.description()),
@@ -201,15 +195,15 @@ fn cause_and_fix(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-    termination: &Value,
+    termination: &ContainerStateTerminated,
     log: &LogTail,
 ) -> (String, String) {
-    let limit = text(container.spec, "/resources/limits/memory");
-    let message = inline_message(text(termination, "/message"));
+    let limit = container.memory_limit();
+    let message = inline_message(MESSAGE.get(termination));
     let previous = if container.is_running() { " --previous" } else { "" };
     let logs = format!("logs {} -c {}{previous}", pod.name(), container.name());
     let logs = facts.command(pod.namespace(), logs);
-    match (text(termination, "/reason"), exit_code(termination), signal(termination)) {
+    match (REASON.get(termination), EXIT_CODE.get(termination), signal(termination)) {
         ("OOMKilled", ..) if limit.is_empty() => (
             "is killed because its pod or its node is out of memory (OOMKilled)".to_owned(),
             "Reduce its memory usage, or set a memory request that covers it.".to_owned(),
@@ -235,11 +229,11 @@ fn cause_and_fix(
         (_, 126 | 127, _) => (
             format!(
                 "exits with code {} because its command is missing from the image or not executable",
-                exit_code(termination)
+                EXIT_CODE.get(termination)
             ),
             "Correct its command or args.".to_owned(),
         ),
-        (_, 0, _) if pod.text(&["spec", "restartPolicy"]) == "Always" => (
+        (_, 0, _) if pod::spec::RESTART_POLICY.is(pod, RestartPolicy::Always) => (
             "exits successfully, and restartPolicy Always starts it again".to_owned(),
             "Give it a long-running command, or use a Pod with restartPolicy OnFailure if it is meant to \
              exit."

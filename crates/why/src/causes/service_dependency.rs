@@ -1,13 +1,14 @@
 //! Finds a Service that a container depends on and that is not available. The name of the Service
 //! is searched for in the container's command, environment and log.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::env_var::value_from::config_map_key_ref;
+use xebec_model::service::spec;
+use xebec_model::{config_map, container, env_from_source, env_var};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
-use crate::evidence::json_fields::{items, text};
 use crate::explanation::Explanation;
 use crate::kinds::service;
 use crate::wording::kind_and_name;
@@ -54,23 +55,24 @@ pub(crate) fn explain(
 /// Whether the Service selects this pod. A pod's texts often contain its own Service, which depends
 /// on the pod.
 fn selects(service: &Object, pod: &Object) -> bool {
-    let mut pairs = service.text_map(&["spec", "selector"]).peekable();
-    pairs.peek().is_some() && LabelSelector::from_pairs(pairs).matches(pod)
+    let pairs = spec::SELECTOR.get(service);
+    !pairs.is_empty() && LabelSelector::from_pairs(pairs).matches(pod)
 }
 
 /// The texts of a container's command and environment.
 fn configured_texts(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Vec<String> {
-    let words = ["/command", "/args"].into_iter().flat_map(|field| items(container.spec, field));
-    let mut texts: Vec<String> = words.filter_map(Value::as_str).map(str::to_owned).collect();
+    let words = container::COMMAND.get(container.spec).chain(container::ARGS.get(container.spec));
+    let mut texts: Vec<String> = words.map(str::to_owned).collect();
     let map = |name: &str| facts.find("ConfigMap", pod.namespace(), name);
-    for variable in items(container.spec, "/env") {
-        texts.push(text(variable, "/value").to_owned());
-        let source = |field: &str| text(variable, &format!("/valueFrom/configMapKeyRef/{field}"));
-        texts.extend(map(source("name")).map(|map| map.text(&["data", source("key")]).to_owned()));
+    for variable in container::ENV.get(container.spec) {
+        texts.push(env_var::VALUE.get(variable).to_owned());
+        let [name, key] =
+            [config_map_key_ref::NAME, config_map_key_ref::KEY].map(|field| field.get(variable));
+        texts.extend(map(name).map(|map| config_map::DATA.get(map).text(key).to_owned()));
     }
-    for source in items(container.spec, "/envFrom") {
-        let maps = map(text(source, "/configMapRef/name")).into_iter();
-        texts.extend(maps.flat_map(|map| map.text_map(&["data"])).map(|(_, value)| value.to_owned()));
+    for source in container::ENV_FROM.get(container.spec) {
+        let maps = map(env_from_source::config_map_ref::NAME.get(source)).into_iter();
+        texts.extend(maps.flat_map(|map| config_map::DATA.get(map)).map(|(_, value)| value.to_owned()));
     }
     texts
 }
@@ -89,7 +91,7 @@ fn hosts(text: &str) -> impl Iterator<Item = &str> {
 
 /// Whether a host is the Service's name, qualified name or address.
 fn names_service(host: &str, service: &Object) -> bool {
-    let address = service.text(&["spec", "clusterIP"]);
+    let address = spec::CLUSTER_IP.get(service);
     if !address.is_empty() && address != "None" && host == address {
         return true;
     }

@@ -1,12 +1,12 @@
 //! Explains an object that is being deleted: what delays its deletion.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::time;
-use xebec_model::untyped::pod::{is_ready, node_name};
+use xebec_model::object::metadata;
+use xebec_model::pod::{is_ready, node_name};
+use xebec_model::storage::CLAIM_PROTECTION;
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::object_items;
 use crate::evidence::pod_references::references;
 use crate::explanation::Explanation;
 use crate::kinds::generic::kind_argument;
@@ -14,8 +14,6 @@ use crate::wording::{kind_and_name, list, singular_or_plural};
 
 /// Finalizers of Kubernetes, which its controllers remove themselves.
 const BUILT_IN_FINALIZERS: &[&str] = &["foregroundDeletion", "orphan", "kubernetes"];
-/// Protects a claim while pods use it. Removing this finalizer by hand can lose data.
-const CLAIM_PROTECTION: &str = "kubernetes.io/pvc-protection";
 
 /// Explains any terminating object, which only finalizers can delay.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
@@ -52,10 +50,10 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
         return blocked.into_iter().fold(explanation, Explanation::merge);
     }
     // The deletion timestamp includes the grace period.
-    let end = time::parse(pod.text(&["metadata", "deletionTimestamp"])).map_or(0, |end| end.as_second());
+    let end = metadata::DELETION_TIMESTAMP.find(pod).map_or(0, |end| end.as_second());
     if end > facts.now {
         let remaining = time::human_duration(end - facts.now);
-        let grace = pod.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_i64).unwrap_or(0);
+        let grace = metadata::DELETION_GRACE_PERIOD_SECONDS.get(pod);
         let summary = format!(
             "{} was deleted {age} ago, and its containers have {remaining} left of their {grace}s grace \
              period.",
@@ -73,18 +71,16 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
 }
 
 fn time_since_deletion(facts: &ClusterFacts, object: &Object) -> String {
-    let grace = object.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_i64).unwrap_or(0);
-    let end = time::parse(object.text(&["metadata", "deletionTimestamp"]));
+    let grace = metadata::DELETION_GRACE_PERIOD_SECONDS.get(object);
+    let end = metadata::DELETION_TIMESTAMP.find(object);
     let age = end.map(|end| time::human_duration((facts.now - end.as_second() + grace).max(0)));
     age.unwrap_or_else(|| "some time".to_owned())
 }
 
 /// Explains the finalizers of an object. `None` if it has none.
 fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanation> {
-    let all: Vec<&str> =
-        object_items(object, &["metadata", "finalizers"]).filter_map(Value::as_str).collect();
     let (built_in, foreign): (Vec<&str>, Vec<&str>) =
-        all.into_iter().partition(|name| BUILT_IN_FINALIZERS.contains(name));
+        metadata::FINALIZERS.get(object).partition(|name| BUILT_IN_FINALIZERS.contains(name));
     let age = time_since_deletion(facts, object);
     if foreign.is_empty() {
         let summary = format!(
@@ -118,7 +114,8 @@ fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanati
 }
 
 fn explain_claim_in_use(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
-    let is_protected = object_items(claim, &["metadata", "finalizers"]).any(|name| name == CLAIM_PROTECTION);
+    // Removing this finalizer by hand can lose data.
+    let is_protected = metadata::FINALIZERS.get(claim).contains(CLAIM_PROTECTION);
     let pods = facts
         .in_namespace("Pod", claim.namespace())
         .into_iter()

@@ -1,12 +1,15 @@
 //! Explains what keeps a claim from getting a volume, and a pod that waits for such a claim.
 
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 use xebec_kinds::local_path::find_unmet_demand;
-use xebec_model::untyped::storage::{
+use xebec_model::persistent_volume::spec::claim_ref;
+use xebec_model::persistent_volume::status::PHASE as VOLUME_PHASE;
+use xebec_model::persistent_volume_claim::{spec, status};
+use xebec_model::storage::{
     LOCAL_PATH_CLASS, LOCAL_PATH_PROVISIONER, NO_PROVISIONER, SELECTED_NODE, claim_names, class_name,
     find_mismatch,
 };
+use xebec_model::{ClaimPhase, VolumeBindingMode, VolumePhase, event, storage_class};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
@@ -31,7 +34,7 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanat
 /// A claim that is only deleted would return from its StatefulSet's template, with the same defect.
 fn describe_template(facts: &ClusterFacts, pod: &Object, claim: &Object) -> Option<String> {
     let set = facts.objects("StatefulSet").find(|set| pod.controller_uid() == Some(set.uid()))?;
-    let is_pending = claim.text(&["status", "phase"]) == "Pending";
+    let is_pending = status::PHASE.is(claim, ClaimPhase::Pending);
     (is_pending && claim.name().ends_with(&format!("-{}", pod.name()))).then(|| {
         let set = kind_and_name(set);
         format!("Claim templates cannot change, so a different claim needs {set} to be created again too.")
@@ -40,10 +43,10 @@ fn describe_template(facts: &ClusterFacts, pod: &Object, claim: &Object) -> Opti
 
 /// `None` if the claim is bound, or only waits until one of its pods has a node.
 pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Explanation> {
-    let volume = claim.text(&["spec", "volumeName"]);
-    let (state, (cause, fix)) = match claim.text(&["status", "phase"]) {
-        "Bound" => return None,
-        "Lost" => ("lost", lost_volume(volume)),
+    let volume = spec::VOLUME_NAME.get(claim);
+    let (state, (cause, fix)) = match status::PHASE.find(claim) {
+        Some(ClaimPhase::Bound) => return None,
+        Some(ClaimPhase::Lost) => ("lost", lost_volume(volume)),
         _ if volume.is_empty() => ("pending", class_obstacle(facts, claim)?),
         _ => ("pending", named_volume_obstacle(facts, claim, volume)),
     };
@@ -75,8 +78,8 @@ fn named_volume_obstacle(facts: &ClusterFacts, claim: &Object, name: &str) -> Ob
 }
 
 fn find_volume_problem(volume: &Object, claim: &Object) -> Option<&'static str> {
-    let holder = ["namespace", "name"].map(|key| volume.text(&["spec", "claimRef", key]));
-    if matches!(volume.text(&["status", "phase"]), "Released" | "Failed") {
+    let holder = [claim_ref::NAMESPACE, claim_ref::NAME].map(|field| field.get(volume));
+    if matches!(VOLUME_PHASE.find(volume), Some(VolumePhase::Released | VolumePhase::Failed)) {
         Some("still has the spec.claimRef of a deleted claim")
     } else if holder != ["", ""] && holder != [claim.namespace(), claim.name()] {
         Some("belongs to another claim")
@@ -106,9 +109,9 @@ fn class_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
             last_warning(facts, claim)
         };
     };
-    let waits_for_pod = class.text(&["volumeBindingMode"]) == "WaitForFirstConsumer"
+    let waits_for_pod = storage_class::VOLUME_BINDING_MODE.is(class, VolumeBindingMode::WaitForFirstConsumer)
         && claim.annotation(SELECTED_NODE).is_none();
-    match class.text(&["provisioner"]) {
+    match storage_class::PROVISIONER.get(class) {
         NO_PROVISIONER => no_fitting_volume(facts, claim, &format!("its class {name} creates no volumes")),
         LOCAL_PATH_PROVISIONER => match find_unmet_demand(claim, class) {
             Some(demand) => Some((demand.cause, format!("To get a volume, {}.", demand.fix))),
@@ -136,7 +139,7 @@ fn missing_class(facts: &ClusterFacts, name: &str) -> Obstacle {
 }
 
 fn last_warning(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
-    let message = inline_message(facts.latest_warning(claim)?.text(&["message"]));
+    let message = inline_message(event::MESSAGE.get(facts.latest_warning(claim)?));
     Some((
         format!("its last attempt failed: {message}"),
         "Correct that, and the claim is tried again.".to_owned(),
@@ -145,10 +148,10 @@ fn last_warning(facts: &ClusterFacts, claim: &Object) -> Option<Obstacle> {
 
 /// `None` if a volume fits, so that the claim is about to be bound or waits for a pod.
 fn no_fitting_volume(facts: &ClusterFacts, claim: &Object, opening: &str) -> Option<Obstacle> {
-    let selector = claim.get(&["spec", "selector"]).map(LabelSelector::from_object).unwrap_or_default();
+    let selector = spec::SELECTOR.get(claim).parse();
     let mut problems = Vec::new();
     let unused =
-        facts.objects("PersistentVolume").filter(|volume| volume.text(&["status", "phase"]) != "Bound");
+        facts.objects("PersistentVolume").filter(|volume| !VOLUME_PHASE.is(volume, VolumePhase::Bound));
     for volume in unused.filter(|volume| has_same_class(volume, claim)) {
         let unselected = (!selector.matches(volume)).then_some("does not match the selector");
         problems.push(format!("{} {}", volume.name(), find_volume_problem(volume, claim).or(unselected)?));

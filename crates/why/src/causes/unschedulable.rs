@@ -1,15 +1,15 @@
 //! Explains a pending pod. It runs the scheduler's filters for each node and describes their
 //! failures, with the numbers behind them.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::pod::is_ready;
+use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::Taint;
-use xebec_model::untyped::pod::{Resources, is_ready, requests};
+use xebec_model::{condition, object, pod, pod_scheduling_gate};
 use xebec_scheduler::{FilterFailure, PodInfo, SchedulingCache, filter_failures, is_pending};
 
 use super::{node_selection, preemption, quantity_mistake, volume_conflict};
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::kinds::{node, workload};
 use crate::wording::{
@@ -31,7 +31,7 @@ const SCHEDULER_KINDS: [(&str, &str); 9] = [
 
 /// Explains why the pod has no node.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
-    let age = since(pod.text(&["metadata", "creationTimestamp"]), facts.now);
+    let age = since(object::metadata::CREATION_TIMESTAMP.text(pod), facts.now);
     let opening = format!("{} has been Pending{age}: ", kind_and_name(pod));
     if !is_pending(pod) {
         return explain_gates_or_scheduler(pod, &opening);
@@ -156,9 +156,9 @@ fn is_affinity_failure(failure: &FilterFailure) -> bool {
 
 fn explain_gates_or_scheduler(pod: &Object, opening: &str) -> Explanation {
     let gates: Vec<&str> =
-        object_items(pod, &["spec", "schedulingGates"]).map(|gate| text(gate, "/name")).collect();
+        pod::spec::SCHEDULING_GATES.get(pod).map(|gate| pod_scheduling_gate::NAME.get(gate)).collect();
     if gates.is_empty() {
-        let scheduler = pod.text(&["spec", "schedulerName"]);
+        let scheduler = pod::spec::SCHEDULER_NAME.get(pod);
         let summary =
             format!("{opening}it requires the scheduler {scheduler}, which does not run in this cluster.");
         return Explanation::unhealthy(pod, summary).fix("Remove schedulerName from its manifest.");
@@ -185,8 +185,8 @@ fn explain_device_user(facts: &ClusterFacts, pod: &Object, opening: &str) -> Exp
 }
 
 fn quote_condition(pod: &Object, opening: &str) -> Explanation {
-    let scheduled = xebec_model::untyped::pod::condition(pod, "PodScheduled").unwrap_or(&Value::Null);
-    let message = inline_message(text(scheduled, "/message"));
+    let scheduled = condition::get(pod, "PodScheduled");
+    let message = inline_message(condition::MESSAGE.get(scheduled));
     let message =
         if message.is_empty() { "the scheduler has not processed it yet".to_owned() } else { message };
     Explanation::unhealthy(pod, format!("{opening}{message}."))

@@ -1,8 +1,8 @@
 //! Explains how claims and volumes keep a pending pod from nodes.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
-use xebec_model::untyped::storage::claim_names;
+use xebec_model::storage::claim_names;
+use xebec_model::{condition, pod};
 use xebec_scheduler::{ClaimProblem, FilterFailure, VolumeConflict};
 
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -25,8 +25,8 @@ pub(crate) fn is_out_of_reach(failure: &FilterFailure) -> bool {
 /// Explains a pod that has its room on a node and waits for its claims. Unlike a preemptor, it is not marked
 /// as unschedulable.
 pub(crate) fn explain_reserved(pod: &Object, opening: &str) -> Option<Explanation> {
-    let node = pod.text(&["status", "nominatedNodeName"]);
-    (!node.is_empty() && has_claims(pod) && condition(pod, "PodScheduled").is_none()).then(|| {
+    let node = pod::status::NOMINATED_NODE_NAME.get(pod);
+    (!node.is_empty() && has_claims(pod) && condition::find(pod, "PodScheduled").is_none()).then(|| {
         let summary = format!("{opening}it goes to node {node} as soon as its claims are bound.");
         Explanation::unhealthy(pod, summary).fix(workload::RETRY_SHORTLY)
     })

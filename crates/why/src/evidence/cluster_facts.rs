@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_model::untyped::pod::node_name;
+use xebec_model::event::{self, involved_object};
+use xebec_model::pod::node_name;
 
 use super::event_time;
 
@@ -146,13 +146,13 @@ impl ClusterFacts {
 
     /// The newest event of an object with this reason.
     pub(crate) fn latest_event(&self, object: &Object, reason: &str) -> Option<&Object> {
-        let events = self.events(object).filter(|event| event.text(&["reason"]) == reason);
+        let events = self.events(object).filter(|event| event::REASON.get(event) == reason);
         events.max_by_key(|event| event_time::last_observed_at(event))
     }
 
     /// The newest warning event of an object.
     pub(crate) fn latest_warning(&self, object: &Object) -> Option<&Object> {
-        let warnings = self.events(object).filter(|event| event.text(&["type"]) == "Warning");
+        let warnings = self.events(object).filter(|event| event::TYPE.get(event) == "Warning");
         warnings.max_by_key(|event| event_time::last_observed_at(event))
     }
 
@@ -160,13 +160,12 @@ impl ClusterFacts {
     /// node's name as its uid.
     pub(crate) fn events(&self, object: &Object) -> impl Iterator<Item = &Object> {
         self.objects("Event").filter(move |event| {
-            let involved = |field: &str| event.text(&["involvedObject", field]);
-            involved("kind") == object.kind()
-                && involved("name") == object.name()
-                && (object.namespace().is_empty() || involved("namespace") == object.namespace())
-                && (involved("uid").is_empty()
-                    || involved("uid") == object.uid()
-                    || involved("uid") == object.name())
+            let is_same_uid = |uid: &str| uid.is_empty() || uid == object.uid() || uid == object.name();
+            involved_object::KIND.get(event) == object.kind()
+                && involved_object::NAME.get(event) == object.name()
+                && (object.namespace().is_empty()
+                    || involved_object::NAMESPACE.get(event) == object.namespace())
+                && is_same_uid(involved_object::UID.get(event))
         })
     }
 
@@ -178,6 +177,5 @@ impl ClusterFacts {
 
 /// How often an event occurred.
 pub(crate) fn occurrences(event: &Object) -> i64 {
-    let paths: [&[&str]; 2] = [&["series", "count"], &["count"]];
-    paths.into_iter().find_map(|path| event.get(path)).and_then(Value::as_i64).unwrap_or(1)
+    event::series::COUNT.find(event).or_else(|| event::COUNT.find(event)).unwrap_or(1)
 }

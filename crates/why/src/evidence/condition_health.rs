@@ -1,6 +1,8 @@
 //! Decides whether a status condition is good or bad. `Ready` is good if True, `MemoryPressure` is good if
 //! False. Unknown condition types have no verdict.
 
+use xebec_model::ConditionStatus;
+
 /// Conditions that are good if True.
 const GOOD_WHEN_TRUE: &[&str] = &[
     "Accepted",
@@ -46,9 +48,9 @@ pub fn is_good(kind: &str, status: &str) -> Option<bool> {
     } else {
         return None;
     };
-    match status {
-        "True" => Some(when_true),
-        "False" => Some(!when_true),
+    match ConditionStatus::parse(status) {
+        Some(ConditionStatus::True) => Some(when_true),
+        Some(ConditionStatus::False) => Some(!when_true),
         // `Unknown` is bad for every condition: a node without heartbeats reports it for all of them.
         _ => Some(false),
     }

@@ -1,36 +1,49 @@
 //! A container of a pod: its spec together with its status.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-
-use super::json_fields::{items, object_items, text};
+use xebec_model::container_status::{last_state, state};
+use xebec_model::{
+    Container, ContainerStateTerminated, ContainerStatus, container, container_port, container_status, pod,
+};
 
 /// A container's spec and status.
 #[derive(Clone, Copy)]
 pub(crate) struct ContainerInfo<'a> {
-    pub(crate) spec: &'a Value,
-    /// `None` until the node has started to create the container.
-    pub(crate) status: Option<&'a Value>,
+    pub(crate) spec: &'a Container,
+    /// Not set until the node has started to create the container.
+    pub(crate) status: &'a ContainerStatus,
     /// Whether it is an init container.
     pub(crate) init: bool,
 }
 
 /// The containers of a pod in the order in which they start.
 pub(crate) fn in_start_order(pod: &Object) -> Vec<ContainerInfo<'_>> {
-    let with_statuses = |specs: &str, statuses: &str, init: bool| {
-        let status = |name: &str| object_items(pod, &["status", statuses]).find(|s| text(s, "/name") == name);
-        let specs = object_items(pod, &["spec", specs]);
-        let containers = specs.map(|spec| ContainerInfo { spec, status: status(text(spec, "/name")), init });
-        containers.collect::<Vec<_>>()
-    };
-    let mut all = with_statuses("initContainers", "initContainerStatuses", true);
-    all.extend(with_statuses("containers", "containerStatuses", false));
-    all
+    let groups = [
+        (pod::spec::INIT_CONTAINERS, pod::status::INIT_CONTAINER_STATUSES, true),
+        (pod::spec::CONTAINERS, pod::status::CONTAINER_STATUSES, false),
+    ];
+    let containers = groups.into_iter().flat_map(|(specs, statuses, init)| {
+        specs.get(pod).map(move |spec| {
+            let name = container::NAME.get(spec);
+            let status = statuses.get(pod).find(|status| container_status::NAME.get(status) == name);
+            ContainerInfo { spec, status: status.unwrap_or(ContainerStatus::unset()), init }
+        })
+    });
+    containers.collect()
 }
 
 impl<'a> ContainerInfo<'a> {
     pub(crate) fn name(&self) -> &'a str {
-        text(self.spec, "/name")
+        container::NAME.get(self.spec)
+    }
+
+    pub(crate) fn image(&self) -> &'a str {
+        container::IMAGE.get(self.spec)
+    }
+
+    /// The memory limit as it is written.
+    pub(crate) fn memory_limit(&self) -> &'a str {
+        container::resources::LIMITS.get(self.spec).text("memory")
     }
 
     /// `container web` or `init container setup`.
@@ -38,53 +51,46 @@ impl<'a> ContainerInfo<'a> {
         format!("{}container {}", if self.init { "init " } else { "" }, self.name())
     }
 
-    /// A text field of the status.
-    pub(crate) fn status_text(&self, pointer: &str) -> &'a str {
-        self.status.map_or("", |status| text(status, pointer))
+    pub(crate) fn waiting_reason(&self) -> &'a str {
+        state::waiting::REASON.get(self.status)
     }
 
-    /// The reason of the `waiting` state.
-    pub(crate) fn waiting_reason(&self) -> &'a str {
-        self.status_text("/state/waiting/reason")
+    pub(crate) fn waiting_message(&self) -> &'a str {
+        state::waiting::MESSAGE.get(self.status)
+    }
+
+    /// When the current run started. Empty if the container does not run.
+    pub(crate) fn running_since(&self) -> &'a str {
+        state::running::STARTED_AT.text(self.status)
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        self.status.is_some_and(|status| status.pointer("/state/running").is_some())
+        state::RUNNING.is_set(self.status)
     }
 
     pub(crate) fn is_ready(&self) -> bool {
-        self.flag("/ready")
+        container_status::READY.get(self.status)
     }
 
     /// Whether its startup probe has succeeded.
     pub(crate) fn is_started(&self) -> bool {
-        self.flag("/started")
-    }
-
-    fn flag(&self, pointer: &str) -> bool {
-        self.status.and_then(|status| status.pointer(pointer)) == Some(&Value::Bool(true))
+        container_status::STARTED.get(self.status)
     }
 
     pub(crate) fn restarts(&self) -> i64 {
-        self.status.and_then(|status| status.get("restartCount")?.as_i64()).unwrap_or_default()
+        container_status::RESTART_COUNT.get(self.status)
     }
 
     /// The last termination: that of the current state, or else of the previous run.
-    pub(crate) fn last_termination(&self) -> Option<&'a Value> {
-        let status = self.status?;
-        status.pointer("/state/terminated").or_else(|| status.pointer("/lastState/terminated"))
+    pub(crate) fn last_termination(&self) -> Option<&'a ContainerStateTerminated> {
+        state::TERMINATED.find(self.status).or_else(|| last_state::TERMINATED.find(self.status))
     }
 
     /// The declared ports with their names.
     pub(crate) fn ports(&self) -> Vec<(i64, &'a str)> {
-        ports(self.spec)
+        let read = |port| Some((container_port::CONTAINER_PORT.find(port)?, container_port::NAME.get(port)));
+        container::PORTS.get(self.spec).filter_map(read).collect()
     }
-}
-
-/// The ports that a container declares, with their names.
-pub(crate) fn ports(spec: &Value) -> Vec<(i64, &str)> {
-    let ports = items(spec, "/ports");
-    ports.filter_map(|port| Some((port.get("containerPort")?.as_i64()?, text(port, "/name")))).collect()
 }
 
 /// Formats ports as `8080 (http)`.

@@ -1,16 +1,17 @@
 //! Reads the time of an event. Clients set different fields.
 
 use xebec_api::object::Object;
+use xebec_model::{event, object};
 
 /// Returns the time of the last occurrence, in RFC 3339 format.
 pub fn last_observed_at(event: &Object) -> &str {
-    let paths: [&[&str]; 4] = [
-        &["series", "lastObservedTime"],
-        &["lastTimestamp"],
-        &["eventTime"],
-        &["metadata", "creationTimestamp"],
+    let fields = [
+        event::series::LAST_OBSERVED_TIME.untyped(),
+        event::LAST_TIMESTAMP.untyped(),
+        event::EVENT_TIME.untyped(),
+        object::metadata::CREATION_TIMESTAMP.untyped(),
     ];
-    paths.into_iter().map(|path| event.text(path)).find(|text| !text.is_empty()).unwrap_or_default()
+    fields.into_iter().map(|field| field.text(event)).find(|text| !text.is_empty()).unwrap_or_default()
 }
 
 /// Sorts events from the oldest to the newest. Those of one second stay in the order of their writes.

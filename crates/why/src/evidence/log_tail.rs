@@ -2,10 +2,10 @@
 //! is used instead, and the explanation requests the log.
 
 use xebec_api::object::Object;
+use xebec_model::container_state_terminated;
 
 use super::cluster_facts::{ClusterFacts, LogKey};
 use super::container::ContainerInfo;
-use super::json_fields::text;
 use crate::explanation::Explanation;
 use crate::wording::inline_message;
 
@@ -20,7 +20,8 @@ pub(crate) struct LogTail {
 
 /// The log of the run that ended last.
 pub(crate) fn for_last_run(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> LogTail {
-    let message = container.last_termination().map_or("", |ended| text(ended, "/message"));
+    let message =
+        container.last_termination().map_or("", |ended| container_state_terminated::MESSAGE.get(ended));
     read_tail(facts, pod, container, container.is_running(), message)
 }
 

@@ -1,10 +1,16 @@
 //! Finds the ConfigMaps, Secrets and PersistentVolumeClaims that a pod or pod template refers to.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::config_map::{BINARY_DATA, DATA};
+use xebec_model::env_from_source::{CONFIG_MAP_REF, SECRET_REF, config_map_ref, secret_ref};
+use xebec_model::env_var::value_from::{config_map_key_ref, secret_key_ref};
+use xebec_model::field::Items;
+use xebec_model::volume_projection::{config_map, secret};
 use xebec_model::well_known::TOKEN_VOLUME_PREFIX;
-
-use super::json_fields::{items, object_items, text};
+use xebec_model::{
+    Container, KeyToPath, PodSpec, Volume, container, env_var, ingress, ingress_tls, key_to_path,
+    local_object_reference, pod, pod_spec, volume,
+};
 
 /// A reference to an object.
 pub(crate) struct ObjectReference<'a> {
@@ -23,24 +29,23 @@ pub(crate) struct ObjectReference<'a> {
 
 /// All references of a pod in the order of its manifest.
 pub(crate) fn references(pod: &Object) -> Vec<ObjectReference<'_>> {
-    pod.get(&["spec"]).map(spec_references).unwrap_or_default()
+    spec_references(pod::SPEC.get(pod))
 }
 
 /// All references of a pod spec.
-pub(crate) fn spec_references(spec: &Value) -> Vec<ObjectReference<'_>> {
+pub(crate) fn spec_references(spec: &PodSpec) -> Vec<ObjectReference<'_>> {
     let mut references: Vec<ObjectReference<'_>> = Vec::new();
-    for container in items(spec, "/initContainers").chain(items(spec, "/containers")) {
+    for container in pod_spec::INIT_CONTAINERS.get(spec).chain(pod_spec::CONTAINERS.get(spec)) {
         variable_references(container, &mut references);
     }
     // The node fills the token volume without its ConfigMap.
-    for volume in
-        items(spec, "/volumes").filter(|volume| !text(volume, "/name").starts_with(TOKEN_VOLUME_PREFIX))
-    {
+    let is_token = |volume: &&Volume| volume::NAME.get(volume).starts_with(TOKEN_VOLUME_PREFIX);
+    for volume in pod_spec::VOLUMES.get(spec).filter(|volume| !is_token(volume)) {
         volume_references(volume, &mut references);
     }
-    for secret in items(spec, "/imagePullSecrets") {
+    for secret in pod_spec::IMAGE_PULL_SECRETS.get(spec) {
         let field = "its imagePullSecrets".to_owned();
-        let name = text(secret, "/name");
+        let name = local_object_reference::NAME.get(secret);
         references.push(ObjectReference {
             kind: "Secret",
             name,
@@ -53,70 +58,77 @@ pub(crate) fn spec_references(spec: &Value) -> Vec<ObjectReference<'_>> {
     references
 }
 
-fn is_optional(source: &Value) -> bool {
-    source.get("optional") == Some(&Value::Bool(true))
-}
-
-fn variable_references<'a>(container: &'a Value, references: &mut Vec<ObjectReference<'a>>) {
-    let name = text(container, "/name");
-    for (kind, field) in [("ConfigMap", "configMapRef"), ("Secret", "secretRef")] {
-        for source in items(container, "/envFrom").filter_map(|source| source.get(field)) {
+fn variable_references<'a>(container: &'a Container, references: &mut Vec<ObjectReference<'a>>) {
+    let name = container::NAME.get(container);
+    let sources = [
+        ("ConfigMap", CONFIG_MAP_REF.untyped(), config_map_ref::NAME, config_map_ref::OPTIONAL),
+        ("Secret", SECRET_REF.untyped(), secret_ref::NAME, secret_ref::OPTIONAL),
+    ];
+    for (kind, reference, object_name, optional) in sources {
+        for source in container::ENV_FROM.get(container).filter(|source| reference.is_set(source)) {
             references.push(ObjectReference {
                 kind,
-                name: text(source, "/name"),
+                name: object_name.get(source),
                 key: None,
-                optional: is_optional(source),
+                optional: optional.get(source),
                 container: Some(name),
                 field: "its envFrom".to_owned(),
             });
         }
     }
-    for variable in items(container, "/env") {
-        for (kind, pointer) in
-            [("ConfigMap", "/valueFrom/configMapKeyRef"), ("Secret", "/valueFrom/secretKeyRef")]
-        {
-            let Some(source) = variable.pointer(pointer) else { continue };
+    let key_sources = [
+        ("ConfigMap", config_map_key_ref::NAME, config_map_key_ref::KEY, config_map_key_ref::OPTIONAL),
+        ("Secret", secret_key_ref::NAME, secret_key_ref::KEY, secret_key_ref::OPTIONAL),
+    ];
+    for variable in container::ENV.get(container) {
+        for (kind, object_name, key, optional) in key_sources {
+            let Some(key) = key.find(variable) else { continue };
             references.push(ObjectReference {
                 kind,
-                name: text(source, "/name"),
-                key: Some(text(source, "/key")),
-                optional: is_optional(source),
+                name: object_name.get(variable),
+                key: Some(key),
+                optional: optional.get(variable),
                 container: Some(name),
-                field: format!("its environment variable {}", text(variable, "/name")),
+                field: format!("its environment variable {}", env_var::NAME.get(variable)),
             });
         }
     }
 }
 
-fn volume_references<'a>(volume: &'a Value, references: &mut Vec<ObjectReference<'a>>) {
-    let projected = items(volume, "/projected/sources");
-    let description = format!("its volume {}", text(volume, "/name"));
-    for source in std::iter::once(volume).chain(projected) {
-        for (kind, field, name) in [
-            ("ConfigMap", "configMap", "/name"),
-            ("Secret", "secret", "/secretName"),
-            ("Secret", "secret", "/name"),
-            ("PersistentVolumeClaim", "persistentVolumeClaim", "/claimName"),
-        ] {
-            let Some(reference) = source.get(field).filter(|reference| !text(reference, name).is_empty())
-            else {
-                continue;
-            };
-            let keys: Vec<&str> = items(reference, "/items").map(|item| text(item, "/key")).collect();
-            let keys = if keys.is_empty() { vec![None] } else { keys.into_iter().map(Some).collect() };
-            references.extend(keys.into_iter().map(|key| ObjectReference {
-                kind,
-                name: text(reference, name),
-                key,
-                optional: is_optional(reference),
-                container: None,
-                field: description.clone(),
-            }));
+fn volume_references<'a>(volume: &'a Volume, references: &mut Vec<ObjectReference<'a>>) {
+    let mut add = |kind, name: &'a str, items: Option<Items<'a, KeyToPath>>, optional| {
+        let keys: Vec<_> = items.into_iter().flatten().map(|item| Some(key_to_path::KEY.get(item))).collect();
+        let keys = if keys.is_empty() { vec![None] } else { keys };
+        references.extend(keys.into_iter().filter(|_| !name.is_empty()).map(|key| {
+            let field = format!("its volume {}", volume::NAME.get(volume));
+            ObjectReference { kind, name, key, optional, container: None, field }
+        }));
+    };
+    let sources = [
+        ("ConfigMap", volume::config_map::NAME, volume::config_map::ITEMS, volume::config_map::OPTIONAL),
+        ("Secret", volume::secret::SECRET_NAME, volume::secret::ITEMS, volume::secret::OPTIONAL),
+    ];
+    for (kind, name, items, optional) in sources {
+        add(kind, name.get(volume), items.find(volume), optional.get(volume));
+    }
+    add("PersistentVolumeClaim", volume::persistent_volume_claim::CLAIM_NAME.get(volume), None, false);
+    let projections = [
+        ("ConfigMap", config_map::NAME, config_map::ITEMS, config_map::OPTIONAL),
+        ("Secret", secret::NAME, secret::ITEMS, secret::OPTIONAL),
+    ];
+    for source in volume::projected::SOURCES.get(volume) {
+        for (kind, name, items, optional) in projections {
+            add(kind, name.get(source), items.find(source), optional.get(source));
         }
     }
 }
 
+/// The keys of a ConfigMap or Secret. Both kinds have `data`.
+pub(crate) fn data_keys(object: &Object) -> impl Iterator<Item = &str> {
+    DATA.get(object).keys().chain(BINARY_DATA.get(object).keys())
+}
+
 /// Whether an Ingress uses the certificate of a Secret.
 pub(crate) fn ingress_uses_secret(ingress: &Object, secret: &str) -> bool {
-    object_items(ingress, &["spec", "tls"]).any(|tls| text(tls, "/secretName") == secret)
+    ingress::spec::TLS.get(ingress).any(|tls| ingress_tls::SECRET_NAME.get(tls) == secret)
 }

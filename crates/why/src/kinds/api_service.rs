@@ -2,10 +2,10 @@
 
 use xebec_api::object::Object;
 use xebec_kinds::resource_table::serves_version;
-use xebec_model::untyped::pod::condition;
+use xebec_model::api_service::spec;
+use xebec_model::{ConditionStatus, condition};
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::text;
 use crate::explanation::Explanation;
 use crate::kinds::service;
 use crate::wording::{inline_message, kind_and_name, since};
@@ -13,33 +13,34 @@ use crate::wording::{inline_message, kind_and_name, since};
 /// Explains the state of an APIService.
 pub(crate) fn explain(facts: &ClusterFacts, api: &Object) -> Explanation {
     let subject = kind_and_name(api);
-    let Some(available) = condition(api, "Available") else {
+    let Some(available) = condition::find(api, "Available") else {
         return Explanation::unhealthy(api, format!("{subject} has not been checked yet."))
             .fix("Check again in a few seconds.");
     };
-    let since = since(text(available, "/lastTransitionTime"), facts.now);
-    if available["status"] == "True" {
+    let since = since(condition::LAST_TRANSITION_TIME.text(available), facts.now);
+    if condition::STATUS.is(available, ConditionStatus::True) {
         return Explanation::healthy(api, format!("{subject} is healthy: it has been available{since}."));
     }
-    let message = inline_message(text(available, "/message"));
+    let message = inline_message(condition::MESSAGE.get(available));
     let outage = Explanation::unhealthy(api, format!("{subject} has been unavailable{since}: {message}."));
     let delete = facts.command("", format!("delete apiservice {}", api.name()));
-    add_cause(facts, api, text(available, "/reason"), outage)
+    add_cause(facts, api, condition::REASON.get(available), outage)
         .fix(format!("If the API is no longer needed, run {delete}."))
 }
 
 /// Explains the first APIService that fails discovery. Invalid ones and built-in versions never do.
 pub(crate) fn explain_first_outage(facts: &ClusterFacts) -> Option<Explanation> {
     let is_down = |api: &&Object| {
-        condition(api, "Available").is_some_and(|it| it["status"] != "True" && it["reason"] != "Invalid")
+        condition::find(api, "Available").is_some_and(|it| {
+            !condition::STATUS.is(it, ConditionStatus::True) && condition::REASON.get(it) != "Invalid"
+        })
     };
-    let is_built_in =
-        |api: &Object| serves_version(api.text(&["spec", "group"]), api.text(&["spec", "version"]));
+    let is_built_in = |api: &Object| serves_version(spec::GROUP.get(api), spec::VERSION.get(api));
     facts.objects("APIService").filter(|api| !is_built_in(api)).find(is_down).map(|api| explain(facts, api))
 }
 
 fn add_cause(facts: &ClusterFacts, api: &Object, reason: &str, outage: Explanation) -> Explanation {
-    let [namespace, name] = ["namespace", "name"].map(|field| api.text(&["spec", "service", field]));
+    let [namespace, name] = [spec::service::NAMESPACE, spec::service::NAME].map(|field| field.get(api));
     let backend = facts.find("Service", namespace, name).filter(|_| reason == "MissingEndpoints");
     if let Some(cause) = backend.map(|backend| service::explain(facts, backend)).filter(|it| !it.healthy) {
         return outage.caused_by(cause);

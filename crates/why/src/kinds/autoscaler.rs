@@ -1,11 +1,11 @@
 //! Explains a HorizontalPodAutoscaler from its conditions: why it does not scale, or what holds it back.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
+use xebec_model::horizontal_pod_autoscaler::spec::scale_target_ref;
+use xebec_model::horizontal_pod_autoscaler::status;
+use xebec_model::{ConditionStatus, condition};
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::text;
 use crate::explanation::Explanation;
 use crate::wording::{count, inline_message, kind_and_name};
 
@@ -13,19 +13,19 @@ const METRIC_FAILURE_PREFIX: &str = "the HPA was unable to compute the replica c
 
 /// Explains the state of a HorizontalPodAutoscaler.
 pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation {
-    let [kind, name] = ["kind", "name"].map(|field| autoscaler.text(&["spec", "scaleTargetRef", field]));
+    let [kind, name] = [scale_target_ref::KIND, scale_target_ref::NAME].map(|field| field.get(autoscaler));
     let (subject, target) = (kind_and_name(autoscaler), format!("{kind} {name}"));
     let argument = format!("{}/{name}", kind.to_lowercase());
     let command = |words: String| facts.command(autoscaler.namespace(), words);
     let problem = |state: String, fix: String| {
         Explanation::unhealthy(autoscaler, format!("{subject} {state}.")).fix(fix)
     };
-    let failed = |kind| condition(autoscaler, kind).filter(|found| found["status"] == "False");
+    let failed = |kind| condition::find_with(autoscaler, kind, ConditionStatus::False);
     if let Some(failure) = failed("AbleToScale").or_else(|| failed("ScalingActive")) {
-        let message = text(failure, "/message").trim_start_matches(METRIC_FAILURE_PREFIX);
+        let message = condition::MESSAGE.get(failure).trim_start_matches(METRIC_FAILURE_PREFIX);
         let cause = message.strip_prefix("the HPA controller was").and_then(|rest| rest.split_once(": "));
         let cause = inline_message(cause.map_or(message, |(_, cause)| cause));
-        let fix = match text(failure, "/reason") {
+        let fix = match condition::REASON.get(failure) {
             "FailedGetScale" => "Create the target, or correct spec.scaleTargetRef.".to_owned(),
             "FailedUpdateScale" => "Change the policy or webhook that rejects the new size.".to_owned(),
             "ScalingDisabled" => {
@@ -49,8 +49,8 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
         };
         return problem(format!("does not scale {target}: {cause}"), fix);
     }
-    let reason = |kind| condition(autoscaler, kind).map_or("", |found| text(found, "/reason"));
-    let desired = autoscaler.get(&["status", "desiredReplicas"]).and_then(Value::as_u64).unwrap_or_default();
+    let reason = |kind| condition::REASON.get(condition::get(autoscaler, kind));
+    let desired = status::DESIRED_REPLICAS.get(autoscaler);
     let replicas = count(usize::try_from(desired).unwrap_or_default(), "replica");
     let holds = format!("holds {target} at {replicas}");
     let why = match (reason("ScalingLimited"), reason("AbleToScale")) {

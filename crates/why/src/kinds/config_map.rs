@@ -1,11 +1,11 @@
 //! Explains a ConfigMap or Secret: which objects use it, and whether it has the keys that they
 //! need. Output contains keys, but never values.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::{config_map, object, workload};
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::pod_references::{self, ObjectReference};
+use crate::evidence::pod_references::{self, ObjectReference, data_keys};
 use crate::explanation::Explanation;
 use crate::wording::{kind_and_name, list, singular_or_plural};
 
@@ -14,8 +14,7 @@ const WORKLOAD_KINDS: [&str; 4] = ["Deployment", "DaemonSet", "StatefulSet", "Re
 
 /// Explains the state of a ConfigMap or Secret.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    let keys = |field: &str| object.get(&[field]).and_then(Value::as_object).map_or(0, serde_json::Map::len);
-    let key_count = match keys("data") + keys("binaryData") {
+    let key_count = match data_keys(object).count() {
         0 => "has no keys".to_owned(),
         1 => "has 1 key".to_owned(),
         many => format!("has {many} keys"),
@@ -60,7 +59,7 @@ fn find_users(facts: &ClusterFacts, object: &Object) -> Vec<ConfigUser> {
             // Skips objects with an owner, such as ReplicaSets of a Deployment, since the owner is
             // listed.
             let owned = workload.controller_uid().is_some();
-            let spec = workload.get(&["spec", "template", "spec"]).filter(|_| !owned);
+            let spec = workload::spec::template::SPEC.find(workload).filter(|_| !owned);
             users.extend(spec.and_then(|spec| {
                 user_from_references(kind_and_name(workload), object, &pod_references::spec_references(spec))
             }));
@@ -87,7 +86,10 @@ fn user_from_references(
     let mut matching =
         references.iter().filter(|it| it.kind == object.kind() && it.name == object.name()).peekable();
     matching.peek()?;
-    let has_key = |key: &str| ["data", "binaryData"].iter().any(|field| object.get(&[field, key]).is_some());
+    let has_key = |key: &str| {
+        config_map::DATA.get(object).contains_key(key)
+            || config_map::BINARY_DATA.get(object).contains_key(key)
+    };
     let missing_key = matching.find(|it| !it.optional && it.key.is_some_and(|key| !has_key(key)));
     Some(ConfigUser { name, missing_key: missing_key.and_then(|it| it.key).map(str::to_owned) })
 }
@@ -100,9 +102,9 @@ pub(crate) fn describe_dangling_references(
     name: &str,
 ) -> Option<String> {
     let mut placeholder = Object::default();
-    placeholder.set(&["kind"], kind);
-    placeholder.set(&["metadata", "name"], name);
-    placeholder.set(&["metadata", "namespace"], namespace);
+    object::KIND.set(&mut placeholder, kind);
+    object::metadata::NAME.set(&mut placeholder, name);
+    object::metadata::NAMESPACE.set(&mut placeholder, namespace);
     let names: Vec<String> = find_users(facts, &placeholder).into_iter().map(|user| user.name).collect();
     (!names.is_empty())
         .then(|| format!("{} {} it.", list(&names), singular_or_plural(names.len(), "refers to", "refer to")))

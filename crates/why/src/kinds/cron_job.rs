@@ -1,10 +1,11 @@
 //! Explains CronJobs: why they start no Job, how the last one went, and when the next one is due.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_kinds::batch::{CronSchedule, final_condition, handled_until};
+use xebec_model::cron_job::spec;
+use xebec_model::{ConcurrencyPolicy, object};
 
 use super::job;
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -15,7 +16,7 @@ use crate::wording::{inline_message, kind_and_name};
 pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
     let problem =
         |state: &str| Explanation::unhealthy(cron_job, format!("{} {state}.", kind_and_name(cron_job)));
-    if cron_job.get(&["spec", "suspend"]) == Some(&Value::Bool(true)) {
+    if spec::SUSPEND.get(cron_job) {
         return problem("is suspended, so it starts no Jobs")
             .fix("Set its spec.suspend to false to resume it.");
     }
@@ -39,7 +40,7 @@ pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
     let wait = time::human_duration(next.as_second() - facts.now);
     let summary = format!("{} is healthy: its next run is in {wait}.", kind_and_name(cron_job));
     let healthy = Explanation::healthy(cron_job, summary);
-    let newest = jobs.iter().max_by_key(|job| job.text(&["metadata", "creationTimestamp"]));
+    let newest = jobs.iter().max_by_key(|job| object::metadata::CREATION_TIMESTAMP.text(job));
     match newest.map(|newest| job::explain(facts, newest)) {
         None => healthy,
         Some(last) if last.healthy => healthy.merge(last),
@@ -61,12 +62,12 @@ fn find_obstacle(
         let fix = "Correct its jobTemplate, or change the quota or policy that rejects it.";
         return Some((format!("cannot create its Job: {cause}"), fix));
     }
-    let forbids_overlap = cron_job.text(&["spec", "concurrencyPolicy"]) == "Forbid";
+    let forbids_overlap = spec::CONCURRENCY_POLICY.is(cron_job, ConcurrencyPolicy::Forbid);
     if let Some(running) = jobs.iter().find(|job| forbids_overlap && final_condition(job).is_none()) {
         let state = format!("waits for {}, because its concurrencyPolicy is Forbid", kind_and_name(running));
         return Some((state, "Let that Job finish, or delete it."));
     }
-    let deadline = cron_job.get(&["spec", "startingDeadlineSeconds"])?.as_i64()?;
+    let deadline = spec::STARTING_DEADLINE_SECONDS.find(cron_job)?;
     let state = format!("missed its run of {}", time::rfc3339(due));
     (facts.now - due.as_second() > deadline).then_some((state, "Raise its startingDeadlineSeconds."))
 }

@@ -2,11 +2,12 @@
 
 use xebec_api::object::Object;
 use xebec_kinds::custom::{CLEANUP_FINALIZER, is_established};
-use xebec_model::untyped::pod::condition;
+use xebec_model::custom_resource_definition::spec;
+use xebec_model::custom_resource_definition_version::{NAME, SERVED};
+use xebec_model::{ConditionStatus, condition, object};
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::wording::{inline_message, kind_and_name, list};
 
@@ -19,8 +20,8 @@ pub(crate) fn explain(facts: &ClusterFacts, definition: &Object) -> Explanation 
         return refused;
     }
     let subject = kind_and_name(definition);
-    let served = object_items(definition, &["spec", "versions"]).filter(|version| version["served"] == true);
-    let versions: Vec<&str> = served.map(|version| text(version, "/name")).collect();
+    let served = spec::VERSIONS.get(definition).filter(|version| SERVED.get(version));
+    let versions: Vec<&str> = served.map(|version| NAME.get(version)).collect();
     if versions.is_empty() {
         return Explanation::unhealthy(definition, format!("{subject} serves no version."))
             .fix("Set served to true in one of its spec.versions.");
@@ -31,11 +32,11 @@ pub(crate) fn explain(facts: &ClusterFacts, definition: &Object) -> Explanation 
 /// `None` if the definition is established under the names in its spec.
 fn explain_refusal(definition: &Object) -> Option<Explanation> {
     let failure = |name: &str| {
-        let failed = condition(definition, name).filter(|it| it["status"] == "False")?;
-        Some(inline_message(text(failed, "/message")))
+        let failed = condition::find_with(definition, name, ConditionStatus::False)?;
+        Some(inline_message(condition::MESSAGE.get(failed)))
     };
     let (cause, fix) = if let Some(conflict) = failure("NamesAccepted") {
-        let group = definition.text(&["spec", "group"]);
+        let group = spec::GROUP.get(definition);
         (format!("{conflict} in the group {group}"), "Choose another name in spec.names.".to_owned())
     } else if let Some(violation) = failure("Established") {
         (violation, format!("Correct it with `xctl edit crd {}`.", definition.name()))
@@ -53,7 +54,7 @@ fn explain_refusal(definition: &Object) -> Option<Explanation> {
 
 /// Never suggests removing the cleanup finalizer, which would leave the objects behind.
 fn explain_deletion(facts: &ClusterFacts, definition: &Object) -> Explanation {
-    if !object_items(definition, &["metadata", "finalizers"]).any(|name| name == CLEANUP_FINALIZER) {
+    if !object::metadata::FINALIZERS.get(definition).contains(CLEANUP_FINALIZER) {
         return terminating::explain(facts, definition);
     }
     let summary = format!("{} is waiting for its objects to be deleted.", kind_and_name(definition));

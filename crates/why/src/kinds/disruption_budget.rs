@@ -1,8 +1,8 @@
 //! Explains a PodDisruptionBudget: whether pods may be evicted, and what prevents it.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_model::LabelSelectorSpec;
+use xebec_model::pod_disruption_budget::{spec, status};
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -11,9 +11,8 @@ use crate::wording::{count, kind_and_name};
 
 /// Explains the state of a PodDisruptionBudget.
 pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
-    let number = |field: &str| budget.get(&["status", field]).and_then(Value::as_i64).unwrap_or_default();
-    let [allowed, healthy, desired, expected] =
-        ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"].map(number);
+    let (allowed, expected) = (status::DISRUPTIONS_ALLOWED.get(budget), status::EXPECTED_PODS.get(budget));
+    let (healthy, desired) = (status::CURRENT_HEALTHY.get(budget), status::DESIRED_HEALTHY.get(budget));
     if expected == 0 {
         let summary = format!("{} covers no pods: its selector matches none.", kind_and_name(budget));
         return Explanation::unhealthy(budget, summary)
@@ -32,7 +31,7 @@ pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
         count(usize::try_from(desired).unwrap_or_default(), "healthy pod")
     );
     if healthy >= expected && desired >= expected {
-        let change = if budget.get(&["spec", "minAvailable"]).is_some() {
+        let change = if spec::MIN_AVAILABLE.is_set(budget) {
             "Lower its minAvailable"
         } else {
             "Raise its maxUnavailable"
@@ -41,7 +40,7 @@ pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
             .fix(format!("{change} or add replicas, so that a pod can be evicted."))
             .reason("Until then, it blocks draining the nodes of these pods.");
     }
-    let selector = budget.get(&["spec", "selector"]).map(LabelSelector::from_object);
+    let selector = spec::SELECTOR.find(budget).map(LabelSelectorSpec::parse);
     let pods =
         selector.map(|selector| facts.pods_matching(budget.namespace(), &selector)).unwrap_or_default();
     match workload::worst_pod(&pods) {

@@ -3,9 +3,9 @@
 
 use xebec_api::object::Object;
 use xebec_kinds::{resource_table, unsupported};
+use xebec_model::{condition, event, object};
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{object_items, text};
 use crate::evidence::{condition_health, event_time};
 use crate::explanation::Explanation;
 use crate::wording::{ago, inline_message, kind_and_name, since};
@@ -44,18 +44,19 @@ pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
 
 /// Explains the state of an object.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    let mut conditions = object_items(object, &["status", "conditions"]);
-    let failing = conditions
-        .find(|it| condition_health::is_good(text(it, "/type"), text(it, "/status")) == Some(false));
+    let mut conditions = object::status::CONDITIONS.get(object);
+    let failing = conditions.find(|it| {
+        condition_health::is_good(condition::TYPE.get(it), condition::STATUS.text(it)) == Some(false)
+    });
     if let Some(failing) = failing {
-        let message = inline_message(text(failing, "/message"));
+        let message = inline_message(condition::MESSAGE.get(failing));
         let summary = format!(
             "{} has the condition {}={}{}: {}.",
             kind_and_name(object),
-            text(failing, "/type"),
-            text(failing, "/status"),
-            since(text(failing, "/lastTransitionTime"), facts.now),
-            if message.is_empty() { text(failing, "/reason") } else { &message },
+            condition::TYPE.get(failing),
+            condition::STATUS.text(failing),
+            since(condition::LAST_TRANSITION_TIME.text(failing), facts.now),
+            if message.is_empty() { condition::REASON.get(failing) } else { &message },
         );
         return Explanation::unhealthy(object, summary).fix(suggest_describe(facts, object));
     }
@@ -66,14 +67,14 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         let summary = format!(
             "{} had a warning event{ago}: {}.",
             kind_and_name(object),
-            inline_message(event.text(&["message"]))
+            inline_message(event::MESSAGE.get(event))
         );
         return Explanation::unhealthy(object, summary).fix(suggest_describe(facts, object));
     }
     if let Some(ignored) = explain_unsupported(object) {
         return ignored;
     }
-    let since = since(object.text(&["metadata", "creationTimestamp"]), facts.now);
+    let since = since(object::metadata::CREATION_TIMESTAMP.text(object), facts.now);
     Explanation::healthy(
         object,
         format!("{} has existed{since} and reports no problems.", kind_and_name(object)),

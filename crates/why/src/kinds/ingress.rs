@@ -1,19 +1,27 @@
 //! Explains an Ingress: whether a controller serves it, whether its rules are used, and whether their
 //! backends and certificates work.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{
     CONFLICT, IngressSources, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, build_ingress_table, is_served,
     unenforced_restrictions,
 };
+use xebec_model::field::IntOrString;
+use xebec_model::ingress::{spec, status};
+use xebec_model::ingress_service_backend::port;
+use xebec_model::service::spec::PORTS;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use xebec_model::{
+    IngressBackend, IngressTls, event, http_ingress_path, ingress_backend, ingress_class,
+    ingress_load_balancer_ingress, ingress_port_status, ingress_rule, ingress_service_backend, ingress_tls,
+    secret, service_port,
+};
 use xebec_tls::key_pair_of_secret;
 
 use super::service;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{items, object_items, text};
+use crate::evidence::container::format_ports;
 use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{alternatives, count, inline_message, kind_and_name, list, singular_or_plural};
@@ -43,7 +51,7 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
     }
 }
 
-fn explain_healthy(ingress: &Object, backends: &[IngressBackend<'_>]) -> Explanation {
+fn explain_healthy(ingress: &Object, backends: &[RuleBackend<'_>]) -> Explanation {
     let mut services: Vec<&str> = backends.iter().map(|backend| backend.service).collect();
     services.dedup();
     let rules = count(backends.len(), "rule");
@@ -60,11 +68,13 @@ fn explain_healthy(ingress: &Object, backends: &[IngressBackend<'_>]) -> Explana
 
 /// The status tells whether there is a conflict. An event, while it lasts, names the port's owner.
 fn describe_port_conflict(facts: &ClusterFacts, ingress: &Object) -> Option<String> {
-    let entries = object_items(ingress, &["status", "loadBalancer", "ingress"]);
-    let mut ports = entries.flat_map(|entry| items(entry, "/ports")).filter_map(|port| port["port"].as_u64());
+    let entries = status::load_balancer::INGRESS.get(ingress);
+    let mut ports = entries
+        .flat_map(|entry| ingress_load_balancer_ingress::PORTS.get(entry))
+        .filter_map(|port| ingress_port_status::PORT.find(port).filter(|port| *port >= 0));
     let unusual = ports.find(|port| ![80, 443].contains(port))?;
     Some(match facts.latest_event(ingress, "PortConflict") {
-        Some(event) => format!("But {}.", inline_message(event.text(&["message"]))),
+        Some(event) => format!("But {}.", inline_message(event::MESSAGE.get(event))),
         None => format!("It answers at port {unusual} where a Service or a hostPort has the usual port."),
     })
 }
@@ -109,7 +119,7 @@ fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> O
 
 /// Why nobody serves an Ingress that is not ours. A controller shows itself by an address in the status.
 fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
-    if object_items(ingress, &["status", "loadBalancer", "ingress"]).next().is_some() {
+    if !status::load_balancer::INGRESS.get(ingress).is_empty() {
         return None;
     }
     let unclaimed = |cause: String| {
@@ -126,14 +136,14 @@ fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> 
             format!("Run {remove} and set its spec.ingressClassName to xebec, or deploy that controller.");
         return Some(unclaimed(format!("its annotation {INGRESS_CLASS} asks for {class}")).fix(fix));
     }
-    let requested = ingress.text(&["spec", "ingressClassName"]);
+    let requested = spec::INGRESS_CLASS_NAME.get(ingress);
     let class = facts.objects("IngressClass").find(|class| match requested {
         "" => class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true"),
         name => class.name() == name,
     });
     let cause = match class {
         Some(class) => {
-            format!("its class {} belongs to {}", class.name(), class.text(&["spec", "controller"]))
+            format!("its class {} belongs to {}", class.name(), ingress_class::spec::CONTROLLER.get(class))
         }
         None if facts.has_kind("IngressClass") => {
             return Some(explain_missing_class(facts, ingress, requested));
@@ -176,35 +186,36 @@ fn explain_missing_class(facts: &ClusterFacts, ingress: &Object, requested: &str
 }
 
 /// The backend of a rule.
-struct IngressBackend<'a> {
+struct RuleBackend<'a> {
     /// Such as `its rule shop.example.com/api`.
     rule: String,
     service: &'a str,
     /// A port number or name.
-    port: Option<&'a Value>,
+    port: Option<IntOrString<'a>>,
 }
 
-fn backends(ingress: &Object) -> Vec<IngressBackend<'_>> {
-    let default = ingress.get(&["spec", "defaultBackend"]);
-    let mut all: Vec<IngressBackend<'_>> = default
-        .and_then(|value| IngressBackend::from_json("its default backend".to_owned(), value))
+fn backends(ingress: &Object) -> Vec<RuleBackend<'_>> {
+    let default = spec::DEFAULT_BACKEND.find(ingress);
+    let mut all: Vec<RuleBackend<'_>> = default
+        .and_then(|backend| RuleBackend::new("its default backend".to_owned(), backend))
         .into_iter()
         .collect();
-    for rule in object_items(ingress, &["spec", "rules"]) {
-        let host = Some(text(rule, "/host")).filter(|host| !host.is_empty()).unwrap_or("*");
-        for path in items(rule, "/http/paths") {
-            let Some(value) = path.get("backend") else { continue };
-            all.extend(IngressBackend::from_json(format!("its rule {host}{}", text(path, "/path")), value));
+    for rule in spec::RULES.get(ingress) {
+        let host = ingress_rule::HOST.non_empty(rule).unwrap_or("*");
+        for path in ingress_rule::http::PATHS.get(rule) {
+            let rule = format!("its rule {host}{}", http_ingress_path::PATH.get(path));
+            all.extend(RuleBackend::new(rule, http_ingress_path::BACKEND.get(path)));
         }
     }
     all
 }
 
-impl<'a> IngressBackend<'a> {
-    fn from_json(rule: String, backend: &'a Value) -> Option<Self> {
-        let service = backend.get("service")?;
-        let port = service.pointer("/port/number").or_else(|| service.pointer("/port/name"));
-        Some(Self { rule, service: text(service, "/name"), port })
+impl<'a> RuleBackend<'a> {
+    fn new(rule: String, backend: &'a IngressBackend) -> Option<Self> {
+        let service = ingress_backend::SERVICE.find(backend)?;
+        let number = port::NUMBER.find(service).map(IntOrString::Int);
+        let port = number.or_else(|| port::NAME.find(service).map(IntOrString::String));
+        Some(Self { rule, service: ingress_service_backend::NAME.get(service), port })
     }
 
     fn problem(&self, facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
@@ -245,20 +256,16 @@ impl<'a> IngressBackend<'a> {
 
     fn port_problem(&self, ingress: &Object, service: &Object, opening: &str) -> Option<Explanation> {
         let requested = self.port?;
-        let field = if requested.is_string() { "name" } else { "port" };
-        let ports: Vec<&Value> = object_items(service, &["spec", "ports"]).collect();
-        if ports.iter().any(|port| port.get(field) == Some(requested)) {
+        let ports = PORTS.get(service);
+        let is_requested = |port| match requested {
+            IntOrString::Int(number) => service_port::PORT.find(port) == Some(number),
+            IntOrString::String(name) => service_port::NAME.find(port) == Some(name),
+        };
+        if ports.clone().any(is_requested) {
             return None;
         }
-        let requested = requested.as_str().map_or_else(|| requested.to_string(), str::to_owned);
-        let format_port = |port: &&Value| {
-            let number = port.get("port").map(Value::to_string).unwrap_or_default();
-            match text(port, "/name") {
-                "" => number,
-                name => format!("{number} ({name})"),
-            }
-        };
-        let available: Vec<String> = ports.iter().map(format_port).collect();
+        let ports = ports.map(|port| (service_port::PORT.get(port), service_port::NAME.get(port)));
+        let available = format_ports(&ports.collect::<Vec<_>>());
         let summary = format!(
             "{opening} the Service {} has no port {requested}, only {}.",
             self.service,
@@ -272,7 +279,7 @@ impl<'a> IngressBackend<'a> {
 }
 
 fn certificate_problems(facts: &ClusterFacts, ingress: &Object, is_ours: bool) -> Vec<Explanation> {
-    let secrets = object_items(ingress, &["spec", "tls"]).map(|tls| (tls, text(tls, "/secretName")));
+    let secrets = spec::TLS.get(ingress).map(|tls| (tls, ingress_tls::SECRET_NAME.get(tls)));
     let secrets = secrets.filter(|(_, name)| !name.is_empty());
     secrets.filter_map(|(tls, name)| certificate_problem(facts, ingress, tls, name, is_ours)).collect()
 }
@@ -280,11 +287,11 @@ fn certificate_problems(facts: &ClusterFacts, ingress: &Object, is_ours: bool) -
 fn certificate_problem(
     facts: &ClusterFacts,
     ingress: &Object,
-    tls: &Value,
+    tls: &IngressTls,
     name: &str,
     is_ours: bool,
 ) -> Option<Explanation> {
-    let hosts: Vec<&str> = items(tls, "/hosts").filter_map(Value::as_str).collect();
+    let hosts: Vec<&str> = ingress_tls::HOSTS.get(tls).collect();
     let hosts = if hosts.is_empty() { "its hosts".to_owned() } else { list(&hosts) };
     let opening = format!("{} has no certificate for {hosts}: the Secret {name}", kind_and_name(ingress));
     let create = format!("create secret tls {name} --cert FILE --key FILE");
@@ -293,8 +300,10 @@ fn certificate_problem(
         return Some(Explanation::unhealthy(ingress, format!("{opening} does not exist.")).fix(create));
     }
     let secret = facts.find("Secret", ingress.namespace(), name)?;
-    let missing: Vec<&str> =
-        ["tls.crt", "tls.key"].into_iter().filter(|key| secret.get(&["data", key]).is_none()).collect();
+    let missing: Vec<&str> = ["tls.crt", "tls.key"]
+        .into_iter()
+        .filter(|key| !secret::DATA.get(secret).contains_key(key))
+        .collect();
     if !missing.is_empty() {
         return Some(
             Explanation::unhealthy(ingress, format!("{opening} lacks {}.", list(&missing))).fix(create),
@@ -304,7 +313,7 @@ fn certificate_problem(
     if !is_ours {
         return None;
     }
-    let (cause, cure) = if secret.text(&["type"]) == TLS_SECRET_TYPE {
+    let (cause, cure) = if secret::TYPE.get(secret) == TLS_SECRET_TYPE {
         key_pair_of_secret(secret).err().map(|error| (error.to_string(), error.cure()))?
     } else {
         (format!("its type is not {TLS_SECRET_TYPE}"), "delete it and create it with that type")

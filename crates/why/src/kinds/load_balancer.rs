@@ -1,12 +1,12 @@
 //! Explains the external addresses of a Service. Clients inside the cluster do not depend on them.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
+use xebec_model::service::{spec, status};
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
+use xebec_model::{ConditionStatus, condition, load_balancer_ingress};
 
 use super::service;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::wording::{inline_message, kind_and_name, list};
 
@@ -22,19 +22,19 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
 }
 
 fn port_problem(service: &Object) -> Option<Explanation> {
-    let error =
-        condition(service, LOAD_BALANCER_PORTS_ERROR).filter(|entry| text(entry, "/status") == "True")?;
-    let message = inline_message(text(error, "/message"));
+    let error = condition::find_with(service, LOAD_BALANCER_PORTS_ERROR, ConditionStatus::True)?;
+    let message = inline_message(condition::MESSAGE.get(error));
     let (cause, fix) = message.split_once(": choose ").unwrap_or((&message, "another port in spec.ports"));
     let summary = format!("{} lacks an external port: {cause}.", kind_and_name(service));
     Some(Explanation::unhealthy(service, summary).fix(format!("Choose {fix}.")))
 }
 
 fn describe_addresses(service: &Object) -> String {
-    let entries = object_items(service, &["status", "loadBalancer", "ingress"]);
-    let addresses = entries.flat_map(|entry| [text(entry, "/ip"), text(entry, "/hostname")]);
+    let entries = status::load_balancer::INGRESS.get(service);
+    let addresses = entries
+        .flat_map(|entry| [load_balancer_ingress::IP.get(entry), load_balancer_ingress::HOSTNAME.get(entry)]);
     let addresses: Vec<&str> = addresses.filter(|address| !address.is_empty()).collect();
-    match (addresses.is_empty(), service.text(&["spec", "loadBalancerClass"])) {
+    match (addresses.is_empty(), spec::LOAD_BALANCER_CLASS.get(service)) {
         (false, _) => format!("Its load balancer answers at {}.", list(&addresses)),
         (true, "") => "It has no external address yet: use the node port.".to_owned(),
         (true, class) => format!(

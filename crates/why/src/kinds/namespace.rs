@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::condition;
+use xebec_model::{ConditionStatus, condition, object};
 
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::kinds::api_service;
 use crate::kinds::generic::kind_argument;
@@ -26,15 +25,15 @@ const BLOCKING_CONDITIONS: [(&str, &str); 4] = [
 /// Explains the state of a Namespace.
 pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
     if !namespace.is_terminating() {
-        let since = since(namespace.text(&["metadata", "creationTimestamp"]), facts.now);
+        let since = since(object::metadata::CREATION_TIMESTAMP.text(namespace), facts.now);
         return Explanation::healthy(
             namespace,
             format!("{} is healthy: it has existed{since}.", kind_and_name(namespace)),
         );
     }
-    let ago = since(namespace.text(&["metadata", "deletionTimestamp"]), facts.now);
+    let ago = since(object::metadata::DELETION_TIMESTAMP.text(namespace), facts.now);
     let opening = format!("{} has been terminating{ago}", kind_and_name(namespace));
-    let has_finalizers = object_items(namespace, &["metadata", "finalizers"]).next().is_some();
+    let has_finalizers = !object::metadata::FINALIZERS.get(namespace).is_empty();
     let remaining = remaining_objects(facts, namespace.name());
     if remaining.is_empty() {
         if let Some(reported) = explain_conditions(facts, namespace, &opening) {
@@ -61,7 +60,7 @@ pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
         .values()
         .flatten()
         .filter(|object| object.is_terminating())
-        .find(|object| object_items(object, &["metadata", "finalizers"]).next().is_some());
+        .find(|object| !object::metadata::FINALIZERS.get(object).is_empty());
     match blocked {
         Some(blocked) => explanation.caused_by(terminating::explain(facts, blocked)),
         None => {
@@ -88,13 +87,13 @@ fn remaining_objects<'a>(facts: &'a ClusterFacts, namespace: &str) -> BTreeMap<&
 /// Explains content that is not among the facts: aggregated kinds, and kinds that the user may not read.
 fn explain_conditions(facts: &ClusterFacts, namespace: &Object, opening: &str) -> Option<Explanation> {
     BLOCKING_CONDITIONS.into_iter().find_map(|(name, fix)| {
-        let blocking = condition(namespace, name).filter(|it| it["status"] == "True")?;
+        let blocking = condition::find_with(namespace, name, ConditionStatus::True)?;
         if name == DISCOVERY_FAILURE
             && let Some(outage) = api_service::explain_first_outage(facts)
         {
             return Some(Explanation::unhealthy(namespace, format!("{opening}.")).caused_by(outage));
         }
-        let summary = format!("{opening}: {}.", inline_message(text(blocking, "/message")));
+        let summary = format!("{opening}: {}.", inline_message(condition::MESSAGE.get(blocking)));
         Some(Explanation::unhealthy(namespace, summary).fix(fix))
     })
 }

@@ -1,12 +1,12 @@
 //! Explains a node: whether its agent is connected, and whether it accepts pods.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::pod::is_active;
+use xebec_model::resources::{Resources, requests};
 use xebec_model::taint::taints;
-use xebec_model::untyped::pod::{Resources, condition, is_active, requests};
+use xebec_model::{Condition, ConditionStatus, TaintEffect, condition, node, object, owner_reference};
 
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::json_fields::{object_items, text};
 use crate::explanation::Explanation;
 use crate::wording::{
     ago, amount, bare_amount, inline_message, kind_and_name, list, since, singular_or_plural,
@@ -31,18 +31,18 @@ const PRESSURES: [(&str, &str, &str); 4] = [
 
 /// Explains the state of a node.
 pub(crate) fn explain(facts: &ClusterFacts, node: &Object) -> Explanation {
-    let ready = condition(node, "Ready").unwrap_or(&Value::Null);
-    let changed = text(ready, "/lastTransitionTime");
-    match text(ready, "/status") {
-        "True" => explain_ready(facts, node, changed),
-        "False" => {
-            let cause = inline_message(text(ready, "/message"));
+    let ready = condition::get(node, "Ready");
+    let changed = condition::LAST_TRANSITION_TIME.text(ready);
+    match condition::STATUS.find(ready) {
+        Some(ConditionStatus::True) => explain_ready(facts, node, changed),
+        Some(ConditionStatus::False) => {
+            let cause = inline_message(condition::MESSAGE.get(ready));
             let summary =
                 format!("{} has not been ready{}: {cause}.", kind_and_name(node), since(changed, facts.now));
             Explanation::unhealthy(node, summary)
                 .fix(format!("Check the agent's log on {} for details.", node.name()))
         }
-        "" => {
+        None if condition::STATUS.text(ready).is_empty() => {
             let summary =
                 format!("{} is registered, but its agent has never reported a status.", kind_and_name(node));
             Explanation::unhealthy(node, summary).fix(suggest_agent_check(node))
@@ -55,11 +55,11 @@ fn suggest_agent_check(node: &Object) -> String {
     format!("Check that `xebec node` is running on {} and can reach a master.", node.name())
 }
 
-fn explain_unreachable(facts: &ClusterFacts, node: &Object, ready: &Value) -> Explanation {
-    let heartbeat = text(ready, "/lastHeartbeatTime");
+fn explain_unreachable(facts: &ClusterFacts, node: &Object, ready: &Condition) -> Explanation {
+    let heartbeat = condition::LAST_HEARTBEAT_TIME.text(ready);
     let last = ago(heartbeat, facts.now);
     let last = last.map(|ago| format!(", which last reported its status {ago} ago")).unwrap_or_default();
-    let duration = since(text(ready, "/lastTransitionTime"), facts.now);
+    let duration = since(condition::LAST_TRANSITION_TIME.text(ready), facts.now);
     let summary = format!(
         "{} has been unreachable{duration}: no master has a session with its agent{last}.",
         kind_and_name(node)
@@ -95,16 +95,14 @@ fn describe_stranded_pods(facts: &ClusterFacts, node: &Object) -> Option<String>
 
 /// The kind of a pod's controller. Empty if it has none.
 fn owner_kind(pod: &Object) -> &str {
-    let mut owners = object_items(pod, &["metadata", "ownerReferences"]);
+    let mut owners = object::metadata::OWNER_REFERENCES.get(pod);
     owners
-        .find(|owner| owner.get("controller") == Some(&Value::Bool(true)))
-        .map_or("", |owner| text(owner, "/kind"))
+        .find(|owner| owner_reference::CONTROLLER.get(owner))
+        .map_or("", |owner| owner_reference::KIND.get(owner))
 }
 
 fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Explanation {
-    let active_pressures = PRESSURES.into_iter().filter(|(kind, ..)| {
-        condition(node, kind).is_some_and(|condition| text(condition, "/status") == "True")
-    });
+    let active_pressures = PRESSURES.into_iter().filter(|(kind, ..)| condition::is_true(node, kind));
     let (pressures, fixes): (Vec<&str>, Vec<&str>) =
         active_pressures.map(|(_, pressure, fix)| (pressure, fix)).unzip();
     if !pressures.is_empty() {
@@ -115,7 +113,7 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
         );
         return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
     }
-    if node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)) {
+    if node::spec::UNSCHEDULABLE.get(node) {
         return Explanation::unhealthy(
             node,
             format!(
@@ -125,7 +123,8 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
         )
         .fix(format!("Make it schedulable again with `xctl uncordon {}`.", node.name()));
     }
-    let blocking = taints(node).into_iter().filter(|taint| taint.effect != "PreferNoSchedule");
+    let blocking =
+        taints(node).into_iter().filter(|taint| taint.effect != TaintEffect::PreferNoSchedule.as_str());
     let blocking: Vec<String> = blocking.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
     let restriction = (!blocking.is_empty()).then(|| {
         format!(
@@ -145,7 +144,7 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
 
 /// Describes the requested share of the node's resources.
 fn describe_load(facts: &ClusterFacts, node: &Object) -> String {
-    let allocatable = Resources::from_untyped(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_quantities(node::status::ALLOCATABLE.get(node));
     if !facts.has_kind("Pod") {
         return "accepts pods".to_owned();
     }

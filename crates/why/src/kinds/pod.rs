@@ -1,9 +1,12 @@
 //! Explains a pod by the first step of its lifecycle that has not succeeded: scheduling, volumes,
 //! image, start, probes.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{condition, is_ready, node_name, phase};
+use xebec_model::container::is_sidecar;
+use xebec_model::container_state_terminated::EXIT_CODE;
+use xebec_model::container_status::state;
+use xebec_model::pod::{is_ready, node_name, phase, spec};
+use xebec_model::{PodPhase, condition, event, object};
 
 use super::node;
 use crate::causes::{
@@ -12,7 +15,6 @@ use crate::causes::{
 };
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, ContainerInfo};
-use crate::evidence::json_fields::text;
 use crate::evidence::log_tail;
 use crate::explanation::Explanation;
 use crate::wording::{ago, count, inline_message, kind_and_name, since};
@@ -27,8 +29,8 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
         };
     }
     match phase(pod) {
-        "Succeeded" => return explain_succeeded(facts, pod),
-        "Failed" => return explain_failed(facts, pod),
+        PodPhase::Succeeded => return explain_succeeded(facts, pod),
+        PodPhase::Failed => return explain_failed(facts, pod),
         _ => {}
     }
     let Some(node) = node_name(pod) else {
@@ -57,10 +59,10 @@ pub(crate) fn severity(pod: &Object) -> u8 {
     };
     match phase(pod) {
         _ if is_ready(pod) && !pod.is_terminating() => 0,
-        "Succeeded" => 0,
+        PodPhase::Succeeded => 0,
         _ if pod.is_terminating() => 1,
         _ if is_waiting("ContainerCreating") || is_waiting("PodInitializing") => 3,
-        "Running" if !is_waiting("CrashLoopBackOff") => 2,
+        PodPhase::Running if !is_waiting("CrashLoopBackOff") => 2,
         _ => 4,
     }
 }
@@ -103,7 +105,7 @@ fn explain_container(
         }
         _ if container.init => explain_init_container(facts, pod, container),
         _ => {
-            let failed = container.status?.pointer("/state/terminated").is_some();
+            let failed = state::TERMINATED.is_set(container.status);
             // Without a readiness probe, a container counts as ready between two crashes.
             let has_recovered = container.is_ready() || probe::fails_readiness(facts, pod, container);
             let is_unhealthy =
@@ -118,14 +120,13 @@ fn explain_init_container(
     pod: &Object,
     container: &ContainerInfo<'_>,
 ) -> Option<Explanation> {
-    let is_sidecar = text(container.spec, "/restartPolicy") == "Always";
-    if is_sidecar || container.is_ready() {
+    if is_sidecar(container.spec) || container.is_ready() {
         return None;
     }
     if !container.is_running() {
         return (container.last_termination().is_some()).then(|| restart::explain(facts, pod, container));
     }
-    let since = since(container.status_text("/state/running/startedAt"), facts.now);
+    let since = since(container.running_since(), facts.now);
     let log = log_tail::for_current_run(facts, pod, container);
     if let Some(dependency) = service_dependency::explain(facts, pod, container, &log.lines) {
         let summary = format!(
@@ -156,21 +157,21 @@ fn explain_not_ready(
     if let Some(container) = containers.iter().find(|it| it.is_running() && !it.is_ready() && !it.init) {
         return probe::explain(facts, pod, container);
     }
-    let ready = condition(pod, "Ready").unwrap_or(&Value::Null);
-    if text(ready, "/reason") == "ReadinessGatesNotReady" {
+    let ready = condition::get(pod, "Ready");
+    if condition::REASON.get(ready) == "ReadinessGatesNotReady" {
         let summary = format!(
             "{} is running, but a readiness gate is not satisfied: {}.",
             kind_and_name(pod),
-            inline_message(text(ready, "/message"))
+            inline_message(condition::MESSAGE.get(ready))
         );
         return Explanation::unhealthy(pod, summary)
             .fix("Check that the controller that sets this condition is running.");
     }
-    let age = since(pod.text(&["metadata", "creationTimestamp"]), facts.now);
+    let age = since(object::metadata::CREATION_TIMESTAMP.text(pod), facts.now);
     let opening = format!("{} has been starting on node {node}{age}", kind_and_name(pod));
     match facts.latest_event(pod, "FailedCreatePodSandBox").or_else(|| facts.latest_warning(pod)) {
         Some(event) => {
-            let message = event.text(&["message"]);
+            let message = event::MESSAGE.get(event);
             let summary = format!("{opening} and reports an error: {}.", inline_message(message));
             let names_a_field = message.contains("spec.");
             let fix = if names_a_field {
@@ -186,13 +187,13 @@ fn explain_not_ready(
 }
 
 fn explain_healthy(facts: &ClusterFacts, pod: &Object, containers: &[ContainerInfo<'_>]) -> Explanation {
-    let ready = condition(pod, "Ready").unwrap_or(&Value::Null);
-    let since = since(text(ready, "/lastTransitionTime"), facts.now);
+    let ready = condition::get(pod, "Ready");
+    let since = since(condition::LAST_TRANSITION_TIME.text(ready), facts.now);
     let summary = match containers.iter().filter(|container| !container.init).count() {
         1 => format!("its container has been ready{since}"),
         many => format!("its {many} containers have been ready{since}"),
     };
-    let node = pod.text(&["spec", "nodeName"]);
+    let node = spec::NODE_NAME.get(pod);
     let summary = format!("{} is healthy: it runs on node {node}, and {summary}.", kind_and_name(pod));
     let restarted = containers.iter().filter(|container| container.restarts() > 0);
     let restart_note = restarted.max_by_key(|container| container.restarts()).map(|container| {
@@ -207,10 +208,10 @@ fn explain_healthy(facts: &ClusterFacts, pod: &Object, containers: &[ContainerIn
 }
 
 fn explain_succeeded(facts: &ClusterFacts, pod: &Object) -> Explanation {
-    let policy = pod.text(&["spec", "restartPolicy"]);
+    let policy = spec::RESTART_POLICY.text(pod);
     let containers = container::in_start_order(pod);
     let finished =
-        containers.iter().map(|container| container.status_text("/state/terminated/finishedAt")).max();
+        containers.iter().map(|container| state::terminated::FINISHED_AT.text(container.status)).max();
     let ago = ago(finished.unwrap_or_default(), facts.now);
     let ago = ago.map(|ago| format!(" {ago} ago")).unwrap_or_default();
     Explanation::healthy(
@@ -227,9 +228,7 @@ fn explain_failed(facts: &ClusterFacts, pod: &Object) -> Explanation {
         return explanation;
     }
     let has_failed = |container: &&ContainerInfo<'_>| {
-        container
-            .last_termination()
-            .is_some_and(|termination| termination.get("exitCode").and_then(Value::as_i64) != Some(0))
+        container.last_termination().is_some_and(|termination| EXIT_CODE.find(termination) != Some(0))
     };
     let containers = container::in_start_order(pod);
     if let Some(container) = containers.iter().find(has_failed) {

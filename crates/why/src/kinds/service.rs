@@ -1,24 +1,26 @@
 //! Explains a Service: which pods it selects, and whether they are ready.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_dataplane::route_budget::{MAX_ROUTES_PER_NAMESPACE, services_over_budget};
-use xebec_model::untyped::pod::{is_ready as is_ready_pod, is_terminal};
+use xebec_model::field::IntOrString;
+use xebec_model::pod::{is_ready as is_ready_pod, is_terminal};
+use xebec_model::service::spec;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::workload::spec::template;
+use xebec_model::{ServiceType, endpoint, endpoint_slice, service_port};
 
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
-use crate::evidence::container::{self, format_ports, ports};
-use crate::evidence::json_fields::{object_items, text};
+use crate::evidence::container::{self, format_ports};
 use crate::explanation::Explanation;
 use crate::similar;
 use crate::wording::{alternatives, count, kind_and_name, list, singular_or_plural};
 
 /// Explains the state of a Service.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
-    if service.text(&["spec", "type"]) == "ExternalName" {
-        let host = service.text(&["spec", "externalName"]);
+    if spec::TYPE.is(service, ServiceType::ExternalName) {
+        let host = spec::EXTERNAL_NAME.get(service);
         return Explanation::healthy(
             service,
             format!("{} is an alias for the external name {host}.", kind_and_name(service)),
@@ -27,7 +29,7 @@ pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
     if let Some(explanation) = explain_over_budget(facts, service) {
         return explanation;
     }
-    let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
+    let selector: Vec<(&str, &str)> = spec::SELECTOR.get(service).collect();
     if selector.is_empty() {
         return explain_without_selector(facts, service);
     }
@@ -92,7 +94,7 @@ fn explain_no_matching_pods(
         .into_iter()
         .flat_map(|kind| facts.in_namespace(kind, namespace));
     let workload = workloads.into_iter().find(|workload| {
-        let labels = workload.text_map(&["spec", "template", "metadata", "labels"]);
+        let labels = template::metadata::LABELS.get(workload);
         matcher.matches_labels(labels)
     });
     match workload {
@@ -121,8 +123,8 @@ fn explain_no_ready_pods(facts: &ClusterFacts, service: &Object, pods: &[&Object
 fn explain_unknown_port_name(service: &Object, pods: &[&Object]) -> Option<Explanation> {
     let declared = declared_ports(pods);
     let names: Vec<&str> = declared.iter().map(|(_, name)| *name).filter(|name| !name.is_empty()).collect();
-    for port in object_items(service, &["spec", "ports"]) {
-        let target = text(port, "/targetPort");
+    for port in spec::PORTS.get(service) {
+        let target = service_port::TARGET_PORT.text(port);
         if target.is_empty() || names.contains(&target) {
             continue;
         }
@@ -130,7 +132,7 @@ fn explain_unknown_port_name(service: &Object, pods: &[&Object]) -> Option<Expla
             "{} has no endpoints for its port {}: its targetPort is {target}, and no container of {} that \
              it selects has a port with that name.",
             kind_and_name(service),
-            number(port, "port"),
+            service_port::PORT.get(port),
             if pods.len() == 1 { "the pod".to_owned() } else { format!("the {} pods", pods.len()) },
         );
         let port_list = if declared.is_empty() { "none".to_owned() } else { list(&format_ports(&declared)) };
@@ -151,19 +153,20 @@ fn explain_unknown_port_name(service: &Object, pods: &[&Object]) -> Option<Expla
 /// Finds a numeric targetPort that no container declares, if the containers declare any ports.
 fn explain_undeclared_port(service: &Object, pods: &[&Object]) -> Option<Explanation> {
     let declared = declared_ports(pods);
-    let target = |port: &Value| port.get("targetPort").and_then(Value::as_i64);
-    let is_declared = |number: i64| declared.iter().any(|(port, _)| *port == number);
-    let port = object_items(service, &["spec", "ports"])
-        .find(|port| target(port).is_some_and(|it| !is_declared(it)))?;
     if declared.is_empty() {
         return None;
     }
-    let target_port = target(port)?;
+    let is_declared = |number: i64| declared.iter().any(|(port, _)| *port == number);
+    let (port, target_port) =
+        spec::PORTS.get(service).find_map(|port| match service_port::TARGET_PORT.find(port)? {
+            IntOrString::Int(target) if !is_declared(target) => Some((port, target)),
+            _ => None,
+        })?;
     let port_list = format_ports(&declared);
     let summary = format!(
         "{} has ready endpoints, but its port {} targets port {target_port}, and its pods only declare {}.",
         kind_and_name(service),
-        number(port, "port"),
+        service_port::PORT.get(port),
         list(&port_list),
     );
     Some(
@@ -180,17 +183,13 @@ fn explain_undeclared_port(service: &Object, pods: &[&Object]) -> Option<Explana
 fn declared_ports<'a>(pods: &[&'a Object]) -> Vec<(i64, &'a str)> {
     let mut all: Vec<(i64, &str)> = Vec::new();
     for container in pods.iter().flat_map(|pod| container::in_start_order(pod)) {
-        for port in ports(container.spec) {
+        for port in container.ports() {
             if !all.contains(&port) {
                 all.push(port);
             }
         }
     }
     all
-}
-
-fn number(port: &Value, field: &str) -> i64 {
-    port.get(field).and_then(Value::as_i64).unwrap_or_default()
 }
 
 /// The number of ready endpoints in the Service's EndpointSlices.
@@ -202,13 +201,13 @@ fn count_ready_endpoints(facts: &ClusterFacts, service: &Object) -> usize {
     let endpoints = facts
         .objects("EndpointSlice")
         .filter(belongs_to_service)
-        .flat_map(|slice| object_items(slice, &["endpoints"]));
-    endpoints.filter(|endpoint| endpoint.pointer("/conditions/ready") != Some(&Value::Bool(false))).count()
+        .flat_map(|slice| endpoint_slice::ENDPOINTS.get(slice));
+    endpoints.filter(|endpoint| endpoint::conditions::READY.find(endpoint) != Some(false)).count()
 }
 
 /// Whether the Service has ready pods or endpoints, regardless of its ports.
 pub(crate) fn is_ready(facts: &ClusterFacts, service: &Object) -> bool {
-    let selector: Vec<(&str, &str)> = service.text_map(&["spec", "selector"]).collect();
+    let selector: Vec<(&str, &str)> = spec::SELECTOR.get(service).collect();
     if selector.is_empty() {
         return count_ready_endpoints(facts, service) > 0;
     }
@@ -246,15 +245,14 @@ fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: us
             format!("{} has ready pods, which its EndpointSlices do not list yet.", kind_and_name(service));
         return Explanation::unhealthy(service, summary).fix(workload::RETRY_SHORTLY);
     }
-    let address = match service.text(&["spec", "clusterIP"]) {
+    let address = match spec::CLUSTER_IP.get(service) {
         "None" | "" => "its DNS name on".to_owned(),
         address => address.to_owned(),
     };
     let ports: Vec<String> =
-        object_items(service, &["spec", "ports"]).map(|port| number(port, "port").to_string()).collect();
-    let node_ports = object_items(service, &["spec", "ports"])
-        .map(|port| number(port, "nodePort"))
-        .filter(|port| *port > 0);
+        spec::PORTS.get(service).map(|port| service_port::PORT.get(port).to_string()).collect();
+    let node_ports =
+        spec::PORTS.get(service).map(|port| service_port::NODE_PORT.get(port)).filter(|port| *port > 0);
     let node_ports: Vec<String> = node_ports.map(|port| port.to_string()).collect();
     let node_port_clause = match node_ports.as_slice() {
         [] => String::new(),

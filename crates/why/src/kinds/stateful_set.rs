@@ -4,10 +4,15 @@ use xebec_api::object::Object;
 use xebec_model::fencing::{fence_delay, renews_lease};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::ordinals::{desired_ordinals, split_ordinal, updated_ordinals};
-use xebec_model::untyped::pod::{is_active, is_ready, node_name};
-use xebec_model::untyped::storage::claim_names;
+use xebec_model::pod::{is_active, is_ready, node_name};
+use xebec_model::stateful_set::{spec, status};
+use xebec_model::storage::claim_names;
+use xebec_model::{
+    PodManagementPolicy, StatefulSetUpdateType, object, persistent_volume, persistent_volume_claim,
+};
 
-use super::{pod, workload};
+use super::pod;
+use super::workload::{self, ReplicaState};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::kind_and_name;
@@ -21,11 +26,11 @@ pub(super) fn explain(facts: &ClusterFacts, set: &Object) -> Explanation {
         if let Some(lost) = explain_lost_node(facts, set, blocker) {
             return lost;
         }
-        if set.text(&["spec", "podManagementPolicy"]) != "Parallel" {
+        if !spec::POD_MANAGEMENT_POLICY.is(set, PodManagementPolicy::Parallel) {
             return explain_halt(facts, set, blocker);
         }
     }
-    let replicas = workload::explain_replicas(facts, set, set, "availableReplicas");
+    let replicas = workload::explain_replicas(facts, set, set, ReplicaState::Available);
     match pods.iter().rfind(|pod| is_outdated(set, pod)) {
         Some(outdated) if replicas.healthy => explain_update(facts, set, outdated, replicas),
         _ => replicas,
@@ -37,7 +42,7 @@ fn ordinal(pod: &Object) -> i64 {
 }
 
 fn is_outdated(set: &Object, pod: &Object) -> bool {
-    pod.text(&["metadata", "labels", "controller-revision-hash"]) != set.text(&["status", "updateRevision"])
+    object::metadata::LABELS.get(pod).text("controller-revision-hash") != status::UPDATE_REVISION.get(set)
 }
 
 fn suggest_deletion(facts: &ClusterFacts, pod: &Object) -> String {
@@ -75,8 +80,9 @@ fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option
 fn find_local_claim(facts: &ClusterFacts, pod: &Object, node: &Object) -> Option<String> {
     let required_affinity = |name: &str| {
         let claim = facts.find("PersistentVolumeClaim", pod.namespace(), name)?;
-        let volume = facts.find("PersistentVolume", "", claim.text(&["spec", "volumeName"]))?;
-        volume.get(&["spec", "nodeAffinity", "required"]).map(NodeAffinity::from_untyped)
+        let volume =
+            facts.find("PersistentVolume", "", persistent_volume_claim::spec::VOLUME_NAME.get(claim))?;
+        persistent_volume::spec::node_affinity::REQUIRED.find(volume).map(NodeAffinity::from_node_selector)
     };
     claim_names(pod).find(|name| {
         let mut others = facts.objects("Node").filter(|other| other.name() != node.name());
@@ -102,7 +108,7 @@ fn explain_update(
     replicas: Explanation,
 ) -> Explanation {
     let name = outdated.name();
-    if set.text(&["spec", "updateStrategy", "type"]) == "OnDelete" {
+    if spec::update_strategy::TYPE.is(set, StatefulSetUpdateType::OnDelete) {
         let summary = format!(
             "{} has the update strategy OnDelete, so {name} keeps its old template.",
             kind_and_name(set)

@@ -1,8 +1,10 @@
 //! Explains a PersistentVolumeClaim: whether it is bound, and else what it waits for.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::is_active;
-use xebec_model::untyped::storage::claim_names;
+use xebec_model::ClaimPhase;
+use xebec_model::persistent_volume_claim::{spec, status};
+use xebec_model::pod::is_active;
+use xebec_model::storage::claim_names;
 
 use super::pod;
 use crate::causes::unbound_claim;
@@ -13,8 +15,8 @@ use crate::wording::{kind_and_name, list};
 /// Explains the state of a PersistentVolumeClaim.
 pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
     let subject = kind_and_name(claim);
-    if claim.text(&["status", "phase"]) == "Bound" {
-        let volume = claim.text(&["spec", "volumeName"]);
+    if status::PHASE.is(claim, ClaimPhase::Bound) {
+        let volume = spec::VOLUME_NAME.get(claim);
         return Explanation::healthy(
             claim,
             format!("{subject} is healthy: it is bound to the volume {volume}."),

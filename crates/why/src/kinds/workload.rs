@@ -1,38 +1,41 @@
 //! Explains Deployments, ReplicaSets, DaemonSets and StatefulSets: how many replicas are ready, and
 //! which pod shows why others are not.
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{condition, is_active, is_ready};
+use xebec_model::pod::{is_active, is_ready};
 use xebec_model::well_known::REVISION;
+use xebec_model::workload::{spec, status};
+use xebec_model::{ConditionStatus, condition, daemon_set, deployment, event};
 
 use super::{pod, stateful_set};
 use crate::causes::{admission, restart};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container;
-use crate::evidence::json_fields::text;
 use crate::explanation::Explanation;
 use crate::wording::{count, inline_message, kind_and_name, since};
 
+/// The state in which a workload counts a replica as up.
+#[derive(Clone, Copy)]
+pub(super) enum ReplicaState {
+    Ready,
+    Available,
+}
+
 /// Explains the state of a workload.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    if number(object, &["status", "observedGeneration"]) < object.generation() {
+    if status::OBSERVED_GENERATION.get(object) < object.generation() {
         return explain_not_observed(object);
     }
     match object.kind() {
         "Deployment" => explain_deployment(facts, object),
         "DaemonSet" => explain_daemon_set(facts, object),
         "StatefulSet" => stateful_set::explain(facts, object),
-        _ => explain_replicas(facts, object, object, "readyReplicas"),
+        _ => explain_replicas(facts, object, object, ReplicaState::Ready),
     }
 }
 
-fn number(object: &Object, path: &[&str]) -> i64 {
-    object.get(path).and_then(Value::as_i64).unwrap_or_default()
-}
-
 fn desired_replicas(object: &Object) -> i64 {
-    object.get(&["spec", "replicas"]).and_then(Value::as_i64).unwrap_or(1)
+    spec::REPLICAS.find(object).unwrap_or(1)
 }
 
 fn explain_not_observed(object: &Object) -> Explanation {
@@ -51,7 +54,7 @@ fn explain_deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
         |set: &&Object| set.annotation(REVISION).and_then(|text| text.parse::<i64>().ok()).unwrap_or(0);
     sets.sort_by_key(revision);
     let newest = sets.last().copied();
-    if object.get(&["spec", "paused"]) == Some(&Value::Bool(true)) && is_rollout_incomplete(object) {
+    if deployment::spec::PAUSED.get(object) && is_rollout_incomplete(object) {
         let summary = format!(
             "{} is paused, so the changes to its template are not rolled out.",
             kind_and_name(object)
@@ -59,15 +62,15 @@ fn explain_deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
         return Explanation::unhealthy(object, summary)
             .fix(format!("Resume it with {}.", rollout_command(facts, object, "resume")));
     }
-    let explanation = explain_replicas(facts, object, newest.unwrap_or(object), "availableReplicas");
+    let explanation = explain_replicas(facts, object, newest.unwrap_or(object), ReplicaState::Available);
     if explanation.healthy && is_rollout_incomplete(object) {
         return explain_rolling_out(facts, object);
     }
-    let progressing = condition(object, "Progressing").unwrap_or(&Value::Null);
-    if explanation.healthy || text(progressing, "/reason") != "ProgressDeadlineExceeded" {
+    let progressing = condition::get(object, "Progressing");
+    if explanation.healthy || condition::REASON.get(progressing) != "ProgressDeadlineExceeded" {
         return explanation;
     }
-    let deadline = object.get(&["spec", "progressDeadlineSeconds"]).and_then(Value::as_i64).unwrap_or(600);
+    let deadline = deployment::spec::PROGRESS_DEADLINE_SECONDS.find(object).unwrap_or(600);
     explanation
         .reason(format!("The rollout made no progress within its progressDeadlineSeconds of {deadline}."))
         .fix(format!(
@@ -83,12 +86,12 @@ fn rollout_command(facts: &ClusterFacts, object: &Object, verb: &str) -> String 
 
 /// Whether some replicas have an old template, or there are surplus replicas.
 fn is_rollout_incomplete(object: &Object) -> bool {
-    number(object, &["status", "updatedReplicas"]) < desired_replicas(object)
-        || number(object, &["status", "replicas"]) > number(object, &["status", "updatedReplicas"])
+    status::UPDATED_REPLICAS.get(object) < desired_replicas(object)
+        || status::REPLICAS.get(object) > status::UPDATED_REPLICAS.get(object)
 }
 
 pub(super) fn explain_rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
-    let (desired, updated) = (desired_replicas(object), number(object, &["status", "updatedReplicas"]));
+    let (desired, updated) = (desired_replicas(object), status::UPDATED_REPLICAS.get(object));
     let summary = format!(
         "{} is rolling out: {updated} of {desired} replicas use the current template, and nothing blocks \
          the rollout.",
@@ -103,10 +106,13 @@ pub(super) fn explain_replicas(
     facts: &ClusterFacts,
     object: &Object,
     owner: &Object,
-    field: &str,
+    counted: ReplicaState,
 ) -> Explanation {
-    let (desired, ready) = (desired_replicas(object), number(object, &["status", field]));
-    let state = if field == "availableReplicas" { "available" } else { "ready" };
+    let (ready, state) = match counted {
+        ReplicaState::Ready => (status::READY_REPLICAS.get(object), "ready"),
+        ReplicaState::Available => (status::AVAILABLE_REPLICAS.get(object), "available"),
+    };
+    let desired = desired_replicas(object);
     if desired == 0 {
         let kind = object.kind().to_ascii_lowercase();
         let scale = facts.command(object.namespace(), format!("scale {kind}/{} --replicas 1", object.name()));
@@ -148,8 +154,8 @@ pub(super) fn explain_replicas(
 }
 
 fn available_since(object: &Object, now: i64) -> String {
-    let available = condition(object, "Available").unwrap_or(&Value::Null);
-    since(text(available, "/lastTransitionTime"), now)
+    let available = condition::get(object, "Available");
+    since(condition::LAST_TRANSITION_TIME.text(available), now)
 }
 
 /// Adds the explanation of the most severe pod, or of the error that prevents new pods.
@@ -195,7 +201,7 @@ fn find_unstable_pod<'a>(facts: &ClusterFacts, pods: &[&'a Object]) -> Option<&'
 }
 
 fn describe_availability_delay(object: &Object) -> String {
-    match number(object, &["spec", "minReadySeconds"]) {
+    match spec::MIN_READY_SECONDS.get(object) {
         0 => "its status does not report the ready pods yet".to_owned(),
         seconds => {
             format!("its pods must first stay ready for {seconds}s (minReadySeconds)")
@@ -210,16 +216,15 @@ pub(crate) fn worst_pod<'a>(pods: &[&'a Object]) -> Option<&'a Object> {
 }
 
 fn creation_error(facts: &ClusterFacts, owner: &Object) -> Option<String> {
-    let failure = condition(owner, "ReplicaFailure").filter(|it| text(it, "/status") == "True");
-    let message = failure.map(|it| text(it, "/message").to_owned());
-    let from_event = || Some(facts.latest_event(owner, "FailedCreate")?.text(&["message"]).to_owned());
-    message.or_else(from_event).map(|message| inline_message(&message))
+    let failure = condition::find_with(owner, "ReplicaFailure", ConditionStatus::True);
+    let from_event = || facts.latest_event(owner, "FailedCreate").map(|event| event::MESSAGE.get(event));
+    failure.map(|it| condition::MESSAGE.get(it)).or_else(from_event).map(inline_message)
 }
 
 fn explain_daemon_set(facts: &ClusterFacts, object: &Object) -> Explanation {
-    let status = |field: &str| number(object, &["status", field]);
-    let [desired, ready, updated] =
-        ["desiredNumberScheduled", "numberAvailable", "updatedNumberScheduled"].map(status);
+    let desired = daemon_set::status::DESIRED_NUMBER_SCHEDULED.get(object);
+    let ready = daemon_set::status::NUMBER_AVAILABLE.get(object);
+    let updated = daemon_set::status::UPDATED_NUMBER_SCHEDULED.get(object);
     let pods = facts.owned("Pod", object);
     if desired == 0 {
         let summary = format!(
