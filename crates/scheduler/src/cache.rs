@@ -11,7 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{is_terminal, node_name};
+use xebec_model::pod::{is_terminal, node_name};
+use xebec_model::resource_claim;
 
 pub(crate) use self::pod_index::PodLookup;
 use self::pod_index::{PlacedPod, PodIndex};
@@ -103,7 +104,7 @@ impl SchedulingCache {
             self.report(ClusterEvent::DeviceClaim(NamespacedName::new(object.namespace(), object.name())));
         }
         // A claim that keeps its devices frees none.
-        if deleted || object.get(&["status", "allocation"]).is_none() {
+        if deleted || !resource_claim::status::ALLOCATION.is_set(object) {
             self.report(ClusterEvent::Devices);
         }
     }

@@ -14,9 +14,12 @@ mod resource_slice;
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
+use serde_json::json;
+use xebec_api::object::Object;
+use xebec_model::AllocationResult;
 use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::object::metadata::FINALIZERS;
+use xebec_model::resource_claim::status::{ALLOCATION, RESERVED_FOR, allocation};
 use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 
 use self::device_search::DeviceSearch;
@@ -24,8 +27,6 @@ pub use self::inventory::DeviceInventory;
 pub use self::pod_claims::PodDeviceClaims;
 use self::request_options::request_options;
 
-const ALLOCATION: &[&str] = &["status", "allocation"];
-const RESERVED_FOR: &[&str] = &["status", "reservedFor"];
 /// The number of pods that may share a claim, as in Kubernetes.
 const MAX_RESERVATIONS: usize = 256;
 
@@ -36,7 +37,7 @@ impl DeviceInventory {
     /// Why the pod fits on no node: a claim or a class is missing, or a request is not supported.
     pub fn check(&self, pod: &PodDeviceClaims) -> Result<(), String> {
         for claim in self.claims_of(pod)? {
-            if claim.get(ALLOCATION).is_none() {
+            if !ALLOCATION.is_set(claim) {
                 request_options(self, claim)?;
             }
         }
@@ -55,10 +56,9 @@ impl DeviceInventory {
         labels: &BTreeMap<String, String>,
     ) -> Result<Vec<Object>, String> {
         let (allocated, pending): (Vec<&Object>, Vec<&Object>) =
-            self.claims_of(pod)?.into_iter().partition(|claim| claim.get(ALLOCATION).is_some());
-        let node_selectors =
-            allocated.iter().filter_map(|claim| claim.get(&["status", "allocation", "nodeSelector"]));
-        if !node_selectors.map(NodeAffinity::from_untyped).all(|nodes| nodes.matches(node, labels)) {
+            self.claims_of(pod)?.into_iter().partition(|claim| ALLOCATION.is_set(claim));
+        let node_selectors = allocated.iter().filter_map(|claim| allocation::NODE_SELECTOR.find(claim));
+        if !node_selectors.map(NodeAffinity::from_node_selector).all(|nodes| nodes.matches(node, labels)) {
             return Err("resourceclaim not available on the node".to_owned());
         }
         let mut changed: Vec<Object> =
@@ -71,7 +71,8 @@ impl DeviceInventory {
         }
         for claim in &mut changed {
             let reservation = json!({"resource": "pods", "name": pod.name, "uid": pod.uid});
-            append(claim, RESERVED_FOR, reservation);
+            RESERVED_FOR.retain(claim, |other| *other.json() != reservation);
+            RESERVED_FOR.push(claim, reservation);
         }
         Ok(changed)
     }
@@ -90,7 +91,7 @@ impl DeviceInventory {
             let problem = match claim {
                 _ if claim.is_terminating() => "is being deleted",
                 _ if !pod.may_use(claim) => "was not created for this pod",
-                _ if !pod.has_reserved(claim) && list(claim, RESERVED_FOR).count() >= MAX_RESERVATIONS => {
+                _ if !pod.has_reserved(claim) && RESERVED_FOR.get(claim).len() >= MAX_RESERVATIONS => {
                     "is in use by too many pods"
                 }
                 _ => return Ok(claim),
@@ -101,29 +102,13 @@ impl DeviceInventory {
     }
 }
 
-fn with_allocation(claim: &Object, allocation: Value) -> Object {
+fn with_allocation(claim: &Object, allocation: AllocationResult) -> Object {
     let mut claim = claim.clone();
-    claim.set(ALLOCATION, allocation);
-    claim.remove(RESERVED_FOR);
-    append(&mut claim, &["metadata", "finalizers"], DEVICE_CLAIM_FINALIZER.into());
+    ALLOCATION.set(&mut claim, allocation);
+    RESERVED_FOR.remove(&mut claim);
+    FINALIZERS.retain(&mut claim, |other| other != DEVICE_CLAIM_FINALIZER);
+    FINALIZERS.push(&mut claim, DEVICE_CLAIM_FINALIZER);
     claim
-}
-
-/// Adds an item to a list that lacks it.
-fn append(object: &mut Object, path: &[&str], item: Value) {
-    let mut items: Vec<Value> = list(object, path).filter(|other| **other != item).cloned().collect();
-    items.push(item);
-    object.set(path, items);
-}
-
-/// The items of a list. Other values have none.
-fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-/// The text of a string. Other values are empty.
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::pod_disruption_budget::{spec, status};
 
 use crate::PodInfo;
 use crate::pod_selector::PodSelector;
@@ -52,10 +52,9 @@ impl<'a> DisruptionBudgets<'a> {
 
 impl DisruptionBudget {
     fn from_object(budget: &Object) -> Self {
-        let allowed = budget.get(&["status", "disruptionsAllowed"]).and_then(Value::as_i64);
         Self {
-            selector: budget.get(&["spec", "selector"]).map(PodSelector::from_object),
-            allowed: allowed.unwrap_or_default().into(),
+            selector: spec::SELECTOR.find(budget).map(PodSelector::new),
+            allowed: status::DISRUPTIONS_ALLOWED.get(budget).into(),
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache, SchedulingOutcome
 
 pub(crate) use devices::{DEVICE_CLAIMS, deallocate};
 use inter_pod_affinity::InterPodAffinity;
-pub(crate) use taints::is_tolerated;
+pub(crate) use taints::{blocks_scheduling, is_tolerated};
 use topology_spread::TopologySpread;
 
 type NodeFilter = fn(&PodInfo, &NodeInfo) -> Vec<FilterFailure>;

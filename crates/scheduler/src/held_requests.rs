@@ -1,42 +1,51 @@
 //! The resources that a pod takes from its node, also in the middle of a resize.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::{Resources, condition, extended_resource_mappings, requests, sum_containers};
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+use xebec_model::field::Entries;
+use xebec_model::pod::status;
+use xebec_model::resources::{Resources, overhead, requests, sum_containers};
+use xebec_model::{Container, condition, container, container_extended_resource_request, container_status};
 
 /// The larger of what the pod requests and what its node has granted. A resize that the node has refused
 /// for good does not count, and neither does a resource that a ResourceClaim provides.
 pub(crate) fn held_requests(pod: &Object) -> Resources {
     let (mut held, granted) = (requests(pod), granted_requests(pod));
-    let is_infeasible = condition(pod, "PodResizePending").is_some_and(|it| it["reason"] == "Infeasible");
+    let is_infeasible = condition::REASON.get(condition::get(pod, "PodResizePending")) == "Infeasible";
     if is_infeasible && granted != Resources::default() {
         (held.cpu_millis, held.memory_bytes) = (0, 0);
     }
     held.raise_to(&granted);
-    for mapping in extended_resource_mappings(pod) {
-        held.other.remove(mapping["resourceName"].as_str().unwrap_or_default());
+    for mapping in status::extended_resource_claim_status::REQUEST_MAPPINGS.get(pod) {
+        held.other.remove(container_extended_resource_request::RESOURCE_NAME.get(mapping));
     }
     held
 }
 
 fn granted_requests(pod: &Object) -> Resources {
-    let of_container = |container: &Value| {
-        let lists = ["containerStatuses", "initContainerStatuses"].into_iter();
-        let mut statuses = lists.flat_map(|field| list(pod, &["status", field]));
-        granted_by_status(statuses.find(|status| status["name"] == container["name"]))
+    let of_container = |container: &Container| {
+        let name = container::NAME.get(container);
+        let lists = [status::CONTAINER_STATUSES, status::INIT_CONTAINER_STATUSES];
+        let mut statuses = lists.into_iter().flat_map(|field| field.get(pod));
+        let Some(status) = statuses.find(|status| container_status::NAME.get(status) == name) else {
+            return Resources::default();
+        };
+        larger_of(
+            container_status::ALLOCATED_RESOURCES.get(status),
+            container_status::resources::REQUESTS.get(status),
+        )
     };
     let mut granted = sum_containers(pod, of_container, Resources::add, Resources::raise_to);
     if granted != Resources::default() {
-        granted.add(&Resources::from_untyped(pod.get(&["spec", "overhead"])));
+        granted.add(&overhead(pod));
     }
-    granted.raise_to(&granted_by_status(pod.get(&["status"])));
+    granted.raise_to(&larger_of(status::ALLOCATED_RESOURCES.get(pod), status::resources::REQUESTS.get(pod)));
     granted
 }
 
-/// Reads the status of a pod or a container: what is set aside for it, and what is in force.
-fn granted_by_status(status: Option<&Value>) -> Resources {
-    let Some(status) = status else { return Resources::default() };
-    let mut granted = Resources::from_untyped(status.get("allocatedResources"));
-    granted.raise_to(&Resources::from_untyped(status["resources"].get("requests")));
+/// A status has two amounts: what is set aside for a pod or container, and what is in force.
+fn larger_of(set_aside: Entries<'_, Quantity>, in_force: Entries<'_, Quantity>) -> Resources {
+    let mut granted = Resources::from_quantities(set_aside);
+    granted.raise_to(&Resources::from_quantities(in_force));
     granted
 }

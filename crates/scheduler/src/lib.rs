@@ -6,6 +6,8 @@
 //! the feasible nodes. [`filter_failures`] explains the result for one pod, node by node.
 //! A pod that fits nowhere may get a [`Nomination`]: a node on which pods of lower priority make room.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod cache;
 mod cluster_event;
 mod decision;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::host_port::HostPort;
+use xebec_model::resources::Resources;
 use xebec_model::taint::{Taint, taints};
-use xebec_model::untyped::pod::Resources;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
+use xebec_model::{node, object};
 
 use crate::pod_info::PodInfo;
 
@@ -47,11 +47,11 @@ impl NodeInfo {
         Self {
             name: node.name().to_owned(),
             labels: node.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
-            zone: node.text(&["metadata", "labels", "topology.kubernetes.io/zone"]).to_owned(),
+            zone: object::metadata::LABELS.get(node).text("topology.kubernetes.io/zone").to_owned(),
             has_local_path: node.annotation(LOCAL_PATH_ROOT).is_some(),
             taints: taints(node),
-            unschedulable: node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)),
-            allocatable: Resources::from_untyped(node.get(&["status", "allocatable"])),
+            unschedulable: node::spec::UNSCHEDULABLE.get(node),
+            allocatable: Resources::from_quantities(node::status::ALLOCATABLE.get(node)),
             ..Self::default()
         }
     }

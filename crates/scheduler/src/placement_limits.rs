@@ -4,15 +4,23 @@
 
 use std::fmt;
 
-use serde_json::Value;
 use xebec_api::json_size::has_more_values;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::field::{Field, Json};
+use xebec_model::pod::spec;
+
+use crate::pod_affinity_term::{AFFINITY, ANTI_AFFINITY};
 
 /// Terms of pod affinity and anti-affinity, and topology spread constraints.
 const MAX_TERMS: usize = 128;
 /// JSON values in [`RULE_FIELDS`].
 const MAX_RULE_VALUES: usize = 10_000;
-const RULE_FIELDS: [&str; 4] = ["affinity", "nodeSelector", "tolerations", "topologySpreadConstraints"];
+const RULE_FIELDS: [Field<Object, Json>; 4] = [
+    spec::AFFINITY.untyped(),
+    spec::NODE_SELECTOR.untyped(),
+    spec::TOLERATIONS.untyped(),
+    spec::TOPOLOGY_SPREAD_CONSTRAINTS.untyped(),
+];
 const MAX_RESOURCES: usize = 128;
 const MAX_HOST_PORTS: usize = 2000;
 
@@ -31,13 +39,11 @@ pub enum OversizedPod {
 
 impl OversizedPod {
     pub(crate) fn from_rules(pod: &Object) -> Option<Self> {
-        let kinds = ["podAffinity", "podAntiAffinity"].map(|kind| pod.get(&["spec", "affinity", kind]));
-        let lists = kinds.into_iter().filter_map(|kind| kind?.as_object()).flat_map(|kind| kind.values());
-        let terms: usize = lists.filter_map(Value::as_array).map(Vec::len).sum();
-        if terms + list(pod, &["spec", "topologySpreadConstraints"]).count() > MAX_TERMS {
+        let terms = AFFINITY.count_terms(pod) + ANTI_AFFINITY.count_terms(pod);
+        if terms + spec::TOPOLOGY_SPREAD_CONSTRAINTS.get(pod).len() > MAX_TERMS {
             return Some(Self::Terms);
         }
-        let fields = RULE_FIELDS.into_iter().filter_map(|field| pod.get(&["spec", field]));
+        let fields = RULE_FIELDS.into_iter().filter_map(|field| field.json(pod));
         has_more_values(fields, MAX_RULE_VALUES).then_some(Self::RuleValues)
     }
 

@@ -1,13 +1,49 @@
 //! One term of a pod's affinity or anti-affinity. The rules are those of
 //! <https://kubernetes.io/docs/concepts/scheduling-eviction/assign-pod-node/>.
 
-use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::field::{Field, List};
+use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
+use xebec_model::weighted_pod_affinity_term::{POD_AFFINITY_TERM, WEIGHT};
+use xebec_model::{LabelSelectorSpec, WeightedPodAffinityTerm, pod_affinity_term};
 
 use crate::cache::PodLookup;
 use crate::pod_selector::PodSelector;
 use crate::{NamespaceLabels, PodInfo};
+
+/// The two lists of terms in `podAffinity` or `podAntiAffinity`.
+pub(crate) struct TermFields {
+    required: Field<Object, List<xebec_model::PodAffinityTerm>>,
+    preferred: Field<Object, List<WeightedPodAffinityTerm>>,
+}
+
+pub(crate) const AFFINITY: TermFields = TermFields {
+    required: pod_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+    preferred: pod_affinity::PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+};
+pub(crate) const ANTI_AFFINITY: TermFields = TermFields {
+    required: pod_anti_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+    preferred: pod_anti_affinity::PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+};
+
+impl TermFields {
+    pub(crate) fn count_terms(&self, pod: &Object) -> usize {
+        self.required.get(pod).len() + self.preferred.get(pod).len()
+    }
+
+    pub(crate) fn required_terms(&self, pod: &Object) -> Vec<PodAffinityTerm> {
+        self.required.get(pod).map(|term| PodAffinityTerm::new(pod, term)).collect()
+    }
+
+    /// The preferred terms, each with its weight.
+    pub(crate) fn preferred_terms(&self, pod: &Object) -> impl Iterator<Item = (i128, PodAffinityTerm)> {
+        self.preferred.get(pod).filter_map(|preference| {
+            let weight = WEIGHT.find(preference)?;
+            Some((weight.into(), PodAffinityTerm::new(pod, POD_AFFINITY_TERM.find(preference)?)))
+        })
+    }
+}
 
 /// A parsed term, which is matched against many pods.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,35 +57,21 @@ pub(crate) struct PodAffinityTerm {
 }
 
 impl PodAffinityTerm {
-    /// The required terms of `podAffinity` or `podAntiAffinity`.
-    pub(crate) fn required_terms(pod: &Object, kind: &str) -> Vec<Self> {
-        let path = ["spec", "affinity", kind, "requiredDuringSchedulingIgnoredDuringExecution"];
-        let terms = pod.get(&path).and_then(Value::as_array).into_iter().flatten();
-        terms.map(|term| Self::from_object(pod, term)).collect()
-    }
-
-    /// The preferred terms of `podAffinity` or `podAntiAffinity`, each with its weight.
-    pub(crate) fn preferred_terms(pod: &Object, kind: &str) -> Vec<(i128, Self)> {
-        let path = ["spec", "affinity", kind, "preferredDuringSchedulingIgnoredDuringExecution"];
-        let terms = pod.get(&path).and_then(Value::as_array).into_iter().flatten();
-        let weighted = terms.filter_map(|preference| {
-            let weight = preference.get("weight").and_then(Value::as_i64)?;
-            Some((i128::from(weight), Self::from_object(pod, preference.get("podAffinityTerm")?)))
-        });
-        weighted.collect()
-    }
-
-    fn from_object(pod: &Object, term: &Value) -> Self {
-        let mut namespaces = string_list_field(term, "namespaces");
-        let namespace_selector = term.get("namespaceSelector").filter(|selector| selector.is_object());
+    fn new(pod: &Object, term: &xebec_model::PodAffinityTerm) -> Self {
+        let mut namespaces: Vec<String> =
+            pod_affinity_term::NAMESPACES.get(term).map(str::to_owned).collect();
+        let namespace_selector = pod_affinity_term::NAMESPACE_SELECTOR.find(term);
         if namespaces.is_empty() && namespace_selector.is_none() {
             namespaces.push(pod.namespace().to_owned());
         }
+        let same = pod_affinity_term::MATCH_LABEL_KEYS.get(term);
+        let different = pod_affinity_term::MISMATCH_LABEL_KEYS.get(term);
+        let selector = pod_affinity_term::LABEL_SELECTOR.find(term);
         Self {
-            topology_key: string_field(term, "topologyKey"),
-            selector: narrowed_selector(pod, term),
+            topology_key: pod_affinity_term::TOPOLOGY_KEY.get(term).to_owned(),
+            selector: selector.map(|selector| PodSelector::narrowed(selector, pod, same, different)),
             namespaces,
-            namespace_selector: namespace_selector.map(LabelSelector::from_object),
+            namespace_selector: namespace_selector.map(LabelSelectorSpec::parse),
         }
     }
 
@@ -66,30 +88,4 @@ impl PodAffinityTerm {
         pod.is_selected(self.selector.as_ref())
             && (named() || self.namespace_selector.as_ref().is_some_and(selected))
     }
-}
-
-/// The `labelSelector` of a term or constraint, extended by `matchLabelKeys` (pods with the same
-/// value as this pod) and `mismatchLabelKeys` (pods with another value).
-pub(crate) fn narrowed_selector(pod: &Object, term: &Value) -> Option<PodSelector> {
-    let mut selector = term.get("labelSelector").filter(|selector| selector.is_object())?.clone();
-    let list = selector.get("matchExpressions").and_then(Value::as_array).cloned();
-    let mut expressions = list.unwrap_or_default();
-    for (field, operator) in [("matchLabelKeys", "In"), ("mismatchLabelKeys", "NotIn")] {
-        for key in string_list_field(term, field) {
-            if let Some(value) = pod.get(&["metadata", "labels", &key]) {
-                expressions.push(json!({"key": key, "operator": operator, "values": [value]}));
-            }
-        }
-    }
-    selector["matchExpressions"] = expressions.into();
-    Some(PodSelector::from_object(&selector))
-}
-
-pub(crate) fn string_field(value: &Value, field: &str) -> String {
-    value.get(field).and_then(Value::as_str).unwrap_or_default().to_owned()
-}
-
-fn string_list_field(value: &Value, field: &str) -> Vec<String> {
-    let list = value.get(field).and_then(Value::as_array).into_iter().flatten();
-    list.filter_map(Value::as_str).map(str::to_owned).collect()
 }

@@ -2,18 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
 use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::object;
+use xebec_model::pod::spec::affinity::node_affinity;
+use xebec_model::pod::{is_terminal, node_name, spec, status};
+use xebec_model::resources::Resources;
 use xebec_model::taint::{Toleration, tolerations};
-use xebec_model::untyped::pod::{Resources, is_terminal, node_name};
 
 use crate::devices::PodDeviceClaims;
 use crate::held_requests::held_requests;
-use crate::pod_affinity_term::PodAffinityTerm;
+use crate::pod_affinity_term::{AFFINITY, ANTI_AFFINITY, PodAffinityTerm};
 use crate::pod_selector::PodSelector;
-use crate::spread_constraint::SpreadConstraint;
+use crate::spread_constraint::{SpreadConstraint, WhenUnsatisfiable};
 use crate::volumes::ClaimUse;
 use crate::{NamespacedName, OversizedPod};
 
@@ -72,22 +74,28 @@ impl PodInfo {
         let (excess_rules, no_rules) = (OversizedPod::from_rules(pod), Object::default());
         let rules = if excess_rules.is_some() { &no_rules } else { pod };
         let (requests, ports) = (held_requests(pod), host_ports(pod));
+        let avoided = ANTI_AFFINITY.preferred_terms(rules).map(|(weight, term)| (-weight, term));
+        let preferred_affinity: Vec<_> = AFFINITY.preferred_terms(rules).chain(avoided).collect();
+        let preferred_spread = SpreadConstraint::from_pod(rules, WhenUnsatisfiable::ScheduleAnyway);
+        let preferred_nodes = node_affinity::PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION.get(rules);
         Self {
             oversized: excess_rules.or(OversizedPod::from_needs(requests.other.len(), ports.len())),
             namespace: pod.namespace().into(),
             name: pod.name().into(),
             uid: pod.uid().into(),
-            priority: pod.get(&["spec", "priority"]).and_then(Value::as_i64).unwrap_or_default(),
-            created: pod.text(&["metadata", "creationTimestamp"]).to_owned(),
+            priority: spec::PRIORITY.get(pod),
+            created: object::metadata::CREATION_TIMESTAMP.text(pod).to_owned(),
             node_name: node_name(pod).unwrap_or_default().to_owned(),
             labels: pod.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             affinity: NodeAffinity::from_pod(rules),
-            required_affinity: PodAffinityTerm::required_terms(rules, "podAffinity"),
-            required_anti_affinity: PodAffinityTerm::required_terms(rules, "podAntiAffinity"),
-            preferred_affinity: preferred_affinity(rules),
-            required_spread: SpreadConstraint::from_pod(rules, "DoNotSchedule"),
-            preferred_spread: SpreadConstraint::from_pod(rules, "ScheduleAnyway"),
-            has_preferences: has_preferences(rules),
+            required_affinity: AFFINITY.required_terms(rules),
+            required_anti_affinity: ANTI_AFFINITY.required_terms(rules),
+            has_preferences: !(preferred_nodes.is_empty()
+                && preferred_affinity.is_empty()
+                && preferred_spread.is_empty()),
+            preferred_affinity,
+            required_spread: SpreadConstraint::from_pod(rules, WhenUnsatisfiable::DoNotSchedule),
+            preferred_spread,
             volume_claims: ClaimUse::from_pod(pod),
             device_claims: PodDeviceClaims::from_pod(pod),
             tolerations: tolerations(rules),
@@ -95,8 +103,8 @@ impl PodInfo {
             ports,
             owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),
             is_terminating: pod.is_terminating(),
-            may_preempt: pod.text(&["spec", "preemptionPolicy"]) != "Never",
-            nominated_node: pod.text(&["status", "nominatedNodeName"]).to_owned(),
+            may_preempt: spec::PREEMPTION_POLICY.get(pod) != "Never",
+            nominated_node: status::NOMINATED_NODE_NAME.get(pod).to_owned(),
             is_placeholder: false,
         }
     }
@@ -118,28 +126,13 @@ impl PodInfo {
     }
 }
 
-fn has_preferences(pod: &Object) -> bool {
-    let preferred = "preferredDuringSchedulingIgnoredDuringExecution";
-    let has_terms = |kind: &str| list(pod, &["spec", "affinity", kind, preferred]).next().is_some();
-    let mut constraints = list(pod, &["spec", "topologySpreadConstraints"]);
-    ["nodeAffinity", "podAffinity", "podAntiAffinity"].into_iter().any(has_terms)
-        || constraints.any(|constraint| constraint["whenUnsatisfiable"] == "ScheduleAnyway")
-}
-
-fn preferred_affinity(pod: &Object) -> Vec<(i128, PodAffinityTerm)> {
-    let anti_affinity = PodAffinityTerm::preferred_terms(pod, "podAntiAffinity").into_iter();
-    let anti_affinity = anti_affinity.map(|(weight, term)| (-weight, term));
-    PodAffinityTerm::preferred_terms(pod, "podAffinity").into_iter().chain(anti_affinity).collect()
-}
-
 /// Whether a pod waits for this scheduler: it has no node, is neither terminated nor terminating,
 /// has no scheduling gates, and names no other scheduler.
 #[must_use]
 pub fn is_pending(pod: &Object) -> bool {
-    let gated = pod.get(&["spec", "schedulingGates"]).and_then(Value::as_array);
     node_name(pod).is_none()
         && !pod.is_terminating()
         && !is_terminal(pod)
-        && gated.is_none_or(Vec::is_empty)
-        && matches!(pod.text(&["spec", "schedulerName"]), "" | "default-scheduler")
+        && spec::SCHEDULING_GATES.get(pod).is_empty()
+        && matches!(spec::SCHEDULER_NAME.get(pod), "" | "default-scheduler")
 }

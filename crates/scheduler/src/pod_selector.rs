@@ -1,7 +1,10 @@
 //! A label selector whose cost does not depend on how many labels a pod has.
 
-use serde_json::Value;
+use serde_json::json;
+use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::label_selector_spec::{MATCH_EXPRESSIONS, MATCH_LABELS};
+use xebec_model::{LabelSelectorSpec, label_selector_requirement, object};
 
 use crate::PodInfo;
 
@@ -13,12 +16,30 @@ pub(crate) struct PodSelector {
 }
 
 impl PodSelector {
-    /// Converts `{matchLabels, matchExpressions}`.
-    pub(crate) fn from_object(selector: &Value) -> Self {
-        let labels = selector["matchLabels"].as_object().into_iter().flat_map(|labels| labels.keys());
-        let expressions = selector["matchExpressions"].as_array().into_iter().flatten();
-        let keys = labels.cloned().chain(expressions.filter_map(|it| it["key"].as_str().map(str::to_owned)));
-        Self { selector: LabelSelector::from_object(selector), keys: keys.collect() }
+    pub(crate) fn new(selector: &LabelSelectorSpec) -> Self {
+        let expression_keys =
+            MATCH_EXPRESSIONS.get(selector).filter_map(|it| label_selector_requirement::KEY.find(it));
+        let keys = MATCH_LABELS.get(selector).keys().chain(expression_keys);
+        Self { selector: selector.parse(), keys: keys.map(str::to_owned).collect() }
+    }
+
+    /// A selector that also compares labels with those of `pod`. The keys in `same` must have the value that
+    /// `pod` has, and those in `different` must not.
+    pub(crate) fn narrowed<'a>(
+        selector: &LabelSelectorSpec,
+        pod: &Object,
+        same: impl IntoIterator<Item = &'a str>,
+        different: impl IntoIterator<Item = &'a str>,
+    ) -> Self {
+        let mut selector = selector.clone();
+        let same = same.into_iter().map(|key| (key, "In"));
+        for (key, operator) in same.chain(different.into_iter().map(|key| (key, "NotIn"))) {
+            if let Some(value) = object::metadata::LABELS.get(pod).json(key) {
+                MATCH_EXPRESSIONS
+                    .push(&mut selector, json!({"key": key, "operator": operator, "values": [value]}));
+            }
+        }
+        Self::new(&selector)
     }
 
     pub(crate) fn matches(&self, pod: &PodInfo) -> bool {

@@ -3,13 +3,16 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::taint::{Toleration, tolerations};
+use xebec_model::topology_spread_constraint::{
+    LABEL_SELECTOR, MATCH_LABEL_KEYS, MAX_SKEW, MIN_DOMAINS, NODE_AFFINITY_POLICY, NODE_TAINTS_POLICY,
+    TOPOLOGY_KEY, WHEN_UNSATISFIABLE,
+};
+use xebec_model::{TopologySpreadConstraint, pod};
 
 use crate::filter::is_tolerated;
-use crate::pod_affinity_term::{narrowed_selector, string_field};
 use crate::pod_selector::PodSelector;
 use crate::{NodeInfo, PodInfo};
 
@@ -33,6 +36,13 @@ pub(crate) struct SpreadConstraint {
     tolerations: Option<Arc<[Toleration]>>,
 }
 
+/// Whether a constraint is a filter or a score.
+#[derive(Clone, Copy)]
+pub(crate) enum WhenUnsatisfiable {
+    DoNotSchedule,
+    ScheduleAnyway,
+}
+
 /// What the constraints of a pod share.
 struct SharedRules {
     keys: Arc<[String]>,
@@ -41,33 +51,41 @@ struct SharedRules {
 }
 
 impl SpreadConstraint {
-    /// The pod's constraints with this `whenUnsatisfiable`: `DoNotSchedule` or `ScheduleAnyway`.
-    pub(crate) fn from_pod(pod: &Object, when_unsatisfiable: &str) -> Vec<Self> {
-        let all = list(pod, &["spec", "topologySpreadConstraints"]);
-        let matching: Vec<&Value> =
-            all.filter(|constraint| constraint["whenUnsatisfiable"] == when_unsatisfiable).collect();
+    /// The pod's constraints of one kind.
+    pub(crate) fn from_pod(pod: &Object, kind: WhenUnsatisfiable) -> Vec<Self> {
+        let written = match kind {
+            WhenUnsatisfiable::DoNotSchedule => "DoNotSchedule",
+            WhenUnsatisfiable::ScheduleAnyway => "ScheduleAnyway",
+        };
+        let all = pod::spec::TOPOLOGY_SPREAD_CONSTRAINTS.get(pod);
+        let matching: Vec<_> =
+            all.filter(|constraint| WHEN_UNSATISFIABLE.get(constraint) == written).collect();
         if matching.is_empty() {
             return Vec::new();
         }
         let shared = SharedRules {
-            keys: matching.iter().map(|constraint| string_field(constraint, "topologyKey")).collect(),
+            keys: matching.iter().map(|constraint| TOPOLOGY_KEY.get(constraint).to_owned()).collect(),
             affinity: Arc::new(NodeAffinity::from_pod(pod)),
             tolerations: tolerations(pod).into(),
         };
-        matching.iter().map(|constraint| Self::from_object(pod, constraint, &shared)).collect()
+        matching.iter().map(|constraint| Self::new(pod, constraint, &shared)).collect()
     }
 
-    fn from_object(pod: &Object, constraint: &Value, shared: &SharedRules) -> Self {
-        let number = |field: &str| constraint.get(field).and_then(Value::as_u64).unwrap_or(1);
+    fn new(pod: &Object, constraint: &TopologySpreadConstraint, shared: &SharedRules) -> Self {
+        let same = MATCH_LABEL_KEYS.get(constraint);
+        let selector = LABEL_SELECTOR.find(constraint);
         Self {
-            topology_key: string_field(constraint, "topologyKey"),
-            max_skew: i64::try_from(number("maxSkew")).unwrap_or(i64::MAX),
-            min_domains: usize::try_from(number("minDomains")).unwrap_or(usize::MAX),
-            selector: narrowed_selector(pod, constraint),
+            topology_key: TOPOLOGY_KEY.get(constraint).to_owned(),
+            max_skew: MAX_SKEW.find(constraint).filter(|skew| *skew >= 0).unwrap_or(1),
+            min_domains: MIN_DOMAINS
+                .find(constraint)
+                .and_then(|count| usize::try_from(count).ok())
+                .unwrap_or(1),
+            selector: selector.map(|selector| PodSelector::narrowed(selector, pod, same, [])),
             namespace: pod.namespace().to_owned(),
             required_keys: shared.keys.clone(),
-            affinity: (constraint["nodeAffinityPolicy"] != "Ignore").then(|| shared.affinity.clone()),
-            tolerations: (constraint["nodeTaintsPolicy"] == "Honor").then(|| shared.tolerations.clone()),
+            affinity: (NODE_AFFINITY_POLICY.get(constraint) != "Ignore").then(|| shared.affinity.clone()),
+            tolerations: (NODE_TAINTS_POLICY.get(constraint) == "Honor").then(|| shared.tolerations.clone()),
         }
     }
 

@@ -5,13 +5,14 @@
 
 use std::rc::Rc;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::DeviceConstraint;
+use xebec_model::device_constraint::{DISTINCT_ATTRIBUTE, MATCH_ATTRIBUTE, REQUESTS};
+use xebec_model::resource_claim::spec;
 
 use super::inventory::{DeviceInventory, NodeDevices};
 use super::request_options::{RequestOption, request_options};
 use super::resource_slice::PublishedDevice;
-use super::text;
 
 const MAX_STEPS: usize = 20_000;
 /// As in Kubernetes.
@@ -137,25 +138,29 @@ impl<'a> DeviceSearch<'a> {
 
     fn fits(&self, choice: &DeviceChoice<'a>) -> bool {
         let siblings = || self.chosen.iter().filter(|other| other.claim_index == choice.claim_index);
-        let constraints = list(self.claims[choice.claim_index], &["spec", "devices", "constraints"]);
+        let mut constraints = spec::devices::CONSTRAINTS.get(self.claims[choice.claim_index]);
         self.chosen.len() < MAX_DEVICES_PER_POD
             && siblings().count() < MAX_DEVICES_PER_CLAIM
             && self.chosen.iter().all(|other| other.device.id != choice.device.id)
-            && constraints.filter(|constraint| choice.option.is_named_by(constraint)).all(|constraint| {
-                let bound = siblings().filter(|other| other.option.is_named_by(constraint));
-                satisfies(constraint, choice.device, bound.map(|other| other.device))
+            && constraints.all(|constraint| {
+                let requests = REQUESTS.get(constraint);
+                let bound = siblings().filter(|other| other.option.is_among(requests.clone()));
+                !choice.option.is_among(requests.clone())
+                    || satisfies(constraint, choice.device, bound.map(|other| other.device))
             })
     }
 }
 
 /// Whether a device has the attribute of a constraint, with the value of the others or with a distinct one.
 fn satisfies<'a>(
-    constraint: &Value,
+    constraint: &DeviceConstraint,
     device: &PublishedDevice,
     mut others: impl Iterator<Item = &'a PublishedDevice>,
 ) -> bool {
-    let must_match = constraint["matchAttribute"].is_string();
-    let name = text(&constraint[if must_match { "matchAttribute" } else { "distinctAttribute" }]);
+    let (name, must_match) = match MATCH_ATTRIBUTE.find(constraint) {
+        Some(name) => (name, true),
+        None => (DISTINCT_ATTRIBUTE.get(constraint), false),
+    };
     let own = device.attribute(name);
     own.is_some() && others.all(|other| (other.attribute(name) == own) == must_match)
 }

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 use xebec_cel::{Activation, CostBudget, Program, Type};
-
-use super::{items, text};
+use xebec_model::device_selector::cel;
+use xebec_model::field::Items;
 
 /// The cost of one evaluation, as in Kubernetes.
 const MAX_COST_UNITS: u64 = 1_000_000;
@@ -15,9 +15,9 @@ pub(super) struct DeviceSelector {
 
 impl DeviceSelector {
     /// Parses the field `selectors`.
-    pub(super) fn parse(selectors: &Value) -> Result<Self, String> {
-        let parse = |selector: &Value| Program::parse(text(&selector["cel"]["expression"]));
-        let programs = items(selectors).iter().map(parse).collect::<Result<_, _>>();
+    pub(super) fn parse(selectors: Items<'_, xebec_model::DeviceSelector>) -> Result<Self, String> {
+        let parse = |selector| Program::parse(cel::EXPRESSION.get(selector));
+        let programs = selectors.map(parse).collect::<Result<_, _>>();
         Ok(Self { programs: programs.map_err(|error| format!("CEL compile error: {error}"))? })
     }
 

@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::device_request_allocation_result::{DEVICE, DRIVER, POOL};
+use xebec_model::resource_claim::status;
 use xebec_model::taint::Taint;
+use xebec_model::{
+    DeviceClassConfiguration, DeviceTaintSelector, device_class, device_taint_rule, device_taint_selector,
+};
 
 use super::device_selector::DeviceSelector;
 use super::resource_slice::{DeviceId, PoolId, PublishedDevice, ResourceSlice, parse_taint};
-use super::text;
 
 const CLAIMS: &str = "resource.k8s.io/resourceclaims";
 const CLASSES: &str = "resource.k8s.io/deviceclasses";
@@ -25,7 +28,7 @@ pub struct DeviceInventory {
     slices_by_node: BTreeMap<String, BTreeSet<String>>,
     slices_by_pool: BTreeMap<PoolId, BTreeSet<String>>,
     /// The `deviceSelector` and the taint of each rule.
-    taint_rules: BTreeMap<String, (Value, Taint)>,
+    taint_rules: BTreeMap<String, (Option<DeviceTaintSelector>, Taint)>,
     claims: BTreeMap<(String, String), Arc<Object>>,
     /// The names of the claims that hold each device, with their namespaces.
     holders: BTreeMap<DeviceId, BTreeSet<String>>,
@@ -34,7 +37,7 @@ pub struct DeviceInventory {
 #[derive(Debug)]
 pub(super) struct DeviceClass {
     pub(super) selector: Result<DeviceSelector, String>,
-    pub(super) config: Vec<Value>,
+    pub(super) config: Vec<DeviceClassConfiguration>,
 }
 
 /// The devices that a node can use.
@@ -51,22 +54,22 @@ impl DeviceInventory {
 
     /// Takes note of a new, changed or deleted object.
     pub fn apply(&mut self, resource: &str, object: &Object, deleted: bool) {
-        let (name, spec) = (object.name().to_owned(), object.get(&["spec"]).unwrap_or(&Value::Null));
+        let name = object.name().to_owned();
         match resource {
             CLAIMS => self.apply_claim(object, deleted),
             SLICES => self.apply_slice(object, deleted),
             CLASSES if deleted => drop(self.classes.remove(&name)),
             CLASSES => {
-                let config = list(object, &["spec", "config"]).cloned().collect();
-                self.classes.insert(
-                    name,
-                    Arc::new(DeviceClass { selector: DeviceSelector::parse(&spec["selectors"]), config }),
-                );
+                let config = device_class::spec::CONFIG.get(object).cloned().collect();
+                let selector = DeviceSelector::parse(device_class::spec::SELECTORS.get(object));
+                self.classes.insert(name, Arc::new(DeviceClass { selector, config }));
             }
             TAINT_RULES if deleted => drop(self.taint_rules.remove(&name)),
-            TAINT_RULES => drop(
-                self.taint_rules.insert(name, (spec["deviceSelector"].clone(), parse_taint(&spec["taint"]))),
-            ),
+            TAINT_RULES => {
+                let selector = device_taint_rule::spec::DEVICE_SELECTOR.find(object).cloned();
+                self.taint_rules
+                    .insert(name, (selector, parse_taint(device_taint_rule::spec::TAINT.get(object))));
+            }
             _ => {}
         }
     }
@@ -114,12 +117,16 @@ impl DeviceInventory {
     /// The taints of a device: its driver's, and those of DeviceTaintRules.
     pub(super) fn taints<'a>(&'a self, device: &'a PublishedDevice) -> impl Iterator<Item = &'a Taint> {
         let DeviceId { driver, pool, name } = &device.id;
-        let selects = move |selector: &Value| {
-            let parts = [("driver", driver), ("pool", pool), ("device", name)];
-            selector.is_object()
-                && parts.iter().all(|(field, own)| selector[*field].is_null() || selector[*field] == **own)
+        let selects = move |selector: &DeviceTaintSelector| {
+            let parts = [
+                (device_taint_selector::DRIVER, driver),
+                (device_taint_selector::POOL, pool),
+                (device_taint_selector::DEVICE, name),
+            ];
+            parts.iter().all(|(field, own)| field.find(selector).is_none_or(|selected| selected == *own))
         };
-        let from_rules = self.taint_rules.values().filter(move |(selector, _)| selects(selector));
+        let from_rules =
+            self.taint_rules.values().filter(move |(selector, _)| selector.as_ref().is_some_and(selects));
         device.taints.iter().chain(from_rules.map(|(_, taint)| taint))
     }
 
@@ -136,8 +143,7 @@ impl DeviceInventory {
             if reachable.peek().is_none() || pool().any(|other| other.generation > slice.generation) {
                 continue;
             }
-            if pool().filter(|other| other.generation == slice.generation).count() as u64 == slice.pool_slices
-            {
+            if pool().filter(|other| other.generation == slice.generation).count() == slice.pool_slices {
                 found.devices.extend(reachable);
             } else {
                 found.incomplete_pool = Some(&slice.pool);
@@ -155,8 +161,8 @@ impl DeviceInventory {
 }
 
 fn held_devices(claim: &Object) -> impl Iterator<Item = DeviceId> {
-    list(claim, &["status", "allocation", "devices", "results"]).map(|result| {
-        let [driver, pool, name] = ["driver", "pool", "device"].map(|field| text(&result[field]).to_owned());
+    status::allocation::devices::RESULTS.get(claim).map(|result| {
+        let [driver, pool, name] = [DRIVER, POOL, DEVICE].map(|field| field.get(result).to_owned());
         DeviceId { driver, pool, name }
     })
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::device_claims;
-
-use super::RESERVED_FOR;
+use xebec_api::object::Object;
+use xebec_model::pod::device_claims;
+use xebec_model::resource_claim::status;
+use xebec_model::{ResourceClaimConsumerReference, resource_claim_consumer_reference};
 
 /// The ResourceClaims of a pod. A pod without any allocates no memory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,6 +56,10 @@ impl PodDeviceClaims {
     }
 
     pub(super) fn has_reserved(&self, claim: &Object) -> bool {
-        list(claim, RESERVED_FOR).any(|consumer| consumer["uid"] == self.uid)
+        status::RESERVED_FOR.get(claim).any(|consumer| self.is(consumer))
+    }
+
+    pub(super) fn is(&self, consumer: &ResourceClaimConsumerReference) -> bool {
+        resource_claim_consumer_reference::UID.find(consumer) == Some(&self.uid)
     }
 }

@@ -1,19 +1,25 @@
 //! The requests of a claim. Each has one way to be met, or with `firstAvailable` several.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::exact_device_request::{
+    ADMIN_ACCESS, ALLOCATION_MODE, COUNT, DERIVED_ATTRIBUTES, DEVICE_CLASS_NAME, SELECTORS, TOLERATIONS,
+    capacity,
+};
+use xebec_model::field::{Items, Text};
+use xebec_model::resource_claim::spec;
 use xebec_model::taint::{Taint, Toleration};
+use xebec_model::{DeviceRequest, ExactDeviceRequest, device_request, device_sub_request, device_toleration};
 
 use super::device_selector::DeviceSelector;
 use super::inventory::{DeviceClass, DeviceInventory};
 use super::resource_slice::PublishedDevice;
-use super::{items, text};
+use crate::filter::blocks_scheduling;
 
 /// One way to meet a request.
 pub(super) struct RequestOption<'a> {
     /// `REQUEST` or `REQUEST/SUBREQUEST`.
     pub(super) name: String,
-    pub(super) spec: &'a Value,
+    pub(super) spec: &'a ExactDeviceRequest,
     pub(super) class: &'a DeviceClass,
     /// `None` for all matching devices.
     pub(super) count: Option<usize>,
@@ -25,37 +31,43 @@ pub(super) fn request_options<'a>(
     inventory: &'a DeviceInventory,
     claim: &'a Object,
 ) -> Result<Vec<Vec<RequestOption<'a>>>, String> {
-    let options = |request: &'a Value| {
-        let name = text(&request["name"]);
-        let exact = request.get("exactly").map(|spec| (name.to_owned(), spec));
-        let ranked = items(&request["firstAvailable"])
-            .iter()
-            .map(|spec| (format!("{name}/{}", text(&spec["name"])), spec));
-        let parse = |(name, spec): (String, &'a Value)| {
+    let options = |request: &'a DeviceRequest| {
+        let name = device_request::NAME.get(request);
+        let exact = device_request::EXACTLY.find(request).map(|spec| (name.to_owned(), spec));
+        let ranked = device_request::FIRST_AVAILABLE.get(request).map(|subrequest| {
+            // Apart from its name, a subrequest has only fields of an exact request.
+            let spec = ExactDeviceRequest::from_json(subrequest.json());
+            (format!("{name}/{}", device_sub_request::NAME.get(subrequest)), spec)
+        });
+        let parse = |(name, spec): (String, &'a ExactDeviceRequest)| {
             let context = format!("claim {}, request {name}", claim.name());
             RequestOption::new(inventory, name, spec).map_err(|error| format!("{context}: {error}"))
         };
         exact.into_iter().chain(ranked).map(parse).collect()
     };
-    list(claim, &["spec", "devices", "requests"]).map(options).collect()
+    spec::devices::REQUESTS.get(claim).map(options).collect()
 }
 
 impl<'a> RequestOption<'a> {
-    fn new(inventory: &'a DeviceInventory, name: String, spec: &'a Value) -> Result<Self, String> {
+    fn new(
+        inventory: &'a DeviceInventory,
+        name: String,
+        spec: &'a ExactDeviceRequest,
+    ) -> Result<Self, String> {
         let unsupported = [
-            ("adminAccess", spec["adminAccess"] == true),
-            ("capacity", spec["capacity"]["requests"].is_object()),
-            ("derivedAttributes", !items(&spec["derivedAttributes"]).is_empty()),
+            ("adminAccess", ADMIN_ACCESS.get(spec)),
+            ("capacity", capacity::REQUESTS.is_set(spec)),
+            ("derivedAttributes", !DERIVED_ATTRIBUTES.get(spec).is_empty()),
         ];
         if let Some((field, _)) = unsupported.iter().find(|(_, is_used)| *is_used) {
             return Err(format!("{field} is not supported"));
         }
-        let class_name = text(&spec["deviceClassName"]);
+        let class_name = DEVICE_CLASS_NAME.get(spec);
         let class =
             inventory.class(class_name).ok_or_else(|| format!("device class {class_name} does not exist"))?;
-        let count = spec["count"].as_u64().map_or(1, |count| usize::try_from(count).unwrap_or(usize::MAX));
-        let count = (spec["allocationMode"] != "All").then_some(count);
-        Ok(Self { name, spec, class, count, selector: DeviceSelector::parse(&spec["selectors"])? })
+        let count = COUNT.find(spec).and_then(|count| usize::try_from(count).ok()).unwrap_or(1);
+        let count = (ALLOCATION_MODE.get(spec) != "All").then_some(count);
+        Ok(Self { name, spec, class, count, selector: DeviceSelector::parse(SELECTORS.get(spec))? })
     }
 
     pub(super) fn selects(&self, device: &PublishedDevice) -> Result<bool, String> {
@@ -64,19 +76,22 @@ impl<'a> RequestOption<'a> {
     }
 
     pub(super) fn tolerates(&self, taint: &Taint) -> bool {
-        let matches = |toleration: &Value| {
-            let [key, operator, value, effect] =
-                ["key", "operator", "value", "effect"].map(|it| text(&toleration[it]).to_owned());
+        let matches = |toleration| {
+            let fields = [
+                device_toleration::KEY,
+                device_toleration::OPERATOR,
+                device_toleration::VALUE,
+                device_toleration::EFFECT,
+            ];
+            let [key, operator, value, effect] = fields.map(|field| field.get(toleration).to_owned());
             Toleration { key, operator, value, effect, seconds: None }.tolerates(taint)
         };
-        !matches!(taint.effect.as_str(), "NoSchedule" | "NoExecute")
-            || items(&self.spec["tolerations"]).iter().any(matches)
+        !blocks_scheduling(taint) || TOLERATIONS.get(self.spec).any(matches)
     }
 
-    /// Whether a constraint or a configuration applies: its `requests` are empty or name this option.
-    pub(super) fn is_named_by(&self, rule: &Value) -> bool {
+    /// Whether the `requests` of a constraint or a configuration name this option. An empty list names all.
+    pub(super) fn is_among(&self, mut requests: Items<'_, Text>) -> bool {
         let request = self.name.split('/').next().unwrap_or_default();
-        let names = items(&rule["requests"]);
-        names.is_empty() || names.iter().any(|name| *name == self.name || name == request)
+        requests.is_empty() || requests.any(|name| name == self.name || name == request)
     }
 }

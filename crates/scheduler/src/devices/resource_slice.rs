@@ -4,13 +4,11 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::field::{Entries, Json};
 use xebec_model::node_affinity::NodeAffinity;
+use xebec_model::resource_slice::spec;
 use xebec_model::taint::Taint;
-
-use super::{items, text};
-
-/// The fields of a device that Xebec cannot honour. It does not allocate a device that has one.
-const UNSUPPORTED_FIELDS: [&str; 3] = ["consumesCounters", "bindingConditions", "allowMultipleAllocations"];
+use xebec_model::{Device, DeviceTaint, NodeSelector, device, device_taint};
 
 /// The driver and the name of a pool.
 pub(super) type PoolId = (String, String);
@@ -27,7 +25,7 @@ pub(super) struct ResourceSlice {
     pub(super) pool: PoolId,
     pub(super) generation: i64,
     /// The number of slices that the pool has in this generation.
-    pub(super) pool_slices: u64,
+    pub(super) pool_slices: usize,
     /// Empty unless all devices are on one node.
     pub(super) node: String,
     pub(super) devices: Vec<PublishedDevice>,
@@ -40,6 +38,7 @@ pub(super) struct PublishedDevice {
     /// Whether an allocation holds only for the node that it was made for.
     pub(super) binds_to_node: bool,
     pub(super) taints: Vec<Taint>,
+    /// A field that Xebec cannot honour. It does not allocate a device that has one.
     pub(super) unsupported_field: Option<&'static str>,
     /// What selectors see as `device`.
     pub(super) properties: Value,
@@ -49,61 +48,78 @@ pub(super) struct PublishedDevice {
 #[derive(Debug)]
 pub(super) enum DeviceReach {
     Node(String),
-    /// A node selector, as JSON and parsed.
-    Selected(Value, NodeAffinity),
+    /// A node selector, as it is written and parsed.
+    Selected(NodeSelector, NodeAffinity),
     AllNodes,
     Nowhere,
 }
 
 impl ResourceSlice {
     pub(super) fn from_object(slice: &Object) -> Self {
-        let spec = slice.get(&["spec"]).unwrap_or(&Value::Null);
         Self {
-            pool: (text(&spec["driver"]).to_owned(), text(&spec["pool"]["name"]).to_owned()),
-            generation: spec["pool"]["generation"].as_i64().unwrap_or_default(),
-            pool_slices: spec["pool"]["resourceSliceCount"].as_u64().unwrap_or_default(),
-            node: text(&spec["nodeName"]).to_owned(),
-            devices: items(&spec["devices"])
-                .iter()
-                .map(|device| PublishedDevice::new(spec, device))
-                .collect(),
+            pool: (spec::DRIVER.get(slice).to_owned(), spec::pool::NAME.get(slice).to_owned()),
+            generation: spec::pool::GENERATION.get(slice),
+            pool_slices: usize::try_from(spec::pool::RESOURCE_SLICE_COUNT.get(slice)).unwrap_or_default(),
+            node: spec::NODE_NAME.get(slice).to_owned(),
+            devices: spec::DEVICES.get(slice).map(|device| PublishedDevice::new(slice, device)).collect(),
         }
     }
 }
 
 impl PublishedDevice {
-    fn new(slice: &Value, device: &Value) -> Self {
-        let driver = text(&slice["driver"]);
-        let reach = DeviceReach::new(if slice["perDeviceNodeSelection"] == true { device } else { slice });
-        let is_used = |field: &&str| device[*field] == true || !items(&device[*field]).is_empty();
+    fn new(slice: &Object, device: &Device) -> Self {
+        let driver = spec::DRIVER.get(slice);
+        let reach = if spec::PER_DEVICE_NODE_SELECTION.get(slice) {
+            DeviceReach::new(
+                device::NODE_NAME.get(device),
+                device::NODE_SELECTOR.find(device),
+                device::ALL_NODES.get(device),
+            )
+        } else {
+            DeviceReach::new(
+                spec::NODE_NAME.get(slice),
+                spec::NODE_SELECTOR.find(slice),
+                spec::ALL_NODES.get(slice),
+            )
+        };
+        let is_shareable = device::ALLOW_MULTIPLE_ALLOCATIONS.get(device);
+        let unsupported = [
+            (device::CONSUMES_COUNTERS.name(), !device::CONSUMES_COUNTERS.get(device).is_empty()),
+            (device::BINDING_CONDITIONS.name(), !device::BINDING_CONDITIONS.get(device).is_empty()),
+            (device::ALLOW_MULTIPLE_ALLOCATIONS.name(), is_shareable),
+        ];
         Self {
             id: DeviceId {
                 driver: driver.into(),
-                pool: text(&slice["pool"]["name"]).into(),
-                name: text(&device["name"]).into(),
+                pool: spec::pool::NAME.get(slice).into(),
+                name: device::NAME.get(device).into(),
             },
-            binds_to_node: device["bindsToNode"] == true || matches!(reach, DeviceReach::Node(_)),
+            binds_to_node: device::BINDS_TO_NODE.get(device) || matches!(reach, DeviceReach::Node(_)),
             reach,
-            taints: items(&device["taints"]).iter().map(parse_taint).collect(),
-            unsupported_field: UNSUPPORTED_FIELDS.into_iter().find(is_used),
-            properties: json!({"driver": driver, "allowMultipleAllocations": device["allowMultipleAllocations"] == true,
-                "attributes": by_domain(&device["attributes"], driver), "capacity": by_domain(&device["capacity"], driver)}),
+            taints: device::TAINTS.get(device).map(parse_taint).collect(),
+            unsupported_field: unsupported.into_iter().find_map(|(field, is_used)| is_used.then_some(field)),
+            properties: json!({"driver": driver, "allowMultipleAllocations": is_shareable,
+                "attributes": by_domain(device::ATTRIBUTES.get(device).untyped(), driver),
+                "capacity": by_domain(device::CAPACITY.get(device).untyped(), driver)}),
         }
     }
 
     /// An attribute by its full name, `DOMAIN/NAME`.
+    #[allow(clippy::disallowed_methods, reason = "the properties are a variable of CEL, not an object")]
     pub(super) fn attribute(&self, full_name: &str) -> Option<&Value> {
         let (domain, name) = full_name.split_once('/')?;
-        self.properties["attributes"].get(domain)?.get(name)
+        self.properties.get("attributes")?.get(domain)?.get(name)
     }
 }
 
 impl DeviceReach {
-    fn new(holder: &Value) -> Self {
-        match (text(&holder["nodeName"]), &holder["nodeSelector"]) {
-            ("", Value::Null) if holder["allNodes"] == true => Self::AllNodes,
-            ("", Value::Null) => Self::Nowhere,
-            ("", selector) => Self::Selected(selector.clone(), NodeAffinity::from_untyped(selector)),
+    fn new(node: &str, selector: Option<&NodeSelector>, is_on_all_nodes: bool) -> Self {
+        match (node, selector) {
+            ("", None) if is_on_all_nodes => Self::AllNodes,
+            ("", None) => Self::Nowhere,
+            ("", Some(selector)) => {
+                Self::Selected(selector.clone(), NodeAffinity::from_node_selector(selector))
+            }
             (node, _) => Self::Node(node.to_owned()),
         }
     }
@@ -118,17 +134,17 @@ impl DeviceReach {
     }
 }
 
-pub(super) fn parse_taint(taint: &Value) -> Taint {
+pub(super) fn parse_taint(taint: &DeviceTaint) -> Taint {
     Taint {
-        value: text(&taint["value"]).to_owned(),
-        ..Taint::new(text(&taint["key"]), text(&taint["effect"]))
+        value: device_taint::VALUE.get(taint).to_owned(),
+        ..Taint::new(device_taint::KEY.get(taint), device_taint::EFFECT.get(taint))
     }
 }
 
 /// Groups attributes or capacities by the domain of their names. The default is the driver's.
-fn by_domain(entries: &Value, driver: &str) -> Value {
+fn by_domain(entries: Entries<'_, Json>, driver: &str) -> Value {
     let mut domains = json!({});
-    for (full_name, value) in entries.as_object().into_iter().flatten() {
+    for (full_name, value) in entries {
         let (domain, name) = full_name.split_once('/').unwrap_or((driver, full_name));
         domains[domain][name] = value.clone();
     }

@@ -1,6 +1,8 @@
 //! Allocations from slices of GPUs.
 
 use expect_test::expect;
+use serde_json::Value;
+use xebec_model::device_request_allocation_result::{DEVICE, REQUEST};
 
 use super::*;
 use crate::tests::with;
@@ -58,11 +60,8 @@ fn allocate(inventory: &mut DeviceInventory, name: &str, devices: Value) -> Stri
         Err(reason) => return reason,
     };
     inventory.apply("resource.k8s.io/resourceclaims", &claim, false);
-    let results = list(&claim, &["status", "allocation", "devices", "results"]);
-    results
-        .map(|it| format!("{}={}", text(&it["request"]), text(&it["device"])))
-        .collect::<Vec<_>>()
-        .join(" ")
+    let results = allocation::devices::RESULTS.get(&claim);
+    results.map(|it| format!("{}={}", REQUEST.get(it), DEVICE.get(it))).collect::<Vec<_>>().join(" ")
 }
 
 fn one_request(exactly: Value) -> Value {

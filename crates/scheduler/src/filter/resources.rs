@@ -1,7 +1,7 @@
 //! The pod's requests must fit into the free capacity of the node: pods, CPU, memory and extended
 //! resources.
 
-use xebec_model::untyped::pod::Resources;
+use xebec_model::resources::Resources;
 
 use crate::{FilterFailure, NodeInfo, PodInfo};
 

@@ -1,5 +1,6 @@
 //! The pod must tolerate the node's `NoSchedule` and `NoExecute` taints.
 
+use xebec_model::TaintEffect;
 use xebec_model::taint::{Taint, Toleration};
 
 use crate::{FilterFailure, NodeInfo, PodInfo};
@@ -13,8 +14,12 @@ pub(crate) fn is_tolerated(tolerations: &[Toleration], node: &NodeInfo) -> bool 
     find_untolerated(tolerations, node).is_none()
 }
 
+/// Whether a taint keeps away the pods that do not tolerate it.
+pub(crate) fn blocks_scheduling(taint: &Taint) -> bool {
+    matches!(TaintEffect::parse(&taint.effect), Some(TaintEffect::NoSchedule | TaintEffect::NoExecute))
+}
+
 fn find_untolerated<'a>(tolerations: &[Toleration], node: &'a NodeInfo) -> Option<&'a Taint> {
-    let mut hard =
-        node.taints.iter().filter(|taint| matches!(taint.effect.as_str(), "NoSchedule" | "NoExecute"));
+    let mut hard = node.taints.iter().filter(|taint| blocks_scheduling(taint));
     hard.find(|taint| !tolerations.iter().any(|toleration| toleration.tolerates(taint)))
 }

@@ -1,9 +1,10 @@
 //! A PersistentVolumeClaim as the scheduler sees it.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_model::untyped::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
+use xebec_model::persistent_volume_claim::{spec, status};
+use xebec_model::storage::{SELECTED_NODE, claim_name, class_name, requested_bytes};
+use xebec_model::{AccessMode, ClaimPhase, Volume, VolumeMode, object, pod, volume};
 
 use super::ClaimProblem;
 use crate::{NamespacedName, PodInfo};
@@ -19,11 +20,11 @@ pub(crate) struct ClaimUse {
 impl ClaimUse {
     /// The claims of a pod, each once.
     pub(crate) fn from_pod(pod: &Object) -> Vec<Self> {
-        let from_volume = |volume: &Value| {
+        let from_volume = |volume: &Volume| {
             let key = NamespacedName::new(pod.namespace(), &claim_name(pod, volume)?);
-            Some(Self { key, is_ephemeral: volume["ephemeral"].is_object() })
+            Some(Self { key, is_ephemeral: volume::EPHEMERAL.is_set(volume) })
         };
-        let mut claims: Vec<Self> = list(pod, &["spec", "volumes"]).filter_map(from_volume).collect();
+        let mut claims: Vec<Self> = pod::spec::VOLUMES.get(pod).filter_map(from_volume).collect();
         claims.sort();
         claims.dedup_by(|one, other| one.key == other.key);
         claims
@@ -41,14 +42,15 @@ pub(super) struct StorageTerms {
 }
 
 impl StorageTerms {
+    /// Reads a claim or a volume, which have these fields in common.
     pub(super) fn from_object(object: &Object, bytes: i128) -> Self {
-        let access_modes = list(object, &["spec", "accessModes"]).filter_map(Value::as_str);
+        let access_modes = spec::ACCESS_MODES.get(object).texts();
         Self {
             class: class_name(object).unwrap_or_default().to_owned(),
             bytes,
             access_modes: access_modes.map(str::to_owned).collect(),
-            is_block: object.text(&["spec", "volumeMode"]) == "Block",
-            attributes_class: object.text(&["spec", "volumeAttributesClassName"]).to_owned(),
+            is_block: spec::VOLUME_MODE.is(object, VolumeMode::Block),
+            attributes_class: spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(object).to_owned(),
         }
     }
 }
@@ -70,17 +72,17 @@ pub(super) struct ClaimInfo {
 
 impl ClaimInfo {
     pub(super) fn from_object(claim: &Object) -> Self {
-        let (volume_name, phase) = (claim.text(&["spec", "volumeName"]), claim.text(&["status", "phase"]));
+        let (volume_name, phase) = (spec::VOLUME_NAME.get(claim), status::PHASE.find(claim));
         Self {
             key: NamespacedName::new(claim.namespace(), claim.name()),
             uid: claim.uid().to_owned(),
             terms: StorageTerms::from_object(claim, requested_bytes(claim)),
-            selector: claim.get(&["spec", "selector"]).map(LabelSelector::from_object).unwrap_or_default(),
+            selector: spec::SELECTOR.get(claim).parse(),
             volume_name: volume_name.to_owned(),
             selected_node: claim.annotation(SELECTED_NODE).filter(|it| !it.is_empty()).map(str::to_owned),
-            unbound: (volume_name.is_empty() || phase != "Bound").then(|| claim.clone()),
+            unbound: (volume_name.is_empty() || phase != Some(ClaimPhase::Bound)).then(|| claim.clone()),
             owner_uid: claim.controller_uid().unwrap_or_default().to_owned(),
-            is_lost: phase == "Lost",
+            is_lost: phase == Some(ClaimPhase::Lost),
             is_terminating: claim.is_terminating(),
         }
     }
@@ -101,22 +103,25 @@ impl ClaimInfo {
     /// The object of an unbound claim, with the node for its volume. `None` if it has one already.
     pub(super) fn with_selected_node(&self, node: &str) -> Option<Object> {
         let mut claim = self.unbound.clone().filter(|_| self.selected_node.is_none())?;
-        claim.set(&["metadata", "annotations", SELECTED_NODE], node);
+        object::metadata::ANNOTATIONS.insert(&mut claim, SELECTED_NODE, node);
         Some(claim)
     }
 
     /// Whether an empty folder on one node is all that the claim asks for.
     pub(super) fn fits_in_folder(&self) -> bool {
-        let has_field =
-            |field: &str| self.unbound.as_ref().is_some_and(|it| it.get(&["spec", field]).is_some());
+        let has_demands = |claim| {
+            spec::SELECTOR.is_set(claim)
+                || spec::DATA_SOURCE.is_set(claim)
+                || spec::DATA_SOURCE_REF.is_set(claim)
+        };
         !self.terms.is_block
             && self.terms.attributes_class.is_empty()
             && !self.terms.access_modes.iter().any(|mode| mode.ends_with("Many"))
-            && !["selector", "dataSource", "dataSourceRef"].into_iter().any(has_field)
+            && !self.unbound.as_ref().is_some_and(has_demands)
     }
 
     /// Whether only one pod at a time may use the claim.
     pub(super) fn is_exclusive(&self) -> bool {
-        self.terms.access_modes.iter().any(|mode| mode == "ReadWriteOncePod")
+        self.terms.access_modes.iter().any(|mode| mode == AccessMode::ReadWriteOncePod.as_str())
     }
 }

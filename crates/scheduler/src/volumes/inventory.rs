@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{csi_driver, csi_node, csi_node_driver};
 
 use super::claim_info::ClaimInfo;
 use super::storage_class::{StorageCapacity, StorageClassInfo};
@@ -110,14 +110,17 @@ fn group_of(volume: &VolumeInfo) -> VolumeGroup {
 }
 
 fn driver_info(driver: &Object) -> DriverInfo {
-    let is_set = |field: &str| driver.get(&["spec", field]) == Some(&Value::Bool(true));
     DriverInfo {
-        reports_capacity: is_set("storageCapacity"),
-        must_be_installed: is_set("preventPodSchedulingIfMissing"),
+        reports_capacity: csi_driver::spec::STORAGE_CAPACITY.get(driver),
+        must_be_installed: csi_driver::spec::PREVENT_POD_SCHEDULING_IF_MISSING.get(driver),
     }
 }
 
 fn volume_limits(csi_node: &Object) -> BTreeMap<String, Option<u64>> {
-    let limit = |it: &Value| Some((it["name"].as_str()?.to_owned(), it["allocatable"]["count"].as_u64()));
-    list(csi_node, &["spec", "drivers"]).filter_map(limit).collect()
+    let limit = |driver| {
+        let count =
+            csi_node_driver::allocatable::COUNT.find(driver).and_then(|count| u64::try_from(count).ok());
+        Some((csi_node_driver::NAME.find(driver)?.to_owned(), count))
+    };
+    csi_node::spec::DRIVERS.get(csi_node).filter_map(limit).collect()
 }

@@ -1,11 +1,17 @@
 //! Where the volumes of a StorageClass can be provisioned.
 
 use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_api::selector::LabelSelector;
+use xebec_model::csi_storage_capacity::{CAPACITY, MAXIMUM_VOLUME_SIZE, NODE_TOPOLOGY, STORAGE_CLASS_NAME};
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::untyped::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
+use xebec_model::storage::{LOCAL_PATH_PROVISIONER, NO_PROVISIONER};
+use xebec_model::topology_selector_label_requirement::{KEY, VALUES};
+use xebec_model::topology_selector_term::MATCH_LABEL_EXPRESSIONS;
+use xebec_model::{
+    LabelSelectorSpec, NodeSelectorOperator, TopologySelectorTerm, VolumeBindingMode, storage_class,
+};
 
 use super::claim_info::ClaimInfo;
 use crate::node_info::NodeInfo;
@@ -20,12 +26,14 @@ pub(super) struct StorageClassInfo {
 
 impl StorageClassInfo {
     pub(super) fn from_object(class: &Object) -> Self {
-        let terms: Vec<Value> = list(class, &["allowedTopologies"]).map(node_selector_term).collect();
-        let selector = (!terms.is_empty()).then(|| json!({"nodeSelectorTerms": terms}));
+        let terms: Vec<Value> =
+            storage_class::ALLOWED_TOPOLOGIES.get(class).map(node_selector_term).collect();
+        let selector = (!terms.is_empty()).then(|| json!({"nodeSelectorTerms": terms}).into());
         Self {
-            provisioner: class.text(&["provisioner"]).to_owned(),
-            waits_for_pod: class.text(&["volumeBindingMode"]) == "WaitForFirstConsumer",
-            allowed_topologies: selector.as_ref().map(NodeAffinity::from_untyped).unwrap_or_default(),
+            provisioner: storage_class::PROVISIONER.get(class).to_owned(),
+            waits_for_pod: storage_class::VOLUME_BINDING_MODE
+                .is(class, VolumeBindingMode::WaitForFirstConsumer),
+            allowed_topologies: selector.as_ref().map(NodeAffinity::from_node_selector).unwrap_or_default(),
         }
     }
 
@@ -40,9 +48,10 @@ impl StorageClassInfo {
     }
 }
 
-fn node_selector_term(topology: &Value) -> Value {
-    let labels = topology["matchLabelExpressions"].as_array().into_iter().flatten();
-    let expressions = labels.map(|it| json!({"key": it["key"], "operator": "In", "values": it["values"]}));
+fn node_selector_term(topology: &TopologySelectorTerm) -> Value {
+    let expressions = MATCH_LABEL_EXPRESSIONS.get(topology).map(|label| {
+        json!({"key": KEY.json(label), "operator": NodeSelectorOperator::In, "values": VALUES.json(label)})
+    });
     json!({"matchExpressions": expressions.collect::<Vec<_>>()})
 }
 
@@ -57,11 +66,11 @@ pub(super) struct StorageCapacity {
 
 impl StorageCapacity {
     pub(super) fn from_object(capacity: &Object) -> Self {
-        let size = capacity.get(&["maximumVolumeSize"]).or(capacity.get(&["capacity"]));
+        let size = MAXIMUM_VOLUME_SIZE.json(capacity).or(CAPACITY.json(capacity));
         Self {
-            class: capacity.text(&["storageClassName"]).to_owned(),
+            class: STORAGE_CLASS_NAME.get(capacity).to_owned(),
             max_bytes: size.and_then(Quantity::from_json).map_or(0, |size| size.value()),
-            nodes: capacity.get(&["nodeTopology"]).map(LabelSelector::from_object),
+            nodes: NODE_TOPOLOGY.find(capacity).map(LabelSelectorSpec::parse),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use expect_test::expect;
 use serde_json::{Value, json};
-use xebec_model::untyped::storage::SELECTED_NODE;
+use xebec_model::storage::SELECTED_NODE;
 
 use super::inventory::{CLAIMS, VOLUMES};
 use crate::tests::{TestScheduler, node, pod, with};

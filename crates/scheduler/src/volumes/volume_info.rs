@@ -3,7 +3,10 @@
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::untyped::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
+use xebec_model::object::metadata;
+use xebec_model::persistent_volume::{spec, status};
+use xebec_model::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
+use xebec_model::{VolumePhase, object_reference};
 
 use super::claim_info::{ClaimInfo, StorageTerms};
 use crate::NamespacedName;
@@ -35,20 +38,24 @@ pub(super) struct VolumeInfo {
 
 impl VolumeInfo {
     pub(super) fn from_object(volume: &Object) -> Self {
-        let reference = |field: &str| volume.text(&["spec", "claimRef", field]);
-        let is_claimed = !reference("name").is_empty();
-        let required = volume.get(&["spec", "nodeAffinity", "required"]);
-        let driver = volume.text(&["spec", "csi", "driver"]);
+        let reference = spec::CLAIM_REF.get(volume);
+        let is_claimed = !object_reference::NAME.get(reference).is_empty();
+        let required = spec::node_affinity::REQUIRED.find(volume);
+        let labels = metadata::LABELS.get(volume);
         Self {
             name: volume.name().to_owned(),
             terms: StorageTerms::from_object(volume, capacity_bytes(volume)),
-            csi_driver: (!driver.is_empty()).then(|| driver.to_owned()),
-            claim: is_claimed.then(|| NamespacedName::new(reference("namespace"), reference("name"))),
-            claim_uid: reference("uid").to_owned(),
-            free: (!is_claimed && volume.text(&["status", "phase"]) == "Available").then(|| volume.clone()),
-            affinity: required.map(NodeAffinity::from_untyped).unwrap_or_default(),
-            topology: TOPOLOGY_LABELS
-                .map(|(label, _)| volume.text(&["metadata", "labels", label]).to_owned()),
+            csi_driver: spec::csi::DRIVER.non_empty(volume).map(str::to_owned),
+            claim: is_claimed.then(|| {
+                NamespacedName::new(
+                    object_reference::NAMESPACE.get(reference),
+                    object_reference::NAME.get(reference),
+                )
+            }),
+            claim_uid: object_reference::UID.get(reference).to_owned(),
+            free: (!is_claimed && status::PHASE.is(volume, VolumePhase::Available)).then(|| volume.clone()),
+            affinity: required.map(NodeAffinity::from_node_selector).unwrap_or_default(),
+            topology: TOPOLOGY_LABELS.map(|(label, _)| labels.text(label).to_owned()),
             is_terminating: volume.is_terminating(),
         }
     }
@@ -90,8 +97,8 @@ impl VolumeInfo {
         let mut volume = self.free.clone()?;
         let reference = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim",
             "namespace": claim.key.namespace, "name": claim.key.name, "uid": claim.uid});
-        volume.set(&["spec", "claimRef"], reference);
-        volume.set(&["metadata", "annotations", BOUND_BY_CONTROLLER], "yes");
+        spec::CLAIM_REF.set(&mut volume, reference);
+        metadata::ANNOTATIONS.insert(&mut volume, BOUND_BY_CONTROLLER, "yes");
         Some(volume)
     }
 }
