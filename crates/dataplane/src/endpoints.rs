@@ -9,11 +9,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddrV4;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::endpoint_conditions::{READY, SERVING, TERMINATING};
 use xebec_model::well_known::SERVICE_NAME;
-
-use crate::json_fields::{list, number, text};
+use xebec_model::{EndpointConditions, endpoint, endpoint_port, endpoint_slice, object};
 
 /// The protocol of a port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -60,9 +59,8 @@ impl<'a> SlicesByService<'a> {
     pub(crate) fn new<O: Borrow<Object>>(slices: &'a [O]) -> Self {
         let mut by_service: BTreeMap<_, Vec<&Object>> = BTreeMap::new();
         let slices = slices.iter().map(Borrow::borrow);
-        for slice in slices.filter(|slice: &&Object| slice.text(&["addressType"]) == "IPv4") {
-            let service = slice.text(&["metadata", "labels", SERVICE_NAME]);
-            by_service.entry((slice.namespace(), service)).or_default().push(slice);
+        for slice in slices.filter(|slice: &&Object| endpoint_slice::ADDRESS_TYPE.get(slice) == "IPv4") {
+            by_service.entry((slice.namespace(), service_name(slice))).or_default().push(slice);
         }
         Self(by_service)
     }
@@ -72,9 +70,14 @@ impl<'a> SlicesByService<'a> {
     }
 }
 
-/// The protocol of a port in a Service or slice; `None` if it is not supported.
-pub(crate) fn parse_protocol(port: &Value) -> Option<Protocol> {
-    Protocol::from_name(text(port, "protocol"))
+/// The name of the Service that a slice belongs to. Empty if there is none.
+pub(crate) fn service_name(slice: &Object) -> &str {
+    object::metadata::LABELS.get(slice).text(SERVICE_NAME)
+}
+
+/// `None` for a number that is not set or is out of range.
+pub(crate) fn port_number(number: i64) -> Option<u16> {
+    u16::try_from(number).ok().filter(|number| *number > 0)
 }
 
 /// How usable an endpoint is, from worst to best.
@@ -95,9 +98,13 @@ impl<'a> SlicesByPort<'a> {
     pub(crate) fn new(slices: &[&'a Object]) -> Self {
         let mut by_port: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for &slice in slices {
-            for port in list(slice, &["ports"]) {
-                if let Some((protocol, number)) = parse_protocol(port).zip(number(port, "port")) {
-                    by_port.entry((text(port, "name"), protocol)).or_default().push((slice, number));
+            for port in endpoint_slice::PORTS.get(slice) {
+                let protocol = Protocol::from_name(endpoint_port::PROTOCOL.text(port));
+                if let Some((protocol, number)) = protocol.zip(port_number(endpoint_port::PORT.get(port))) {
+                    by_port
+                        .entry((endpoint_port::NAME.get(port), protocol))
+                        .or_default()
+                        .push((slice, number));
                 }
             }
         }
@@ -113,29 +120,28 @@ impl<'a> SlicesByPort<'a> {
     ) -> BTreeMap<Endpoint, EndpointState> {
         let mut states = BTreeMap::new();
         for &(slice, port) in self.0.get(&(port_name, protocol)).into_iter().flatten() {
-            for endpoint in list(slice, &["endpoints"]) {
-                let address = endpoint["addresses"][0].as_str();
+            for endpoint in endpoint_slice::ENDPOINTS.get(slice) {
+                let address = endpoint::ADDRESSES.get(endpoint).next();
                 let Some(address) = address.and_then(|text| text.parse().ok()) else { continue };
-                let local = !node.is_empty() && text(endpoint, "nodeName") == node;
+                let local = !node.is_empty() && endpoint::NODE_NAME.get(endpoint) == node;
                 let entry = Endpoint { address: SocketAddrV4::new(address, port), local };
                 // A pod may briefly be in two slices. The order of their updates is unknown, so the
                 // better state counts.
                 let best = states.entry(entry).or_insert(EndpointState::Retired);
-                *best = (*best).max(endpoint_state(endpoint));
+                *best = (*best).max(endpoint_state(endpoint::CONDITIONS.get(endpoint)));
             }
         }
         states
     }
 }
 
-fn endpoint_state(endpoint: &Value) -> EndpointState {
-    let condition = |name: &str| endpoint.get("conditions")?.get(name)?.as_bool();
-    if condition("ready").unwrap_or(true) {
-        return EndpointState::Ready;
-    }
-    match (condition("terminating"), condition("serving")) {
-        (Some(true), Some(true)) => EndpointState::Terminating,
-        _ => EndpointState::Retired,
+fn endpoint_state(conditions: &EndpointConditions) -> EndpointState {
+    if READY.find(conditions).unwrap_or(true) {
+        EndpointState::Ready
+    } else if TERMINATING.get(conditions) && SERVING.get(conditions) {
+        EndpointState::Terminating
+    } else {
+        EndpointState::Retired
     }
 }
 

@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
-use xebec_model::untyped::pod::{is_host_network, is_terminal};
+use xebec_model::pod::{self, is_host_network, is_terminal};
 
 use crate::endpoints::Protocol;
 
@@ -35,7 +35,7 @@ impl HostPortRoute {
             Some(Self {
                 protocol: Protocol::from_name(&port.protocol)?,
                 host: SocketAddrV4::new(port.address.parse().ok()?, port.port),
-                pod: SocketAddrV4::new(pod.text(&["status", "podIP"]).parse().ok()?, port.container_port),
+                pod: SocketAddrV4::new(pod::status::POD_IP.get(pod).parse().ok()?, port.container_port),
             })
         };
         if is_host_network(pod) || is_terminal(pod) {

@@ -3,12 +3,13 @@
 //!
 //! Everything here is a pure function of API objects: no I/O, no clock, no randomness.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod address_claims;
 pub mod dns;
 mod endpoints;
 mod host_port_routes;
 pub mod ingress;
-mod json_fields;
 pub mod load_balancer;
 mod proxy_node;
 pub mod route_budget;

@@ -6,13 +6,15 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
+use xebec_model::service::spec;
+use xebec_model::service::status::load_balancer;
+use xebec_model::{
+    ServicePort, ServiceType, condition, load_balancer_ingress, object, port_status, service_port,
+};
 
-use crate::endpoints::{Protocol, parse_protocol};
+use crate::endpoints::{Protocol, port_number};
 use crate::ingress::is_ingress_service;
-use crate::json_fields::{list, number, text};
 
 /// The condition of a Service whose addresses the leader wrote. Its message names them.
 pub const SERVED_BY_NODES: &str = "xebec.io/ServedByNodes";
@@ -29,8 +31,13 @@ pub struct TransportPort {
 }
 
 impl TransportPort {
-    pub(crate) fn from_field(port: &Value, field: &str) -> Option<Self> {
-        Some(Self { number: number(port, field)?, protocol: parse_protocol(port)? })
+    fn new(number: i64, protocol: &str) -> Option<Self> {
+        Some(Self { number: port_number(number)?, protocol: Protocol::from_name(protocol)? })
+    }
+
+    /// A port of a Service. `None` if its number is invalid or its protocol is not supported.
+    pub(crate) fn declared(port: &ServicePort) -> Option<Self> {
+        Self::new(service_port::PORT.get(port), service_port::PROTOCOL.text(port))
     }
 }
 
@@ -42,33 +49,37 @@ impl fmt::Display for TransportPort {
 
 /// The TCP and UDP ports of a Service, each with its node port.
 pub fn declared_ports(service: &Object) -> impl Iterator<Item = (TransportPort, Option<TransportPort>)> {
-    list(service, &["spec", "ports"]).filter_map(|port| {
-        Some((TransportPort::from_field(port, "port")?, TransportPort::from_field(port, "nodePort")))
+    spec::PORTS.get(service).filter_map(|port| {
+        let declared = TransportPort::declared(port)?;
+        let node_port = port_number(service_port::NODE_PORT.get(port));
+        Some((declared, node_port.map(|number| TransportPort { number, ..declared })))
     })
 }
 
 /// Whether a Service asks for a load balancer, and no other controller provides it.
 #[must_use]
 pub fn wants_node_addresses(service: &Object) -> bool {
-    service.text(&["spec", "type"]) == "LoadBalancer"
-        && service.text(&["spec", "loadBalancerClass"]).is_empty()
+    spec::TYPE.is(service, ServiceType::LoadBalancer)
+        && spec::LOAD_BALANCER_CLASS.get(service).is_empty()
         && !has_foreign_addresses(service)
 }
 
 /// Whether the status has an address that the leader did not write.
 #[must_use]
 pub fn has_foreign_addresses(service: &Object) -> bool {
-    let message = condition(service, SERVED_BY_NODES).map_or("", |entry| text(entry, "message"));
+    let message = condition::MESSAGE.get(condition::get(service, SERVED_BY_NODES));
     let written: BTreeSet<&str> = message.split([' ', ',']).filter(|word| !word.is_empty()).collect();
-    status_entries(service).any(|entry| !written.contains(text(entry, "ip")))
+    load_balancer::INGRESS.get(service).any(|entry| !written.contains(load_balancer_ingress::IP.get(entry)))
 }
 
 /// The ports that the leader granted to a Service, and that the Service still declares.
 #[must_use]
 pub fn granted_ports(service: &Object) -> BTreeSet<TransportPort> {
-    let entry = status_entries(service).next().filter(|_| wants_node_addresses(service));
-    let ports = entry.and_then(|entry| entry.get("ports")?.as_array()).into_iter().flatten();
-    let recorded: BTreeSet<_> = ports.filter_map(|port| TransportPort::from_field(port, "port")).collect();
+    let entry = load_balancer::INGRESS.get(service).next().filter(|_| wants_node_addresses(service));
+    let ports = entry.into_iter().flat_map(|entry| load_balancer_ingress::PORTS.get(entry));
+    let recorded: BTreeSet<_> = ports
+        .filter_map(|port| TransportPort::new(port_status::PORT.get(port), port_status::PROTOCOL.text(port)))
+        .collect();
     declared_ports(service).map(|(port, _)| port).filter(|port| recorded.contains(port)).collect()
 }
 
@@ -78,11 +89,7 @@ pub fn granted_ports(service: &Object) -> BTreeSet<TransportPort> {
 pub fn claim_order(service: &Object) -> impl Ord {
     let since = match is_ingress_service(service) {
         true => service.annotation(IN_USE_SINCE),
-        false => Some(service.text(&["metadata", "creationTimestamp"])),
+        false => Some(object::metadata::CREATION_TIMESTAMP.text(service)),
     };
     (since.is_none(), since, service.namespace(), service.name())
-}
-
-fn status_entries(service: &Object) -> impl Iterator<Item = &Value> {
-    list(service, &["status", "loadBalancer", "ingress"])
 }

@@ -6,9 +6,9 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
+use xebec_model::{node, node_address};
 
 use crate::host_port_routes::HostPortRoute;
-use crate::json_fields::{list, text};
 
 /// What a proxy knows of its node and cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,10 +50,12 @@ impl NodeNetwork {
     /// Extracts the parts.
     #[must_use]
     pub fn from_node(node: &Object) -> Self {
-        let addresses = list(node, &["status", "addresses"]);
+        let addresses = node::status::ADDRESSES.get(node);
         Self {
-            addresses: addresses.filter_map(|address| text(address, "address").parse().ok()).collect(),
-            pod_range: node.text(&["spec", "podCIDR"]).parse().ok(),
+            addresses: addresses
+                .filter_map(|address| node_address::ADDRESS.get(address).parse().ok())
+                .collect(),
+            pod_range: node::spec::POD_CIDR.get(node).parse().ok(),
             host_ports: HostPortRoute::for_node(node),
         }
     }

@@ -9,9 +9,10 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::object::Object;
-use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::service::{spec, status};
+use xebec_model::{endpoint, endpoint_slice};
 
-use crate::json_fields::list;
+use crate::endpoints::service_name;
 use crate::load_balancer::has_foreign_addresses;
 use crate::source_ranges::written_ranges;
 
@@ -31,7 +32,7 @@ pub fn services_over_budget<'a, O: Borrow<Object>>(
     }
     for slice in slices {
         let slice: &Object = slice.borrow();
-        let service = slice.text(&["metadata", "labels", SERVICE_NAME]);
+        let service = service_name(slice);
         if let Some(routes) = namespaces.get_mut(slice.namespace()).and_then(|all| all.get_mut(service)) {
             *routes += slice_routes(slice);
         }
@@ -45,21 +46,23 @@ pub fn services_over_budget<'a, O: Borrow<Object>>(
 /// The routes that a Service has without endpoints. The proxy ignores one without a ClusterIP.
 #[must_use]
 pub fn service_routes(service: &Object) -> usize {
-    if service.text(&["spec", "clusterIP"]) == "None" {
+    if spec::CLUSTER_IP.get(service) == "None" {
         return 0;
     }
-    let count = |path: &[&str]| list(service, path).count();
     let of_status =
-        if has_foreign_addresses(service) { count(&["status", "loadBalancer", "ingress"]) } else { 0 };
-    let addresses = count(&["spec", "clusterIPs"]).max(1) + count(&["spec", "externalIPs"]) + of_status;
-    count(&["spec", "ports"]) * (addresses + written_ranges(service).len())
+        if has_foreign_addresses(service) { status::load_balancer::INGRESS.get(service).len() } else { 0 };
+    let addresses =
+        spec::CLUSTER_IPS.get(service).len().max(1) + spec::EXTERNAL_IPS.get(service).len() + of_status;
+    spec::PORTS.get(service).len() * (addresses + written_ranges(service).len())
 }
 
 /// The routes that a slice adds to its Service.
 #[must_use]
 pub fn slice_routes(slice: &Object) -> usize {
-    let addresses = list(slice, &["endpoints"]).map(|it| it["addresses"].as_array().map_or(1, Vec::len));
-    list(slice, &["ports"]).count().max(1) * addresses.sum::<usize>().max(1)
+    let addresses = endpoint_slice::ENDPOINTS
+        .get(slice)
+        .map(|it| endpoint::ADDRESSES.find(it).map_or(1, |all| all.len()));
+    endpoint_slice::PORTS.get(slice).len().max(1) * addresses.sum::<usize>().max(1)
 }
 
 /// The Services of one namespace that do not fit, from the routes of each.
@@ -83,6 +86,7 @@ pub(crate) fn left_out<N: Ord + Clone>(routes: &BTreeMap<N, usize>) -> Vec<N> {
 #[cfg(test)]
 mod tests {
     use serde_json::{Value, json};
+    use xebec_model::well_known::SERVICE_NAME;
 
     use super::*;
     use crate::ingress::{IngressSources, build_ingress_table};

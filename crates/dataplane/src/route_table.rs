@@ -14,14 +14,15 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use ipnet::Ipv4Net;
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::field::Field;
+use xebec_model::service::{spec, status};
+use xebec_model::{ServiceType, TrafficPolicy, load_balancer_ingress, service_port};
 
 use crate::address_claims::AddressClaims;
-use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, parse_protocol, select_endpoints};
+use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
 use crate::host_port_routes::HostPortRoute;
 use crate::ingress::{is_ingress_service, needs_true_peers};
-use crate::json_fields::{list, number, text};
 use crate::load_balancer::{
     TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses,
 };
@@ -89,9 +90,8 @@ pub fn build_route_table<O: Borrow<Object>>(
         }
         let slices = SlicesByPort::new(by_service.for_service(service.namespace(), service.name()));
         let open_on_node = ports_on_node(service, &granted);
-        for declared in list(service, &["spec", "ports"]) {
-            let on_node =
-                TransportPort::from_field(declared, "port").filter(|port| open_on_node.contains(port));
+        for declared in spec::PORTS.get(service) {
+            let on_node = TransportPort::declared(declared).filter(|port| open_on_node.contains(port));
             let Some(mut port) = compile_port(service, declared, &addresses, &slices, &node.name) else {
                 continue;
             };
@@ -136,11 +136,11 @@ fn master_addresses(slices: &SlicesByService<'_>) -> BTreeSet<SocketAddrV4> {
 
 /// The ClusterIPs of a Service; none for a headless or `ExternalName` Service.
 fn cluster_addresses(service: &Object) -> BTreeSet<Ipv4Addr> {
-    if service.text(&["spec", "type"]) == "ExternalName" {
+    if spec::TYPE.is(service, ServiceType::ExternalName) {
         return BTreeSet::new();
     }
-    let one = std::iter::once(service.text(&["spec", "clusterIP"]));
-    let all = one.chain(list(service, &["spec", "clusterIPs"]).filter_map(Value::as_str));
+    let one = std::iter::once(spec::CLUSTER_IP.get(service));
+    let all = one.chain(spec::CLUSTER_IPS.get(service));
     all.filter_map(|text| text.parse().ok()).collect()
 }
 
@@ -155,17 +155,18 @@ struct ServiceAddresses {
 impl ServiceAddresses {
     /// `cluster_ips` are the ClusterIPs of all Services, which no other Service may use.
     fn from_service(service: &Object, cluster_ips: &BTreeSet<Ipv4Addr>) -> Self {
-        let external = list(service, &["spec", "externalIPs"]).filter_map(Value::as_str);
+        let external = spec::EXTERNAL_IPS.get(service);
         // The addresses of the nodes count only with the granted ports.
         let is_foreign = has_foreign_addresses(service);
-        let load_balancer = list(service, &["status", "loadBalancer", "ingress"]).filter(|_| is_foreign);
+        let load_balancer = status::load_balancer::INGRESS.get(service).filter(|_| is_foreign);
         // A load balancer in `Proxy` mode connects to another address of the node.
-        let load_balancer = load_balancer.filter(|ingress| text(ingress, "ipMode") != "Proxy");
+        let load_balancer =
+            load_balancer.filter(|ingress| load_balancer_ingress::IP_MODE.get(ingress) != "Proxy");
         Self {
             cluster: cluster_addresses(service).into_iter().collect(),
             external: parse_other_addresses(external, cluster_ips),
             load_balancer: parse_other_addresses(
-                load_balancer.map(|ingress| text(ingress, "ip")),
+                load_balancer.map(|ingress| load_balancer_ingress::IP.get(ingress)),
                 cluster_ips,
             ),
             source_ranges: source_ranges(service),
@@ -187,34 +188,37 @@ fn parse_other_addresses<'a>(
 
 fn compile_port(
     service: &Object,
-    port: &Value,
+    port: &xebec_model::ServicePort,
     addresses: &ServiceAddresses,
     slices: &SlicesByPort<'_>,
     node: &str,
 ) -> Option<ServicePort> {
-    let (port_number, protocol) = (number(port, "port")?, parse_protocol(port)?);
-    let endpoints = slices.collect_endpoints(text(port, "name"), protocol, node);
-    let is_local_policy = |field: &str| service.text(&["spec", field]) == "Local";
-    let has_node_port = matches!(service.text(&["spec", "type"]), "NodePort" | "LoadBalancer");
-    let node_port = number(port, "nodePort").filter(|_| has_node_port);
+    let TransportPort { number, protocol } = TransportPort::declared(port)?;
+    let endpoints = slices.collect_endpoints(service_port::NAME.get(port), protocol, node);
+    let is_local_policy = |field: Field<Object, TrafficPolicy>| field.is(service, TrafficPolicy::Local);
+    let has_node_port =
+        matches!(spec::TYPE.find(service), Some(ServiceType::NodePort | ServiceType::LoadBalancer));
+    let node_port = port_number(service_port::NODE_PORT.get(port)).filter(|_| has_node_port);
     let has_outside_clients = has_node_port || addresses.has_external_addresses();
     let select = |needed: bool, local_only| match needed {
         true => select_endpoints(&endpoints, local_only),
         false => Vec::new(),
     };
-    let internal = select(true, is_local_policy("internalTrafficPolicy"));
-    let outside =
-        select(has_outside_clients, is_local_policy("externalTrafficPolicy") || needs_true_peers(service));
+    let internal = select(true, is_local_policy(spec::INTERNAL_TRAFFIC_POLICY));
+    let outside = select(
+        has_outside_clients,
+        is_local_policy(spec::EXTERNAL_TRAFFIC_POLICY) || needs_true_peers(service),
+    );
     let inside = select(has_outside_clients, false);
     let used = |endpoint: &Endpoint| {
         [&internal, &outside, &inside].iter().any(|all| all.binary_search(endpoint).is_ok())
     };
     let retired = endpoints.keys().copied().filter(|endpoint| !used(endpoint)).collect();
     let with_port = |addresses: &[Ipv4Addr]| {
-        addresses.iter().map(|address| SocketAddrV4::new(*address, port_number)).collect::<Vec<_>>()
+        addresses.iter().map(|address| SocketAddrV4::new(*address, number)).collect::<Vec<_>>()
     };
     Some(ServicePort {
-        name: format!("{}/{}:{}", service.namespace(), service.name(), text(port, "name")),
+        name: format!("{}/{}:{}", service.namespace(), service.name(), service_port::NAME.get(port)),
         protocol,
         addresses: with_port(&addresses.cluster),
         external_addresses: with_port(&addresses.external),
@@ -231,9 +235,9 @@ fn compile_port(
 }
 
 fn affinity(service: &Object) -> Option<Duration> {
-    let path = ["spec", "sessionAffinityConfig", "clientIP", "timeoutSeconds"];
-    let seconds = service.get(&path).and_then(Value::as_u64).unwrap_or(DEFAULT_AFFINITY_SECONDS);
-    (service.text(&["spec", "sessionAffinity"]) == "ClientIP").then(|| Duration::from_secs(seconds))
+    let timeout = spec::session_affinity_config::client_ip::TIMEOUT_SECONDS.find(service);
+    let seconds = timeout.and_then(|seconds| u64::try_from(seconds).ok()).unwrap_or(DEFAULT_AFFINITY_SECONDS);
+    (spec::SESSION_AFFINITY.get(service) == "ClientIP").then(|| Duration::from_secs(seconds))
 }
 
 #[cfg(test)]

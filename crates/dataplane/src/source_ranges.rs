@@ -3,18 +3,15 @@
 use std::net::Ipv4Addr;
 
 use ipnet::{IpNet, Ipv4Net};
-use serde_json::Value;
 use xebec_api::object::Object;
-
-use crate::json_fields::list;
+use xebec_model::service::spec;
 
 /// The older form of `spec.loadBalancerSourceRanges`, with commas. The field comes first.
 pub(crate) const SOURCE_RANGES_ANNOTATION: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
 /// The ranges as they are written.
 pub(crate) fn written_ranges(service: &Object) -> Vec<&str> {
-    let field: Vec<&str> =
-        list(service, &["spec", "loadBalancerSourceRanges"]).filter_map(Value::as_str).collect();
+    let field: Vec<&str> = spec::LOAD_BALANCER_SOURCE_RANGES.get(service).collect();
     let annotation = service.annotation(SOURCE_RANGES_ANNOTATION).filter(|text| !text.trim().is_empty());
     annotation.filter(|_| field.is_empty()).map_or(field, |text| text.split(',').collect())
 }
@@ -33,7 +30,7 @@ pub(crate) fn source_ranges(service: &Object) -> Vec<Ipv4Net> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

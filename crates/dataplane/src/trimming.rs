@@ -5,8 +5,9 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
+use xebec_model::field::{Field, Map, Parent as _, Text};
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, ingress, object, object_meta, service};
 
 use crate::ingress::{is_ingress_service, routing_annotations};
 use crate::load_balancer::SERVED_BY_NODES;
@@ -17,10 +18,10 @@ use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
 pub fn trim_service(mut service: Object) -> Object {
     let is_read = |(key, _): &(&str, &str)| *key == SOURCE_RANGES_ANNOTATION || is_ingress_service(&service);
     let annotations = to_map(service.annotations().filter(is_read));
-    let conditions: Value = condition(&service, SERVED_BY_NODES).into_iter().cloned().collect();
-    replace_metadata(&mut service, "annotations", annotations);
-    service.set(&["status", "conditions"], conditions);
-    service.remove(&["spec", "selector"]);
+    let conditions: Vec<_> = condition::find(&service, SERVED_BY_NODES).into_iter().cloned().collect();
+    replace_metadata(&mut service, object_meta::ANNOTATIONS, annotations);
+    service::status::CONDITIONS.set(&mut service, conditions);
+    service::spec::SELECTOR.remove(&mut service);
     service
 }
 
@@ -28,10 +29,10 @@ pub fn trim_service(mut service: Object) -> Object {
 #[must_use]
 pub fn trim_slice(mut slice: Object) -> Object {
     let labels = to_map(slice.labels().filter(|(key, _)| *key == SERVICE_NAME));
-    replace_metadata(&mut slice, "labels", labels);
-    let endpoints = slice.as_map_mut().get_mut("endpoints").and_then(Value::as_array_mut);
-    for endpoint in endpoints.into_iter().flatten().filter_map(Value::as_object_mut) {
-        endpoint.retain(|field, _| ["addresses", "conditions", "nodeName"].contains(&field.as_str()));
+    replace_metadata(&mut slice, object_meta::LABELS, labels);
+    let kept = [endpoint::ADDRESSES.name(), endpoint::CONDITIONS.name(), endpoint::NODE_NAME.name()];
+    for endpoint in endpoint_slice::ENDPOINTS.items_mut(&mut slice) {
+        endpoint.entries_mut().retain(|field, _| kept.contains(&field.as_str()));
     }
     slice
 }
@@ -40,8 +41,8 @@ pub fn trim_slice(mut slice: Object) -> Object {
 #[must_use]
 pub fn trim_ingress(mut ingress: Object) -> Object {
     let annotations = to_map(routing_annotations(&ingress));
-    replace_metadata(&mut ingress, "annotations", annotations);
-    ingress.remove(&["status"]);
+    replace_metadata(&mut ingress, object_meta::ANNOTATIONS, annotations);
+    ingress::STATUS.remove(&mut ingress);
     ingress
 }
 
@@ -50,10 +51,12 @@ fn to_map<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Value {
 }
 
 /// Leaves only the name, the age and one field.
-fn replace_metadata(object: &mut Object, field: &str, value: Value) {
-    if let Some(Value::Object(metadata)) = object.as_map_mut().get_mut("metadata") {
-        metadata.retain(|field, _| ["namespace", "name", "creationTimestamp"].contains(&field.as_str()));
-        metadata.insert(field.to_owned(), value);
+fn replace_metadata(object: &mut Object, field: Field<ObjectMeta, Map<Text>>, value: Value) {
+    let kept =
+        [object_meta::NAMESPACE.name(), object_meta::NAME.name(), object_meta::CREATION_TIMESTAMP.name()];
+    if let Some(metadata) = object::METADATA.find_mut(object) {
+        metadata.entries_mut().retain(|field, _| kept.contains(&field.as_str()));
+        field.set(metadata, value);
     }
 }
 

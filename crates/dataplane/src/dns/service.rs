@@ -3,11 +3,13 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::service::spec;
+use xebec_model::{ServiceType, service_port};
 
 use super::name::Name;
 use super::records::Protocol;
+use crate::endpoints::port_number;
 
 /// A Service as DNS sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,18 +45,16 @@ impl DnsService {
     /// Reads a Service. Ignores fields that make no valid record.
     #[must_use]
     pub fn from_object(service: &Object) -> Self {
-        if service.text(&["spec", "type"]) == "ExternalName" {
-            let target = Name::parse(service.text(&["spec", "externalName"]));
+        if spec::TYPE.is(service, ServiceType::ExternalName) {
+            let target = Name::parse(spec::EXTERNAL_NAME.get(service));
             return target.filter(|name| name.wire().len() > 1).map_or(Self::Nameless, Self::External);
         }
-        let cluster_ip = service.text(&["spec", "clusterIP"]);
+        let cluster_ip = spec::CLUSTER_IP.get(service);
         if cluster_ip == "None" {
-            let path = ["spec", "publishNotReadyAddresses"];
-            return Self::Headless { publish_not_ready: service.get(&path) == Some(&Value::Bool(true)) };
+            return Self::Headless { publish_not_ready: spec::PUBLISH_NOT_READY_ADDRESSES.get(service) };
         }
-        let listed = service.get(&["spec", "clusterIPs"]).and_then(Value::as_array).into_iter().flatten();
         let mut addresses: Vec<IpAddr> = std::iter::once(cluster_ip)
-            .chain(listed.filter_map(Value::as_str))
+            .chain(spec::CLUSTER_IPS.get(service))
             .filter_map(|text| text.parse().ok())
             .collect();
         addresses.sort_unstable();
@@ -62,19 +62,21 @@ impl DnsService {
         if addresses.is_empty() {
             return Self::Nameless;
         }
-        let ports = service.get(&["spec", "ports"]).and_then(Value::as_array).into_iter().flatten();
-        Self::Cluster { addresses: addresses.into(), ports: ports.filter_map(DnsPort::from_json).collect() }
+        let ports = spec::PORTS.get(service).filter_map(|port| {
+            DnsPort::new(
+                service_port::NAME.get(port),
+                service_port::PROTOCOL.text(port),
+                service_port::PORT.get(port),
+            )
+        });
+        Self::Cluster { addresses: addresses.into(), ports: ports.collect() }
     }
 }
 
 impl DnsPort {
-    /// Reads a port. Returns `None` for a port without a name or with an invalid number, which has
-    /// no SRV record.
-    pub(super) fn from_json(port: &Value) -> Option<Self> {
-        let text = |key| port.get(key).and_then(Value::as_str);
-        let name = text("name").filter(|name| !name.is_empty())?.to_ascii_lowercase();
-        let protocol = Protocol::parse(text("protocol").unwrap_or("TCP"))?;
-        let number = port.get("port")?.as_u64().and_then(|number| u16::try_from(number).ok())?;
-        (number > 0).then(|| Self { name: name.into(), protocol, number })
+    /// `None` for a port without a name or with an invalid number, which has no SRV record.
+    pub(super) fn new(name: &str, protocol: &str, number: i64) -> Option<Self> {
+        let (protocol, number) = (Protocol::parse(protocol)?, port_number(number)?);
+        (!name.is_empty()).then(|| Self { name: name.to_ascii_lowercase().into(), protocol, number })
     }
 }

@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{Endpoint, endpoint, endpoint_port, endpoint_slice};
 
 use super::service::DnsPort;
+use crate::endpoints::service_name;
 use crate::route_budget::slice_routes;
 
 /// An EndpointSlice as DNS sees it.
@@ -34,31 +34,36 @@ impl DnsSlice {
     /// Reads a slice. Returns `None` if it belongs to no Service or holds no IP addresses.
     #[must_use]
     pub fn from_object(slice: &Object) -> Option<Self> {
-        let service = slice.text(&["metadata", "labels", SERVICE_NAME]);
-        if service.is_empty() || slice.text(&["addressType"]) == "FQDN" {
+        let service = service_name(slice);
+        if service.is_empty() || endpoint_slice::ADDRESS_TYPE.get(slice) == "FQDN" {
             return None;
         }
-        let list = |key| slice.get(&[key]).and_then(Value::as_array).into_iter().flatten();
+        let ports = endpoint_slice::PORTS.get(slice).filter_map(|port| {
+            DnsPort::new(
+                endpoint_port::NAME.get(port),
+                endpoint_port::PROTOCOL.text(port),
+                endpoint_port::PORT.get(port),
+            )
+        });
+        let listed = endpoint_slice::ENDPOINTS.get(slice);
+        let mut endpoints = Vec::with_capacity(listed.len());
+        endpoints.extend(listed.map(DnsEndpoint::new));
         Some(Self {
             service: service.into(),
-            ports: list("ports").filter_map(DnsPort::from_json).collect(),
-            endpoints: list("endpoints").map(DnsEndpoint::from_json).collect(),
+            ports: ports.collect(),
+            endpoints: endpoints.into(),
             routes: slice_routes(slice),
         })
     }
 }
 
 impl DnsEndpoint {
-    fn from_json(endpoint: &Value) -> Self {
-        let addresses = endpoint.get("addresses").and_then(Value::as_array).into_iter().flatten();
-        let addresses = addresses.filter_map(|address| address.as_str()?.parse().ok()).collect();
-        let hostname = endpoint.get("hostname").and_then(Value::as_str).filter(|name| !name.is_empty());
-        let ready = endpoint.pointer("/conditions/ready").and_then(Value::as_bool);
+    fn new(endpoint: &Endpoint) -> Self {
         Self {
-            addresses,
-            hostname: hostname.map(|name| name.to_ascii_lowercase().into()),
+            addresses: endpoint::ADDRESSES.get(endpoint).filter_map(|address| address.parse().ok()).collect(),
+            hostname: endpoint::HOSTNAME.non_empty(endpoint).map(|name| name.to_ascii_lowercase().into()),
             // In the API a missing condition means ready.
-            ready: ready.unwrap_or(true),
+            ready: endpoint::conditions::READY.find(endpoint).unwrap_or(true),
         }
     }
 }

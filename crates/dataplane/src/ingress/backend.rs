@@ -5,12 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::service::spec;
+use xebec_model::{
+    ServiceBackendPort, ServiceType, ingress_backend, ingress_service_backend, service_backend_port,
+    service_port,
+};
 
 use super::problem::UNSUPPORTED_BACKEND;
-use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, parse_protocol, select_endpoints};
-use crate::json_fields::{list, number, text};
+use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
+use crate::load_balancer::TransportPort;
 use crate::route_budget::services_over_budget;
 
 /// How many ports of a Service a message lists.
@@ -65,15 +69,15 @@ impl<'a> ServiceIndex<'a> {
     pub(super) fn find(
         &mut self,
         namespace: &'a str,
-        backend: &'a Value,
+        backend: &'a xebec_model::IngressBackend,
     ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError> {
-        let Some(reference) = backend.get("service") else {
+        let Some(reference) = ingress_backend::SERVICE.find(backend) else {
             return Err((
                 UNSUPPORTED_BACKEND,
                 "only Service backends are supported: specify a Service".to_owned(),
             ));
         };
-        let name = text(reference, "name");
+        let name = ingress_service_backend::NAME.get(reference);
         let key = (namespace, name);
         let Some(&service) = self.services.get(&key) else {
             let message = format!(
@@ -81,14 +85,14 @@ impl<'a> ServiceIndex<'a> {
             );
             return Err(("ServiceNotFound", message));
         };
-        if service.text(&["spec", "type"]) == "ExternalName" {
+        if spec::TYPE.is(service, ServiceType::ExternalName) {
             let message = format!("service {name:?} is of type ExternalName: use a Service with endpoints");
             return Err((UNSUPPORTED_BACKEND, message));
         }
         let slices =
             if self.over_budget.contains(&key) { &[] } else { self.slices.for_service(namespace, name) };
         let ports = self.ports.entry(key).or_insert_with(|| ServicePorts::new(service, slices));
-        let requested = reference.get("port").unwrap_or(&Value::Null);
+        let requested = ingress_service_backend::PORT.get(reference);
         match ports.endpoints(requested) {
             Some(endpoints) => Ok((name, endpoints)),
             None => Err(("PortNotFound", ports.describe_missing(name, requested))),
@@ -106,19 +110,20 @@ struct ServicePorts<'a> {
 
 impl<'a> ServicePorts<'a> {
     fn new(service: &'a Object, slices: &[&'a Object]) -> Self {
-        let ports =
-            list(service, &["spec", "ports"]).filter(|port| parse_protocol(port) == Some(Protocol::Tcp));
-        let names_by_number: BTreeMap<_, _> =
-            ports.filter_map(|port| Some((number(port, "port")?, text(port, "name")))).collect();
+        let tcp_port = |port| {
+            let declared = TransportPort::declared(port).filter(|it| it.protocol == Protocol::Tcp)?;
+            Some((declared.number, service_port::NAME.get(port)))
+        };
+        let names_by_number: BTreeMap<_, _> = spec::PORTS.get(service).filter_map(tcp_port).collect();
         let endpoints = names_by_number.values().map(|name| (*name, None)).collect();
         Self { names_by_number, endpoints, slices: SlicesByPort::new(slices) }
     }
 
     /// Selects endpoints like the Service proxy, on all nodes. `None` if there is no such port.
-    fn endpoints(&mut self, requested: &Value) -> Option<Arc<[SocketAddr]>> {
-        let name = match requested.get("number") {
-            Some(_) => *self.names_by_number.get(&number(requested, "number")?)?,
-            None => Some(text(requested, "name")).filter(|name| !name.is_empty())?,
+    fn endpoints(&mut self, requested: &ServiceBackendPort) -> Option<Arc<[SocketAddr]>> {
+        let name = match service_backend_port::NUMBER.find(requested) {
+            Some(number) => *self.names_by_number.get(&port_number(number)?)?,
+            None => service_backend_port::NAME.non_empty(requested)?,
         };
         let endpoints = self.endpoints.get_mut(name)?.get_or_insert_with(|| {
             let states = self.slices.collect_endpoints(name, Protocol::Tcp, "");
@@ -127,10 +132,10 @@ impl<'a> ServicePorts<'a> {
         Some(Arc::clone(endpoints))
     }
 
-    fn describe_missing(&self, service: &str, requested: &Value) -> String {
-        let requested = match requested.get("number") {
+    fn describe_missing(&self, service: &str, requested: &ServiceBackendPort) -> String {
+        let requested = match service_backend_port::NUMBER.find(requested) {
             Some(number) => number.to_string(),
-            None => format!("{:?}", text(requested, "name")),
+            None => format!("{:?}", service_backend_port::NAME.get(requested)),
         };
         let describe = |(number, name): (&u16, &&str)| match *name {
             "" => number.to_string(),

@@ -2,8 +2,11 @@
 
 use std::borrow::Borrow;
 
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::ingress::spec;
+use xebec_model::managed_fields_entry::{FIELDS_V1, MANAGER};
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use xebec_model::{ingress_class, object};
 
 /// The `spec.controller` of IngressClasses that this controller serves.
 pub const CONTROLLER: &str = "xebec.io/ingress-controller";
@@ -17,9 +20,9 @@ pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
     if let Some(class) = ingress.annotation(INGRESS_CLASS) {
         return class == CLASS;
     }
-    let is_own_class = |class: &Object| class.text(&["spec", "controller"]) == CONTROLLER;
+    let is_own_class = |class: &Object| ingress_class::spec::CONTROLLER.get(class) == CONTROLLER;
     let mut classes = classes.iter().map(Borrow::borrow);
-    match ingress.text(&["spec", "ingressClassName"]) {
+    match spec::INGRESS_CLASS_NAME.get(ingress) {
         "" => classes
             .any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_own_class(class)),
         name => classes.find(|class| class.name() == name).map_or(name == CLASS, is_own_class),
@@ -28,8 +31,10 @@ pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
 
 /// Whether this field manager wrote the addresses in the status of an Ingress.
 #[must_use]
+#[allow(clippy::disallowed_methods, reason = "`fieldsV1` is a set of paths, not a type of the schema")]
 pub fn has_status_from(ingress: &Object, manager: &str) -> bool {
-    list(ingress, &["metadata", "managedFields"]).any(|entry| {
-        entry["manager"] == manager && entry.pointer("/fieldsV1/f:status/f:loadBalancer/f:ingress").is_some()
+    object::metadata::MANAGED_FIELDS.get(ingress).any(|entry| {
+        MANAGER.find(entry) == Some(manager)
+            && FIELDS_V1.get(entry).pointer("/f:status/f:loadBalancer/f:ingress").is_some()
     })
 }

@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::ingress::spec;
 use xebec_model::well_known::INGRESS_CLASS;
+use xebec_model::{HttpIngressPath, http_ingress_path, ingress_rule, ingress_tls, object};
 
 use super::annotations::{
     ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,
@@ -20,7 +21,6 @@ use super::own_service::trusted_proxies;
 use super::path_guard::is_pattern;
 use super::problem::{CONFLICT, IngressProblem, REFUSED_BY_OTHER};
 use super::rules::PathType;
-use crate::json_fields::text;
 
 /// How many problems of one Ingress are reported. Each becomes an event.
 const MAX_PROBLEMS: usize = 16;
@@ -54,7 +54,7 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
         .map(|ingress| (ingress, ForeignAnnotations::from_ingress(ingress)))
         .collect();
     served.sort_by_key(|&(ingress, ref annotations)| {
-        let created = ingress.text(&["metadata", "creationTimestamp"]);
+        let created = object::metadata::CREATION_TIMESTAMP.text(ingress);
         (annotations.canary.is_some(), created, ingress.namespace(), ingress.name())
     });
     let mut builder = TableBuilder {
@@ -127,7 +127,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
                 self.add_path(&host, rule);
             }
         }
-        if let Some(backend) = self.ingress.get(&["spec", "defaultBackend"]) {
+        if let Some(backend) = spec::DEFAULT_BACKEND.find(self.ingress) {
             self.add_default(backend);
         }
         self.add_certificates();
@@ -151,17 +151,24 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         for (host, rule) in paths(self.ingress) {
             let path = path_of(rule);
             // For other controllers, `ImplementationSpecific` also matches inside a path element.
-            if has_patterns || is_pattern(path) || text(rule, "pathType") == "ImplementationSpecific" {
+            if has_patterns
+                || is_pattern(path)
+                || http_ingress_path::PATH_TYPE.get(rule) == "ImplementationSpecific"
+            {
                 table.rules_mut(&host).guard_pattern(path, Arc::clone(&refusal));
             }
         }
     }
 
-    fn add_path(&mut self, host: &str, rule: &'a Value) {
+    fn add_path(&mut self, host: &str, rule: &'a HttpIngressPath) {
         let path = path_of(rule);
-        let kind = if text(rule, "pathType") == "Exact" { PathType::Exact } else { PathType::Prefix };
+        let kind = if http_ingress_path::PATH_TYPE.get(rule) == "Exact" {
+            PathType::Exact
+        } else {
+            PathType::Prefix
+        };
         let description = format!("{} ({kind:?})", describe_rule(host, path));
-        let backend = self.backend(&description, &rule["backend"]);
+        let backend = self.backend(&description, http_ingress_path::BACKEND.get(rule));
         if let Some(first) = self.shared.table.rules_mut(host).add(kind, path, backend) {
             let (first, precedence) = (owner_of(&first), self.precedence_of_others());
             self.report_problem(
@@ -175,7 +182,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 
     /// Adds the default backend for the hosts in the Ingress's rules, or for all hosts if it has
     /// none.
-    fn add_default(&mut self, reference: &'a Value) {
+    fn add_default(&mut self, reference: &'a xebec_model::IngressBackend) {
         let backend = self.backend("default backend", reference);
         for host in hosts(self.ingress) {
             if let Some(first) = self.shared.table.rules_mut(&host).add_default(Arc::clone(&backend)) {
@@ -188,7 +195,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 
     /// Finds the backend of a rule. If it does not exist, the rule gets a backend without
     /// endpoints, so that its requests are refused and do not reach another rule.
-    fn backend(&mut self, rule: &str, reference: &'a Value) -> Arc<IngressBackend> {
+    fn backend(&mut self, rule: &str, reference: &'a xebec_model::IngressBackend) -> Arc<IngressBackend> {
         let mut backend = self.template.clone();
         match self.shared.services.find(self.ingress.namespace(), reference) {
             Ok((service, _)) if backend.is_refused => service.clone_into(&mut backend.service),
@@ -223,8 +230,8 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
     fn add_certificates(&mut self) {
         let mut rule_hosts: Vec<String> =
             hosts(self.ingress).into_iter().filter(|it| !it.is_empty()).collect();
-        for tls in list(self.ingress.get(&["spec", "tls"])) {
-            let name = text(tls, "secretName");
+        for tls in spec::TLS.get(self.ingress) {
+            let name = ingress_tls::SECRET_NAME.get(tls);
             // Without a name the default certificate is used.
             if name.is_empty() {
                 continue;
@@ -234,8 +241,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
                 self.report_problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
                 continue;
             }
-            let mut hosts: Vec<String> =
-                list(tls.get("hosts")).filter_map(Value::as_str).map(str::to_ascii_lowercase).collect();
+            let mut hosts: Vec<String> = ingress_tls::HOSTS.get(tls).map(str::to_ascii_lowercase).collect();
             if hosts.is_empty() {
                 hosts.clone_from(&rule_hosts);
                 // All are taken now. One is enough to report the conflict of a further such entry.
@@ -283,7 +289,7 @@ fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<I
         Some((describe_rule(&host, path_of(rule)), other))
     });
     let (rule, other) = of_paths.or_else(|| {
-        ingress.get(&["spec", "defaultBackend"])?;
+        spec::DEFAULT_BACKEND.find(ingress)?;
         let other =
             hosts(ingress).iter().find_map(|host| refuser(table.rules_mut(host).default_backend()))?;
         Some(("default backend".to_owned(), other))
@@ -296,20 +302,23 @@ fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<I
 
 /// The hosts of the rules, in lower case. `""` stands for all, also if there are no rules.
 fn hosts(ingress: &Object) -> BTreeSet<String> {
-    let rules = list(ingress.get(&["spec", "rules"]));
-    let hosts: BTreeSet<String> = rules.map(|rule| text(rule, "host").to_ascii_lowercase()).collect();
+    let rules = spec::RULES.get(ingress);
+    let hosts: BTreeSet<String> =
+        rules.map(|rule| ingress_rule::HOST.get(rule).to_ascii_lowercase()).collect();
     if hosts.is_empty() { [String::new()].into() } else { hosts }
 }
 
 /// The entries of `paths` in all rules, each with its host in lower case.
-fn paths(ingress: &Object) -> impl Iterator<Item = (String, &Value)> {
-    list(ingress.get(&["spec", "rules"])).flat_map(|rule| {
-        list(rule.pointer("/http/paths")).map(move |path| (text(rule, "host").to_ascii_lowercase(), path))
+fn paths(ingress: &Object) -> impl Iterator<Item = (String, &HttpIngressPath)> {
+    spec::RULES.get(ingress).flat_map(|rule| {
+        ingress_rule::http::PATHS
+            .get(rule)
+            .map(move |path| (ingress_rule::HOST.get(rule).to_ascii_lowercase(), path))
     })
 }
 
-fn path_of(rule: &Value) -> &str {
-    if text(rule, "path").is_empty() { "/" } else { text(rule, "path") }
+fn path_of(rule: &HttpIngressPath) -> &str {
+    http_ingress_path::PATH.non_empty(rule).unwrap_or("/")
 }
 
 fn describe_rule(host: &str, path: &str) -> String {
@@ -326,8 +335,4 @@ fn owner_of(backend: &IngressBackend) -> String {
 
 fn quoted_part(text: &str) -> &str {
     &text[..text.floor_char_boundary(MAX_QUOTED_BYTES)]
-}
-
-fn list(value: Option<&Value>) -> impl Iterator<Item = &Value> {
-    value.and_then(Value::as_array).into_iter().flatten()
 }
