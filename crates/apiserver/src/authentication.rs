@@ -119,9 +119,10 @@ pub(crate) fn bearer_token(header: &str) -> Option<&str> {
 }
 
 /// The issuer that a JWT names. This does not verify it.
+#[allow(clippy::disallowed_methods, reason = "a JWT is no Kubernetes object")]
 fn claimed_issuer(token: &str) -> Option<String> {
     let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-    serde_json::from_slice::<Value>(&claims).ok()?["iss"].as_str().map(str::to_owned)
+    serde_json::from_slice::<Value>(&claims).ok()?.get("iss")?.as_str().map(str::to_owned)
 }
 
 /// The error for a request that could not be authenticated.

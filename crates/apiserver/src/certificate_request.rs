@@ -10,6 +10,8 @@ use x509_parser::prelude::{
     AttributeTypeAndValue, FromDer as _, GeneralName, ParsedExtension, X509CertificationRequest,
 };
 use xebec_api::object::Object;
+use xebec_model::certificate_signing_request::spec;
+use xebec_model::field::{Bytes, Field};
 
 use crate::{MASTERS_GROUP, User};
 
@@ -42,7 +44,7 @@ impl CertificateRequest {
     /// # Errors
     /// What is wrong with the field.
     pub fn from_object(object: &Object) -> Result<Self, String> {
-        let der = CertificateSigningRequestDer::from_pem_slice(&decode_field(object, &["spec", "request"]));
+        let der = CertificateSigningRequestDer::from_pem_slice(&decode_field(object, spec::REQUEST));
         let der = der.map_err(|_| "PEM block type must be CERTIFICATE REQUEST")?;
         let (_, request) = X509CertificationRequest::from_der(&der)
             .map_err(|error| format!("it is not a PKCS #10 request: {error}"))?;
@@ -86,7 +88,7 @@ fn requested_addresses(request: &X509CertificationRequest<'_>) -> Vec<IpAddr> {
     addresses.map(|address| address.to_canonical()).collect()
 }
 
-/// The bytes in a base64 field.
-pub(crate) fn decode_field(object: &Object, path: &[&str]) -> Vec<u8> {
-    STANDARD.decode(object.text(path).replace(['\r', '\n'], "")).unwrap_or_default()
+/// The bytes in a base64 field, which may have line breaks.
+pub(crate) fn decode_field(object: &Object, field: Field<Object, Bytes>) -> Vec<u8> {
+    STANDARD.decode(field.text(object).replace(['\r', '\n'], "")).unwrap_or_default()
 }

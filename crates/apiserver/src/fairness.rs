@@ -16,6 +16,7 @@ use http::{HeaderName, HeaderValue};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::flow_schema::spec::priority_level_configuration;
 use xebec_state::State;
 
 use self::flow_schema::FlowSchema;
@@ -52,7 +53,7 @@ impl FairnessPolicy {
             });
         let indexes: HashMap<&str, usize> = objects.iter().map(Object::name).zip(0..).collect();
         let with_level = |schema: Object| {
-            let level = indexes.get(schema.text(&["spec", "priorityLevelConfiguration", "name"]))?;
+            let level = indexes.get(priority_level_configuration::NAME.get(&schema))?;
             Some((FlowSchema::from_object(&schema)?, *level))
         };
         let mut schemas: Vec<_> = valid_objects(state, SCHEMAS).filter_map(with_level).collect();

@@ -12,6 +12,8 @@
 //! preconditions. `pipeline/propose.rs` proposes it and decides again if the state changed in
 //! between. A read waits for a barrier and then reads a snapshot.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod aggregation;
 pub mod audit;
 pub mod authentication;

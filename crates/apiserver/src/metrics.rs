@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::{is_terminal, node_name};
+use xebec_model::pod::{is_terminal, node_name};
 use xebec_rpc::node::v1::UsageResponse;
 use xebec_rpc::v1::{node_metrics_response, pod_metrics_response};
 

@@ -36,6 +36,7 @@ pub(crate) use authorization::{Selectors, refused};
 pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use flow_control::FlowControl;
+pub(crate) use plugins::token_volume;
 pub(crate) use propose::WriteDecision;
 pub(crate) use received_body::ReceivedBody;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};

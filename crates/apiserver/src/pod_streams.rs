@@ -18,6 +18,8 @@ use serde_json::json;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
+use xebec_model::PodPhase;
+use xebec_model::pod::{node_name, phase};
 use xebec_rpc::error::from_status;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
@@ -155,8 +157,8 @@ impl ApiServer {
         let pod = self.streaming_pod(ctx, pod::STREAM_VERB, namespace, name, "portforward").await?;
         self.admit_stream(ctx, &pod, "portforward", "PodPortForwardOptions", json!({})).await?;
         pod::uid(&pod, pod_uid)?;
-        if xebec_model::untyped::pod::phase(&pod) != "Running" {
-            let phase = xebec_model::untyped::pod::phase(&pod);
+        let phase = phase(&pod);
+        if phase != PodPhase::Running {
             let detail = format!("unable to forward port because pod is not running. Current status={phase}");
             return Err(ApiError::new(Reason::BadRequest, detail));
         }
@@ -170,7 +172,7 @@ impl ApiServer {
         &self,
         pod: &xebec_api::object::Object,
     ) -> Result<NodeClient<Channel>, ApiError> {
-        let node = xebec_model::untyped::pod::node_name(pod).ok_or_else(|| {
+        let node = node_name(pod).ok_or_else(|| {
             let name = pod.name();
             let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
             ApiError::new(Reason::BadRequest, detail)

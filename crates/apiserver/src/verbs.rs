@@ -23,6 +23,7 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object::metadata::DELETION_TIMESTAMP;
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 
 use crate::custom_kinds::custom_storage;
@@ -111,7 +112,7 @@ fn require_active_namespace(state: &Arc<State>, target: &Target) -> Result<Optio
     }
     let key = Key::new("namespaces", "", &target.namespace);
     let entry = state.get(&key).ok_or_else(|| ApiError::not_found("", "namespaces", &target.namespace))?;
-    if json_scan::plain_text(&entry.value, ["metadata", "deletionTimestamp"]).is_some() {
+    if json_scan::plain_text(&entry.value, DELETION_TIMESTAMP.path().iter().copied()).is_some() {
         let message = format!(
             "{} {:?} is forbidden: unable to create new content in namespace {} because it is being terminated",
             target.qualified(),

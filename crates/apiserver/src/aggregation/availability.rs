@@ -1,15 +1,15 @@
 //! The `Available` condition of an APIService, with the reasons of Kubernetes. This module is pure.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
+use serde_json::json;
+use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_kinds::resource_table;
+use xebec_model::api_service::status::CONDITIONS;
+use xebec_model::{Condition, ConditionStatus, condition};
 
 use super::API_SERVICES;
 use crate::outbound::EndpointError;
-
-const CONDITIONS: &[&str] = &["status", "conditions"];
 
 pub(super) struct Availability {
     is_available: bool,
@@ -40,21 +40,23 @@ impl Availability {
     /// The APIService with this condition, or `None` if it has it already. Other conditions stay.
     pub(super) fn applied_to(&self, service: &Object, now: Timestamp) -> Option<Object> {
         let (own, others): (Vec<_>, Vec<_>) =
-            list(service, CONDITIONS).partition(|it| it["type"] == "Available");
-        let status = if self.is_available { "True" } else { "False" };
-        let current = own.first().filter(|current| current["status"] == status);
-        if current
-            .is_some_and(|current| current["reason"] == self.reason && current["message"] == self.message)
-        {
+            CONDITIONS.get(service).partition(|it| condition::TYPE.get(it) == "Available");
+        let status = ConditionStatus::from(self.is_available);
+        let current = own.first().filter(|current| condition::STATUS.is(current, status));
+        if current.is_some_and(|current| {
+            condition::REASON.get(current) == self.reason && condition::MESSAGE.get(current) == self.message
+        }) {
             return None;
         }
-        let since =
-            current.map_or_else(|| rfc3339(now).into(), |current| current["lastTransitionTime"].clone());
-        let condition = json!({"type": "Available", "status": status, "lastTransitionTime": since,
-            "reason": self.reason, "message": self.message});
-        let mut service = service.clone();
-        service.set(CONDITIONS, [&condition].into_iter().chain(others).cloned().collect::<Value>());
-        Some(service)
+        let since = current.map_or_else(
+            || rfc3339(now).into(),
+            |current| condition::LAST_TRANSITION_TIME.untyped().get(current).clone(),
+        );
+        let condition = Condition::from(json!({"type": "Available", "status": status,
+            "lastTransitionTime": since, "reason": self.reason, "message": self.message}));
+        let mut updated = service.clone();
+        CONDITIONS.set(&mut updated, [vec![&condition], others].concat());
+        Some(updated)
     }
 }
 

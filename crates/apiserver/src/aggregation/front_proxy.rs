@@ -6,6 +6,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::config_map::DATA;
 use xebec_state::Key;
 
 use crate::User;
@@ -46,8 +47,8 @@ impl FrontProxy {
             let metadata = json!({"namespace": CONFIG_MAP_NAMESPACE, "name": CONFIG_MAP_NAME});
             Object::from_typed(&json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}))
         });
-        config_map.set(&["data", "client-ca-file"], self.client_ca.as_str());
-        config_map.set(&["data", "requestheader-client-ca-file"], self.proxy_ca.as_str());
+        DATA.insert(&mut config_map, "client-ca-file", &self.client_ca);
+        DATA.insert(&mut config_map, "requestheader-client-ca-file", &self.proxy_ca);
         for (key, item) in [
             ("requestheader-allowed-names", Self::COMMON_NAME),
             ("requestheader-username-headers", USER_HEADER),
@@ -55,7 +56,7 @@ impl FrontProxy {
             ("requestheader-group-headers", GROUP_HEADER),
             ("requestheader-extra-headers-prefix", EXTRA_PREFIX),
         ] {
-            config_map.set(&["data", key], json!([item]).to_string());
+            DATA.insert(&mut config_map, key, json!([item]).to_string());
         }
         config_map
     }

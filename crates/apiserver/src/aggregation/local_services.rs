@@ -7,6 +7,7 @@ use xebec_api::object::Object;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::{api_service, object};
 
 /// As in Kubernetes: `onstart` for built-in versions, and `true` for those that go with their definitions.
 const MANAGED_LABEL: &str = "kube-aggregator.kubernetes.io/automanaged";
@@ -26,8 +27,8 @@ pub(super) fn desired(kinds: &KindRegistry) -> BTreeMap<String, Object> {
 
 /// Whether an APIService exists only for a definition. One that a user gave a Service is theirs.
 pub(super) fn follows_definition(service: &Object) -> bool {
-    service.text(&["metadata", "labels", MANAGED_LABEL]) == "true"
-        && service.get(&["spec", "service"]).is_none()
+    object::metadata::LABELS.get(service).get(MANAGED_LABEL) == Some("true")
+        && !api_service::spec::SERVICE.is_set(service)
 }
 
 fn local_service(name: &str, row: &Resource) -> Object {

@@ -14,7 +14,8 @@ use xebec_api::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
 
 use super::RemoteApi;
-use super::remote_content::{NamespaceId, RemoteContent, deletable_plural};
+use super::remote_content::{NamespaceId, RemoteContent};
+use super::resource_list::deletable_plural;
 use crate::ApiServer;
 
 /// The time between the sweeps of a namespace that is not empty yet.

@@ -10,7 +10,8 @@ use hyper::body::Incoming;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::condition;
+use xebec_model::api_service::spec;
+use xebec_model::{ConditionStatus, condition};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::availability::Availability;
@@ -51,31 +52,30 @@ pub(crate) struct RemoteDocument {
 impl RemoteApi {
     /// `None` for an APIService that the masters serve themselves, and for an invalid one.
     pub(super) fn from_service(object: &Object, front_proxy: Option<&FrontProxy>) -> Option<Self> {
-        let spec = object.get(&["spec"]).filter(|spec| spec["service"].is_object())?;
-        let (group, version) = (spec["group"].as_str()?, spec["version"].as_str()?);
+        let service = ServiceReference::from_field(spec::SERVICE.find(object)?);
+        let (group, version) = (spec::GROUP.find(object)?, spec::VERSION.find(object)?);
         if resource_table::is_reserved_version(group, version)
             || Availability::from_violations(object).is_some()
         {
             return None;
         }
-        let service = ServiceReference::from_field(&spec["service"]);
-        let trust = if spec["insecureSkipTLSVerify"] == true {
+        let trust = if spec::INSECURE_SKIP_TLS_VERIFY.get(object) {
             Ok(ServerTrust::insecure())
         } else {
-            ServerTrust::from_ca_bundle(object.text(&["spec", "caBundle"]))
+            ServerTrust::from_ca_bundle(spec::CA_BUNDLE.text(object))
         };
         let credentials = front_proxy.map(FrontProxy::credentials).unwrap_or_default();
-        let available = condition(object, "Available").unwrap_or(&Value::Null);
+        let available = condition::get(object, "Available");
         Some(Self {
             group: group.to_owned(),
             version: version.to_owned(),
             pool: trust.and_then(|trust| ConnectionPool::with_tls(&service.host(), trust, &credentials)),
             service,
-            outage: (available["status"] != "True")
-                .then(|| available["message"].as_str().unwrap_or("not checked yet").to_owned()),
+            outage: (!condition::STATUS.is(available, ConditionStatus::True))
+                .then(|| condition::MESSAGE.find(available).unwrap_or("not checked yet").to_owned()),
             resource_version: object.resource_version().to_owned(),
-            group_priority: spec["groupPriorityMinimum"].as_i64()?,
-            version_priority: spec["versionPriority"].as_i64()?,
+            group_priority: spec::GROUP_PRIORITY_MINIMUM.find(object)?,
+            version_priority: spec::VERSION_PRIORITY.find(object)?,
             discovery: CachedAnswer::default(),
             openapi: CachedAnswer::default(),
         })
@@ -99,7 +99,8 @@ impl RemoteApi {
             let destination = self.service.resolve(&server.state(), rand::random()).ok()?;
             let body = self.fetch(server, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
             // Some clients read every document, and fail if one is broken.
-            let is_valid = serde_json::from_slice::<Value>(&body).ok()?["openapi"].is_string();
+            #[allow(clippy::disallowed_methods, reason = "an OpenAPI document is no Kubernetes object")]
+            let is_valid = serde_json::from_slice::<Value>(&body).ok()?.get("openapi")?.is_string();
             is_valid.then(|| RemoteDocument { fingerprint: xxh3_64(&body), json: body })
         };
         if self.outage.is_none() { self.openapi.get(Box::pin(fetch)).await } else { None }

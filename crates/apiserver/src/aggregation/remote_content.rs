@@ -10,8 +10,9 @@ use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
+use xebec_model::list::ITEMS;
 
 use super::RemoteApi;
 use crate::ApiServer;
@@ -39,13 +40,6 @@ impl NamespaceId {
         stored_object(&server.state(), "namespaces", "", &self.name)
             .is_some_and(|stored| stored.uid() == self.uid && stored.is_terminating())
     }
-}
-
-/// The plural in an entry of aggregated discovery, if the kind is namespaced and can be deleted.
-pub(super) fn deletable_plural(resource: &Value) -> Option<String> {
-    let plural = resource["resource"].as_str()?;
-    let is_deletable = resource["verbs"].as_array()?.iter().any(|verb| verb == "delete");
-    (is_deletable && resource["scope"] == "Namespaced").then(|| plural.to_owned())
 }
 
 /// The objects of one API in one namespace.
@@ -97,7 +91,7 @@ impl RemoteContent<'_> {
     async fn list(&self, collection: &str) -> Result<Vec<Object>, OutboundError> {
         let Some(body) = self.call(Method::GET, collection).await? else { return Ok(Vec::new()) };
         let answer = Object::from_json(&body).map_err(OutboundError::from_cause)?;
-        Ok(list(&answer, &["items"]).filter_map(Value::as_object).cloned().map(Object::from_map).collect())
+        Ok(ITEMS.get(&answer).filter_map(Value::as_object).cloned().map(Object::from_map).collect())
     }
 
     /// As in Kubernetes, an unknown path or method is no failure. It yields `None`.

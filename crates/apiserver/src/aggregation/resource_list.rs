@@ -2,6 +2,8 @@
 //!
 //! Only values of the right type carry over: one wrong value would make all of discovery unreadable.
 
+#![allow(clippy::disallowed_methods, reason = "the schema table lacks the types of discovery")]
+
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
@@ -36,6 +38,13 @@ pub(super) fn aggregated(list: &Value, group: &str, version: &str) -> Vec<Value>
         }
     }
     resources.into_values().collect()
+}
+
+/// The plural in an entry of aggregated discovery, if the kind is namespaced and can be deleted.
+pub(super) fn deletable_plural(resource: &Value) -> Option<String> {
+    let plural = resource["resource"].as_str()?;
+    let is_deletable = resource["verbs"].as_array()?.iter().any(|verb| verb == "delete");
+    (is_deletable && resource["scope"] == "Namespaced").then(|| plural.to_owned())
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

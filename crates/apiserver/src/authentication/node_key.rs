@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_state::{Key, State, json_scan};
 
 use crate::User;
@@ -61,7 +62,8 @@ pub(crate) fn check(user: &User, state: &State) -> Result<(), ApiError> {
     }
     let Some(entry) = state.get(&Key::new("nodes", "", name)) else { return Ok(()) };
     // Every request of an agent passes here, so the usual case decodes nothing.
-    if json_scan::plain_text(&entry.value, ["metadata", "annotations", NODE_KEY]) == Some(proven) {
+    let path = ANNOTATIONS.path().iter().copied().chain([NODE_KEY]);
+    if json_scan::plain_text(&entry.value, path) == Some(proven) {
         return Ok(());
     }
     let node = codec::decode(entry).ok();

@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::error::ApiError;
+use xebec_model::object::metadata::{DELETION_TIMESTAMP, UID};
 use xebec_state::{Key, State, json_scan};
 
 use super::node_lock::NodeLock;
@@ -40,9 +41,9 @@ pub(crate) fn check(user: &User, state: &State, now: Timestamp) -> Result<(), Ap
     ] {
         let Some((name, uid)) = object else { continue };
         let entry = state.get(&Key::new(resource, namespace, name));
-        let metadata = |field| json_scan::plain_text(&entry?.value, ["metadata", field]);
+        let text = |path: &[&str]| json_scan::plain_text(&entry?.value, path.iter().copied());
         let is_over = |deleted: &str| deleted.parse().ok().is_none_or(|at| now.duration_since(at) >= leeway);
-        if metadata("uid") != Some(uid) || metadata("deletionTimestamp").is_some_and(is_over) {
+        if text(UID.path()) != Some(uid) || text(DELETION_TIMESTAMP.path()).is_some_and(is_over) {
             return Err(unauthorized(format!("the bearer token's {kind} was deleted")));
         }
     }

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::secret;
 use xebec_state::{Key, State};
 
 use crate::authentication::service_account::TokenKeys;
@@ -56,7 +57,7 @@ pub(crate) fn verify(
         codec::decode(entry).ok().filter(|object| !object.is_terminating())
     };
     let secret = read("secrets", &claims.secret);
-    let secret = secret.filter(|secret| secret.text(&["data", "token"]) == STANDARD.encode(token));
+    let secret = secret.filter(|secret| secret::DATA.get(secret).text("token") == STANDARD.encode(token));
     let Some(secret) = secret else { return Err("its Secret was deleted or contains another token".into()) };
     let account = read("serviceaccounts", &claims.account);
     if account.is_none_or(|account| account.uid() != claims.account_uid) {

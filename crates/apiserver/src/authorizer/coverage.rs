@@ -189,8 +189,9 @@ mod tests {
             some(&["/a", "/a/b", "/a*", "*"]),
         );
         lists.prop_map(|(verbs, groups, resources, names, urls)| {
-            PolicyRule::parse(&json!({"verbs": verbs, "apiGroups": groups, "resources": resources,
-                "resourceNames": names, "nonResourceURLs": urls}))
+            let rule = json!({"verbs": verbs, "apiGroups": groups, "resources": resources,
+                "resourceNames": names, "nonResourceURLs": urls});
+            PolicyRule::parse(&rule.into())
         })
     }
 

@@ -8,6 +8,8 @@ use std::fmt::Display;
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::cluster_role::{AGGREGATION_RULE, RULES};
+use xebec_model::role_binding::{ROLE_REF, SUBJECTS, role_ref};
 
 use super::coverage::CoverageCheck;
 use super::rbac::{RoleRules, SubjectGrants};
@@ -37,17 +39,16 @@ pub(crate) fn check(
             if is_allowed("escalate", RBAC_GROUP, plural, object.name()) {
                 return Ok(());
             }
-            let aggregates =
-                old.into_iter().chain([object]).any(|role| role.get(&["aggregationRule"]).is_some());
+            let aggregates = old.into_iter().chain([object]).any(|role| AGGREGATION_RULE.is_set(role));
             if aggregates && !is_allowed("*", "*", "*", "") {
                 return refuse(admission, "an aggregation rule selects rules that you may not hold");
             }
             check_held(admission, &grants, &[PolicyRule::from_role(object).into()], namespace)
         }
         "rolebindings" | "clusterrolebindings" => {
-            let kind = object.text(&["roleRef", "kind"]);
+            let kind = role_ref::KIND.get(object);
             let plural = if kind == "Role" { "roles" } else { "clusterroles" };
-            if is_allowed("bind", RBAC_GROUP, plural, object.text(&["roleRef", "name"])) {
+            if is_allowed("bind", RBAC_GROUP, plural, role_ref::NAME.get(object)) {
                 return Ok(());
             }
             match grants.referenced_role(object) {
@@ -62,9 +63,9 @@ pub(crate) fn check(
 /// Whoever may update an object may change its owners and finalizers. Labels and annotations count,
 /// because they steer aggregation.
 fn grants_the_same(new: &Object, old: &Object) -> bool {
-    ["rules", "aggregationRule", "roleRef", "subjects"]
+    [RULES.untyped(), AGGREGATION_RULE.untyped(), ROLE_REF.untyped(), SUBJECTS.untyped()]
         .iter()
-        .all(|field| new.get(&[field]) == old.get(&[field]))
+        .all(|field| field.json(new) == field.json(old))
         && new.labels().eq(old.labels())
         && new.annotations().eq(old.annotations())
 }

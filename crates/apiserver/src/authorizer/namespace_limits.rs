@@ -4,7 +4,8 @@
 //! Only growth is refused, so a namespace that is over a limit can still change and shrink.
 
 use xebec_api::error::ApiError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{role, role_binding};
 
 use super::RBAC_GROUP;
 use crate::MASTERS_GROUP;
@@ -29,13 +30,14 @@ pub(crate) fn check(
     }
     let grants = admission.server.authorizer().grants(admission.state);
     let weight = |count: usize| count.max(1);
+    let (rules, subjects) = (role::RULES.untyped(), role_binding::SUBJECTS.untyped());
     let (field, limit, used): (_, _, usize) = match row.plural() {
-        "roles" => ("rules", MAX_RULES_PER_NAMESPACE, grants.rule_counts(namespace).map(weight).sum()),
-        _ => ("subjects", MAX_SUBJECTS_PER_NAMESPACE, grants.subject_counts(namespace).map(weight).sum()),
+        "roles" => (rules, MAX_RULES_PER_NAMESPACE, grants.rule_counts(namespace).map(weight).sum()),
+        _ => (subjects, MAX_SUBJECTS_PER_NAMESPACE, grants.subject_counts(namespace).map(weight).sum()),
     };
-    let size = |object: &Object| weight(list(object, &[field]).count());
+    let size = |object: &Object| weight(field.get(object).as_array().map_or(0, Vec::len));
     let growth = size(new).saturating_sub(old.map_or(0, size));
-    if growth > 0 && new.text(&["roleRef", "name"]).len() > MAX_ROLE_NAME_BYTES {
+    if growth > 0 && role_binding::role_ref::NAME.get(new).len() > MAX_ROLE_NAME_BYTES {
         let detail =
             format!("roleRef.name is longer than {MAX_ROLE_NAME_BYTES} bytes: shorten the role's name");
         return Err(forbidden(row, new.name(), &detail));

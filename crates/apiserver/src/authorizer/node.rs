@@ -7,7 +7,8 @@
 mod storage;
 
 use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
 use xebec_state::{Key, State};
 
 pub(crate) use self::storage::bound_volume;
@@ -106,7 +107,8 @@ fn is_for_node(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
         return request.required_field("spec.nodeName").as_deref() == Some(node);
     }
     let object = stored(state, &format!("{}/{}", request.group, request.resource), request);
-    object.is_some_and(|object| object.text(&["spec", "nodeName"]) == node)
+    // VolumeAttachments and PodCertificateRequests have the field in the same place.
+    object.is_some_and(|object| resource_slice::spec::NODE_NAME.get(&object) == node)
 }
 
 /// The object that a request names.
@@ -115,17 +117,20 @@ fn stored(state: &State, storage_name: &str, request: &AccessRequest<'_>) -> Opt
 }
 
 fn uses_resource_claim(pod: &Object, name: &str) -> bool {
-    let named = list(pod, &["spec", "resourceClaims"]);
-    let generated = list(pod, &["status", "resourceClaimStatuses"]);
-    let extended = pod.get(&["status", "extendedResourceClaimStatus"]);
-    named.chain(generated).chain(extended).any(|claim| claim["resourceClaimName"] == name)
+    let named = pod::spec::RESOURCE_CLAIMS
+        .get(pod)
+        .filter_map(|entry| pod_resource_claim::RESOURCE_CLAIM_NAME.find(entry));
+    let statuses = pod::status::RESOURCE_CLAIM_STATUSES.get(pod);
+    let generated = statuses.filter_map(|status| pod_resource_claim_status::RESOURCE_CLAIM_NAME.find(status));
+    let extended = pod::status::extended_resource_claim_status::RESOURCE_CLAIM_NAME.find(pod);
+    named.chain(generated).chain(extended).any(|claim| claim == name)
 }
 
 /// Whether a pod is bound to a node. A deleted pod counts as bound, so that the agent that reports its
 /// status gets `NotFound`.
 fn is_bound_to_node(state: &State, node: &str, namespace: &str, name: &str) -> bool {
     let entry = state.get(&Key::new("pods", namespace, name));
-    entry.is_none_or(|entry| codec::decode(entry).is_ok_and(|pod| pod.text(&["spec", "nodeName"]) == node))
+    entry.is_none_or(|entry| codec::decode(entry).is_ok_and(|pod| pod::spec::NODE_NAME.get(&pod) == node))
 }
 
 /// The pods of a namespace that are bound to a node. Reads no others.
@@ -136,18 +141,19 @@ fn pods<'a>(state: &'a State, node: &'a str, namespace: &'a str) -> impl Iterato
 }
 
 fn runs_as(state: &State, node: &str, namespace: &str, account: &str) -> bool {
-    pods(state, node, namespace).any(|pod| pod.text(&["spec", "serviceAccountName"]) == account)
+    pods(state, node, namespace).any(|pod| pod::spec::SERVICE_ACCOUNT_NAME.get(&pod) == account)
 }
 
 /// Whether a pod of this node refers to a Secret or ConfigMap. Every pod may read the CA.
 fn is_used_by_pods(state: &State, node: &str, namespace: &str, resource: &str, name: &str) -> bool {
     pods(state, node, namespace).any(|pod| {
         (resource, name) == ("configmaps", "kube-root-ca.crt")
-            || pod.get(&["spec"]).is_some_and(|spec| refers_to(spec, resource, name))
+            || pod::SPEC.json(&pod).is_some_and(|spec| refers_to(spec, resource, name))
     })
 }
 
 /// Searches a pod's spec for a reference, in all fields that can contain one.
+#[allow(clippy::disallowed_methods, reason = "it walks all fields, whatever their type")]
 fn refers_to(value: &Value, resource: &str, name: &str) -> bool {
     match value {
         Value::Array(items) => items.iter().any(|item| refers_to(item, resource, name)),

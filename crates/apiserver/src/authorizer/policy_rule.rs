@@ -1,7 +1,8 @@
 //! [`PolicyRule`]: one rule of a role. Matching a request does not get slower with the length of its lists.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::field::{Items, Text};
+use xebec_model::{policy_rule, role};
 
 use super::AccessRequest;
 
@@ -18,17 +19,16 @@ pub(crate) struct PolicyRule {
 impl PolicyRule {
     /// The rules of a Role or ClusterRole.
     pub(crate) fn from_role(role: &Object) -> Vec<Self> {
-        list(role, &["rules"]).map(Self::parse).collect()
+        role::RULES.get(role).map(Self::parse).collect()
     }
 
-    pub(crate) fn parse(rule: &Value) -> Self {
-        let values = |key: &str| RuleValues::parse(&rule[key]);
+    pub(crate) fn parse(rule: &xebec_model::PolicyRule) -> Self {
         Self {
-            verbs: values("verbs"),
-            groups: values("apiGroups"),
-            resources: values("resources"),
-            names: values("resourceNames"),
-            urls: values("nonResourceURLs"),
+            verbs: RuleValues::parse(policy_rule::VERBS.get(rule)),
+            groups: RuleValues::parse(policy_rule::API_GROUPS.get(rule)),
+            resources: RuleValues::parse(policy_rule::RESOURCES.get(rule)),
+            names: RuleValues::parse(policy_rule::RESOURCE_NAMES.get(rule)),
+            urls: RuleValues::parse(policy_rule::NON_RESOURCE_URLS.get(rule)),
         }
     }
 
@@ -71,8 +71,7 @@ pub(crate) struct RuleValues {
 }
 
 impl RuleValues {
-    fn parse(list: &Value) -> Self {
-        let texts = list.as_array().into_iter().flatten().filter_map(Value::as_str);
+    fn parse(texts: Items<'_, Text>) -> Self {
         let values: Box<[Box<str>]> = texts.map(Box::from).collect();
         let mut sorted: Vec<usize> = (0..values.len()).collect();
         sorted.sort_unstable_by_key(|position| &values[*position]);

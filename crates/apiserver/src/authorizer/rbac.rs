@@ -7,8 +7,9 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_kinds::role_aggregation::{RoleSelection, is_pure_aggregate, reached_roles};
+use xebec_model::{role_binding, subject};
 use xebec_state::State;
 
 use super::AccessRequest;
@@ -41,8 +42,8 @@ enum RoleReference {
 
 impl RoleReference {
     fn from_binding(binding: &Object) -> Option<Self> {
-        let name = binding.text(&["roleRef", "name"]).into();
-        match binding.text(&["roleRef", "kind"]) {
+        let name = role_binding::role_ref::NAME.get(binding).into();
+        match role_binding::role_ref::KIND.get(binding) {
             "ClusterRole" => Some(Self::ClusterRole(name)),
             "Role" => Some(Self::Role(name)),
             _ => None,
@@ -182,14 +183,14 @@ fn decode_cluster_role(role: &Object) -> Arc<DecodedClusterRole> {
 fn decode_binding(binding: &Object) -> Arc<[RoleGrant]> {
     let Some(role) = RoleReference::from_binding(binding) else { return Arc::default() };
     let namespace: Arc<str> = binding.namespace().into();
-    let grants = list(binding, &["subjects"]).filter_map(|subject| {
-        let text = |key: &str| subject[key].as_str().unwrap_or_default();
-        let subject = match text("kind") {
-            "User" => BoundSubject::User(text("name").into()),
-            "Group" => BoundSubject::Group(text("name").into()),
+    let grants = role_binding::SUBJECTS.get(binding).filter_map(|subject| {
+        let name = subject::NAME.get(subject);
+        let subject = match subject::KIND.get(subject) {
+            "User" => BoundSubject::User(name.into()),
+            "Group" => BoundSubject::Group(name.into()),
             "ServiceAccount" => {
-                let own = if text("namespace").is_empty() { &namespace } else { text("namespace") };
-                BoundSubject::User(format!("system:serviceaccount:{own}:{}", text("name")).into())
+                let own = subject::NAMESPACE.non_empty(subject).unwrap_or(&namespace);
+                BoundSubject::User(format!("system:serviceaccount:{own}:{name}").into())
             }
             _ => return None,
         };

@@ -9,6 +9,7 @@ use xebec_api::object::Object;
 use xebec_kinds::custom::conversion_review::ConversionReview;
 use xebec_kinds::custom::{CustomVersion, KindDefinition};
 use xebec_kinds::resource::Resource;
+use xebec_model::{object, webhook_conversion};
 
 use crate::ApiServer;
 use crate::outbound::WebhookClient;
@@ -67,7 +68,7 @@ impl ApiServer {
             }
         }
         for object in pending {
-            object.set(&["apiVersion"], desired);
+            object::API_VERSION.set(object, desired);
             custom.schema.prune(object);
         }
         Ok(())
@@ -80,7 +81,8 @@ impl ApiServer {
         desired: &str,
         batch: &mut [&mut Object],
     ) -> Result<(), String> {
-        let client = definition.derived.get(|| WebhookClient::from_client_config(&webhook["clientConfig"]));
+        let config = webhook_conversion::CLIENT_CONFIG.in_json().get(webhook);
+        let client = definition.derived.get(|| WebhookClient::from_client_config(config));
         let objects = batch.iter().map(|object| &**object).collect();
         let review = ConversionReview { webhook, uid: self.settings().ids.uid(), desired, objects };
         let answer =

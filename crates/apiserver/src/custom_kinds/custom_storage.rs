@@ -4,10 +4,10 @@
 //! its definition is in the storage version, pruned and defaulted, and none is created after the
 //! cleanup has begun.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_kinds::custom::{self, CLEANUP_FINALIZER, DEFINITIONS, KindDefinition};
+use xebec_model::object::metadata::FINALIZERS;
 use xebec_state::{Key, Precondition, State};
 
 use crate::object_rules::depth;
@@ -66,9 +66,7 @@ pub(crate) async fn prepare_write(
 pub(crate) fn hold_for_cleanup(state: &State, definition: &mut Object) {
     let may_have_objects = custom::storage_name(definition)
         .is_some_and(|resource| custom::is_established(definition) || state.count(&resource) > 0);
-    let mut finalizers: Vec<Value> = list(definition, &["metadata", "finalizers"]).cloned().collect();
-    if may_have_objects && !finalizers.iter().any(|finalizer| finalizer == CLEANUP_FINALIZER) {
-        finalizers.push(CLEANUP_FINALIZER.into());
-        definition.set(&["metadata", "finalizers"], finalizers);
+    if may_have_objects && !FINALIZERS.get(definition).contains(CLEANUP_FINALIZER) {
+        FINALIZERS.push(definition, CLEANUP_FINALIZER);
     }
 }

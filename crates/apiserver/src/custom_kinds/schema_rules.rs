@@ -4,9 +4,11 @@ use std::collections::HashSet;
 
 use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_crd::StructuralSchema;
 use xebec_kinds::custom::SchemaRules;
+use xebec_model::custom_resource_definition::spec::VERSIONS;
+use xebec_model::custom_resource_definition_version::schema::OPEN_API_V3_SCHEMA;
 
 struct StructuralRules(StructuralSchema);
 
@@ -40,5 +42,5 @@ pub(crate) fn check(new: &Object, old: Option<&Object>) -> Vec<FieldError> {
 }
 
 fn schemas(definition: &Object) -> impl Iterator<Item = &Value> {
-    list(definition, &["spec", "versions"]).map(|version| &version["schema"]["openAPIV3Schema"])
+    VERSIONS.get(definition).map(|version| OPEN_API_V3_SCHEMA.get(version).json())
 }

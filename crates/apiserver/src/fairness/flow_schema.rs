@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use xebec_api::object::Object;
+use xebec_model::flow_schema::SPEC;
 
 use crate::authentication::account_name;
 use crate::authorizer::contains_or_wildcard;
@@ -64,7 +65,7 @@ struct TargetRule {
 
 impl FlowSchema {
     pub(super) fn from_object(object: &Object) -> Option<Self> {
-        let spec = Self::deserialize(object.get(&["spec"])?).ok()?;
+        let spec = Self::deserialize(SPEC.json(object)?).ok()?;
         Some(Self { uid: object.uid().to_owned(), ..spec })
     }
 

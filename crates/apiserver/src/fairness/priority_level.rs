@@ -1,7 +1,9 @@
 //! Turns the shares and percentages of PriorityLevelConfigurations into numbers of seats.
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Integer};
+use xebec_model::priority_level_configuration::spec::limited::limit_response::queuing;
+use xebec_model::priority_level_configuration::spec::{self, exempt, limited};
 
 /// The most requests that wait in a level, whatever its configuration says.
 const MAX_WAITING: usize = 16_384;
@@ -26,7 +28,10 @@ pub(super) struct PriorityLevel {
 impl PriorityLevel {
     /// Divides `seats` among valid levels, in their order.
     pub(super) fn divide(levels: &[Object], seats: usize) -> Vec<Self> {
-        let shares = |level| setting(level, "/nominalConcurrencyShares").unwrap_or(0);
+        let shares = |level| {
+            setting(level, &[limited::NOMINAL_CONCURRENCY_SHARES, exempt::NOMINAL_CONCURRENCY_SHARES])
+                .unwrap_or(0)
+        };
         let all_shares = levels.iter().map(shares).fold(0, usize::saturating_add).max(1);
         let nominal_seats = |level| seats.saturating_mul(shares(level)).div_ceil(all_shares);
         levels.iter().map(|level| Self::new(level, nominal_seats(level))).collect()
@@ -34,22 +39,26 @@ impl PriorityLevel {
 
     fn new(level: &Object, nominal_seats: usize) -> Self {
         let part =
-            |field| Some(nominal_seats.saturating_mul(setting(level, field)?).saturating_add(50) / 100);
-        let queuing = |field| setting(level, &format!("/limitResponse/queuing/{field}")).unwrap_or(0);
+            |percent: Option<usize>| Some(nominal_seats.saturating_mul(percent?).saturating_add(50) / 100);
+        let lendable = part(setting(level, &[limited::LENDABLE_PERCENT, exempt::LENDABLE_PERCENT]));
+        let borrowable = part(setting(level, &[limited::BORROWING_LIMIT_PERCENT]));
+        let [queues, hand_size, queue_length] =
+            [queuing::QUEUES, queuing::HAND_SIZE, queuing::QUEUE_LENGTH_LIMIT]
+                .map(|field| setting(level, &[field]).unwrap_or(0));
         Self {
             name: level.name().to_owned(),
             uid: level.uid().to_owned(),
-            is_exempt: level.text(&["spec", "type"]) == "Exempt",
+            is_exempt: spec::TYPE.get(level) == "Exempt",
             nominal_seats,
-            kept_seats: nominal_seats.saturating_sub(part("/lendablePercent").unwrap_or(0)),
-            max_seats: nominal_seats.saturating_add(part("/borrowingLimitPercent").unwrap_or(usize::MAX)),
-            max_waiting: queuing("queues").saturating_mul(queuing("queueLengthLimit")).min(MAX_WAITING),
-            max_waiting_per_flow: queuing("handSize").saturating_mul(queuing("queueLengthLimit")),
+            kept_seats: nominal_seats.saturating_sub(lendable.unwrap_or(0)),
+            max_seats: nominal_seats.saturating_add(borrowable.unwrap_or(usize::MAX)),
+            max_waiting: queues.saturating_mul(queue_length).min(MAX_WAITING),
+            max_waiting_per_flow: hand_size.saturating_mul(queue_length),
         }
     }
 }
 
-fn setting(level: &Object, pointer: &str) -> Option<usize> {
-    let value = ["limited", "exempt"].iter().find_map(|kind| level.get(&["spec", kind])?.pointer(pointer));
-    usize::try_from(value.and_then(Value::as_u64)?).ok()
+/// The first of these fields that is set.
+fn setting(level: &Object, fields: &[Field<Object, Integer>]) -> Option<usize> {
+    usize::try_from(fields.iter().find_map(|field| field.find(level))?).ok()
 }

@@ -12,6 +12,8 @@ use std::net::Ipv4Addr;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_model::service::spec;
+use xebec_model::{Protocol, ServicePort, ServiceType, service_port};
 use xebec_state::{Key, Operation, Precondition, State};
 
 use crate::ApiServerSettings;
@@ -65,11 +67,11 @@ pub(crate) fn plan(
 /// The allocation keys of a stored Service.
 fn allocated_keys(service: &Object) -> BTreeSet<Key> {
     let mut keys = BTreeSet::new();
-    let ip = service.text(&["spec", "clusterIP"]);
+    let ip = spec::CLUSTER_IP.get(service);
     if ip.parse::<Ipv4Addr>().is_ok() {
         keys.insert(Key::new(CLUSTER_IPS, "", ip));
     }
-    for port in ports(service) {
+    for port in spec::PORTS.get(service) {
         if let Some(port) = node_port(port) {
             keys.insert(port_key(port));
         }
@@ -81,21 +83,17 @@ fn port_key(port: u64) -> Key {
     Key::new(NODE_PORTS, "", &port.to_string())
 }
 
-fn ports(service: &Object) -> impl Iterator<Item = &Value> {
-    service.get(&["spec", "ports"]).and_then(Value::as_array).into_iter().flatten()
+fn node_port(port: &ServicePort) -> Option<u64> {
+    service_port::NODE_PORT.json(port).and_then(Value::as_u64).filter(|port| *port != 0)
 }
 
-fn node_port(port: &Value) -> Option<u64> {
-    port.get("nodePort").and_then(Value::as_u64).filter(|port| *port != 0)
-}
-
-fn protocol(port: &Value) -> &str {
-    port.get("protocol").and_then(Value::as_str).unwrap_or("TCP")
+fn protocol(port: &ServicePort) -> &str {
+    service_port::PROTOCOL.json(port).and_then(Value::as_str).unwrap_or(Protocol::Tcp.as_str())
 }
 
 /// What identifies a port of a Service, before and after an update.
-fn port_identity(port: &Value) -> (Option<u64>, String) {
-    (port.get("port").and_then(Value::as_u64), protocol(port).to_owned())
+fn port_identity(port: &ServicePort) -> (Option<u64>, String) {
+    (service_port::PORT.json(port).and_then(Value::as_u64), protocol(port).to_owned())
 }
 
 /// The node ports that a Service's ports already have.
@@ -108,13 +106,13 @@ struct NodePorts {
 }
 
 impl NodePorts {
-    fn from_ports(ports: &[Value]) -> Self {
+    fn from_ports(ports: &[ServicePort]) -> Self {
         let mut all = Self::default();
         ports.iter().for_each(|port| all.add(port));
         all
     }
 
-    fn add(&mut self, port: &Value) {
+    fn add(&mut self, port: &ServicePort) {
         if let Some(number) = node_port(port) {
             let (service_port, protocol) = port_identity(port);
             self.taken.entry(number).or_default().insert(protocol);
@@ -127,7 +125,7 @@ impl NodePorts {
     }
 
     /// The node port of the same port in another protocol. DNS over TCP and UDP gets one node port.
-    fn shared(&self, port: &Value) -> Option<u64> {
+    fn shared(&self, port: &ServicePort) -> Option<u64> {
         let (service_port, protocol) = port_identity(port);
         let number = *self.by_service_port.get(&service_port)?;
         (!self.taken[&number].contains(&protocol)).then_some(number)
@@ -148,16 +146,17 @@ impl AllocationPlanner<'_> {
     }
 
     fn cluster_ip(&mut self, new: &mut Object, old: Option<&Object>) {
-        if new.text(&["spec", "type"]) == "ExternalName" {
-            for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
-                new.remove(&["spec", field]);
-            }
+        if spec::TYPE.is(new, ServiceType::ExternalName) {
+            spec::CLUSTER_IP.remove(new);
+            spec::CLUSTER_IPS.remove(new);
+            spec::IP_FAMILIES.remove(new);
+            spec::IP_FAMILY_POLICY.remove(new);
             return;
         }
-        let mut requested = new.text(&["spec", "clusterIP"]).to_owned();
+        let mut requested = spec::CLUSTER_IP.get(new).to_owned();
         if requested.is_empty() {
-            let first = new.get(&["spec", "clusterIPs"]).and_then(|ips| ips.get(0)).and_then(Value::as_str);
-            let kept = old.map(|old| old.text(&["spec", "clusterIP"]));
+            let first = spec::CLUSTER_IPS.get(new).next();
+            let kept = old.map(|old| spec::CLUSTER_IP.get(old));
             requested = first.or(kept).unwrap_or_default().to_owned();
         }
         let ip = match requested.as_str() {
@@ -171,12 +170,13 @@ impl AllocationPlanner<'_> {
                 Err(detail) => return self.refuse("spec.clusterIP", detail),
             },
         };
-        new.set(&["spec", "clusterIPs"], json!([ip]));
-        new.set(&["spec", "clusterIP"], ip);
-        for (field, value) in [("ipFamilies", json!(["IPv4"])), ("ipFamilyPolicy", json!("SingleStack"))] {
-            if new.get(&["spec", field]).is_none() {
-                new.set(&["spec", field], value);
-            }
+        spec::CLUSTER_IPS.set(new, [&ip]);
+        spec::CLUSTER_IP.set(new, ip);
+        if !spec::IP_FAMILIES.is_set(new) {
+            spec::IP_FAMILIES.set(new, ["IPv4"]);
+        }
+        if !spec::IP_FAMILY_POLICY.is_set(new) {
+            spec::IP_FAMILY_POLICY.set(new, "SingleStack");
         }
     }
 
@@ -235,19 +235,20 @@ impl AllocationPlanner<'_> {
     }
 
     fn node_ports(&mut self, new: &mut Object, old: Option<&Object>) {
-        let with_ports = matches!(new.text(&["spec", "type"]), "NodePort" | "LoadBalancer");
+        let with_ports =
+            matches!(spec::TYPE.find(new), Some(ServiceType::NodePort | ServiceType::LoadBalancer));
         let before: BTreeMap<_, _> = old
             .into_iter()
-            .flat_map(ports)
+            .flat_map(|old| spec::PORTS.get(old))
             .filter_map(|port| Some((port_identity(port), node_port(port)?)))
             .collect();
         let mut candidates = self.port_candidates();
-        let mut list: Vec<Value> = ports(new).cloned().collect();
+        let mut list: Vec<ServicePort> = spec::PORTS.get(new).cloned().collect();
         let mut assigned = NodePorts::from_ports(&list);
         for (index, port) in list.iter_mut().enumerate() {
             if !with_ports {
                 // A NodePort Service became a ClusterIP Service.
-                port.as_object_mut().and_then(|fields| fields.remove("nodePort"));
+                service_port::NODE_PORT.remove(port);
                 continue;
             }
             let kept = before.get(&port_identity(port)).copied().filter(|kept| !assigned.has(*kept));
@@ -258,14 +259,14 @@ impl AllocationPlanner<'_> {
                     if let Some(detail) = self.port_violation(number) {
                         self.refuse(&path, detail);
                     }
-                    port["nodePort"] = number.into();
+                    service_port::NODE_PORT.set(port, number);
                     assigned.add(port);
                 }
                 None => return self.refuse(&path, "the node port range has no free port".into()),
             }
         }
         if !list.is_empty() {
-            new.set(&["spec", "ports"], list);
+            spec::PORTS.set(new, list);
         }
     }
 

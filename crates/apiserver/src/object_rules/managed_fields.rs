@@ -9,16 +9,16 @@ use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
-use xebec_apply::{
-    Conversion, FieldManager, FieldSet, KindVersions, MANAGED_FIELDS, MergeSchema, WriteScope,
-};
+use xebec_apply::{Conversion, FieldManager, FieldSet, KindVersions, MergeSchema, WriteScope};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::object;
+use xebec_model::object::metadata::MANAGED_FIELDS;
 
 use crate::pipeline::{AdmissionContext, defaulting};
 
 static WITHOUT_STATUS: LazyLock<WriteScope> =
-    LazyLock::new(|| WriteScope::Except(FieldSet::from_path(&["status"])));
+    LazyLock::new(|| WriteScope::Except(FieldSet::from_path(object::STATUS.path())));
 
 /// Where the `managedFields` of a write come from.
 pub(crate) enum FieldOwners {
@@ -44,11 +44,11 @@ impl FieldOwners {
         match self {
             Self::Applied(entries) => set_entries(new, entries),
             Self::Compared if admission.target.subresource.is_empty() => {
-                let sent = new.remove(MANAGED_FIELDS);
+                let sent = MANAGED_FIELDS.remove(new);
                 let mut defaulted = with_defaults(admission, new.clone(), old);
                 set_entries(&mut defaulted, sent);
                 WrittenKind::new(admission, row, object_scope(row)).update(old, &mut defaulted).await;
-                set_entries(new, defaulted.remove(MANAGED_FIELDS));
+                set_entries(new, MANAGED_FIELDS.remove(&mut defaulted));
             }
             Self::Compared => {
                 WrittenKind::new(admission, row, &WriteScope::Everything).update(old, new).await
@@ -63,16 +63,16 @@ fn with_defaults(admission: &AdmissionContext<'_>, mut object: Object, old: Opti
         admission.target.row.strategy.prepare_update(&mut object, old);
     } else {
         // A Job's selector is generated from the uid, and is not the client's.
-        object.remove(&["metadata", "uid"]);
+        object::metadata::UID.remove(&mut object);
     }
     defaulting::run(admission, &mut object);
     object
 }
 
 fn set_entries(object: &mut Object, entries: Option<Value>) {
-    object.remove(MANAGED_FIELDS);
+    MANAGED_FIELDS.remove(object);
     if let Some(entries) = entries {
-        object.set(MANAGED_FIELDS, entries);
+        MANAGED_FIELDS.set(object, entries);
     }
 }
 

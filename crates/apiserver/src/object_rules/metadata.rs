@@ -2,24 +2,25 @@
 //! that an update cannot change, when `generation` increases, and when a terminating object is
 //! removed.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::name::generated;
 use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
+use xebec_model::field::{Field, Json};
+use xebec_model::namespace;
+use xebec_model::object::{self, metadata};
 
 use crate::Target;
 use crate::clock::{IdGenerator, suffix};
 use crate::pipeline::AdmissionContext;
 
 /// Fields that the server sets and that updates preserve.
-const SYSTEM_FIELDS: &[&str] = &[
-    "uid",
-    "creationTimestamp",
-    "deletionTimestamp",
-    "deletionGracePeriodSeconds",
-    "generation",
-    "generateName",
+const SYSTEM_FIELDS: [Field<Object, Json>; 6] = [
+    metadata::UID.untyped(),
+    metadata::CREATION_TIMESTAMP.untyped(),
+    metadata::DELETION_TIMESTAMP.untyped(),
+    metadata::DELETION_GRACE_PERIOD_SECONDS.untyped(),
+    metadata::GENERATION.untyped(),
+    metadata::GENERATE_NAME.untyped(),
 ];
 
 /// How many names are tried for one `generateName`.
@@ -42,7 +43,7 @@ impl NewIdentity {
 
 /// Whether the server generates the object's name.
 fn needs_generated_name(object: &Object) -> bool {
-    object.name().is_empty() && !object.text(&["metadata", "generateName"]).is_empty()
+    object.name().is_empty() && !metadata::GENERATE_NAME.get(object).is_empty()
 }
 
 /// Sets the metadata of a new object.
@@ -55,20 +56,21 @@ pub(crate) fn on_create(
         let message = "resourceVersion should not be set on objects to be created";
         return Err(ApiError::new(Reason::BadRequest, message));
     }
-    for field in ["selfLink", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds"] {
-        object.remove(&["metadata", field]);
-    }
+    metadata::SELF_LINK.remove(object);
+    metadata::RESOURCE_VERSION.remove(object);
+    metadata::DELETION_TIMESTAMP.remove(object);
+    metadata::DELETION_GRACE_PERIOD_SECONDS.remove(object);
     if needs_generated_name(object) {
-        let name = free_name(admission, object.text(&["metadata", "generateName"]), identity.name_seed);
-        object.set(&["metadata", "name"], name);
+        let name = free_name(admission, metadata::GENERATE_NAME.get(object), identity.name_seed);
+        metadata::NAME.set(object, name);
     }
-    object.set(&["metadata", "uid"], identity.uid.as_str());
-    object.set(&["metadata", "creationTimestamp"], rfc3339(admission.now));
-    object.set(&["metadata", "generation"], 1);
+    metadata::UID.set(object, identity.uid.as_str());
+    metadata::CREATION_TIMESTAMP.set(object, admission.now);
+    metadata::GENERATION.set(object, 1);
     // A node agent registers its Node together with a status. For all other kinds only the server
     // writes the status.
     if admission.target.row.has_subresource("status") && admission.target.row.storage_name() != "nodes" {
-        object.remove(&["status"]);
+        object::STATUS.remove(object);
     }
     Ok(())
 }
@@ -93,26 +95,27 @@ fn free_name(admission: &AdmissionContext<'_>, base: &str, seed: u64) -> String 
 pub(crate) fn on_update(admission: &AdmissionContext<'_>, new: &mut Object, old: &Object) {
     keep_system_fields(new, old);
     if admission.target.row.has_subresource("status") {
-        copy(new, old, &["status"]);
+        copy(new, old, object::STATUS.path());
     }
 }
 
 /// Restores the fields that a webhook or policy cannot change.
 pub(crate) fn on_mutation(admission: &AdmissionContext<'_>, mutated: &mut Object, before: &Object) {
     on_update(admission, mutated, before);
-    for field in ["resourceVersion", "managedFields"] {
-        copy(mutated, before, &["metadata", field]);
-    }
+    metadata::RESOURCE_VERSION.copy(before, mutated);
+    metadata::MANAGED_FIELDS.copy(before, mutated);
 }
 
 fn keep_system_fields(new: &mut Object, old: &Object) {
     for field in SYSTEM_FIELDS {
-        copy(new, old, &["metadata", field]);
+        field.copy(old, new);
     }
-    new.remove(&["metadata", "selfLink"]);
+    metadata::SELF_LINK.remove(new);
 }
 
-/// Makes a field of `to` equal to that of `from`, also if it is missing there.
+/// Makes a field of `to` equal to that of `from`, also if it is missing there. Unlike [`Field::copy`],
+/// it keeps a null, which a custom object may have as its status.
+#[allow(clippy::disallowed_methods, reason = "a field reads a null as not set")]
 pub(crate) fn copy(to: &mut Object, from: &Object, path: &[&str]) {
     match from.get(path) {
         Some(value) => to.set(path, value.clone()),
@@ -125,21 +128,17 @@ pub(crate) fn copy(to: &mut Object, from: &Object, path: &[&str]) {
 /// Increments the generation if a field changed that controllers react to.
 pub(crate) fn bump_generation(admission: &AdmissionContext<'_>, new: &mut Object, old: &Object) {
     if admission.target.row.has_new_content(new, old) {
-        new.set(&["metadata", "generation"], old.generation() + 1);
+        metadata::GENERATION.set(new, old.generation() + 1);
     }
 }
 
 /// Whether an update removes the last finalizer of a terminating object.
 pub(crate) fn is_ready_for_removal(object: &Object) -> bool {
-    let is_non_empty =
-        |path: &[&str]| object.get(path).and_then(Value::as_array).is_some_and(|list| !list.is_empty());
-    let grace = object.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_i64);
+    let is_namespace = || object.api_version() == "v1" && object.kind() == "Namespace";
     object.is_terminating()
-        && grace.unwrap_or(0) == 0
-        && !is_non_empty(&["metadata", "finalizers"])
-        && !(object.api_version() == "v1"
-            && object.kind() == "Namespace"
-            && is_non_empty(&["spec", "finalizers"]))
+        && metadata::DELETION_GRACE_PERIOD_SECONDS.get(object) == 0
+        && metadata::FINALIZERS.get(object).is_empty()
+        && (!is_namespace() || namespace::spec::FINALIZERS.get(object).is_empty())
 }
 
 /// Rejects a write that is based on another version of the object.

@@ -7,7 +7,7 @@
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::json_size::{ListItems, text_bytes};
 use xebec_api::object::Object;
-use xebec_apply::MANAGED_FIELDS;
+use xebec_model::object::metadata::MANAGED_FIELDS;
 
 use crate::pipeline::AdmissionContext;
 
@@ -60,7 +60,7 @@ pub(crate) fn fit_stored(
 ) -> Result<(), ApiError> {
     let check = |new: &Object| check_bytes(admission, "bytes with its defaults and field owners", new, old);
     let Err(error) = check(new) else { return Ok(()) };
-    if is_apply || new.remove(MANAGED_FIELDS).is_none() || check(new).is_err() {
+    if is_apply || MANAGED_FIELDS.remove(new).is_none() || check(new).is_err() {
         return Err(error);
     }
     admission.ctx.warnings.add(OWNERS_DROPPED);

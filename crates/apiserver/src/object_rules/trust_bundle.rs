@@ -7,16 +7,16 @@ use std::collections::BTreeMap;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_files::pem;
+use xebec_model::cluster_trust_bundle::spec::TRUST_BUNDLE;
 
-const PATH: &[&str] = &["spec", "trustBundle"];
 const BEGIN: &str = "-----BEGIN ";
 const MAX_BUNDLE_BYTES: usize = 1 << 20;
 const MAX_LABEL_BYTES: usize = 64;
 
 /// The first violation in a new or changed bundle.
 pub(super) fn check(new: &Object, old: Option<&Object>) -> Option<FieldError> {
-    let (field, bundle) = (PATH.join("."), new.text(PATH));
-    if old.is_some_and(|old| old.text(PATH) == bundle) {
+    let (field, bundle) = (TRUST_BUNDLE.to_string(), TRUST_BUNDLE.get(new));
+    if old.is_some_and(|old| TRUST_BUNDLE.get(old) == bundle) {
         return None;
     }
     if bundle.len() > MAX_BUNDLE_BYTES {
@@ -73,7 +73,7 @@ pub(crate) mod tests {
 
     fn bundle(text: &str) -> Object {
         let mut object = Object::default();
-        object.set(PATH, text);
+        TRUST_BUNDLE.set(&mut object, text);
         object
     }
 

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_util::io::{ReaderStream, StreamReader};
 use xebec_api::object::Object;
-use xebec_model::untyped::pod;
+use xebec_model::{node, node_address, pod};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::PortForwardRequest;
 use xebec_rpc::v1::port_forward_request::{Message as PortRequest, Start};
@@ -39,7 +39,7 @@ pub(crate) enum Destination {
 impl Destination {
     /// A port at the address of a pod. `None` while the pod has no usable address.
     pub(crate) fn from_pod(pod: &Object, port: u16) -> Option<Self> {
-        let ip = routable(pod.text(&["status", "podIP"]))?;
+        let ip = routable(pod::status::POD_IP.get(pod))?;
         let node = pod::node_name(pod)?.to_owned();
         let [namespace, pod, pod_uid] = [pod.namespace(), pod.name(), pod.uid()].map(str::to_owned);
         Some(Self::Tunneled { node, start: Start { namespace, pod, pod_uid, ip, port: port.into() } })
@@ -47,8 +47,8 @@ impl Destination {
 
     /// A port at the address of a node. `None` while the node has no usable address.
     pub(crate) fn from_node(node: &Object, port: u16) -> Option<Self> {
-        let mut addresses = node.get(&["status", "addresses"])?.as_array()?.iter();
-        let ip = addresses.find_map(|address| routable(address["address"].as_str()?))?;
+        let mut addresses = node::status::ADDRESSES.get(node);
+        let ip = addresses.find_map(|address| routable(node_address::ADDRESS.get(address)))?;
         let start = Start { ip, port: port.into(), ..Start::default() };
         Some(Self::Tunneled { node: node.name().to_owned(), start })
     }

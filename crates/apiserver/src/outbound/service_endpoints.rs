@@ -1,8 +1,11 @@
 //! Resolves a port of a Service to one of its ready endpoints. This module is pure.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{
+    Endpoint, Protocol, ServicePort, ServiceType, endpoint, endpoint_port, endpoint_slice, object, pod,
+    service, service_port, service_reference,
+};
 use xebec_state::State;
 
 use super::destination::routable;
@@ -33,10 +36,12 @@ pub(crate) enum EndpointError {
 
 impl ServiceReference {
     /// Reads the `service` field of a webhook or an APIService.
-    pub(crate) fn from_field(service: &Value) -> Self {
-        let text = |key: &str| service[key].as_str().unwrap_or_default().to_owned();
-        let port = service["port"].as_i64().unwrap_or(443).to_string();
-        Self { namespace: text("namespace"), name: text("name"), port }
+    pub(crate) fn from_field(service: &xebec_model::ServiceReference) -> Self {
+        Self {
+            namespace: service_reference::NAMESPACE.get(service).to_owned(),
+            name: service_reference::NAME.get(service).to_owned(),
+            port: service_reference::PORT.find(service).unwrap_or(443).to_string(),
+        }
     }
 
     /// The name that the server's certificate must have.
@@ -55,15 +60,15 @@ impl ServiceReference {
         let service = stored_object(state, "services", &self.namespace, &self.name)
             .ok_or_else(|| EndpointError::ServiceNotFound(self.name.clone()))?;
         let unknown_port = || EndpointError::UnknownPort { name: self.name.clone(), port: self.port.clone() };
-        if service.text(&["spec", "type"]) == "ExternalName" {
-            let host = service.text(&["spec", "externalName"]).to_owned();
+        if service::spec::TYPE.is(&service, ServiceType::ExternalName) {
+            let host = service::spec::EXTERNAL_NAME.get(&service).to_owned();
             return Ok(Destination::Direct { host, port: self.port.parse().map_err(|_| unknown_port())? });
         }
         let port =
-            list(&service, &["spec", "ports"]).find(|port| self.selects(port)).ok_or_else(unknown_port)?;
+            service::spec::PORTS.get(&service).find(|port| self.selects(port)).ok_or_else(unknown_port)?;
         let slices = self.slices(state);
         let mut endpoints: Vec<_> =
-            slices.iter().flat_map(|slice| ready_endpoints(slice, port_name(port))).collect();
+            slices.iter().flat_map(|slice| ready_endpoints(slice, service_port::NAME.get(port))).collect();
         let first = (random as usize).checked_rem(endpoints.len()).unwrap_or_default();
         endpoints.rotate_left(first);
         let found =
@@ -71,9 +76,11 @@ impl ServiceReference {
         found.ok_or_else(|| EndpointError::MissingEndpoints(self.name.clone()))
     }
 
-    fn selects(&self, port: &Value) -> bool {
-        let has_number = self.port.parse::<u16>().is_ok_and(|number| port["port"] == number);
-        port["protocol"] == "TCP" && (has_number || port_name(port) == self.port)
+    fn selects(&self, port: &ServicePort) -> bool {
+        let has_number =
+            self.port.parse::<u16>().is_ok_and(|number| service_port::PORT.find(port) == Some(number.into()));
+        service_port::PROTOCOL.is(port, Protocol::Tcp)
+            && (has_number || service_port::NAME.get(port) == self.port)
     }
 
     fn slices(&self, state: &State) -> Vec<Object> {
@@ -83,29 +90,26 @@ impl ServiceReference {
         entries
             .filter(|entry| str::from_utf8(&entry.value).is_ok_and(|json| json.contains(&quoted_name)))
             .filter_map(|entry| codec::decode(entry).ok())
-            .filter(|slice| slice.text(&["metadata", "labels", SERVICE_NAME]) == self.name)
+            .filter(|slice| object::metadata::LABELS.get(slice).text(SERVICE_NAME) == self.name)
             .collect()
     }
 
     /// Only pods of the Service's own namespace count, whatever the slice claims.
-    fn destination(&self, state: &State, endpoint: &Value, port: u16) -> Option<Destination> {
-        let (address, target) = (endpoint["addresses"][0].as_str()?, &endpoint["targetRef"]);
-        if target["kind"] != "Pod" {
+    fn destination(&self, state: &State, endpoint: &Endpoint, port: u16) -> Option<Destination> {
+        let address = endpoint::ADDRESSES.get(endpoint).next()?;
+        if endpoint::target_ref::KIND.get(endpoint) != "Pod" {
             return Some(Destination::Direct { host: routable(address)?, port });
         }
-        let pod = stored_object(state, "pods", &self.namespace, target["name"].as_str()?)?;
-        Destination::from_pod(&pod, port).filter(|_| pod.text(&["status", "podIP"]) == address)
+        let pod = stored_object(state, "pods", &self.namespace, endpoint::target_ref::NAME.find(endpoint)?)?;
+        Destination::from_pod(&pod, port).filter(|_| pod::status::POD_IP.get(&pod) == address)
     }
 }
 
-fn port_name(port: &Value) -> &str {
-    port["name"].as_str().unwrap_or_default()
-}
-
 /// The ready endpoints of a slice, each with the number of the named port.
-fn ready_endpoints<'a>(slice: &'a Object, name: &str) -> impl Iterator<Item = (&'a Value, u16)> + use<'a> {
-    let port = list(slice, &["ports"]).find(|port| port_name(port) == name);
-    let number = port.and_then(|port| u16::try_from(port["port"].as_u64()?).ok());
-    let ready = list(slice, &["endpoints"]).filter(|endpoint| endpoint["conditions"]["ready"] != false);
+fn ready_endpoints<'a>(slice: &'a Object, name: &str) -> impl Iterator<Item = (&'a Endpoint, u16)> + use<'a> {
+    let port = endpoint_slice::PORTS.get(slice).find(|port| endpoint_port::NAME.get(port) == name);
+    let number = port.and_then(|port| u16::try_from(endpoint_port::PORT.find(port)?).ok());
+    let endpoints = endpoint_slice::ENDPOINTS.get(slice);
+    let ready = endpoints.filter(|endpoint| endpoint::conditions::READY.find(endpoint) != Some(false));
     ready.filter_map(move |endpoint| Some((endpoint, number?)))
 }

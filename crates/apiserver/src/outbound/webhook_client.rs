@@ -10,7 +10,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, USER_AGENT};
 use http::{Request, Uri, request};
-use serde_json::Value;
+use xebec_model::webhook_client_config::{CA_BUNDLE, SERVICE, URL};
+use xebec_model::{WebhookClientConfig, service_reference};
 
 use super::{
     ClientCredentials, ConnectionPool, DEADLINE_EXCEEDED, Destination, OutboundError, ServerTrust,
@@ -46,10 +47,10 @@ impl fmt::Debug for WebhookClient {
 
 impl WebhookClient {
     /// The client for a `clientConfig`. An invalid one fails every call, so that a failure policy applies.
-    pub(crate) fn from_client_config(config: &Value) -> Self {
-        let trust = ServerTrust::from_ca_bundle(config["caBundle"].as_str().unwrap_or_default());
-        let endpoint = trust.and_then(|trust| match (config["url"].as_str(), &config["service"]) {
-            (_, service @ Value::Object(_)) => WebhookEndpoint::from_service(service, trust),
+    pub(crate) fn from_client_config(config: &WebhookClientConfig) -> Self {
+        let trust = ServerTrust::from_ca_bundle(CA_BUNDLE.text(config));
+        let endpoint = trust.and_then(|trust| match (URL.find(config), SERVICE.find(config)) {
+            (_, Some(service)) => WebhookEndpoint::from_service(service, trust),
             (Some(url), _) => WebhookEndpoint::from_url(url, trust, &ClientCredentials::default()),
             (None, _) => Err(OutboundError::new("clientConfig: exactly one of url or service is required")),
         });
@@ -90,11 +91,14 @@ impl WebhookClient {
 }
 
 impl WebhookEndpoint {
-    fn from_service(field: &Value, trust: ServerTrust) -> Result<Self, OutboundError> {
+    fn from_service(
+        field: &xebec_model::ServiceReference,
+        trust: ServerTrust,
+    ) -> Result<Self, OutboundError> {
         let service = ServiceReference::from_field(field);
         Ok(Self {
             authority: service.authority(),
-            path: field["path"].as_str().filter(|path| !path.is_empty()).unwrap_or("/").to_owned(),
+            path: service_reference::PATH.non_empty(field).unwrap_or("/").to_owned(),
             token: String::new(),
             pool: ConnectionPool::with_tls(&service.host(), trust, &ClientCredentials::default())?,
             location: WebhookLocation::Service(service),

@@ -1,6 +1,8 @@
 //! The `continue` token of a list: the revision that its pages show and the last object returned.
 //! Clients treat it as opaque. The server uses it only as a position and does not trust it.
 
+#![allow(clippy::disallowed_methods, reason = "a token is no Kubernetes object")]
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::{SignedDuration, Timestamp};

@@ -1,10 +1,13 @@
 //! Stage 4: checks that the body is an object of the requested kind, name and namespace, that it is
 //! not nested too deeply, and that the kind has all of its fields.
 
+use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::decoding;
 use xebec_kinds::resource::Resource;
+use xebec_model::object;
+use xebec_model::object::metadata::{GENERATE_NAME, NAME, NAMESPACE, RESOURCE_VERSION, UID};
 
 use crate::object_rules::depth;
 use crate::{FieldValidation, RequestContext, Target};
@@ -121,18 +124,17 @@ fn check_fields(
 }
 
 fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {
-    match object.as_map().get("metadata") {
-        None | Some(serde_json::Value::Null) => object.set(&["metadata"], serde_json::Map::new()),
+    match object::METADATA.json(object) {
+        None => object::METADATA.set(object, json!({})),
         Some(value) if value.is_object() => {}
         Some(_) => return Err(bad_request("metadata: expected an object".into())),
     }
-    for field in ["name", "generateName", "namespace", "uid", "resourceVersion"] {
-        match object.get(&["metadata", field]) {
-            None | Some(serde_json::Value::String(_)) => {}
-            Some(serde_json::Value::Null) => {
-                object.remove(&["metadata", field]);
-            }
-            Some(_) => return Err(bad_request(format!("metadata.{field}: expected a string"))),
+    for field in [NAME, GENERATE_NAME, NAMESPACE, UID, RESOURCE_VERSION] {
+        match field.json(object) {
+            // It may be there as null.
+            None => drop(field.remove(object)),
+            Some(value) if value.is_string() => {}
+            Some(_) => return Err(bad_request(format!("{field}: expected a string"))),
         }
     }
     Ok(())
@@ -140,10 +142,10 @@ fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {
 
 fn check_type(object: &mut Object, target: &Target) -> Result<(), ApiError> {
     let expected = target.row.api_version();
-    for (field, expected) in [("apiVersion", expected.as_str()), ("kind", target.row.kind())] {
-        let found = object.text(&[field]);
+    for (field, expected) in [(object::API_VERSION, expected.as_str()), (object::KIND, target.row.kind())] {
+        let found = field.get(object);
         if found.is_empty() {
-            object.set(&[field], expected);
+            field.set(object, expected);
         } else if found != expected {
             let message = format!(
                 "the object provided is unrecognized: {field} is {found:?}, but {} takes {expected:?}",
@@ -165,10 +167,10 @@ fn check_name_and_namespace(object: &mut Object, target: &Target) -> Result<(), 
         return Err(bad_request(message));
     }
     if !target.name.is_empty() && name.is_empty() {
-        object.set(&["metadata", "name"], target.name.as_str());
+        NAME.set(object, target.name.as_str());
     }
     if !target.row.namespaced {
-        object.remove(&["metadata", "namespace"]);
+        NAMESPACE.remove(object);
         return Ok(());
     }
     let namespace = object.namespace();
@@ -179,7 +181,7 @@ fn check_name_and_namespace(object: &mut Object, target: &Target) -> Result<(), 
         );
         return Err(bad_request(message));
     }
-    object.set(&["metadata", "namespace"], target.namespace.as_str());
+    NAMESPACE.set(object, target.namespace.as_str());
     Ok(())
 }
 

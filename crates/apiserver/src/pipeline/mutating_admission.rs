@@ -2,6 +2,7 @@
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::pod::spec;
 use xebec_state::Key;
 
 use super::AdmissionContext;
@@ -52,14 +53,11 @@ fn admit_pod(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), A
     if admission.ctx.user.node().is_some() {
         return priority::resolve(admission, pod);
     }
-    if pod.text(&["spec", "serviceAccountName"]).is_empty() {
-        let old_field = pod.text(&["spec", "serviceAccount"]).to_owned();
-        let name = if old_field.is_empty() { "default".to_owned() } else { old_field };
-        pod.set(&["spec", "serviceAccountName"], name);
-    }
-    let name = pod.text(&["spec", "serviceAccountName"]).to_owned();
+    let given = spec::SERVICE_ACCOUNT_NAME.non_empty(pod).or(spec::SERVICE_ACCOUNT.non_empty(pod));
+    let name = given.unwrap_or("default").to_owned();
+    spec::SERVICE_ACCOUNT_NAME.set(pod, &name);
     account_exists(admission, pod, &name)?;
-    pod.set(&["spec", "serviceAccount"], name);
+    spec::SERVICE_ACCOUNT.set(pod, name);
     token_volume::add(admission, pod)?;
     priority::resolve(admission, pod)
 }

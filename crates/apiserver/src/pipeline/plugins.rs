@@ -20,4 +20,4 @@ pub(super) mod runtime_class;
 pub(super) mod signer_access;
 pub(super) mod signing_request;
 pub(super) mod storage_class;
-pub(super) mod token_volume;
+pub(crate) mod token_volume;

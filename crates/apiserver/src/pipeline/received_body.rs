@@ -72,8 +72,10 @@ impl<'a, P: Borrow<Patch>> ReceivedBody<'a, P> {
     }
 }
 
+#[allow(clippy::disallowed_methods, reason = "a JSON patch is no Kubernetes object")]
 fn is_large_patch(patch: &Patch) -> bool {
     let (Patch::Merge(value) | Patch::Json(value) | Patch::Strategic(value)) = patch;
     let mut operations = value.as_array().into_iter().flatten();
-    has_more_values([value], LARGE_VALUES) || operations.any(|operation| operation["op"] == "copy")
+    has_more_values([value], LARGE_VALUES)
+        || operations.any(|operation| operation.get("op").is_some_and(|op| op == "copy"))
 }

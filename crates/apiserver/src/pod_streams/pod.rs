@@ -3,7 +3,9 @@
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_model::untyped::pod;
+use xebec_model::field::{Field, List};
+use xebec_model::pod::{self, spec, status};
+use xebec_model::{Container, ContainerState, container, container_state, container_status};
 
 use crate::{AccessRequest, ApiServer, RequestContext, Target};
 
@@ -66,21 +68,16 @@ impl ApiServer {
 
 /// The requested container, or the only one.
 pub(super) fn container(pod: &Object, requested: &str) -> Result<String, ApiError> {
-    let names = |field: &str| -> Vec<String> {
-        let list = pod.get(&["spec", field]).and_then(Value::as_array);
-        let names = list.into_iter().flatten().filter_map(|container| container["name"].as_str());
-        names.map(str::to_owned).collect()
+    let names = |field: Field<Object, List<Container>>| -> Vec<&str> {
+        field.get(pod).filter_map(|container| container::NAME.find(container)).collect()
     };
-    let (own, init) = (names("containers"), names("initContainers"));
+    let (own, init) = (names(spec::CONTAINERS), names(spec::INIT_CONTAINERS));
     let bad_request = |detail: String| Err(ApiError::new(Reason::BadRequest, detail));
     match own.as_slice() {
-        _ if [&own, &init, &names("ephemeralContainers")]
-            .iter()
-            .any(|all| all.iter().any(|it| it == requested)) =>
-        {
+        _ if pod::all_containers(pod).any(|it| container::NAME.find(it) == Some(requested)) => {
             Ok(requested.to_owned())
         }
-        [only] if requested.is_empty() => Ok(only.clone()),
+        [only] if requested.is_empty() => Ok((*only).to_owned()),
         _ if requested.is_empty() => {
             let also = if init.is_empty() {
                 String::new()
@@ -120,7 +117,7 @@ pub(super) fn check_not_completed(object: &Object, action: &str) -> Result<(), A
 /// Rejects a container that is not running according to the pod's status.
 fn check_running(pod: &Object, container: &str) -> Result<(), ApiError> {
     match state(pod, container) {
-        Some(state) if state.get("running").is_none() => {
+        Some(state) if !container_state::RUNNING.is_set(state) => {
             let detail = waiting(state)
                 .map(|detail| format!(", which is waiting to start: {detail}"))
                 .unwrap_or_default();
@@ -139,16 +136,17 @@ pub(super) fn check_started(pod: &Object, container: &str) -> Result<(), ApiErro
 }
 
 /// The state of a container in the pod's status.
-fn state<'a>(pod: &'a Object, container: &str) -> Option<&'a Value> {
-    let statuses = ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"]
-        .map(|field| pod.get(&["status", field]).and_then(Value::as_array));
-    let mut statuses = statuses.into_iter().flatten().flatten();
-    statuses.find(|status| status["name"] == container)?.get("state")
+fn state<'a>(pod: &'a Object, container: &str) -> Option<&'a ContainerState> {
+    let fields =
+        [status::CONTAINER_STATUSES, status::INIT_CONTAINER_STATUSES, status::EPHEMERAL_CONTAINER_STATUSES];
+    let mut statuses = fields.into_iter().flat_map(|field| field.get(pod));
+    container_status::STATE
+        .find(statuses.find(|status| container_status::NAME.find(status) == Some(container))?)
 }
 
 /// Why a container is waiting, as the kubelet words it.
-fn waiting(state: &Value) -> Option<&str> {
-    match state.get("waiting")?["reason"].as_str()? {
+fn waiting(state: &ContainerState) -> Option<&str> {
+    match container_state::waiting::REASON.find(state)? {
         "ErrImagePull" => Some("image can't be pulled"),
         "ImagePullBackOff" => Some("trying and failing to pull image"),
         reason => Some(reason),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use xebec_api::excerpt::shorten;
+use xebec_model::user_info;
 
 use crate::audit::AuditTrail;
 
@@ -44,12 +45,8 @@ impl User {
     /// The user as a `UserInfo` of `authentication.k8s.io`.
     pub(crate) fn to_user_info(&self) -> Value {
         let mut info = json!({"username": self.name, "groups": self.groups});
-        if !self.uid.is_empty() {
-            info["uid"] = self.uid.as_str().into();
-        }
-        if !self.extra.is_empty() {
-            info["extra"] = json!(self.extra);
-        }
+        user_info::UID.in_json().set_or_omit(&mut info, &self.uid);
+        user_info::EXTRA.in_json().set_or_omit(&mut info, json!(self.extra));
         info
     }
 

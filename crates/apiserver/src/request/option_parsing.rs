@@ -1,8 +1,7 @@
 //! Delete options in request bodies, and the errors for invalid options.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, FieldError, Reason};
-use xebec_api::object::Object;
+use xebec_model::delete_options::{self, preconditions};
 
 use crate::{DeleteOptions, Propagation};
 
@@ -11,31 +10,28 @@ use crate::{DeleteOptions, Propagation};
 ///
 /// # Errors
 /// `Invalid`, naming the option; `BadRequest` for an object of another kind.
-pub(crate) fn parse_delete_options(body: &Object) -> Result<(DeleteOptions, bool), ApiError> {
-    if !matches!(body.kind(), "" | "DeleteOptions") {
-        let message = format!("expected DeleteOptions in the body of a delete, found {}", body.kind());
+pub(crate) fn parse_delete_options(
+    body: &xebec_model::DeleteOptions,
+) -> Result<(DeleteOptions, bool), ApiError> {
+    let kind = delete_options::KIND.get(body);
+    if !matches!(kind, "" | "DeleteOptions") {
+        let message = format!("expected DeleteOptions in the body of a delete, found {kind}");
         return Err(ApiError::new(Reason::BadRequest, message));
     }
-    let grace_seconds = match body.get(&["gracePeriodSeconds"]) {
-        None | Some(Value::Null) => None,
+    let grace_seconds = match delete_options::GRACE_PERIOD_SECONDS.json(body) {
+        None => None,
         Some(value) => Some(value.as_u64().ok_or_else(|| {
             invalid("gracePeriodSeconds", format!("Invalid value: {value}: must be a non-negative integer"))
         })?),
     };
-    let precondition = |field: &str| {
-        let text = body.text(&["preconditions", field]);
-        (!text.is_empty()).then(|| text.to_owned())
-    };
-    let orphan = body.get(&["orphanDependents"]).and_then(Value::as_bool);
+    let orphan = delete_options::ORPHAN_DEPENDENTS.find(body);
     let options = DeleteOptions {
         grace_seconds,
-        uid: precondition("uid"),
-        resource_version: precondition("resourceVersion"),
-        propagation: propagation(body.text(&["propagationPolicy"]), orphan)?,
+        uid: preconditions::UID.non_empty(body).map(str::to_owned),
+        resource_version: preconditions::RESOURCE_VERSION.non_empty(body).map(str::to_owned),
+        propagation: propagation(delete_options::PROPAGATION_POLICY.get(body), orphan)?,
     };
-    let dry_run_values = body.get(&["dryRun"]).and_then(Value::as_array);
-    let dry_run_values = dry_run_values.into_iter().flatten().map(|value| value.as_str().unwrap_or_default());
-    Ok((options, dry_run(dry_run_values)?))
+    Ok((options, dry_run(delete_options::DRY_RUN.get(body))?))
 }
 
 /// The propagation policy, from `propagationPolicy` or the deprecated `orphanDependents`.

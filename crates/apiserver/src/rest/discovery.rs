@@ -2,6 +2,8 @@
 //!
 //! `aggregated.rs` has the aggregated form, which newer clients request.
 
+#![allow(clippy::disallowed_methods, reason = "the schema table lacks APIResource")]
+
 mod aggregated;
 pub(crate) mod catalog;
 mod verbs;
@@ -19,6 +21,7 @@ use xebec_kinds::custom::CustomKind;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
+use xebec_model::api_group;
 
 use self::catalog::{Catalog, CatalogGroup};
 use super::{Reply, RestApi, aggregated_api, negotiate, no_such_resource};
@@ -63,8 +66,8 @@ async fn group(State(api): State<Arc<RestApi>>, Path(name): Path<String>, reques
     serve_found(&api.server, Reply::for_request(&request), &|kinds| {
         let mut group =
             describe(&name, Catalog::new(kinds, external.clone()).group(&name).filter(|_| !name.is_empty())?);
-        group["kind"] = "APIGroup".into();
-        group["apiVersion"] = "v1".into();
+        api_group::KIND.in_json().set(&mut group, "APIGroup");
+        api_group::API_VERSION.in_json().set(&mut group, "v1");
         Some(group)
     })
     .await

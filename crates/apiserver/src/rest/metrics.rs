@@ -14,6 +14,7 @@ use http::request::Parts;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::time::rfc3339;
+use xebec_model::{list, object};
 use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 
 use super::negotiate::{self, MediaType};
@@ -77,14 +78,12 @@ async fn read_metrics(
 }
 
 /// The only item of a list, as a separate object.
-fn only_item(mut list: Value, plural: &str, name: &str) -> Result<Value, ApiError> {
-    let kind = list["kind"].as_str().unwrap_or_default().trim_end_matches("List").to_owned();
-    let mut item = list["items"].get_mut(0).map(Value::take).unwrap_or_default();
-    if item.is_null() {
-        return Err(ApiError::not_found("metrics.k8s.io", plural, name));
-    }
-    item["kind"] = kind.into();
-    item["apiVersion"] = VERSION.into();
+fn only_item(list: Value, plural: &str, name: &str) -> Result<Value, ApiError> {
+    let item = list::ITEMS.in_json().get(&list).next().cloned();
+    let mut item = item.ok_or_else(|| ApiError::not_found("metrics.k8s.io", plural, name))?;
+    let kind = object::KIND.in_json();
+    kind.set(&mut item, kind.get(&list).trim_end_matches("List"));
+    object::API_VERSION.in_json().set(&mut item, VERSION);
     Ok(item)
 }
 

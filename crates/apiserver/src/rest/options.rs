@@ -84,7 +84,7 @@ pub(super) fn write(ctx: RequestContext, query: &Query) -> Result<RequestContext
 
 /// The options of a delete, from the body if there is one, otherwise from the query. Also returns
 /// whether this is a dry run.
-pub(super) fn delete(query: &Query, body: Option<&Object>) -> Result<(DeleteOptions, bool), ApiError> {
+pub(super) fn delete(query: &Query, body: Option<Object>) -> Result<(DeleteOptions, bool), ApiError> {
     let Some(body) = body else {
         let options = DeleteOptions {
             grace_seconds: query.number("gracePeriodSeconds")?,
@@ -96,7 +96,7 @@ pub(super) fn delete(query: &Query, body: Option<&Object>) -> Result<(DeleteOpti
         };
         return Ok((options, dry_run(query.all("dryRun"))?));
     };
-    let (options, is_dry_run) = parse_delete_options(body)?;
+    let (options, is_dry_run) = parse_delete_options(&body.into_value().into())?;
     Ok((options, is_dry_run || dry_run(query.all("dryRun"))?))
 }
 
@@ -152,7 +152,7 @@ mod tests {
             resource_version: Some("7".into()),
             propagation: Propagation::Orphan,
         };
-        assert_eq!(delete(&query("gracePeriodSeconds=0"), Some(&sent)), Ok((expected, false)));
+        assert_eq!(delete(&query("gracePeriodSeconds=0"), Some(sent)), Ok((expected, false)));
         for invalid in [
             json!({"kind": "Pod"}),
             json!({"gracePeriodSeconds": -1}),
@@ -160,7 +160,7 @@ mod tests {
             json!({"propagationPolicy": "Orphan", "orphanDependents": true}),
             json!({"dryRun": ["Some"]}),
         ] {
-            assert!(delete(&query(""), Some(&body(invalid.clone()))).is_err(), "{invalid}");
+            assert!(delete(&query(""), Some(body(invalid.clone()))).is_err(), "{invalid}");
         }
     }
 

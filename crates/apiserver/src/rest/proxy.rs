@@ -16,7 +16,8 @@ use http::{HeaderName, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{container, container_port, pod};
 
 use super::forward::{self, ForwardedRequest, unavailable};
 use super::{Reply, RestApi};
@@ -150,7 +151,9 @@ fn pod_port(pod: &Object, address: &ProxyAddress<'_>) -> Result<u16, ApiError> {
     if !address.port.is_empty() {
         return address.port_number();
     }
-    let declared = list(pod, &["spec", "containers"])
-        .find_map(|container| u16::try_from(container["ports"][0]["containerPort"].as_u64()?).ok());
+    let first_ports =
+        pod::spec::CONTAINERS.get(pod).filter_map(|container| container::PORTS.get(container).next());
+    let mut numbers = first_ports.filter_map(|port| container_port::CONTAINER_PORT.find(port));
+    let declared = numbers.find_map(|number| u16::try_from(number).ok());
     Ok(declared.unwrap_or(if address.is_https { 443 } else { 80 }))
 }

@@ -13,6 +13,7 @@ use http::{HeaderMap, HeaderName, StatusCode};
 use serde::Serialize;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
+use xebec_model::{Status, status};
 use xebec_schema::protobuf;
 use xebec_schema::text_format::yaml;
 
@@ -87,8 +88,9 @@ impl Reply {
     pub fn fail(&self, error: &ApiError) -> Response {
         let code =
             StatusCode::from_u16(error.reason.http_code()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = self.send(code, &status(error));
-        let given = error.details.get("retryAfterSeconds").and_then(Value::as_u64);
+        let status = status(error);
+        let mut response = self.send(code, &status);
+        let given = status::details::RETRY_AFTER_SECONDS.json(&status).and_then(Value::as_u64);
         let is_retryable = matches!(error.reason, Reason::TooManyRequests | Reason::ServiceUnavailable);
         let seconds = given.or(is_retryable.then_some(RETRY_SECONDS));
         if let Some(seconds) = seconds.filter(|seconds| *seconds > 0) {
@@ -153,10 +155,13 @@ fn chunked_body(chunks: impl Iterator<Item = io::Result<Bytes>> + Send + 'static
 }
 
 /// The `Status` of an error. The metadata contains the `continue` token of an expired list.
-pub(super) fn status(error: &ApiError) -> Value {
-    let mut status: Value = serde_json::from_slice(&error.to_status_json()).unwrap_or_default();
-    if let Some(token) = status["details"].as_object_mut().and_then(|details| details.remove("continue")) {
-        status["metadata"]["continue"] = token;
+pub(super) fn status(error: &ApiError) -> Status {
+    let mut status: Status = serde_json::from_slice(&error.to_status_json()).unwrap_or_default();
+    let details = status::DETAILS.json_mut(&mut status).and_then(Value::as_object_mut);
+    #[allow(clippy::disallowed_methods, reason = "only the server's own errors have this detail")]
+    let token = details.and_then(|details| details.remove("continue"));
+    if let Some(token) = token {
+        status::metadata::CONTINUE.set(&mut status, token);
     }
     status
 }

@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::{ListMeta, list_meta, object};
 use xebec_state::ObjectEntry;
 
 use super::negotiate::ObjectForm;
@@ -119,19 +120,15 @@ fn write_json(out: &mut Vec<u8>, value: &impl Serialize) {
     serde_json::to_writer(out, value).expect("responses have only string keys");
 }
 
-fn list_metadata(page: &Page<ObjectEntry>) -> Map<String, Value> {
-    let mut metadata = Map::new();
-    metadata.insert("resourceVersion".into(), page.revision.to_string().into());
-    if !page.continue_token.is_empty() {
-        metadata.insert("continue".into(), page.continue_token.clone().into());
-    }
-    if page.remaining > 0 {
-        metadata.insert("remainingItemCount".into(), page.remaining.into());
-    }
+fn list_metadata(page: &Page<ObjectEntry>) -> ListMeta {
+    let mut metadata = ListMeta::default();
+    list_meta::RESOURCE_VERSION.set(&mut metadata, page.revision.to_string());
+    list_meta::CONTINUE.set_or_omit(&mut metadata, &page.continue_token);
+    list_meta::REMAINING_ITEM_COUNT.set_or_omit(&mut metadata, page.remaining);
     metadata
 }
 
 pub(super) fn metadata_only(object: &Object, version: &str) -> Value {
-    let metadata = object.as_map().get("metadata").cloned().unwrap_or_default();
+    let metadata = object::METADATA.json(object);
     json!({"kind": "PartialObjectMetadata", "apiVersion": version, "metadata": metadata})
 }

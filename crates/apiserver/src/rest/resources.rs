@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::status_details;
 
 use super::body::{self, RawBody, unsupported};
 use super::list_body::ListBody;
@@ -237,7 +238,7 @@ impl ResourceRequest {
     async fn delete_options(&self, request: Request) -> Result<(DeleteOptions, bool), ApiError> {
         let body = body::receive(request, MAX_SHORT_BODY_BYTES, self.ctx.timeout).await?;
         let sent = if body.is_empty() { None } else { Some(body.object(None)?.0) };
-        options::delete(&self.query, sent.as_ref())
+        options::delete(&self.query, sent)
     }
 
     fn send(&self, code: StatusCode, object: Object) -> Response {
@@ -261,9 +262,7 @@ fn patch(body: &RawBody) -> Result<(Patch, Vec<String>), ApiError> {
 /// The `Status` for a deleted object.
 fn deleted_status(target: &Target, object: &Object) -> Value {
     let mut details = json!({"name": object.name(), "kind": target.row.plural(), "uid": object.uid()});
-    if !target.row.group().is_empty() {
-        details["group"] = target.row.group().into();
-    }
+    status_details::GROUP.in_json().set_or_omit(&mut details, target.row.group());
     json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details})
 }
 

@@ -3,12 +3,13 @@
 use std::iter::once;
 
 use serde::Serialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::custom::PrinterColumn;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::table_view;
+use xebec_model::{ListMeta, list_meta};
 
 use super::cell_type::CellType;
 use super::query::Query;
@@ -48,7 +49,7 @@ impl IncludeObject {
 pub(super) struct Table {
     kind: &'static str,
     api_version: &'static str,
-    metadata: Map<String, Value>,
+    metadata: ListMeta,
     column_definitions: Vec<Value>,
     rows: Vec<Value>,
 }
@@ -57,13 +58,17 @@ impl Table {
     /// An empty Table. In a watch, only the first one has column definitions.
     pub(super) fn new(row: &Resource, api_version: &'static str, with_columns: bool) -> Self {
         let column_definitions = if with_columns { columns(row) } else { Vec::new() };
-        Self { kind: "Table", api_version, metadata: Map::new(), column_definitions, rows: Vec::new() }
+        Self {
+            kind: "Table",
+            api_version,
+            metadata: ListMeta::default(),
+            column_definitions,
+            rows: Vec::new(),
+        }
     }
 
     pub(super) fn set_version(&mut self, resource_version: &str) {
-        if !resource_version.is_empty() {
-            self.metadata.insert("resourceVersion".into(), resource_version.into());
-        }
+        list_meta::RESOURCE_VERSION.set_or_omit(&mut self.metadata, resource_version);
     }
 
     pub(super) fn push(&mut self, row: &Resource, object: Object, include: IncludeObject, now: i64) {

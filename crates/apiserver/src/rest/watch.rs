@@ -104,7 +104,7 @@ impl EventEncoder {
 
     fn error_frame(&self, error: &ApiError) -> Bytes {
         if self.is_protobuf {
-            return protobuf_frame("ERROR", &reply::status(error)).unwrap_or_default();
+            return protobuf_frame("ERROR", reply::status(error).json()).unwrap_or_default();
         }
         format!("{}\n", json!({"type": "ERROR", "object": reply::status(error)})).into()
     }

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_security::{Level, label};
+use xebec_model::object::metadata::LABELS;
 
 /// The level and version of each mode, and the exempt namespaces.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
@@ -79,9 +80,8 @@ impl PodSecurityDefaults {
         }
         for (mode, level, version) in self.modes() {
             for (label, value) in [(label(mode), level), (label(&format!("{mode}-version")), version)] {
-                let path = ["metadata", "labels", &label];
-                if namespace.text(&path).is_empty() {
-                    namespace.set(&path, value);
+                if LABELS.get(namespace).text(&label).is_empty() {
+                    LABELS.insert(namespace, &label, value);
                 }
             }
         }
@@ -91,15 +91,14 @@ impl PodSecurityDefaults {
 /// A workload is accepted even if its pods will be refused, so its author needs a warning. As in Kubernetes,
 /// an `enforce` label that is stricter than the default for warnings stands in for a missing `warn` label.
 fn warn_at_the_enforced_level(namespace: &mut Object, default: Option<Level>) {
-    let value =
-        |namespace: &Object, mode: &str| namespace.text(&["metadata", "labels", &label(mode)]).to_owned();
+    let value = |namespace: &Object, mode: &str| LABELS.get(namespace).text(&label(mode)).to_owned();
     if !value(namespace, "warn").is_empty() || Level::parse(&value(namespace, "enforce")) <= default {
         return;
     }
     for (from, to) in [("enforce", "warn"), ("enforce-version", "warn-version")] {
         if value(namespace, to).is_empty() {
             let enforced = value(namespace, from);
-            namespace.set(&["metadata", "labels", &label(to)], enforced);
+            LABELS.insert(namespace, &label(to), enforced);
         }
     }
 }

@@ -4,9 +4,8 @@
 use bytes::Bytes;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_state::{Key, ObjectEntry, Operation};
-
-const RESOURCE_VERSION: &[&str] = &["metadata", "resourceVersion"];
 
 /// Decodes an entry.
 pub(crate) fn decode(entry: &ObjectEntry) -> Result<Object, ApiError> {
@@ -24,13 +23,13 @@ pub(crate) fn decode_at(value: &Bytes, revision: u64) -> Result<Object, ApiError
 
 /// Sets the `resourceVersion` of an object.
 pub(crate) fn set_revision(object: &mut Object, revision: u64) {
-    object.set(RESOURCE_VERSION, revision.to_string());
+    RESOURCE_VERSION.set(object, revision.to_string());
 }
 
 /// Encodes an object for the store.
 pub(crate) fn encode(object: &Object) -> Bytes {
     let mut object = object.clone();
-    object.remove(RESOURCE_VERSION);
+    RESOURCE_VERSION.remove(&mut object);
     object.to_json().into()
 }
 

@@ -6,6 +6,7 @@
 use std::io::Write as _;
 
 use bytes::Bytes;
+use xebec_model::object::METADATA;
 use xebec_state::ObjectEntry;
 use xebec_state::json_scan::{find, skip_value, split_key};
 
@@ -49,7 +50,7 @@ pub(crate) fn write_partial_object(out: &mut Vec<u8>, entry: &ObjectEntry, api_v
     for part in [r#"{"apiVersion":""#, api_version, r#"","kind":"PartialObjectMetadata","#] {
         out.extend_from_slice(part.as_bytes());
     }
-    let metadata = find(&entry.value, ["metadata"]).unwrap_or(b"{}");
+    let metadata = find(&entry.value, [METADATA.name()]).unwrap_or(b"{}");
     write_metadata(out, &metadata[..metadata.len() - skip_value(metadata).len()], entry.revision);
     out.push(b'}');
 }

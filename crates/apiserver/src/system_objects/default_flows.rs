@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::flow_schema_spec;
 
 use crate::{AUTHENTICATED_GROUP, MASTERS_GROUP, NODES_GROUP};
 
@@ -63,7 +64,7 @@ fn schemas() -> [Object; 9] {
 fn schema(name: &str, level: &str, precedence: u32, distinguisher: Option<&str>, rule: &Value) -> Object {
     let mut spec = json!({"priorityLevelConfiguration": {"name": level}, "matchingPrecedence": precedence, "rules": [rule]});
     if let Some(method) = distinguisher {
-        spec["distinguisherMethod"] = json!({"type": method});
+        flow_schema_spec::distinguisher_method::TYPE.in_json().set(&mut spec, method);
     }
     object("FlowSchema", name, &spec)
 }

@@ -2,6 +2,9 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::cluster_role::{RULES, aggregation_rule};
+use xebec_model::cluster_role_binding::{ROLE_REF, SUBJECTS};
+use xebec_model::object::metadata::{LABELS, NAMESPACE};
 
 use super::role_rules::{AUTHENTICATION_READER, CLUSTER_ROLES, DefaultRule, USER_ROLES};
 use crate::{AUTHENTICATED_GROUP, MASTERS_GROUP};
@@ -26,7 +29,7 @@ const ACCOUNT_BINDINGS: [(&str, &str); 3] =
 
 pub(super) fn all() -> Vec<Object> {
     let mut reader = role("Role", "extension-apiserver-authentication-reader", AUTHENTICATION_READER);
-    reader.set(&["metadata", "namespace"], "kube-system");
+    NAMESPACE.set(&mut reader, "kube-system");
     let group = |name| json!({"kind": "Group", "apiGroup": RBAC, "name": name});
     let account = |name| json!([{"kind": "ServiceAccount", "namespace": "kube-system", "name": name}]);
     let mut objects = vec![reader];
@@ -41,19 +44,19 @@ pub(super) fn all() -> Vec<Object> {
 fn user_role(name: &str, parent: Option<&str>, rules: &[DefaultRule]) -> [Object; 2] {
     let label = |role: &str| format!("{RBAC}/aggregate-to-{role}");
     let mut built_in = role("ClusterRole", &format!("system:aggregate-to-{name}"), rules);
-    built_in.set(&["metadata", "labels", &label(name)], "true");
+    LABELS.insert(&mut built_in, &label(name), "true");
     let mut aggregate = object("ClusterRole", name);
-    aggregate
-        .set(&["aggregationRule", "clusterRoleSelectors"], json!([{"matchLabels": {label(name): "true"}}]));
+    aggregation_rule::CLUSTER_ROLE_SELECTORS
+        .set(&mut aggregate, json!([{"matchLabels": {label(name): "true"}}]));
     if let Some(parent) = parent {
-        aggregate.set(&["metadata", "labels", &label(parent)], "true");
+        LABELS.insert(&mut aggregate, &label(parent), "true");
     }
     [built_in, aggregate]
 }
 
 fn role(kind: &str, name: &str, rules: &[DefaultRule]) -> Object {
     let mut role = object(kind, name);
-    role.set(&["rules"], rules.iter().map(policy_rule).collect::<Value>());
+    RULES.set(&mut role, rules.iter().map(policy_rule).collect::<Value>());
     role
 }
 
@@ -73,8 +76,8 @@ fn policy_rule(rule: &DefaultRule) -> Value {
 
 fn binding(role: &str, subjects: Value) -> Object {
     let mut binding = object("ClusterRoleBinding", role);
-    binding.set(&["roleRef"], json!({"apiGroup": RBAC, "kind": "ClusterRole", "name": role}));
-    binding.set(&["subjects"], subjects);
+    ROLE_REF.set(&mut binding, json!({"apiGroup": RBAC, "kind": "ClusterRole", "name": role}));
+    SUBJECTS.set(&mut binding, subjects);
     binding
 }
 

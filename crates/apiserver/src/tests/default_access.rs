@@ -1,7 +1,7 @@
 //! What a cluster grants without being asked: the default roles, and a token for every pod.
 
 use serde_json::{Value, json};
-use xebec_api::object::list;
+use xebec_model::cluster_role::RULES;
 
 use super::rbac::{binding, person, put, role};
 use super::{admin, api, object, pod, target, user};
@@ -24,7 +24,7 @@ async fn reconciliation_restores_defaults_and_keeps_additions() {
         assert_eq!(api.0.state().revision(), before + 3, "two roles and the schema, once");
     }
     for (role, rules) in [(changed, 2), (frozen, 1), (deleted, 2)] {
-        assert_eq!(list(&api.0.get(&admin(), &role).await.expect("exists"), &["rules"]).count(), rules);
+        assert_eq!(RULES.get(&api.0.get(&admin(), &role).await.expect("exists")).len(), rules);
     }
 }
 

@@ -157,9 +157,8 @@ async fn disruption_budgets_refuse_evictions() {
     api.patch(&budget, json!({"spec": {"unhealthyPodEvictionPolicy": "AlwaysAllow"}})).await;
     evict(&two, json!({})).await.expect("an unready pod may be evicted");
     let evicted = api.0.get(&admin(), &two).await.expect("the pod has a grace period");
-    let marked =
-        xebec_model::untyped::pod::condition(&evicted, "DisruptionTarget").expect("the pod is marked");
-    assert_eq!(marked["reason"], "EvictionByEvictionAPI");
+    let marked = xebec_model::condition::find(&evicted, "DisruptionTarget").expect("the pod is marked");
+    assert_eq!(marked.json()["reason"], "EvictionByEvictionAPI");
     api.0.delete(&admin(), &two, &grace(0)).await.expect("a delete ignores budgets");
 }
 

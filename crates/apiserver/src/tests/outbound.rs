@@ -49,8 +49,9 @@ async fn post(api: &TestServer, client: &WebhookClient) -> String {
 async fn calls_to_a_service_share_a_connection_while_the_pod_is_ready() {
     let ((api, agent), server) = (cluster().await, TlsServer::start(Router::new().fallback(echo)).await);
     let service = json!({"namespace": "default", "name": "web", "path": "/check"});
-    let client =
-        WebhookClient::from_client_config(&json!({"service": service, "caBundle": server.ca_bundle()}));
+    let client = WebhookClient::from_client_config(
+        &json!({"service": service, "caBundle": server.ca_bundle()}).into(),
+    );
     let failure = |why: &str| format!("Post \"https://web.default.svc:443/check?timeout=30s\": {why}");
     assert_eq!(post(&api, &client).await, failure("service \"web\" not found"));
     expose(&api, server.port()).await;
@@ -100,10 +101,10 @@ async fn failed_calls_say_why() {
         ),
         (Value::Null, "exactly one of url or service is required"),
     ] {
-        let error = post(&api, &WebhookClient::from_client_config(&config)).await;
+        let error = post(&api, &WebhookClient::from_client_config(&config.into())).await;
         assert!(error.contains(expected), "{error}");
     }
-    let slow = WebhookClient::from_client_config(&server.client_config("/slow"));
+    let slow = WebhookClient::from_client_config(&server.client_config("/slow").into());
     let error = slow.post(&api.0, Vec::new(), Duration::from_millis(20)).await.expect_err("no answer");
     assert!(error.to_string().ends_with("/slow?timeout=1s\": context deadline exceeded"), "{error}");
 }

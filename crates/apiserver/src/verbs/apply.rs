@@ -3,10 +3,12 @@
 //! The merge happens in the version of the request. Its result then takes the way of any create or
 //! update. An apply is authorized as a patch, and also as a create if it is one.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_apply::{MANAGED_FIELDS, WriteScope};
+use xebec_apply::WriteScope;
+use xebec_model::object::METADATA;
+use xebec_model::object::metadata::MANAGED_FIELDS;
+use xebec_model::scale::spec::REPLICAS;
 
 use super::{create, method_not_allowed, read_converted, scale, stored_form, subresource, update};
 use crate::object_rules::managed_fields::{FieldOwners, WrittenKind};
@@ -82,10 +84,10 @@ fn read_configuration(target: &Target, mut body: Object) -> Result<Object, ApiEr
     // The replicas of a Scale are those of its object, and have the same owners.
     scale::check(&mut body, target)?;
     let mut parent = Object::default();
-    if body.get(&["spec", "replicas"]).is_some() {
+    if REPLICAS.is_set(&body) {
         parent = scale::apply(&target.row, &parent, &body);
     }
-    parent.set(&["metadata"], body.remove(&["metadata"]).unwrap_or(Value::Null));
+    METADATA.set(&mut parent, METADATA.remove(&mut body).unwrap_or_default());
     Ok(parent)
 }
 
@@ -144,7 +146,7 @@ impl ApplyRequest<'_> {
         let kind = WrittenKind::new(admission, &self.target.row, &self.scope);
         let mut new = kind.manager().apply(live, &self.configuration, self.force).await?;
         decode::run(admission.ctx, &mut new, self.target, BodyKind::Patch)?;
-        let owners = FieldOwners::Applied(new.remove(MANAGED_FIELDS));
+        let owners = FieldOwners::Applied(MANAGED_FIELDS.remove(&mut new));
         Ok((stored_form::encode(self.target, new, old)?, owners))
     }
 }

@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::join_all;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_kinds::resource_table;
+use xebec_model::{binding, condition, object, pod};
 use xebec_state::{Key, Precondition, State, Transaction};
 
 use super::{read, revision};
@@ -61,7 +62,7 @@ impl ApiServer {
         body: &Object,
     ) -> Result<Object, ApiError> {
         target.check_name()?;
-        let (kind, node) = (body.text(&["target", "kind"]), body.text(&["target", "name"]));
+        let (kind, node) = (binding::target::KIND.get(body), binding::target::NAME.get(body));
         if !matches!(kind, "" | "Node") || node.is_empty() {
             let cause = FieldError::required("target.name", "the name of a Node");
             return Err(ApiError::invalid("", "Binding", &target.name, vec![cause]));
@@ -74,11 +75,7 @@ impl ApiServer {
         };
         let outcomes = self.commit_bindings(ctx, &[binding]).await?;
         outcomes.into_iter().collect::<Result<Vec<()>, _>>()?;
-        let mut response = Object::default();
-        for (field, value) in [("apiVersion", "v1"), ("kind", "Status"), ("status", "Success")] {
-            response.set(&[field], value);
-        }
-        Ok(response)
+        Ok(Object::from_typed(&json!({"apiVersion": "v1", "kind": "Status", "status": "Success"})))
     }
 
     async fn commit_bindings(
@@ -157,11 +154,10 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     if old.is_terminating() {
         return conflict(format!("pod {} is being deleted, cannot be assigned to a host", old.name()));
     }
-    if old.get(&["spec", "schedulingGates"]).and_then(Value::as_array).is_some_and(|gates| !gates.is_empty())
-    {
+    if !pod::spec::SCHEDULING_GATES.get(&old).is_empty() {
         return conflict(format!("pod {} has non-empty .spec.schedulingGates", old.name()));
     }
-    let bound = old.text(&["spec", "nodeName"]);
+    let bound = pod::spec::NODE_NAME.get(&old);
     if !bound.is_empty() {
         return conflict(format!("pod {} is already assigned to node {bound:?}", old.name()));
     }
@@ -170,17 +166,15 @@ fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Resu
     }
     let (read_at, mut pod) = (revision(&old), old);
     // With a resourceVersion, encoding would copy the pod.
-    pod.remove(&["metadata", "resourceVersion"]);
-    pod.set(&["spec", "nodeName"], binding.node.as_str());
-    pod.remove(&["status", "nominatedNodeName"]);
+    object::metadata::RESOURCE_VERSION.remove(&mut pod);
+    pod::spec::NODE_NAME.set(&mut pod, binding.node.as_str());
+    pod::status::NOMINATED_NODE_NAME.remove(&mut pod);
     set_scheduled(&mut pod, &rfc3339(admission.now));
     Ok((pod, read_at))
 }
 
 fn set_scheduled(pod: &mut Object, time: &str) {
-    let found = pod.get(&["status", "conditions"]).and_then(Value::as_array).cloned();
-    let mut conditions = found.unwrap_or_default();
-    conditions.retain(|condition| condition.get("type") != Some(&json!("PodScheduled")));
-    conditions.push(json!({"type": "PodScheduled", "status": "True", "lastTransitionTime": time}));
-    pod.set(&["status", "conditions"], conditions);
+    pod::status::CONDITIONS.retain(pod, |entry| condition::TYPE.get(entry) != "PodScheduled");
+    let scheduled = json!({"type": "PodScheduled", "status": "True", "lastTransitionTime": time});
+    pod::status::CONDITIONS.push(pod, scheduled);
 }

@@ -7,6 +7,7 @@ use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::object;
 use xebec_state::{Precondition, State};
 
 use super::{allocate, method_not_allowed, require_active_namespace, store_object, stored_form};
@@ -87,11 +88,11 @@ fn check_subresource_body(ctx: &RequestContext, target: &Target, body: &mut Obje
     let Some(row) = resource_table::subresource_kind(&target.subresource) else { return Ok(()) };
     // Both versions are the same kind. Kubernetes accepts the old one permanently.
     if body.api_version() == "policy/v1beta1" && row.kind() == "Eviction" {
-        body.set(&["apiVersion"], row.api_version());
+        object::API_VERSION.set(body, row.api_version());
     }
     // The status is part of the response. Clients may send one (client-go sends an empty one),
     // which is ignored.
-    body.remove(&["status"]);
+    object::STATUS.remove(body);
     let own = Target { row: row.clone(), ..target.clone() }.subresource("");
     decode::run(ctx, body, &own, decode::BodyKind::Whole)?;
     size::check_unstored(body)

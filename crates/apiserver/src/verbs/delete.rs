@@ -7,11 +7,14 @@ use std::future::ready;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::time::rfc3339;
 use xebec_kinds::custom::DEFINITIONS;
+use xebec_model::object::metadata::{
+    DELETION_GRACE_PERIOD_SECONDS, DELETION_TIMESTAMP, FINALIZERS, GENERATION,
+};
+use xebec_model::{NamespacePhase, namespace, pod};
 use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{allocate, method_not_allowed, read_converted, revision, store_object, stored_form};
@@ -129,14 +132,11 @@ fn set_propagation(new: &mut Object, propagation: Propagation, is_repeated: bool
         Propagation::Background if is_repeated => return,
         Propagation::Background => None,
     };
-    let found = new.get(&["metadata", "finalizers"]).and_then(Value::as_array).cloned();
-    let mut finalizers = found.unwrap_or_default();
-    finalizers.retain(|finalizer| *finalizer != FOREGROUND && *finalizer != ORPHAN);
-    finalizers.extend(requested.map(Value::from));
-    if finalizers.is_empty() {
-        new.remove(&["metadata", "finalizers"]);
-    } else {
-        new.set(&["metadata", "finalizers"], finalizers);
+    FINALIZERS.retain(new, |finalizer| finalizer != FOREGROUND && finalizer != ORPHAN);
+    match requested {
+        Some(finalizer) => FINALIZERS.push(new, finalizer),
+        None if FINALIZERS.get(new).is_empty() => drop(FINALIZERS.remove(new)),
+        None => {}
     }
 }
 
@@ -148,24 +148,23 @@ fn set_deletion_time(
     options: &DeleteOptions,
 ) {
     let grace = grace_seconds(admission, old, options.grace_seconds);
-    if let Some(at) = old.get(&["metadata", "deletionTimestamp"]).and_then(Value::as_str) {
-        let before =
-            old.get(&["metadata", "deletionGracePeriodSeconds"]).and_then(Value::as_u64).unwrap_or(0);
+    if let Some(at) = DELETION_TIMESTAMP.json(old).and_then(Value::as_str) {
+        let before = DELETION_GRACE_PERIOD_SECONDS.json(old).and_then(Value::as_u64).unwrap_or(0);
         let shorter = options.grace_seconds.is_some() && grace < before;
         if shorter {
             let started_at = at.parse::<Timestamp>().ok().and_then(|at| at.checked_sub(seconds(before)).ok());
             let at = started_at.and_then(|started_at| started_at.checked_add(seconds(grace)).ok());
-            new.set(&["metadata", "deletionTimestamp"], rfc3339(at.unwrap_or(admission.now)));
-            new.set(&["metadata", "deletionGracePeriodSeconds"], grace);
+            DELETION_TIMESTAMP.set(new, at.unwrap_or(admission.now));
+            DELETION_GRACE_PERIOD_SECONDS.set(new, grace);
         }
         return;
     }
     let at = admission.now.checked_add(seconds(grace)).unwrap_or(admission.now);
-    new.set(&["metadata", "deletionTimestamp"], rfc3339(at));
-    new.set(&["metadata", "deletionGracePeriodSeconds"], grace);
-    new.set(&["metadata", "generation"], old.generation() + 1);
+    DELETION_TIMESTAMP.set(new, at);
+    DELETION_GRACE_PERIOD_SECONDS.set(new, grace);
+    GENERATION.set(new, old.generation() + 1);
     if admission.target.row.storage_name() == "namespaces" {
-        new.set(&["status", "phase"], json!("Terminating"));
+        namespace::status::PHASE.set(new, NamespacePhase::Terminating);
     }
     if admission.target.row.storage_name() == DEFINITIONS {
         custom_storage::hold_for_cleanup(admission.state, new);
@@ -183,8 +182,7 @@ fn grace_seconds(admission: &AdmissionContext<'_>, object: &Object, requested: O
     if row.storage_name() != "pods" {
         return own.map_or(0, |own| requested.unwrap_or(own));
     }
-    let terminal = matches!(object.text(&["status", "phase"]), "Succeeded" | "Failed");
-    if terminal || object.text(&["spec", "nodeName"]).is_empty() {
+    if pod::is_terminal(object) || pod::node_name(object).is_none() {
         return 0;
     }
     requested.or(own).unwrap_or(30)

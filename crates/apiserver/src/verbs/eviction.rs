@@ -8,14 +8,15 @@ use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
-use xebec_model::untyped::pod::{is_active, is_ready, is_terminal, phase};
+use xebec_model::pod::{is_active, is_ready, is_terminal, phase};
+use xebec_model::{PodPhase, eviction, pod_disruption_budget};
 use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read, revision};
 use crate::pipeline::WriteRequest;
 use crate::request::option_parsing;
 use crate::store::codec;
-use crate::{ApiServer, DeleteOptions, RequestContext, Target};
+use crate::{ApiServer, RequestContext, Target};
 
 const BUDGETS: &str = "policy/poddisruptionbudgets";
 
@@ -27,7 +28,9 @@ impl ApiServer {
         eviction: &Object,
     ) -> Result<Object, ApiError> {
         target.check_name()?;
-        let (options, is_dry_run) = delete_options(eviction)?;
+        // kubectl asks for a dry run in the body, and not in the query.
+        let (options, is_dry_run) =
+            option_parsing::parse_delete_options(eviction::DELETE_OPTIONS.get(eviction))?;
         let ctx = &RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
         let (pod, options) = (&target.clone().subresource(""), &options);
         let write = &WriteRequest::new(self, ctx, pod);
@@ -60,20 +63,10 @@ impl ApiServer {
     }
 }
 
-/// The options of the delete, and whether it is a dry run. kubectl sends this in the body and not in
-/// the query.
-fn delete_options(eviction: &Object) -> Result<(DeleteOptions, bool), ApiError> {
-    match eviction.get(&["deleteOptions"]) {
-        None | Some(Value::Null) => Ok((DeleteOptions::default(), false)),
-        Some(Value::Object(map)) => option_parsing::parse_delete_options(&Object::from_map(map.clone())),
-        Some(_) => Err(ApiError::new(Reason::BadRequest, "deleteOptions: expected an object")),
-    }
-}
-
 /// The pod's budget, updated for the eviction. `None` if no budget applies.
 fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, ApiError> {
     // These pods do not count as available.
-    if is_terminal(pod) || phase(pod) == "Pending" || pod.is_terminating() {
+    if is_terminal(pod) || phase(pod) == PodPhase::Pending || pod.is_terminating() {
         return Ok(None);
     }
     let mut budgets =
@@ -123,7 +116,7 @@ fn matching_objects(
 
 /// Whether an unhealthy pod may be evicted without checking the budget.
 fn may_evict_unready(budget: &Object, status: &DisruptionBudgetStatus) -> bool {
-    let always = budget.text(&["spec", "unhealthyPodEvictionPolicy"]) == "AlwaysAllow";
+    let always = pod_disruption_budget::spec::UNHEALTHY_POD_EVICTION_POLICY.get(budget) == "AlwaysAllow";
     always || status.desired > 0 && status.healthy >= status.desired
 }
 

@@ -12,6 +12,7 @@ use std::future::ready;
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object;
 use xebec_schema::{schema_table, strategic_merge};
 
 use super::{read_converted, scale, stored_form, update};
@@ -98,7 +99,7 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
     };
     let mut object = Object::from_map(map);
     if object.resource_version() == current {
-        object.remove(&["metadata", "resourceVersion"]);
+        object::metadata::RESOURCE_VERSION.remove(&mut object);
     }
     Ok(object)
 }

@@ -8,6 +8,7 @@ mod token;
 use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::object;
 
 use super::method_not_allowed;
 use crate::object_rules::size;
@@ -37,7 +38,7 @@ impl ApiServer {
             "TokenReview" => Box::pin(token::evaluate(self, &state, &review)).await?,
             _ => return Err(method_not_allowed(target, "create")),
         };
-        review.set(&["status"], status);
+        object::STATUS.set(&mut review, status);
         Ok(review)
     }
 }

@@ -6,6 +6,7 @@ use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 pub(super) use xebec_kinds::scale::{from_object, replicas_path};
+use xebec_model::scale::spec::REPLICAS;
 
 use crate::Target;
 
@@ -24,7 +25,8 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
         );
         return Err(ApiError::new(Reason::BadRequest, message));
     }
-    let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or(json!(0));
+    #[allow(clippy::disallowed_methods, reason = "a null is refused, but a field reads it as not set")]
+    let replicas = scale.get(REPLICAS.path()).cloned().unwrap_or(json!(0));
     let is_valid = replicas.as_i64().is_some_and(|count| (0..=i64::from(i32::MAX)).contains(&count));
     if !is_valid {
         let detail =
@@ -36,9 +38,9 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
 }
 
 /// The stored object with the replicas of the Scale.
+#[allow(clippy::disallowed_methods, reason = "the definition of a custom kind names the path")]
 pub(super) fn apply(row: &Resource, old: &Object, scale: &Object) -> Object {
     let mut new = old.clone();
-    let replicas = scale.get(&["spec", "replicas"]).cloned().unwrap_or(json!(0));
-    new.set(&replicas_path(row), replicas);
+    new.set(&replicas_path(row), REPLICAS.get(scale));
     new
 }

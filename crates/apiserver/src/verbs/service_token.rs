@@ -4,11 +4,13 @@
 mod node_request;
 
 use jiff::SignedDuration;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_kinds::resource_table;
+use xebec_model::token_request::spec::{self, bound_object_ref};
+use xebec_model::{object, pod};
 use xebec_state::State;
 
 use super::read;
@@ -71,18 +73,18 @@ impl ApiServer {
         };
         node_request::check(self, &state, &ctx.user, &claims, pod.as_ref(), &account)?;
         let mut response = request.clone();
-        response.set(&["metadata", "creationTimestamp"], rfc3339(now));
-        response.set(&["spec", "audiences"], audiences);
-        response.set(&["spec", "expirationSeconds"], seconds);
-        response
-            .set(&["status"], json!({"token": keys.sign(&claims)?, "expirationTimestamp": rfc3339(expires)}));
+        object::metadata::CREATION_TIMESTAMP.set(&mut response, now);
+        spec::AUDIENCES.set(&mut response, audiences);
+        spec::EXPIRATION_SECONDS.set(&mut response, seconds);
+        let status = json!({"token": keys.sign(&claims)?, "expirationTimestamp": rfc3339(expires)});
+        object::STATUS.set(&mut response, status);
         Ok(response)
     }
 }
 
 /// The node of a pod. The uid is empty if there is no such Node.
 fn node_claim(state: &State, pod: &Object) -> Option<ObjectClaim> {
-    let name = Some(pod.text(&["spec", "nodeName"])).filter(|name| !name.is_empty())?;
+    let name = pod::node_name(pod)?;
     let node = read(state, &Target::object(resource_table::find("", "nodes")?, "", name));
     Some(ObjectClaim {
         name: name.to_owned(),
@@ -96,9 +98,8 @@ fn invalid(target: &Target, field: &str, detail: String) -> ApiError {
 }
 
 fn lifetime(target: &Target, request: &Object) -> Result<i64, ApiError> {
-    let path = ["spec", "expirationSeconds"];
-    let requested = match request.get(&path) {
-        None | Some(Value::Null) => return Ok(DEFAULT_LIFETIME_SECONDS),
+    let requested = match spec::EXPIRATION_SECONDS.json(request) {
+        None => return Ok(DEFAULT_LIFETIME_SECONDS),
         Some(value) => value.as_i64().unwrap_or(-1),
     };
     if (MIN_LIFETIME_SECONDS..=MAX_LIFETIME_SECONDS).contains(&requested) {
@@ -111,9 +112,7 @@ fn lifetime(target: &Target, request: &Object) -> Result<i64, ApiError> {
 }
 
 fn audiences(request: &Object, issuer: &str) -> Vec<String> {
-    let requested = request.get(&["spec", "audiences"]).and_then(Value::as_array);
-    let requested: Vec<String> =
-        requested.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect();
+    let requested: Vec<String> = spec::AUDIENCES.get(request).map(str::to_owned).collect();
     if requested.is_empty() { vec![issuer.to_owned()] } else { requested }
 }
 
@@ -128,19 +127,19 @@ fn find_pod(state: &State, target: &Target, request: &Object) -> Result<Option<O
 
 /// The name of the pod that the token will be bound to.
 fn bound_pod(target: &Target, request: &Object) -> Result<Option<String>, ApiError> {
-    let Some(reference) = request.get(&["spec", "boundObjectRef"]).filter(|value| !value.is_null()) else {
+    if !spec::BOUND_OBJECT_REF.is_set(request) {
         return Ok(None);
-    };
-    let text = |key: &str| reference.get(key).and_then(Value::as_str).unwrap_or_default();
-    if text("kind") != "Pod" || text("name").is_empty() {
+    }
+    let name = bound_object_ref::NAME.get(request);
+    if bound_object_ref::KIND.get(request) != "Pod" || name.is_empty() {
         let detail = "must refer to a Pod by name".to_owned();
         return Err(invalid(target, "spec.boundObjectRef", detail));
     }
-    Ok(Some(text("name").to_owned()))
+    Ok(Some(name.to_owned()))
 }
 
 fn check_pod(target: &Target, request: &Object, pod: &Object) -> Result<(), ApiError> {
-    let uid = request.text(&["spec", "boundObjectRef", "uid"]);
+    let uid = bound_object_ref::UID.get(request);
     if !uid.is_empty() && uid != pod.uid() {
         let detail = format!(
             "the UID in the bound object reference ({uid}) does not match the UID in record ({})",
@@ -148,7 +147,7 @@ fn check_pod(target: &Target, request: &Object, pod: &Object) -> Result<(), ApiE
         );
         return Err(target.conflict(&detail));
     }
-    if pod.text(&["spec", "serviceAccountName"]) != target.name {
+    if pod::spec::SERVICE_ACCOUNT_NAME.get(pod) != target.name {
         let detail = format!("pod {:?} does not run as ServiceAccount {:?}", pod.name(), target.name);
         return Err(invalid(target, "spec.boundObjectRef", detail));
     }

@@ -1,17 +1,21 @@
 //! Merges a write through a subresource into the stored object: its own part, and the metadata that
 //! Kubernetes accepts there.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_apply::{FieldSet, WriteScope};
 use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::resource::Resource;
+use xebec_model::field::{Field, Json, is_empty};
+use xebec_model::{namespace, object, pod};
 
 use super::scale;
 use crate::object_rules::{managed_fields, metadata};
 
-const ALL: &[&str] = &["labels", "annotations", "finalizers", "ownerReferences"];
+const LABELS: Field<Object, Json> = object::metadata::LABELS.untyped();
+const ANNOTATIONS: Field<Object, Json> = object::metadata::ANNOTATIONS.untyped();
+const FINALIZERS: Field<Object, Json> = object::metadata::FINALIZERS.untyped();
+const OWNER_REFERENCES: Field<Object, Json> = object::metadata::OWNER_REFERENCES.untyped();
 
 /// Kinds whose metadata cannot be changed through a subresource, by storage name.
 const KINDS_WITH_FIXED_METADATA: [&str; 8] = [
@@ -38,10 +42,10 @@ pub(super) fn merge(row: &Resource, part: ObjectPart, old: &Object, request: &Ob
         pod_resize::drop_other_changes(&mut new, old);
     }
     for field in writable_metadata(row, part) {
-        let (own, given) = (old.get(&["metadata", field]), request.get(&["metadata", field]));
+        let (own, given) = (field.get(old), field.get(request));
         // An empty list or map equals a missing one.
         if own != given && !(is_empty(own) && is_empty(given)) {
-            metadata::copy(&mut new, request, &["metadata", field]);
+            field.copy(request, &mut new);
         }
     }
     new
@@ -54,7 +58,7 @@ pub(super) fn write_scope(row: &Resource, part: ObjectPart) -> WriteScope {
     }
     let mut fields = FieldSet::default();
     own_paths(row, part).iter().for_each(|path| fields.insert(path));
-    writable_metadata(row, part).iter().for_each(|name| fields.insert(&["metadata", name]));
+    writable_metadata(row, part).iter().for_each(|field| fields.insert(field.path()));
     WriteScope::Only(fields)
 }
 
@@ -63,12 +67,14 @@ fn own_paths(row: &Resource, part: ObjectPart) -> Vec<Vec<&str>> {
     match part {
         ObjectPart::Whole => Vec::new(),
         ObjectPart::Scale => vec![scale::replicas_path(row)],
-        ObjectPart::Status => vec![vec!["status"]],
-        ObjectPart::Finalize => vec![vec!["spec", "finalizers"]],
-        ObjectPart::Approval => vec![vec!["status", "conditions"]],
-        ObjectPart::EphemeralContainers => vec![vec!["spec", "ephemeralContainers"]],
+        ObjectPart::Status => vec![object::STATUS.path().into()],
+        ObjectPart::Finalize => vec![namespace::spec::FINALIZERS.path().into()],
+        ObjectPart::Approval => vec![object::status::CONDITIONS.path().into()],
+        ObjectPart::EphemeralContainers => vec![pod::spec::EPHEMERAL_CONTAINERS.path().into()],
         ObjectPart::Resize => {
-            ["containers", "initContainers", "resources"].map(|field| vec!["spec", field]).into()
+            [pod::spec::CONTAINERS.path(), pod::spec::INIT_CONTAINERS.path(), pod::spec::RESOURCES.path()]
+                .map(Vec::from)
+                .into()
         }
     }
 }
@@ -77,25 +83,16 @@ fn own_paths(row: &Resource, part: ObjectPart) -> Vec<Vec<&str>> {
 pub(super) fn default_status(row: &Resource, object: &mut Object) {
     let mut whole = object.clone();
     row.strategy.default_fields(&mut whole);
-    metadata::copy(object, &whole, &["status"]);
+    metadata::copy(object, &whole, object::STATUS.path());
 }
 
-fn writable_metadata(row: &Resource, part: ObjectPart) -> &'static [&'static str] {
+fn writable_metadata(row: &Resource, part: ObjectPart) -> &'static [Field<Object, Json>] {
     match row.storage_name().as_str() {
         _ if part.is_desired_state() => &[],
-        "apps/deployments" => &["annotations", "finalizers", "ownerReferences"],
-        "pods" => &["labels", "annotations", "finalizers"],
+        "apps/deployments" => &[ANNOTATIONS, FINALIZERS, OWNER_REFERENCES],
+        "pods" => &[LABELS, ANNOTATIONS, FINALIZERS],
         name if row.custom.is_some() || KINDS_WITH_FIXED_METADATA.contains(&name) => &[],
-        _ => ALL,
-    }
-}
-
-fn is_empty(value: Option<&Value>) -> bool {
-    match value {
-        None | Some(Value::Null) => true,
-        Some(Value::Array(items)) => items.is_empty(),
-        Some(Value::Object(map)) => map.is_empty(),
-        Some(_) => false,
+        _ => &[LABELS, ANNOTATIONS, FINALIZERS, OWNER_REFERENCES],
     }
 }
 

@@ -6,6 +6,7 @@ use std::future::ready;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
+use xebec_model::object;
 use xebec_state::{Operation, Precondition, Transaction};
 
 use super::{
@@ -108,7 +109,7 @@ pub(super) async fn decide(
         admit_progress(admission, &mut new, old, owners).await?;
         Allocation::default()
     };
-    new.set(&["metadata", "resourceVersion"], old.resource_version());
+    object::metadata::RESOURCE_VERSION.set(&mut new, old.resource_version());
     if !metadata::is_ready_for_removal(&new) {
         size::fit_stored(admission, &mut new, Some(old), is_apply)?;
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use slab::Slab;
 use tokio::sync::Notify;
+use xebec_model::pod::spec::NODE_NAME;
 use xebec_state::{Event, EventKind, json_scan};
 
 use super::unread_events::UnreadEvents;
@@ -127,7 +128,7 @@ pub(super) fn pod_nodes(event: &Event) -> [Option<&str>; 2] {
     if &*event.key.resource != "pods" {
         return [None; 2];
     }
-    [&event.value, &event.previous].map(|pod| json_scan::plain_text(pod, ["spec", "nodeName"]))
+    [&event.value, &event.previous].map(|pod| json_scan::plain_text(pod, NODE_NAME.path().iter().copied()))
 }
 
 fn may_concern(event: &Event, filter: &ObjectFilter) -> bool {

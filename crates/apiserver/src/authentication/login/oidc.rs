@@ -1,5 +1,7 @@
 //! Verifies the ID tokens of an OpenID provider, and maps their claims to a user.
 
+#![allow(clippy::disallowed_methods, reason = "the claims of a JWT are no Kubernetes object")]
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;

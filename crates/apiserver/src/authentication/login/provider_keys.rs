@@ -3,6 +3,8 @@
 //! Anybody can send a token with an unknown key ID, so fetches have a minimum distance. The last keys
 //! stay valid while the provider is down.
 
+#![allow(clippy::disallowed_methods, reason = "the documents of a provider are no Kubernetes objects")]
+
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;

@@ -11,6 +11,7 @@ use lru::LruCache;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
+use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_info};
 
 use super::{CALL_TIMEOUT, read_optional_file};
 use crate::authentication::service_account;
@@ -110,10 +111,9 @@ impl TokenWebhook {
         let answer = self.client.post(server, review.to_string().into(), CALL_TIMEOUT).await;
         let answer = serde_json::from_slice::<Value>(&answer.map_err(|error| error.to_string())?);
         let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
-        match (reviewed_user(&answer["status"], &audience), answer["status"]["error"].as_str()) {
-            (None, Some(error)) if !error.is_empty() => {
-                Err(format!("it answered: {error:.MAX_ERROR_CHARS$}"))
-            }
+        let status = token_review::STATUS.in_json().get(&answer);
+        match (reviewed_user(status, &audience), token_review_status::ERROR.non_empty(status)) {
+            (None, Some(error)) => Err(format!("it answered: {error:.MAX_ERROR_CHARS$}")),
             (user, _) => Ok(user),
         }
     }
@@ -124,16 +124,17 @@ impl TokenWebhook {
 }
 
 /// A status without audiences is valid for the API server.
-fn reviewed_user(status: &Value, audience: &str) -> Option<User> {
-    let audiences = status["audiences"].as_array().filter(|audiences| !audiences.is_empty());
-    if status["authenticated"] != true || audiences.is_some_and(|all| all.iter().all(|one| one != audience)) {
+fn reviewed_user(status: &TokenReviewStatus, audience: &str) -> Option<User> {
+    let audiences = token_review_status::AUDIENCES.get(status);
+    let is_for_api = audiences.is_empty() || audiences.contains(audience);
+    if !token_review_status::AUTHENTICATED.get(status) || !is_for_api {
         return None;
     }
-    let user = &status["user"];
+    let user = token_review_status::USER.get(status);
     Some(User {
-        name: user["username"].as_str().filter(|name| !name.is_empty())?.to_owned(),
-        uid: user["uid"].as_str().unwrap_or_default().to_owned(),
-        groups: Vec::deserialize(&user["groups"]).unwrap_or_default(),
-        extra: BTreeMap::deserialize(&user["extra"]).unwrap_or_default(),
+        name: user_info::USERNAME.non_empty(user)?.to_owned(),
+        uid: user_info::UID.get(user).to_owned(),
+        groups: Vec::deserialize(user_info::GROUPS.untyped().get(user)).unwrap_or_default(),
+        extra: BTreeMap::deserialize(user_info::EXTRA.untyped().get(user)).unwrap_or_default(),
     })
 }

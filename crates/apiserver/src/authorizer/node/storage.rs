@@ -1,7 +1,13 @@
 //! A node's access to storage: the claims and volumes of its pods, their Secrets, and its local-path volumes.
 
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
+use xebec_model::field::Field;
+use xebec_model::persistent_volume::spec::{self, claim_ref, csi};
+use xebec_model::persistent_volume::status;
+use xebec_model::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
+use xebec_model::{
+    ReclaimPolicy, SecretReference, VolumePhase, object, persistent_volume_claim, secret_reference,
+};
 use xebec_state::{Key, State};
 
 use super::{AccessRequest, pods, stored};
@@ -9,7 +15,8 @@ use crate::store::codec;
 
 const VOLUMES: &str = "persistentvolumes";
 /// The Secrets of a CSI volume that its node needs. The others are for the driver's controller.
-const NODE_SECRET_REFS: [&str; 3] = ["nodeStageSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"];
+const NODE_SECRET_REFS: [Field<Object, SecretReference>; 3] =
+    [csi::NODE_STAGE_SECRET_REF, csi::NODE_PUBLISH_SECRET_REF, csi::NODE_EXPAND_SECRET_REF];
 
 /// Whether a pod of this node uses a claim.
 pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str) -> bool {
@@ -20,7 +27,7 @@ pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str)
 pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     let label = local_path_node_label(node);
     let volume = || stored(state, VOLUMES, request);
-    let is_own = |volume: &Object| volume.text(&["metadata", "labels", LOCAL_PATH_NODE]) == label;
+    let is_own = |volume: &Object| object::metadata::LABELS.get(volume).text(LOCAL_PATH_NODE) == label;
     match request.verb {
         "list" | "watch" => request.requires_label(LOCAL_PATH_NODE, &label),
         "get" => volume().is_some_and(|volume| is_own(&volume) || uses_volume(state, node, &volume)),
@@ -33,8 +40,8 @@ pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'
 pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str) -> bool {
     let names_secret = |volume: &Object| {
         NODE_SECRET_REFS.iter().any(|field| {
-            let text = |key| volume.text(&["spec", "csi", field, key]);
-            (text("namespace"), text("name")) == (namespace, name)
+            let secret = field.get(volume);
+            (secret_reference::NAMESPACE.get(secret), secret_reference::NAME.get(secret)) == (namespace, name)
         })
     };
     let mut pods = state.pods_on(node, None).filter_map(|(.., entry)| codec::decode(entry).ok());
@@ -48,20 +55,18 @@ pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str
 /// The volume that a claim names, if it names the claim in turn.
 pub(crate) fn bound_volume(state: &State, namespace: &str, name: &str) -> Option<Object> {
     let claim = codec::decode(state.get(&Key::new("persistentvolumeclaims", namespace, name))?).ok()?;
-    let volume =
-        codec::decode(state.get(&Key::new(VOLUMES, "", claim.text(&["spec", "volumeName"])))?).ok()?;
-    let is_bound =
-        ["namespace", "name"].map(|key| volume.text(&["spec", "claimRef", key])) == [namespace, name];
+    let key = Key::new(VOLUMES, "", persistent_volume_claim::spec::VOLUME_NAME.get(&claim));
+    let volume = codec::decode(state.get(&key)?).ok()?;
+    let is_bound = (claim_ref::NAMESPACE.get(&volume), claim_ref::NAME.get(&volume)) == (namespace, name);
     is_bound.then_some(volume)
 }
 
 /// Only the volume's own reference counts, because any user can name a volume in a claim.
 fn uses_volume(state: &State, node: &str, volume: &Object) -> bool {
-    let claim = |key| volume.text(&["spec", "claimRef", key]);
-    uses_claim(state, node, claim("namespace"), claim("name"))
+    uses_claim(state, node, claim_ref::NAMESPACE.get(volume), claim_ref::NAME.get(volume))
 }
 
 fn awaits_deletion(volume: &Object) -> bool {
-    volume.text(&["status", "phase"]) == "Released"
-        && volume.text(&["spec", "persistentVolumeReclaimPolicy"]) == "Delete"
+    status::PHASE.is(volume, VolumePhase::Released)
+        && spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Delete)
 }

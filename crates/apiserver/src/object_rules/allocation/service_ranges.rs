@@ -1,8 +1,8 @@
 //! What ServiceCIDRs and IPAddresses mean for the allocation of ClusterIPs.
 
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::condition;
+use xebec_api::object::Object;
 use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
+use xebec_model::{condition, object, service_cidr};
 use xebec_state::State;
 
 use crate::outbound::stored_object;
@@ -18,12 +18,12 @@ pub(super) fn usable(state: &State, settings: &ApiServerSettings) -> impl Iterat
 }
 
 fn ready_range(cidr: &Object) -> Option<ServiceRange> {
-    let is_ready = !cidr.is_terminating() && condition(cidr, "Ready")?["status"] == "True";
-    list(cidr, &["spec", "cidrs"]).find_map(|text| text.as_str()?.parse().ok()).filter(|_| is_ready)
+    let is_ready = !cidr.is_terminating() && condition::is_true(cidr, "Ready");
+    service_cidr::spec::CIDRS.get(cidr).find_map(|text| text.parse().ok()).filter(|_| is_ready)
 }
 
 /// Whether someone has set an address aside with an IPAddress of their own.
 pub(super) fn is_taken_by_user(state: &State, ip: &str) -> bool {
     stored_object(state, "networking.k8s.io/ipaddresses", "", ip)
-        .is_some_and(|address| address.text(&["metadata", "labels", IP_MANAGED_BY]) != IP_ALLOCATOR)
+        .is_some_and(|address| object::metadata::LABELS.get(&address).text(IP_MANAGED_BY) != IP_ALLOCATOR)
 }

@@ -5,6 +5,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use xebec_admission::{AdmissionRequest, Operation, ServedVersion};
 use xebec_kinds::resource::Resource;
+use xebec_model::delete_options::{self, preconditions};
+use xebec_model::object;
 
 use crate::pipeline::AdmissionContext;
 use crate::{DeleteOptions, Propagation, RequestContext};
@@ -57,25 +59,30 @@ fn describe_options(ctx: &RequestContext, operation: Operation) -> Value {
         Operation::Delete => json!({"kind": "DeleteOptions"}),
         Operation::Connect => return Value::Null,
     };
-    options["apiVersion"] = "meta.k8s.io/v1".into();
+    object::API_VERSION.in_json().set(&mut options, "meta.k8s.io/v1");
     if ctx.dry_run {
-        options["dryRun"] = json!(["All"]);
+        // The options of a create and of an update have the same field.
+        delete_options::DRY_RUN.in_json().set(&mut options, ["All"]);
     }
     options
 }
 
 pub(super) fn add_delete_options(described: &mut Value, options: &DeleteOptions) {
-    described["propagationPolicy"] = match options.propagation {
-        Propagation::Background => "Background".into(),
-        Propagation::Foreground => "Foreground".into(),
-        Propagation::Orphan => "Orphan".into(),
+    let described = xebec_model::DeleteOptions::from_json_mut(described);
+    let policy = match options.propagation {
+        Propagation::Background => "Background",
+        Propagation::Foreground => "Foreground",
+        Propagation::Orphan => "Orphan",
     };
+    delete_options::PROPAGATION_POLICY.set(described, policy);
     if let Some(seconds) = options.grace_seconds {
-        described["gracePeriodSeconds"] = seconds.into();
+        delete_options::GRACE_PERIOD_SECONDS.set(described, seconds);
     }
-    for (field, value) in [("uid", &options.uid), ("resourceVersion", &options.resource_version)] {
+    for (field, value) in
+        [(preconditions::UID, &options.uid), (preconditions::RESOURCE_VERSION, &options.resource_version)]
+    {
         if let Some(value) = value {
-            described["preconditions"][field] = value.as_str().into();
+            field.set(described, value);
         }
     }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use xebec_admission::{Policy, PolicyBinding, Webhook};
 use xebec_api::object::Object;
+use xebec_model::WebhookClientConfig;
 use xebec_state::State;
 
 use super::failure_reports::FailureSubject;
@@ -129,7 +130,7 @@ fn recompile<T>(
 fn compile_endpoints(configuration: &Object) -> Vec<WebhookEndpoint> {
     let endpoints = Webhook::compile_all(configuration).into_iter().map(|webhook| WebhookEndpoint {
         id: format!("{}@{}[{}]", configuration.name(), configuration.resource_version(), webhook.index),
-        client: WebhookClient::from_client_config(&webhook.client_config),
+        client: WebhookClient::from_client_config(WebhookClientConfig::from_json(&webhook.client_config)),
         stalled: StallCounter::default(),
         failures: FailureSubject::new(configuration),
         webhook,

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use xebec_admission::{Mutation, ObjectPatch, Policy, PolicyBinding, PolicyDenial, ReinvocationTracker};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object;
 
 use super::DynamicAdmission;
 use super::request_objects::RequestObjects;
@@ -85,7 +86,7 @@ impl<'a> MutationRun<'a> {
 
     async fn run_policy(&mut self, invocation: &PolicyInvocation<'_>) -> Result<(), ApiError> {
         let PolicyInvocation { policy, binding, params, version } = *invocation;
-        let id = format!("{}/{}", binding.name, params["metadata"]["name"]);
+        let id = format!("{}/{}", binding.name, object::metadata::NAME.untyped().in_json().get(params));
         if !self.tracker.is_due(&id) {
             return Ok(());
         }

@@ -9,6 +9,9 @@ use xebec_admission::RequestView;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_apply::MergeSchema;
+use xebec_model::field::{Field, Json};
+use xebec_model::object::metadata::{CREATION_TIMESTAMP, GENERATION, RESOURCE_VERSION, UID};
+use xebec_model::object::{API_VERSION, KIND};
 
 use super::DynamicAdmission;
 use crate::object_rules::{managed_fields, metadata};
@@ -17,7 +20,8 @@ use crate::pipeline::defaulting;
 use crate::{FieldValidation, RequestContext, Target};
 
 /// Kubernetes sets these after mutating admission. Webhooks recognize a new object by their absence.
-const FIELDS_SET_AFTER_MUTATION: [&str; 3] = ["uid", "creationTimestamp", "generation"];
+const FIELDS_SET_AFTER_MUTATION: [Field<Object, Json>; 3] =
+    [UID.untyped(), CREATION_TIMESTAMP.untyped(), GENERATION.untyped()];
 
 /// The new and the stored object in the form that the stages work on.
 pub(super) struct RequestObjects<'a> {
@@ -32,8 +36,8 @@ impl<'a> RequestObjects<'a> {
     pub(super) fn new(mut object: Option<Object>, old_object: Option<&'a Object>) -> Self {
         if let (Some(object), Some(old)) = (&mut object, old_object) {
             // An update may leave these out.
-            for path in [&["apiVersion"][..], &["kind"], &["metadata", "resourceVersion"]] {
-                object.set(path, old.text(path));
+            for field in [API_VERSION, KIND, RESOURCE_VERSION] {
+                field.set(object, field.get(old));
             }
         }
         Self { object, old_object, is_mutable: false, views: BTreeMap::new() }
@@ -71,11 +75,10 @@ impl<'a> RequestObjects<'a> {
         }
         let mut object = dynamic.convert(self.object.as_ref(), version).await?;
         let old_object = dynamic.convert(self.old_object, version).await?;
-        if self.is_mutable
-            && dynamic.creates_object()
-            && let Some(metadata) = object["metadata"].as_object_mut()
-        {
-            metadata.retain(|field, _| !FIELDS_SET_AFTER_MUTATION.contains(&field.as_str()));
+        if self.is_mutable && dynamic.creates_object() {
+            for field in FIELDS_SET_AFTER_MUTATION {
+                field.in_json().remove(&mut object);
+            }
         }
         let view = Arc::new(dynamic.request.view(version, object, old_object));
         self.views.insert(version, view.clone());

@@ -5,6 +5,7 @@ use serde_json::Value;
 use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object;
 
 use super::DynamicAdmission;
 use crate::pipeline::WriteRequest;
@@ -26,8 +27,8 @@ impl ApiServer {
     ) -> Result<(), ApiError> {
         let mut options = Object::from_typed(&options);
         options.as_map_mut().retain(|_, value| *value != false && *value != "");
-        options.set(&["apiVersion"], "v1");
-        options.set(&["kind"], kind);
+        object::API_VERSION.set(&mut options, "v1");
+        object::KIND.set(&mut options, kind);
         // Going on without the change could defeat the purpose of the mutation.
         let refuse_change = |_: &mut Object| {
             let message = format!(

@@ -3,10 +3,9 @@
 //! The token is added in the write that completes the Secret, which the leader's controller sends.
 //! No reader sees a partly filled Secret.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::secret::{DATA, TYPE};
 use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};
 use xebec_state::Key;
 
@@ -14,15 +13,11 @@ use crate::authentication::secret_token;
 use crate::pipeline::AdmissionContext;
 use crate::store::codec;
 
-const TOKEN: &[&str] = &["data", "token"];
-
 /// Adds the token to a Secret that is otherwise complete.
 pub(crate) fn add(admission: &AdmissionContext<'_>, secret: &mut Object) -> Result<(), ApiError> {
-    let has = |path: &[&str]| !secret.text(path).is_empty();
-    let is_needed = secret.text(&["type"]) == ACCOUNT_TOKEN_SECRET
-        && has(&["data", "ca.crt"])
-        && has(&["data", "namespace"])
-        && !has(TOKEN);
+    let has = |key: &str| !DATA.get(secret).text(key).is_empty();
+    let is_needed =
+        TYPE.get(secret) == ACCOUNT_TOKEN_SECRET && has("ca.crt") && has("namespace") && !has("token");
     if !is_needed || admission.ctx.dry_run {
         return Ok(());
     }
@@ -37,6 +32,6 @@ pub(crate) fn add(admission: &AdmissionContext<'_>, secret: &mut Object) -> Resu
         ApiError::new(Reason::ServiceUnavailable, message)
     })?;
     let token = secret_token::sign(&keys, &account, secret.name())?;
-    secret.set(TOKEN, STANDARD.encode(token));
+    DATA.insert(secret, "token", token.as_bytes());
     Ok(())
 }

@@ -6,9 +6,9 @@
 use std::collections::HashSet;
 use std::net::IpAddr;
 
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::service;
 
 use crate::ApiServerSettings;
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -33,8 +33,7 @@ pub(crate) fn check(
 
 /// The valid addresses. Validation has already rejected the others.
 fn addresses(service: &Object) -> impl Iterator<Item = IpAddr> {
-    let all = service.get(&["spec", "externalIPs"]).and_then(Value::as_array).into_iter().flatten();
-    all.filter_map(|address| address.as_str()?.parse().ok())
+    service::spec::EXTERNAL_IPS.get(service).filter_map(|address| address.parse().ok())
 }
 
 fn refusal(settings: &ApiServerSettings, address: IpAddr) -> Option<String> {

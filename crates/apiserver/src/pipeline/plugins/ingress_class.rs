@@ -7,6 +7,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{annotation_warnings, is_served};
 use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
+use xebec_model::{ingress, object};
 
 use crate::pipeline::AdmissionContext;
 use crate::store::codec;
@@ -19,7 +20,7 @@ pub(crate) fn set_default(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let is_new = old.is_none() && admission.target.row.built_in_kind() == Some("Ingress");
-    let named = new.get(&["spec", "ingressClassName"]).is_some() || new.annotation(INGRESS_CLASS).is_some();
+    let named = ingress::spec::INGRESS_CLASS_NAME.is_set(new) || new.annotation(INGRESS_CLASS).is_some();
     if !is_new || named {
         return Ok(());
     }
@@ -33,7 +34,7 @@ pub(crate) fn set_default(
         }
     }
     if let Some(class) = newest {
-        new.set(&["spec", "ingressClassName"], class.name());
+        ingress::spec::INGRESS_CLASS_NAME.set(new, class.name());
     }
     Ok(())
 }
@@ -53,5 +54,5 @@ pub(crate) fn warn_about_annotations(admission: &AdmissionContext<'_>, new: &Obj
 
 /// RFC 3339 timestamps in UTC with whole seconds sort as strings.
 fn created(class: &Object) -> &str {
-    class.text(&["metadata", "creationTimestamp"])
+    object::metadata::CREATION_TIMESTAMP.text(class)
 }

@@ -4,7 +4,8 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::limit_range;
 use xebec_kinds::object_part::ObjectPart;
-use xebec_model::untyped::pod::qos_class;
+use xebec_model::pod;
+use xebec_model::resources::qos_class;
 
 use super::memory_toleration;
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -22,7 +23,8 @@ pub(crate) fn give_defaults(
         return Ok(());
     }
     if limit_range::apply_defaults(&ranges(admission)?, new) {
-        new.set(&["status", "qosClass"], qos_class(new));
+        let class = qos_class(new);
+        pod::status::QOS_CLASS.set(new, class);
         // With the default requests the pod is no longer `BestEffort`.
         memory_toleration::add(new, None);
     }

@@ -1,31 +1,28 @@
 //! Adds the toleration for the taint `memory-pressure` to pods that request memory or CPU, as in
 //! Kubernetes. Pods without requests are evicted first and do not get it.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::qos_class;
+use xebec_model::pod::spec::TOLERATIONS;
+use xebec_model::resources::qos_class;
+use xebec_model::{QosClass, TolerationSpec};
 
 /// Adds the toleration to a new pod. On an update, restores it, because a manifest does not contain it.
 pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
-    let toleration = json!({
+    let toleration = TolerationSpec::from(json!({
         "key": "node.kubernetes.io/memory-pressure", "operator": "Exists", "effect": "NoSchedule",
-    });
-    let has_it = |pod: &Object| list(pod).is_some_and(|list| list.contains(&toleration));
-    let is_needed = old.map_or_else(|| qos_class(new) != "BestEffort", has_it);
+    }));
+    let has_it = |pod: &Object| TOLERATIONS.get(pod).contains(&toleration);
+    let is_needed = old.map_or_else(|| qos_class(new) != QosClass::BestEffort, has_it);
     if is_needed && !has_it(new) {
-        let mut tolerations = list(new).cloned().unwrap_or_default();
-        tolerations.push(toleration);
-        new.set(&["spec", "tolerations"], tolerations);
+        TOLERATIONS.push(new, toleration);
     }
-}
-
-fn list(pod: &Object) -> Option<&Vec<Value>> {
-    pod.get(&["spec", "tolerations"]).and_then(Value::as_array)
 }
 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
+    use serde_json::Value;
 
     use super::*;
 

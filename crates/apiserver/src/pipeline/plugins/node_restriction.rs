@@ -12,19 +12,21 @@ mod mirror_pod;
 use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Json};
 use xebec_model::node_labels::is_set_by_agents;
+use xebec_model::object::metadata;
+use xebec_model::{node, persistent_volume_claim, pod, resource_slice};
 
 use crate::authentication::node_key::{self, NODE_KEY};
 use crate::pipeline::{AdmissionContext, forbidden};
 
-/// Fields of a Node that its agent may not set, with their names in the error message.
-const PROTECTED_FIELDS: [(&str, &[&str]); 4] = [
-    ("podCIDR", &["spec", "podCIDR"]),
-    ("podCIDRs", &["spec", "podCIDRs"]),
-    ("configSource", &["spec", "configSource"]),
-    ("ownerReferences", &["metadata", "ownerReferences"]),
+/// Fields of a Node that its agent may not set.
+const PROTECTED_FIELDS: [Field<Object, Json>; 4] = [
+    node::spec::POD_CIDR.untyped(),
+    node::spec::POD_CIDRS.untyped(),
+    node::spec::CONFIG_SOURCE.untyped(),
+    metadata::OWNER_REFERENCES.untyped(),
 ];
-const TAINTS: &[&str] = &["spec", "taints"];
 
 /// Refuses what a node agent may not write, and binds a new Node to the key of its agent.
 pub(crate) fn run(
@@ -45,8 +47,9 @@ pub(crate) fn run(
         ("persistentvolumeclaims", Some(old)) if without_expansion(new) != without_expansion(old) => {
             Some("change more of a claim than the progress of its expansion".to_owned())
         }
+        // Both kinds have the field in the same place.
         ("resource.k8s.io/resourceslices" | "certificates.k8s.io/podcertificaterequests", _)
-            if new.text(&["spec", "nodeName"]) != node =>
+            if resource_slice::spec::NODE_NAME.get(new) != node =>
         {
             Some(format!("write a {} of another spec.nodeName", row.kind()))
         }
@@ -56,9 +59,9 @@ pub(crate) fn run(
         return Err(forbidden(row, new.name(), &format!("node {node:?} is not allowed to {detail}")));
     }
     if resource == "nodes" && old.is_none() {
-        new.remove(&["metadata", "annotations", NODE_KEY]);
+        metadata::ANNOTATIONS.remove_key(new, NODE_KEY);
         if let Some(key) = node_key::proven_by(&admission.ctx.user) {
-            new.set(&["metadata", "annotations", NODE_KEY], key);
+            metadata::ANNOTATIONS.insert(new, NODE_KEY, key);
         }
     }
     Ok(())
@@ -70,35 +73,41 @@ fn find_pod_violation(new: &Object, old: &Object) -> Option<String> {
     if !new.labels().eq(old.labels()) {
         return Some("change the labels of a pod through its status".to_owned());
     }
-    let changed =
-        |field: &&str| content(Some(new), &["status", field]) != content(Some(old), &["status", field]);
-    let field = ["resourceClaimStatuses", "extendedResourceClaimStatus"].into_iter().find(changed)?;
-    Some(format!("change status.{field} of a pod"))
+    let fields = [
+        pod::status::RESOURCE_CLAIM_STATUSES.untyped(),
+        pod::status::EXTENDED_RESOURCE_CLAIM_STATUS.untyped(),
+    ];
+    let field = fields.into_iter().find(|field| content(field.json(new)) != content(field.json(old)))?;
+    Some(format!("change {field} of a pod"))
 }
 
 /// A claim without the fields in which a node reports an expansion, and without those of the server.
 fn without_expansion(claim: &Object) -> Object {
+    use persistent_volume_claim::status;
     let mut rest = claim.clone();
-    for field in ["capacity", "conditions", "allocatedResources", "allocatedResourceStatuses"] {
-        rest.remove(&["status", field]);
-    }
-    for field in ["resourceVersion", "managedFields"] {
-        rest.remove(&["metadata", field]);
-    }
+    status::CAPACITY.remove(&mut rest);
+    status::CONDITIONS.remove(&mut rest);
+    status::ALLOCATED_RESOURCES.remove(&mut rest);
+    status::ALLOCATED_RESOURCE_STATUSES.remove(&mut rest);
+    metadata::RESOURCE_VERSION.remove(&mut rest);
+    metadata::MANAGED_FIELDS.remove(&mut rest);
     rest
 }
 
 /// The first change to its own Node that an agent may not make.
 fn find_violation(new: &Object, old: Option<&Object>) -> Option<String> {
-    let changed = |path: &[&str]| content(Some(new), path) != content(old, path);
-    if let Some((field, _)) = PROTECTED_FIELDS.iter().find(|(_, path)| changed(path)) {
-        return Some(format!("modify {field}"));
+    let changed = |field: &Field<Object, Json>| {
+        content(field.json(new)) != content(old.and_then(|old| field.json(old)))
+    };
+    if let Some(field) = PROTECTED_FIELDS.into_iter().find(changed) {
+        return Some(format!("modify {}", field.name()));
     }
     // A new Node may have taints, as with the kubelet's --register-with-taints.
-    if old.is_some() && changed(TAINTS) {
+    if old.is_some() && changed(&node::spec::TAINTS.untyped()) {
         return Some("modify taints".to_owned());
     }
-    if old.is_some() && changed(&["metadata", "annotations", NODE_KEY]) {
+    let key = |node| content(metadata::ANNOTATIONS.get(node).json(NODE_KEY));
+    if old.is_some_and(|old| key(new) != key(old)) {
         return Some(format!("modify the annotation {NODE_KEY}"));
     }
     let labels = refused_labels(new, old);
@@ -107,10 +116,11 @@ fn find_violation(new: &Object, old: Option<&Object>) -> Option<String> {
 }
 
 /// The value of a field, or `None` if it is empty.
-fn content<'a>(object: Option<&'a Object>, path: &[&str]) -> Option<&'a Value> {
-    object?.get(path).filter(|value| !is_empty(value))
+fn content(value: Option<&Value>) -> Option<&Value> {
+    value.filter(|value| !is_empty(value))
 }
 
+/// An empty map is not empty here: `secretRef: {}` is still a reference.
 fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
@@ -122,7 +132,7 @@ fn is_empty(value: &Value) -> bool {
 
 /// The labels that differ and that the agent may not set, sorted.
 fn refused_labels<'a>(new: &'a Object, old: Option<&'a Object>) -> Vec<&'a str> {
-    let value = |object: Option<&'a Object>, key: &str| object?.get(&["metadata", "labels", key]);
+    let value = |object: Option<&'a Object>, key: &str| metadata::LABELS.get(object?).json(key);
     let keys = new.labels().chain(old.into_iter().flat_map(Object::labels)).map(|(key, _)| key);
     let differ = keys.filter(|key| value(Some(new), key) != value(old, key));
     let mut refused: Vec<&str> = differ.filter(|key| !is_set_by_agents(key)).collect();

@@ -4,40 +4,36 @@
 //! They are there for compatibility and do not delay recovery: the cluster replaces the pods of a
 //! lost node within seconds.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::pod::spec::TOLERATIONS;
 use xebec_model::taint::{DEFAULT_TOLERATION_SECONDS, NOT_READY, UNREACHABLE};
+use xebec_model::{TaintEffect, TolerationSpec, toleration_spec};
 
 /// Adds the tolerations to a new pod. On an update, restores them, because a manifest does not contain
 /// them.
 pub(crate) fn add(new: &mut Object, old: Option<&Object>) {
     for key in [NOT_READY, UNREACHABLE] {
-        let toleration = json!({
+        let toleration = TolerationSpec::from(json!({
             "key": key, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": DEFAULT_TOLERATION_SECONDS,
-        });
-        let is_needed = old.is_none_or(|old| list(old).contains(&toleration));
-        if is_needed && !list(new).iter().any(|own| tolerates(own, key)) {
-            let tolerations = [list(new), &[toleration]].concat();
-            new.set(&["spec", "tolerations"], tolerations);
+        }));
+        let is_needed = old.is_none_or(|old| TOLERATIONS.get(old).contains(&toleration));
+        if is_needed && !TOLERATIONS.get(new).any(|own| tolerates(own, key)) {
+            TOLERATIONS.push(new, toleration);
         }
     }
 }
 
 /// Whether a toleration applies to the `NoExecute` taint with this key.
-fn tolerates(toleration: &Value, key: &str) -> bool {
-    let is_one_of = |field: &str, value: &str| {
-        let text = toleration.get(field).and_then(Value::as_str).unwrap_or_default();
-        text.is_empty() || text == value
-    };
-    is_one_of("key", key) && is_one_of("effect", "NoExecute")
-}
-
-fn list(pod: &Object) -> &[Value] {
-    pod.get(&["spec", "tolerations"]).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+fn tolerates(toleration: &TolerationSpec, key: &str) -> bool {
+    ["", key].contains(&toleration_spec::KEY.get(toleration))
+        && ["", TaintEffect::NoExecute.as_str()].contains(&toleration_spec::EFFECT.text(toleration))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     fn pod(tolerations: &Value) -> Object {

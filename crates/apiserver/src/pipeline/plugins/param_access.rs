@@ -3,6 +3,9 @@
 
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_model::admission_policy::spec::{PARAM_KIND, param_kind};
+use xebec_model::admission_policy_binding::spec::{PARAM_REF, POLICY_NAME, param_ref};
+use xebec_model::field::{Field, Json};
 use xebec_state::Key;
 
 use crate::AccessRequest;
@@ -16,20 +19,20 @@ pub(crate) fn check(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
-    let is_kept = |field: &str| new.get(&["spec", field]) == old.and_then(|old| old.get(&["spec", field]));
-    if row.group() != CONFIGURATION_GROUP || ["paramKind", "paramRef", "policyName"].into_iter().all(is_kept)
-    {
+    let is_kept = |field: Field<Object, Json>| field.json(new) == old.and_then(|old| field.json(old));
+    let choices = [PARAM_KIND.untyped(), PARAM_REF.untyped(), POLICY_NAME.untyped()];
+    if row.group() != CONFIGURATION_GROUP || choices.into_iter().all(is_kept) {
         return Ok(());
     }
-    let (field, (group, resource)) = if new.get(&["spec", "paramKind"]).is_some() {
-        ("spec.paramKind", param_resource(admission, new))
-    } else if new.get(&["spec", "paramRef"]).is_some() {
-        ("spec.paramRef", param_resource(admission, &bound_policy(admission, new).unwrap_or_default()))
+    let (field, (group, resource)) = if PARAM_KIND.is_set(new) {
+        (PARAM_KIND.to_string(), param_resource(admission, new))
+    } else if PARAM_REF.is_set(new) {
+        (PARAM_REF.to_string(), param_resource(admission, &bound_policy(admission, new).unwrap_or_default()))
     } else {
         return Ok(());
     };
-    let [namespace, name] = ["namespace", "name"].map(|field| new.text(&["spec", "paramRef", field]));
-    let verb = if new.get(&["spec", "paramRef", "selector"]).is_some() { "list" } else { "get" };
+    let (namespace, name) = (param_ref::NAMESPACE.get(new), param_ref::NAME.get(new));
+    let verb = if param_ref::SELECTOR.is_set(new) { "list" } else { "get" };
     let access = AccessRequest::new(verb, &group, &resource, namespace, name);
     let user = &admission.ctx.user;
     if admission.server.authorizer().allows(admission.state, user, &access) {
@@ -41,12 +44,12 @@ pub(crate) fn check(
 
 fn bound_policy(admission: &AdmissionContext<'_>, binding: &Object) -> Option<Object> {
     let policies = admission.target.row.storage_name().replace("policybindings", "policies");
-    codec::decode(admission.state.get(&Key::new(&policies, "", binding.text(&["spec", "policyName"])))?).ok()
+    codec::decode(admission.state.get(&Key::new(&policies, "", POLICY_NAME.get(binding)))?).ok()
 }
 
 /// The group and resource of a policy's parameters. What is not known yet could be anything.
 fn param_resource(admission: &AdmissionContext<'_>, policy: &Object) -> (String, String) {
-    let [api_version, kind] = ["apiVersion", "kind"].map(|field| policy.text(&["spec", "paramKind", field]));
+    let (api_version, kind) = (param_kind::API_VERSION.get(policy), param_kind::KIND.get(policy));
     match admission.server.kinds(admission.state).by_kind(api_version, kind) {
         Some(row) => (row.group().into(), row.plural().into()),
         None => (api_version.split_once('/').map_or("*", |(group, _)| group).into(), "*".into()),

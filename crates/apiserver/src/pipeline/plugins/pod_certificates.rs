@@ -2,8 +2,11 @@
 //! trust the names in a request, so each is compared with the stored object.
 
 use xebec_api::error::ApiError;
-use xebec_api::object::{self, Object};
+use xebec_api::object::Object;
+use xebec_model::field::{Field, Text};
+use xebec_model::pod_certificate_request::spec;
 use xebec_model::well_known::MIRROR_POD;
+use xebec_model::{pod, volume, volume_projection};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -21,31 +24,31 @@ pub(crate) fn check(admission: &AdmissionContext<'_>, request: &Object) -> Resul
 }
 
 fn check_names(admission: &AdmissionContext<'_>, node: &str, request: &Object) -> Result<(), String> {
-    let spec = |field: &str| request.text(&["spec", field]);
-    let find = |resource: &str, namespace: &str, prefix: &str| {
-        let (name, uid) = (spec(&format!("{prefix}Name")), spec(&format!("{prefix}UID")));
+    let find = |resource: &str, namespace: &str, name: Field<Object, Text>, uid: Field<Object, Text>| {
+        let (noun, name) = (name.name().trim_end_matches("Name"), name.get(request));
         let entry = admission.state.get(&Key::new(resource, namespace, name));
-        let found = entry.and_then(|entry| codec::decode(entry).ok()).filter(|found| found.uid() == uid);
-        found.ok_or_else(|| format!("spec.{prefix}UID is not the UID of {prefix} {name:?}"))
+        let found =
+            entry.and_then(|entry| codec::decode(entry).ok()).filter(|found| found.uid() == uid.get(request));
+        found.ok_or_else(|| format!("{uid} is not the UID of {noun} {name:?}"))
     };
-    let pod = find("pods", request.namespace(), "pod")?;
-    if spec("nodeName") != node || pod.text(&["spec", "nodeName"]) != node {
+    let pod = find("pods", request.namespace(), spec::POD_NAME, spec::POD_UID)?;
+    if spec::NODE_NAME.get(request) != node || pod::spec::NODE_NAME.get(&pod) != node {
         return Err(format!("node {node:?} may request certificates only for its own pods"));
     }
-    find("nodes", "", "node")?;
-    find("serviceaccounts", request.namespace(), "serviceAccount")?;
-    if spec("serviceAccountName") != pod.text(&["spec", "serviceAccountName"]) {
+    find("nodes", "", spec::NODE_NAME, spec::NODE_UID)?;
+    find("serviceaccounts", request.namespace(), spec::SERVICE_ACCOUNT_NAME, spec::SERVICE_ACCOUNT_UID)?;
+    if spec::SERVICE_ACCOUNT_NAME.get(request) != pod::spec::SERVICE_ACCOUNT_NAME.get(&pod) {
         return Err("spec.serviceAccountName is not the ServiceAccount of the pod".to_owned());
     }
+    let signer = spec::SIGNER_NAME.get(request);
     // A node writes the spec of a mirror pod itself.
-    if pod.annotation(MIRROR_POD).is_some() || !names_signer(&pod, spec("signerName")) {
-        return Err(format!("the pod has no podCertificate volume of the signer {:?}", spec("signerName")));
+    if pod.annotation(MIRROR_POD).is_some() || !names_signer(&pod, signer) {
+        return Err(format!("the pod has no podCertificate volume of the signer {signer:?}"));
     }
     Ok(())
 }
 
 fn names_signer(pod: &Object, signer: &str) -> bool {
-    let sources = object::list(pod, &["spec", "volumes"])
-        .filter_map(|volume| volume["projected"]["sources"].as_array());
-    sources.flatten().any(|source| source["podCertificate"]["signerName"] == signer)
+    let mut sources = pod::spec::VOLUMES.get(pod).flat_map(|volume| volume::projected::SOURCES.get(volume));
+    sources.any(|source| volume_projection::pod_certificate::SIGNER_NAME.find(source) == Some(signer))
 }

@@ -7,6 +7,7 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_security::{PodSpec, violation};
+use xebec_model::{cron_job, pod_template, workload};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -16,14 +17,14 @@ use crate::store::codec;
 fn path(storage_name: &str) -> Option<&'static [&'static str]> {
     Some(match storage_name {
         "pods" => &[],
-        "podtemplates" => &["template"],
+        "podtemplates" => pod_template::TEMPLATE.path(),
         "replicationcontrollers"
         | "apps/daemonsets"
         | "apps/deployments"
         | "apps/replicasets"
         | "apps/statefulsets"
-        | "batch/jobs" => &["spec", "template"],
-        "batch/cronjobs" => &["spec", "jobTemplate", "spec", "template"],
+        | "batch/jobs" => workload::spec::TEMPLATE.path(),
+        "batch/cronjobs" => cron_job::spec::job_template::spec::TEMPLATE.path(),
         _ => return None,
     })
 }

@@ -8,6 +8,7 @@ use xebec_admission::{KindType, Policy, check_expressions, check_types};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
+use xebec_model::validating_admission_policy::status;
 
 use crate::pipeline::AdmissionContext;
 use crate::pipeline::dynamic_admission::CONFIGURATION_GROUP;
@@ -43,8 +44,8 @@ fn record_type_check(admission: &AdmissionContext<'_>, policy: &mut Object, gene
         kinds.all_versions().filter(|row| matcher.names_literally(row.group(), row.version(), row.plural()));
     let params = param_kind.and_then(|(api_version, kind)| kinds.by_kind(&api_version, &kind).map(kind_type));
     let result = check_types(policy, matched.map(kind_type), params);
-    policy.set(&["status", "typeChecking"], result);
-    policy.set(&["status", "observedGeneration"], generation);
+    status::TYPE_CHECKING.set(policy, result);
+    status::OBSERVED_GENERATION.set(policy, generation);
 }
 
 fn kind_type(row: &Arc<Resource>) -> KindType {

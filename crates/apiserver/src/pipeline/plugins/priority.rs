@@ -1,10 +1,10 @@
 //! Sets a pod's priority from its PriorityClass, as Kubernetes' admission does. The scheduler and
 //! the nodes read only the number.
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::SYSTEM_PRIORITIES;
+use xebec_model::pod::{SYSTEM_PRIORITIES, spec};
+use xebec_model::priority_class;
 use xebec_state::Key;
 
 use crate::pipeline::AdmissionContext;
@@ -26,7 +26,7 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
     let refused = |detail: String| {
         ApiError::new(Reason::Forbidden, format!("pods {:?} is forbidden: {detail}", pod.name()))
     };
-    let class = match pod.text(&["spec", "priorityClassName"]) {
+    let class = match spec::PRIORITY_CLASS_NAME.get(pod) {
         "" => default_class(admission),
         name => {
             let found = find_class(admission, name);
@@ -35,14 +35,14 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
     };
     let (value, policy) =
         class.as_ref().map_or((0, DEFAULT_PREEMPTION_POLICY), |class| (class.value, class.policy.as_str()));
-    let given = pod.get(&["spec", "priority"]).and_then(Value::as_i64);
+    let given = spec::PRIORITY.find(pod);
     if let Some(given) = given.filter(|given| *given != value) {
         return Err(refused(format!(
             "the integer value of priority ({given}) must not be provided in pod spec; priority admission controller \
              computed {value} from the given PriorityClass name"
         )));
     }
-    let given = pod.text(&["spec", "preemptionPolicy"]);
+    let given = spec::PREEMPTION_POLICY.get(pod);
     if !given.is_empty() && given != policy {
         return Err(refused(format!(
             "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority admission \
@@ -50,10 +50,10 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
         )));
     }
     let policy = policy.to_owned();
-    pod.set(&["spec", "priority"], value);
-    pod.set(&["spec", "preemptionPolicy"], policy);
+    spec::PRIORITY.set(pod, value);
+    spec::PREEMPTION_POLICY.set(pod, policy);
     if let Some(class) = class {
-        pod.set(&["spec", "priorityClassName"], class.name);
+        spec::PRIORITY_CLASS_NAME.set(pod, class.name);
     }
     Ok(())
 }
@@ -73,17 +73,17 @@ fn find_class(admission: &AdmissionContext<'_>, name: &str) -> Option<PodPriorit
 /// The default class. If there are several, the one with the lowest value, as in Kubernetes.
 fn default_class(admission: &AdmissionContext<'_>) -> Option<PodPriority> {
     let all = admission.state.list(CLASSES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok());
-    let defaults = all.filter(|class| class.get(&["globalDefault"]) == Some(&Value::Bool(true)));
+    let defaults = all.filter(|class| priority_class::GLOBAL_DEFAULT.get(class));
     defaults.map(|class| from_class(&class)).min_by_key(|class| class.value)
 }
 
 fn from_class(class: &Object) -> PodPriority {
     PodPriority {
         name: class.name().to_owned(),
-        value: class.get(&["value"]).and_then(Value::as_i64).unwrap_or_default(),
-        policy: match class.text(&["preemptionPolicy"]) {
-            "" => DEFAULT_PREEMPTION_POLICY.to_owned(),
-            policy => policy.to_owned(),
-        },
+        value: priority_class::VALUE.get(class),
+        policy: priority_class::PREEMPTION_POLICY
+            .non_empty(class)
+            .unwrap_or(DEFAULT_PREEMPTION_POLICY)
+            .to_owned(),
     }
 }

@@ -3,31 +3,22 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::certificate_signing_request::{SPEC, spec};
 
 use crate::pipeline::AdmissionContext;
-
-/// The spec fields that identify the user.
-const USER_FIELDS: [&str; 4] = ["username", "uid", "groups", "extra"];
 
 /// Sets the user of a new request, and restores the spec of a stored one.
 pub(crate) fn record(admission: &AdmissionContext<'_>, new: &mut Object, old: Option<&Object>) {
     if admission.target.row.built_in_kind() != Some("CertificateSigningRequest") {
         return;
     }
-    if let Some(spec) = old.and_then(|old| old.get(&["spec"])) {
-        new.set(&["spec"], spec.clone());
+    if let Some(spec) = old.and_then(|old| SPEC.find(old)) {
+        SPEC.set(new, spec);
         return;
     }
-    for field in USER_FIELDS {
-        new.remove(&["spec", field]);
-    }
     let user = &admission.ctx.user;
-    new.set(&["spec", "username"], user.name.as_str());
-    new.set(&["spec", "groups"], json!(user.groups));
-    if !user.uid.is_empty() {
-        new.set(&["spec", "uid"], user.uid.as_str());
-    }
-    if !user.extra.is_empty() {
-        new.set(&["spec", "extra"], json!(user.extra));
-    }
+    spec::USERNAME.set(new, &user.name);
+    spec::GROUPS.set(new, json!(user.groups));
+    spec::UID.set_or_omit(new, &user.uid);
+    spec::EXTRA.set_or_omit(new, json!(user.extra));
 }

@@ -4,7 +4,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;
-use xebec_model::untyped::pod::node_name;
+use xebec_model::pod::node_name;
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};

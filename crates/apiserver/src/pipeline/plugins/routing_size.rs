@@ -6,6 +6,7 @@
 use xebec_api::error::ApiError;
 use xebec_api::json_size::ListItems;
 use xebec_api::object::Object;
+use xebec_model::object;
 
 use crate::long_work;
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -48,6 +49,6 @@ pub(crate) fn check(
 }
 
 fn counted_items(object: &Object) -> usize {
-    let items = ListItems::count(object.get(&["spec"])).all;
+    let items = ListItems::count(object::SPEC.json(object)).all;
     if items > MAX_SMALL_ITEMS { items } else { 0 }
 }

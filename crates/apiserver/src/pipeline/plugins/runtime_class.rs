@@ -6,10 +6,14 @@
 
 use std::cmp::Ordering;
 
-use serde_json::{Map, Value};
 use xebec_api::error::ApiError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::field::Entries;
+use xebec_model::pod::spec;
+use xebec_model::runtime_class::{overhead, scheduling};
+use xebec_model::toleration_spec::{EFFECT, KEY, OPERATOR, TOLERATION_SECONDS, VALUE};
+use xebec_model::{TaintEffect, TolerationSpec};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -29,7 +33,7 @@ pub(crate) fn apply(
     }
     let refused =
         |pod: &Object, detail: &str| Err(forbidden(row, pod.name(), &format!("pod rejected: {detail}")));
-    let class = match pod.get(&["spec", "runtimeClassName"]).and_then(Value::as_str) {
+    let class = match spec::RUNTIME_CLASS_NAME.find(pod) {
         None => Object::default(),
         Some(name) => match admission.state.get(&Key::new(CLASSES, "", name)) {
             Some(entry) => codec::decode(entry)?,
@@ -39,77 +43,58 @@ pub(crate) fn apply(
     if let Err(detail) = set_overhead(pod, &class) {
         return refused(pod, detail);
     }
-    match merged_node_selector(pod, &class) {
-        Ok(Some(selector)) => pod.set(&["spec", "nodeSelector"], selector),
-        Ok(None) => {}
-        Err(detail) => return Err(forbidden(row, pod.name(), &detail)),
-    }
+    merge_node_selector(pod, &class).map_err(|detail| forbidden(row, pod.name(), &detail))?;
     if let Some(tolerations) = merged_tolerations(pod, &class) {
-        pod.set(&["spec", "tolerations"], tolerations);
+        spec::TOLERATIONS.set(pod, tolerations);
     }
     Ok(())
 }
 
 /// Sets the overhead. A pod may only specify the same overhead as the class.
 fn set_overhead(pod: &mut Object, class: &Object) -> Result<(), &'static str> {
-    const FIELD: &[&str] = &["spec", "overhead"];
-    let amounts = |object: &Object, path: &[&str]| {
-        object.get(path).and_then(Value::as_object).filter(|amounts| !amounts.is_empty()).cloned()
-    };
-    let own = amounts(pod, FIELD);
-    let Some(overhead) = amounts(class, &["overhead", "podFixed"]) else {
-        return match own {
-            Some(_) => Err("Pod Overhead set without corresponding RuntimeClass defined Overhead"),
-            None => Ok(()),
+    let (own, fixed) = (spec::OVERHEAD.get(pod), overhead::POD_FIXED.get(class));
+    if fixed.is_empty() {
+        return if own.is_empty() {
+            Ok(())
+        } else {
+            Err("Pod Overhead set without corresponding RuntimeClass defined Overhead")
         };
-    };
-    if own.is_some_and(|own| !are_equal(&own, &overhead)) {
+    }
+    if !own.is_empty() && !are_equal(&own, &fixed) {
         return Err("Pod's Overhead doesn't match RuntimeClass's defined Overhead");
     }
-    pod.set(FIELD, overhead);
+    overhead::POD_FIXED.copy_to(class, spec::OVERHEAD, pod);
     Ok(())
 }
 
 /// Whether two maps have equal quantities, independent of notation.
-fn are_equal(one: &Map<String, Value>, other: &Map<String, Value>) -> bool {
-    let is_same = |(name, value): (&String, &Value)| {
-        let (value, other) = (Quantity::from_json(value), other.get(name).and_then(Quantity::from_json));
-        value.is_some() && value.partial_cmp(&other) == Some(Ordering::Equal)
-    };
-    one.len() == other.len() && one.iter().all(is_same)
+fn are_equal(one: &Entries<'_, Quantity>, other: &Entries<'_, Quantity>) -> bool {
+    let order = |name| one.get(name)?.partial_cmp(&other.get(name)?);
+    one.len() == other.len() && one.keys().all(|name| order(name) == Some(Ordering::Equal))
 }
 
-/// Merges the node selectors of the pod and the class. They must not contradict each other.
-fn merged_node_selector(pod: &Object, class: &Object) -> Result<Option<Map<String, Value>>, String> {
-    let Some(needed) = class.get(&["scheduling", "nodeSelector"]).and_then(Value::as_object) else {
-        return Ok(None);
-    };
-    let own = pod.get(&["spec", "nodeSelector"]).and_then(Value::as_object);
-    let mut merged = own.cloned().unwrap_or_default();
-    for (label, value) in needed {
-        let before = merged.insert(label.clone(), value.clone());
-        if let Some(own) = before.filter(|before| before != value) {
-            let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+/// Adds the class's node selector to the pod's. They must not contradict each other.
+fn merge_node_selector(pod: &mut Object, class: &Object) -> Result<(), String> {
+    for (label, value) in scheduling::NODE_SELECTOR.get(class) {
+        if let Some(own) = spec::NODE_SELECTOR.get(pod).get(label).filter(|own| *own != value) {
             return Err(format!(
-                "conflict: runtimeClass.scheduling.nodeSelector[{label}] = {}; pod.spec.nodeSelector[{label}] = {}",
-                text(value),
-                text(&own)
+                "conflict: runtimeClass.scheduling.nodeSelector[{label}] = {value}; pod.spec.nodeSelector[{label}] = {own}"
             ));
         }
+        spec::NODE_SELECTOR.insert(pod, label, value);
     }
-    Ok((!merged.is_empty()).then_some(merged))
+    Ok(())
 }
 
 /// Merges the tolerations of the pod and the class, without those that the other has made redundant. `None` if
 /// the class has none. A pod's own are not compared with each other, because it can have thousands.
-fn merged_tolerations(pod: &Object, class: &Object) -> Option<Vec<Value>> {
-    let needed: Vec<&Value> = list(class, &["scheduling", "tolerations"]).collect();
+fn merged_tolerations(pod: &Object, class: &Object) -> Option<Vec<TolerationSpec>> {
+    let needed: Vec<_> = scheduling::TOLERATIONS.get(class).collect();
     if needed.is_empty() {
         return None;
     }
-    let is_widened = |own: &Value| needed.iter().any(|other| *other != own && covers(other, own));
-    let mut merged: Vec<Value> =
-        list(pod, &["spec", "tolerations"]).filter(|own| !is_widened(own)).cloned().collect();
+    let is_widened = |own: &TolerationSpec| needed.iter().any(|other| *other != own && covers(other, own));
+    let mut merged: Vec<_> = spec::TOLERATIONS.get(pod).filter(|own| !is_widened(own)).cloned().collect();
     for toleration in &needed {
         if !is_widened(toleration) && !merged.iter().any(|other| covers(other, toleration)) {
             merged.push((*toleration).clone());
@@ -119,19 +104,15 @@ fn merged_tolerations(pod: &Object, class: &Object) -> Option<Vec<Value>> {
 }
 
 /// Whether `wide` tolerates everything that `narrow` tolerates.
-fn covers(wide: &Value, narrow: &Value) -> bool {
-    let text = |toleration: &Value, field: &str| {
-        toleration.get(field).and_then(Value::as_str).unwrap_or_default().to_owned()
-    };
-    let exists = text(wide, "operator") == "Exists";
-    let same = |field: &str| text(wide, field) == text(narrow, field);
-    let seconds = |toleration: &Value| toleration.get("tolerationSeconds").and_then(Value::as_i64);
+fn covers(wide: &TolerationSpec, narrow: &TolerationSpec) -> bool {
+    let exists = OPERATOR.get(wide) == "Exists";
+    let seconds = |toleration| TOLERATION_SECONDS.find(toleration);
     // Without `tolerationSeconds` it tolerates the taint forever.
-    let lasts = text(wide, "effect") != "NoExecute"
+    let lasts = !EFFECT.is(wide, TaintEffect::NoExecute)
         || seconds(wide).is_none_or(|wide| seconds(narrow).is_some_and(|narrow| narrow <= wide));
     wide == narrow
-        || ((same("key") || exists && text(wide, "key").is_empty())
-            && (same("effect") || text(wide, "effect").is_empty())
+        || ((KEY.get(wide) == KEY.get(narrow) || exists && KEY.get(wide).is_empty())
+            && (EFFECT.text(wide) == EFFECT.text(narrow) || EFFECT.text(wide).is_empty())
             && lasts
-            && (exists || text(narrow, "operator") != "Exists" && same("value")))
+            && (exists || OPERATOR.get(narrow) != "Exists" && VALUE.get(wide) == VALUE.get(narrow)))
 }

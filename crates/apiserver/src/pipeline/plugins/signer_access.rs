@@ -2,6 +2,8 @@
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::certificate_signing_request::spec::SIGNER_NAME;
+use xebec_model::object::STATUS;
 
 use crate::AccessRequest;
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -18,11 +20,11 @@ pub(crate) fn check(
     if target.row.group() != GROUP {
         return Ok(());
     }
-    let signer = new.text(&["spec", "signerName"]);
-    let changes = |field| old.and_then(|old| old.get(&[field])) != new.get(&[field]);
+    // All kinds of the group have the signer in the same place.
+    let signer = SIGNER_NAME.get(new);
     let (verb, what) = match target.subresource.as_str() {
         "approval" => ("approve", "requests"),
-        "status" if changes("status") => ("sign", "requests"),
+        "status" if old.and_then(|old| STATUS.json(old)) != STATUS.json(new) => ("sign", "requests"),
         "" if target.row.kind() == "ClusterTrustBundle" && !signer.is_empty() => ("attest", "bundles"),
         _ => return Ok(()),
     };

@@ -2,17 +2,17 @@
 
 use serde_json::Value;
 use xebec_api::error::{ApiError, FieldError};
-use xebec_api::object::{Object, list};
-use xebec_api::time::rfc3339;
+use xebec_api::object::Object;
 use xebec_files::pem;
+use xebec_model::certificate_signing_request::spec;
+use xebec_model::certificate_signing_request::status::{CERTIFICATE, CONDITIONS};
+use xebec_model::{Condition, ConditionStatus, condition};
 
 use crate::certificate_request::{CertificateRequest, SIGNERS, decode_field};
 use crate::pipeline::{AdmissionContext, forbidden};
 
 const GROUP: &str = "certificates.k8s.io";
 const KIND: &str = "CertificateSigningRequest";
-const CONDITIONS: &[&str] = &["status", "conditions"];
-const CERTIFICATE: &[&str] = &["status", "certificate"];
 const VERDICTS: [&str; 3] = ["Approved", "Denied", "Failed"];
 
 fn is_signing_request(admission: &AdmissionContext<'_>) -> bool {
@@ -31,7 +31,7 @@ pub(crate) fn check(
     }
     let request = CertificateRequest::from_object(new)
         .map_err(|why| invalid(new, FieldError::invalid("spec.request", format!("Invalid value: {why}"))))?;
-    let signer = new.text(&["spec", "signerName"]);
+    let signer = spec::SIGNER_NAME.get(new);
     if !SIGNERS.contains(&signer) {
         return Ok(());
     }
@@ -63,11 +63,11 @@ pub(crate) fn admit_status(
     check_certificate(new, old).map_err(|why| {
         invalid(new, FieldError::forbidden("status.certificate", format!("Forbidden: {why}")))
     })?;
-    let conditions = new.as_map_mut().get_mut("status").and_then(|status| status.get_mut("conditions"));
-    for condition in conditions.and_then(Value::as_array_mut).into_iter().flatten() {
-        for field in ["lastUpdateTime", "lastTransitionTime"] {
-            if VERDICTS.iter().any(|verdict| condition["type"] == *verdict) && condition[field].is_null() {
-                condition[field] = rfc3339(admission.now).into();
+    let is_verdict = |entry: &&mut Condition| VERDICTS.contains(&condition::TYPE.get(entry));
+    for verdict in CONDITIONS.items_mut(new).filter(is_verdict) {
+        for field in [condition::LAST_UPDATE_TIME, condition::LAST_TRANSITION_TIME] {
+            if !field.is_set(verdict) {
+                field.set(verdict, admission.now);
             }
         }
     }
@@ -76,10 +76,8 @@ pub(crate) fn admit_status(
 
 fn check_verdicts(new: &Object, old: &Object, is_approval: bool) -> Result<(), String> {
     let statuses = |object, verdict: &str| -> Vec<&Value> {
-        list(object, CONDITIONS)
-            .filter(|entry| entry["type"] == verdict)
-            .map(|entry| &entry["status"])
-            .collect()
+        let entries = CONDITIONS.get(object).filter(|entry| condition::TYPE.get(entry) == verdict);
+        entries.map(|entry| condition::STATUS.untyped().get(entry)).collect()
     };
     for verdict in VERDICTS.into_iter().filter(|verdict| statuses(new, verdict) != statuses(old, verdict)) {
         if !statuses(old, verdict).is_empty() {
@@ -88,7 +86,7 @@ fn check_verdicts(new: &Object, old: &Object, is_approval: bool) -> Result<(), S
         if verdict != "Failed" && !is_approval {
             return Err(format!("only the subresource approval may add a condition of type {verdict:?}"));
         }
-        if statuses(new, verdict) != ["True"] {
+        if statuses(new, verdict) != [ConditionStatus::True.as_str()] {
             return Err(format!(
                 "a condition of type {verdict:?} must appear once, with the status \"True\""
             ));
@@ -101,8 +99,8 @@ fn check_verdicts(new: &Object, old: &Object, is_approval: bool) -> Result<(), S
 }
 
 fn check_certificate(new: &Object, old: &Object) -> Result<(), String> {
-    match old.text(CERTIFICATE) {
-        stored if stored == new.text(CERTIFICATE) => Ok(()),
+    match CERTIFICATE.text(old) {
+        stored if stored == CERTIFICATE.text(new) => Ok(()),
         "" => pem::certificates(&decode_field(new, CERTIFICATE)).map(drop).map_err(|error| error.to_string()),
         _ => Err("updates may not modify existing certificate content".to_owned()),
     }

@@ -1,10 +1,10 @@
 //! What a claim's StorageClass decides at admission. A new claim without a class gets the default one, and a
 //! claim grows only if its class allows that.
 
-use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::{class_name, default_class, requested_bytes};
+use xebec_model::storage::{class_name, default_class, requested_bytes};
+use xebec_model::{persistent_volume_claim, storage_class};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
@@ -26,7 +26,7 @@ pub(crate) fn set_default(
     }
     let classes = admission.state.list(CLASSES, None).map(|(_, _, entry)| codec::decode(entry));
     if let Some(class) = default_class(classes.collect::<Result<Vec<_>, _>>()?) {
-        new.set(&["spec", "storageClassName"], class.name());
+        persistent_volume_claim::spec::STORAGE_CLASS_NAME.set(new, class.name());
     }
     Ok(())
 }
@@ -41,7 +41,7 @@ pub(crate) fn check_expansion(
     }
     let key = Key::new(CLASSES, "", class_name(new).unwrap_or_default());
     let class = admission.state.get(&key).map(codec::decode).transpose()?;
-    if class.is_some_and(|class| class.get(&["allowVolumeExpansion"]) == Some(&Value::Bool(true))) {
+    if class.is_some_and(|class| storage_class::ALLOW_VOLUME_EXPANSION.get(&class)) {
         return Ok(());
     }
     let detail = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc \

@@ -5,25 +5,30 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use xebec_api::error::ApiError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::pod::spec;
 use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_MOUNT_PATH, TOKEN_SECONDS, TOKEN_VOLUME_PREFIX};
+use xebec_model::{Container, container, service_account, volume, volume_mount};
 use xebec_state::Key;
 
 use crate::clock::suffix;
 use crate::pipeline::AdmissionContext;
 use crate::store::codec;
 
-const AUTOMOUNT: &str = "automountServiceAccountToken";
-
-/// Adds the volume and its mounts, unless the pod or else its ServiceAccount opts out.
+/// Adds the volume and its mounts, if the pod wants them.
 pub(crate) fn add(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    let key = Key::new("serviceaccounts", pod.namespace(), pod.text(&["spec", "serviceAccountName"]));
+    let key = Key::new("serviceaccounts", pod.namespace(), spec::SERVICE_ACCOUNT_NAME.get(pod));
     let account = admission.state.get(&key).map(codec::decode).transpose()?;
-    let of_account = || account.as_ref()?.get(&[AUTOMOUNT])?.as_bool();
-    if pod.get(&["spec", AUTOMOUNT]).and_then(Value::as_bool).or_else(of_account).unwrap_or(true) {
+    if is_wanted(pod, account.as_ref()) {
         mount_everywhere(pod);
     }
     Ok(())
+}
+
+/// Whether a pod gets a token: it does unless it or else its ServiceAccount opts out.
+pub(crate) fn is_wanted(pod: &Object, account: Option<&Object>) -> bool {
+    let of_account = || service_account::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(account?);
+    spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(pod).or_else(of_account).unwrap_or(true)
 }
 
 /// Puts the volume back into an update that lacks it, so that a pod's own manifest can replace it.
@@ -34,28 +39,23 @@ pub(crate) fn restore(new: &mut Object, old: Option<&Object>) {
 }
 
 fn find_volume(pod: &Object) -> Option<&str> {
-    let mut names = list(pod, &["spec", "volumes"]).filter_map(|volume| volume["name"].as_str());
+    let mut names = spec::VOLUMES.get(pod).map(|volume| volume::NAME.get(volume));
     names.find(|name| name.starts_with(TOKEN_VOLUME_PREFIX))
 }
 
 fn mount_everywhere(pod: &mut Object) {
     let existing = find_volume(pod).map(str::to_owned);
     let name = existing.clone().unwrap_or_else(|| volume_name(pod.uid()));
-    let Some(spec) = pod.as_map_mut().get_mut("spec") else { return };
     let mut is_used = false;
-    for field in ["initContainers", "containers"] {
-        let containers = spec.get_mut(field).and_then(Value::as_array_mut).into_iter().flatten();
-        for container in containers.filter(|container| !has_token_mount(container)) {
-            push(
-                container,
-                "volumeMounts",
-                json!({"name": name, "mountPath": TOKEN_MOUNT_PATH, "readOnly": true}),
-            );
+    for field in [spec::INIT_CONTAINERS, spec::CONTAINERS] {
+        for container in field.items_mut(pod).filter(|container| !has_token_mount(container)) {
+            let mount = json!({"name": name, "mountPath": TOKEN_MOUNT_PATH, "readOnly": true});
+            container::VOLUME_MOUNTS.push(container, mount);
             is_used = true;
         }
     }
     if is_used && existing.is_none() {
-        push(spec, "volumes", volume(&name));
+        spec::VOLUMES.push(pod, volume(&name));
     }
 }
 
@@ -65,9 +65,9 @@ fn volume_name(uid: &str) -> String {
     format!("{TOKEN_VOLUME_PREFIX}{}", suffix(seed.unwrap_or_default()))
 }
 
-fn has_token_mount(container: &Value) -> bool {
-    let mut mounts = container["volumeMounts"].as_array().into_iter().flatten();
-    mounts.any(|mount| mount["mountPath"].as_str().map(Path::new) == Some(Path::new(TOKEN_MOUNT_PATH)))
+pub(crate) fn has_token_mount(container: &Container) -> bool {
+    let mut mounts = container::VOLUME_MOUNTS.get(container);
+    mounts.any(|mount| Path::new(volume_mount::MOUNT_PATH.get(mount)) == Path::new(TOKEN_MOUNT_PATH))
 }
 
 fn volume(name: &str) -> Value {
@@ -77,12 +77,4 @@ fn volume(name: &str) -> Value {
         {"configMap": {"name": ROOT_CA_CONFIG_MAP, "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
         {"downwardAPI": {"items": [{"path": "namespace", "fieldRef": namespace}]}},
     ]}})
-}
-
-fn push(parent: &mut Value, field: &str, item: Value) {
-    match parent.as_object_mut().map(|parent| parent.entry(field).or_insert(Value::Null)) {
-        Some(Value::Array(items)) => items.push(item),
-        Some(unset) => *unset = json!([item]),
-        None => {}
-    }
 }

@@ -1,5 +1,7 @@
 //! Aggregated discovery: all groups, versions and resources in one document.
 
+#![allow(clippy::disallowed_methods, reason = "the schema table lacks the types of aggregated discovery")]
+
 use serde_json::{Value, json};
 use xebec_kinds::category::categories;
 use xebec_kinds::resource::Resource;

@@ -9,6 +9,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_metrics::OPEN_METRICS;
+use xebec_model::node::status::daemon_endpoints::kubelet_endpoint;
 use xebec_rpc::node::v1::ScrapeRequest;
 use xebec_rpc::node::v1::stats_client::StatsClient;
 
@@ -19,9 +20,8 @@ const MAX_PAGE_BYTES: usize = 16 << 20;
 
 /// Clients name no port, the usual one, or the one in the Node's status.
 pub(super) fn is_kubelet_port(node: &Object, port: &str) -> bool {
-    let reported = node.get(&["status", "daemonEndpoints", "kubeletEndpoint", "Port"]);
     matches!(port, "" | "10250" | "0")
-        || reported.is_some_and(|reported| port.parse::<u16>().is_ok_and(|port| *reported == port))
+        || port.parse::<u16>().is_ok_and(|port| kubelet_endpoint::PORT.find(node) == Some(port.into()))
 }
 
 pub(super) async fn serve(

@@ -5,6 +5,7 @@
 
 use bytes::{Bytes, BytesMut};
 use serde_json::{Value, json};
+use xebec_model::{Status, status};
 use xebec_rpc::v1::TerminalSize;
 
 use super::socket::StreamProtocols;
@@ -47,11 +48,11 @@ impl ChannelVersion {
     }
 
     /// The final message. Before version 4 it is the text of a failure, and success has none.
-    pub(super) fn outcome(self, status: &Value) -> Option<Bytes> {
+    pub(super) fn outcome(self, status: &Status) -> Option<Bytes> {
         if self.0 >= 4 {
-            return Some(message(ERROR, status.to_string().as_bytes()));
+            return Some(message(ERROR, status.json().to_string().as_bytes()));
         }
-        status["message"].as_str().map(|text| message(ERROR, text.as_bytes()))
+        status::MESSAGE.find(status).map(|text| message(ERROR, text.as_bytes()))
     }
 }
 
@@ -109,8 +110,8 @@ pub(super) fn opened(stdout: bool, stderr: bool) -> Bytes {
 }
 
 /// The `Status` for an exit code.
-pub(super) fn exit_status(code: Option<i32>) -> Value {
-    match code {
+pub(super) fn exit_status(code: Option<i32>) -> Status {
+    let status = match code {
         None | Some(0) => json!({"metadata": {}, "status": "Success"}),
         Some(code) => json!({
             "metadata": {},
@@ -119,7 +120,8 @@ pub(super) fn exit_status(code: Option<i32>) -> Value {
             "message": format!("command terminated with non-zero exit code: exit status {code}"),
             "details": {"causes": [{"reason": "ExitCode", "message": code.to_string()}]},
         }),
-    }
+    };
+    status.into()
 }
 
 /// A message on a channel.

@@ -6,6 +6,8 @@
 //! A small patch can be expensive: `copy` can double the document (CVE-2019-1002100), and `move` can
 //! nest it until recursive code overflows the stack.
 
+#![allow(clippy::disallowed_methods, reason = "a JSON patch is no Kubernetes object, and its paths are data")]
+
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::json_size::{VALUE_BYTES, tree_bytes};

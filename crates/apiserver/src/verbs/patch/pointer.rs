@@ -1,5 +1,7 @@
 //! JSON pointers (RFC 6901) as Kubernetes reads them: a negative index counts from the end of its list.
 
+#![allow(clippy::disallowed_methods, reason = "the steps of a pointer are data")]
+
 use serde_json::{Map, Value};
 
 /// A place in a document, which may be empty.

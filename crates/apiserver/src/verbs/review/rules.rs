@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_model::{resource_rule, self_subject_rules_review, subject_rules_review_status};
 use xebec_state::State;
 
 use crate::authorizer::{PolicyRule, RuleValues};
@@ -20,7 +21,7 @@ pub(super) fn evaluate(
     user: &User,
     review: &Object,
 ) -> Result<Value, ApiError> {
-    let namespace = review.text(&["spec", "namespace"]);
+    let namespace = self_subject_rules_review::spec::NAMESPACE.get(review);
     if namespace.is_empty() {
         let cause = FieldError::required("spec.namespace", "no namespace on request");
         return Err(ApiError::invalid("authorization.k8s.io", review.kind(), "", vec![cause]));
@@ -45,15 +46,13 @@ pub(super) fn evaluate(
         }
         let [verbs, groups, kinds] = [&rule.verbs, &rule.groups, &rule.resources].map(to_json);
         let mut entry = json!({"verbs": verbs, "apiGroups": groups, "resources": kinds});
-        if !rule.names.is_empty() {
-            entry["resourceNames"] = to_json(&rule.names);
-        }
+        resource_rule::RESOURCE_NAMES.in_json().set_or_omit(&mut entry, to_json(&rule.names));
         resources.push(entry);
     }
     let mut status =
         json!({"resourceRules": resources, "nonResourceRules": paths, "incomplete": omission.is_some()});
     if let Some(omission) = omission {
-        status["evaluationError"] = omission.into();
+        subject_rules_review_status::EVALUATION_ERROR.in_json().set(&mut status, omission);
     }
     Ok(status)
 }

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_model::token_review::spec;
 use xebec_state::State;
 
 use crate::ApiServer;
@@ -10,14 +11,13 @@ use crate::authentication::Authenticator;
 use crate::authentication::service_account;
 
 pub(super) async fn evaluate(server: &ApiServer, state: &State, review: &Object) -> Result<Value, ApiError> {
-    let token = review.text(&["spec", "token"]);
+    let token = spec::TOKEN.get(review);
     if token.is_empty() {
         let cause = FieldError::required("spec.token", "the token to review");
         return Err(ApiError::invalid("authentication.k8s.io", review.kind(), "", vec![cause]));
     }
     let issuer = service_account::issuer(&server.settings().cluster_domain);
-    let requested = review.get(&["spec", "audiences"]).and_then(Value::as_array);
-    let mut audiences: Vec<&str> = requested.into_iter().flatten().filter_map(Value::as_str).collect();
+    let mut audiences: Vec<&str> = spec::AUDIENCES.get(review).collect();
     if audiences.is_empty() {
         audiences.push(&issuer);
     }

@@ -4,17 +4,19 @@
 //! With any audience, a node could act as its pods' accounts toward every system that trusts the cluster.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::storage::claim_name;
-use xebec_model::well_known::TOKEN_MOUNT_PATH;
+use xebec_api::object::Object;
+use xebec_model::storage::claim_name;
+use xebec_model::{
+    csi_driver, csi_token_request, persistent_volume, pod, service_account_token_projection, volume,
+    volume_projection,
+};
 use xebec_state::{Key, State};
 
 use crate::authentication::service_account::TokenClaims;
 use crate::authorizer::bound_volume;
+use crate::pipeline::token_volume;
 use crate::store::codec;
 use crate::{AccessRequest, ApiServer, User};
 
@@ -32,7 +34,7 @@ pub(super) fn check(
 ) -> Result<(), ApiError> {
     let Some(node) = user.node() else { return Ok(()) };
     let refuse = |detail: &str| Err(ApiError::new(Reason::Forbidden, format!("node {node:?} may {detail}")));
-    let Some(pod) = pod.filter(|pod| pod.text(&["spec", "nodeName"]) == node) else {
+    let Some(pod) = pod.filter(|pod| pod::spec::NODE_NAME.get(pod) == node) else {
         return refuse("only request tokens bound to a pod of its own");
     };
     let [requested] = claims.audiences.as_slice() else {
@@ -59,32 +61,29 @@ pub(super) fn check(
 
 /// Whether a projected volume of the pod, or the CSIDriver of one of its volumes, asks for an audience.
 fn names_audience(state: &State, pod: &Object, audiences: &[&str]) -> bool {
-    let is_wanted = |request: &Value| {
-        request.is_object() && audiences.contains(&request["audience"].as_str().unwrap_or_default())
-    };
-    let volumes = || list(pod, &["spec", "volumes"]);
-    let mut sources = volumes().filter_map(|volume| volume["projected"]["sources"].as_array()).flatten();
-    if sources.any(|source| is_wanted(&source["serviceAccountToken"])) {
+    let volumes = || pod::spec::VOLUMES.get(pod);
+    let sources = volumes().flat_map(|volume| volume::projected::SOURCES.get(volume));
+    let mut tokens = sources.filter_map(|source| volume_projection::SERVICE_ACCOUNT_TOKEN.find(source));
+    if tokens.any(|token| audiences.contains(&service_account_token_projection::AUDIENCE.get(token))) {
         return true;
     }
     let claims: BTreeSet<String> = volumes().filter_map(|volume| claim_name(pod, volume)).collect();
     let bound = claims.iter().filter_map(|claim| bound_volume(state, pod.namespace(), claim));
-    let inline = volumes().filter_map(|volume| volume["csi"]["driver"].as_str().map(str::to_owned));
-    let drivers: BTreeSet<String> =
-        bound.map(|volume| volume.text(&["spec", "csi", "driver"]).to_owned()).chain(inline).collect();
+    let inline = volumes().filter_map(|volume| volume::csi::DRIVER.find(volume).map(str::to_owned));
+    let drivers: BTreeSet<String> = bound
+        .map(|volume| persistent_volume::spec::csi::DRIVER.get(&volume).to_owned())
+        .chain(inline)
+        .collect();
     let read =
         |name: &String| codec::decode(state.get(&Key::new("storage.k8s.io/csidrivers", "", name))?).ok();
-    drivers.iter().filter_map(read).any(|driver| list(&driver, &["spec", "tokenRequests"]).any(is_wanted))
+    drivers.iter().filter_map(read).any(|driver| {
+        let mut requests = csi_driver::spec::TOKEN_REQUESTS.get(&driver);
+        requests.any(|request| audiences.contains(&csi_token_request::AUDIENCE.get(request)))
+    })
 }
 
 /// Whether the agent mounts a token although no volume names it, as for the pods of masters of 0.1.0.
 fn has_implied_token(pod: &Object, account: &Object) -> bool {
-    const AUTOMOUNT: &str = "automountServiceAccountToken";
-    let setting = [pod.get(&["spec", AUTOMOUNT]), account.get(&[AUTOMOUNT])];
-    let lacks_mount = |container: &Value| {
-        let mut mounts = container["volumeMounts"].as_array().into_iter().flatten();
-        !mounts.any(|mount| mount["mountPath"].as_str().map(Path::new) == Some(Path::new(TOKEN_MOUNT_PATH)))
-    };
-    setting.into_iter().find_map(|value| value?.as_bool()).unwrap_or(true)
-        && list(pod, &["spec", "initContainers"]).chain(list(pod, &["spec", "containers"])).any(lacks_mount)
+    token_volume::is_wanted(pod, Some(account))
+        && !pod::regular_containers(pod).all(token_volume::has_token_mount)
 }

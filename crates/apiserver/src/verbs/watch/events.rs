@@ -10,6 +10,7 @@
 
 use serde_json::json;
 use xebec_api::error::ApiError;
+use xebec_model::object::metadata::ANNOTATIONS;
 use xebec_state::{Event, EventKind, ObjectEntry};
 
 use crate::selection::object_filter::ObjectFilter;
@@ -62,7 +63,7 @@ impl ObjectChange {
 pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> StoredEvent {
     let mut object = json!({"apiVersion": target.row.api_version(), "kind": target.row.kind()});
     if first {
-        object["metadata"] = json!({"annotations": {"k8s.io/initial-events-end": "true"}});
+        ANNOTATIONS.in_json().insert(&mut object, "k8s.io/initial-events-end", "true");
     }
     StoredEvent {
         kind: WatchKind::Bookmark,

@@ -3,8 +3,10 @@
 //! A node may read what its pods refer to, so a mirror pod refers to nothing.
 
 use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::owner_reference::{API_VERSION, BLOCK_OWNER_DELETION, CONTROLLER, KIND, NAME, UID};
 use xebec_model::well_known::MIRROR_POD;
+use xebec_model::{object, pod};
 use xebec_state::{Key, State};
 
 use crate::store::codec;
@@ -36,24 +38,24 @@ pub(super) fn find_violation(state: &State, node: &str, pod: &Object) -> Option<
     if pod.annotation(MIRROR_POD).is_none() {
         return Some(format!("create pods without the annotation {MIRROR_POD}"));
     }
-    if pod.text(&["spec", "nodeName"]) != node {
+    if pod::spec::NODE_NAME.get(pod) != node {
         return Some("create pods of another spec.nodeName".to_owned());
     }
     if !is_owned_by_node(state, node, pod) {
         return Some("create pods unless its Node is their controller and only owner".to_owned());
     }
-    let field = find_reference(pod.get(&["spec"])?)?;
+    let field = find_reference(pod::SPEC.json(pod)?)?;
     Some(format!("create pods that refer to other objects, as with {field}"))
 }
 
 fn is_owned_by_node(state: &State, node: &str, pod: &Object) -> bool {
-    let owners: Vec<&Value> = list(pod, &["metadata", "ownerReferences"]).collect();
+    let owners: Vec<_> = object::metadata::OWNER_REFERENCES.get(pod).collect();
     let stored = state.get(&Key::new("nodes", "", node)).and_then(|entry| codec::decode(entry).ok());
     let ([owner], Some(stored)) = (owners.as_slice(), stored) else { return false };
-    let expected = [("apiVersion", "v1"), ("kind", "Node"), ("name", node), ("uid", stored.uid())];
-    expected.iter().all(|(key, value)| owner[*key] == *value)
-        && owner["controller"] == true
-        && owner["blockOwnerDeletion"] != true
+    let expected = [(API_VERSION, "v1"), (KIND, "Node"), (NAME, node), (UID, stored.uid())];
+    expected.iter().all(|(field, value)| field.find(owner) == Some(*value))
+        && CONTROLLER.get(owner)
+        && !BLOCK_OWNER_DELETION.get(owner)
 }
 
 fn find_reference(value: &Value) -> Option<&str> {
