@@ -25,6 +25,7 @@ use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 
 use futures::FutureExt as _;
+use tracing::Instrument as _;
 use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
@@ -162,11 +163,18 @@ impl ApiServer {
     where
         W: Future<Output = Result<T, ApiError>>,
     {
+        let resource = target.resource();
+        let span = tracing::info_span!(
+            "request",
+            verb = verb.as_str(),
+            resource = resource.as_str(),
+            namespace = target.namespace.as_str(),
+            name = target.name.as_str()
+        );
         let request = async {
             if resource_table::is_review(&target.row) && verb != Verb::Create {
                 return Err(never_stored_error(target, verb));
             }
-            let resource = target.resource();
             let attributes = authorization::attributes(verb.as_str(), target, &resource, selectors);
             ctx.audit.record_target(&attributes, target.row.version());
             self.check_access(ctx, &attributes).await?;
@@ -192,8 +200,8 @@ impl ApiServer {
         };
         let timer = self.monitoring().requests.start(verb);
         // What requests share is immutable, or behind locks that are never left half changed.
-        let outcome = match tokio::time::timeout(ctx.timeout, AssertUnwindSafe(request).catch_unwind()).await
-        {
+        let request = AssertUnwindSafe(request.instrument(span)).catch_unwind();
+        let outcome = match tokio::time::timeout(ctx.timeout, request).await {
             Ok(Ok(outcome)) => outcome,
             Ok(Err(_)) => Err(unfinished_error(verb, Reason::InternalError, PANICKED)),
             Err(_) => Err(unfinished_error(verb, Reason::Timeout, TIMED_OUT)),
