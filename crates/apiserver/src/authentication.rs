@@ -24,7 +24,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_state::State;
 
 use crate::authentication::secret_token::SecretTokenClaims;
-use crate::authentication::service_account::{TokenClaims, TokenKeys};
+use crate::authentication::service_account::{TokenClaims, TokenError, TokenKeys};
 use crate::{AUTHENTICATED_GROUP, User};
 
 /// The prefix of ServiceAccount user names.
@@ -96,11 +96,11 @@ impl Authenticator<'_> {
         state: &State,
     ) -> Result<(User, Vec<String>), ApiError> {
         let keys = self.keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
-        let refused = |detail: String| unauthorized(format!("invalid bearer token: {detail}"));
+        let refused = |error: TokenError| unauthorized(format!("invalid bearer token: {error}"));
         if claimed_issuer(token).as_deref() == Some(secret_token::ISSUER) {
             let (claims, secret_uid) = secret_token::verify(keys, token, state).map_err(refused)?;
             if !audiences.contains(&self.issuer) {
-                return Err(refused("it is only valid for this API server".to_owned()));
+                return Err(refused(TokenError::OtherAudience));
             }
             return Ok((secret_user(&claims, secret_uid), vec![self.issuer.to_owned()]));
         }

@@ -11,7 +11,7 @@ use xebec_api::object::Object;
 use xebec_model::secret;
 use xebec_state::{Key, State};
 
-use crate::authentication::service_account::TokenKeys;
+use crate::authentication::service_account::{TokenError, TokenKeys};
 use crate::store::codec;
 
 /// The issuer, independent of the cluster's name.
@@ -50,7 +50,7 @@ pub(crate) fn verify(
     keys: &TokenKeys,
     token: &str,
     state: &State,
-) -> Result<(SecretTokenClaims, String), String> {
+) -> Result<(SecretTokenClaims, String), TokenError> {
     let claims: SecretTokenClaims = keys.verify_non_expiring(token, ISSUER)?;
     let read = |resource: &str, name: &str| {
         let entry = state.get(&Key::new(resource, &claims.namespace, name))?;
@@ -58,10 +58,10 @@ pub(crate) fn verify(
     };
     let secret = read("secrets", &claims.secret);
     let secret = secret.filter(|secret| secret::DATA.get(secret).text("token") == STANDARD.encode(token));
-    let Some(secret) = secret else { return Err("its Secret was deleted or contains another token".into()) };
+    let secret = secret.ok_or(TokenError::SecretGone)?;
     let account = read("serviceaccounts", &claims.account);
     if account.is_none_or(|account| account.uid() != claims.account_uid) {
-        return Err("its ServiceAccount was deleted".into());
+        return Err(TokenError::AccountGone);
     }
     Ok((claims, secret.uid().to_owned()))
 }

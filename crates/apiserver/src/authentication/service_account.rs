@@ -35,6 +35,29 @@ pub struct TokenKeys {
 #[error("the key for ServiceAccount tokens is not a P-256 key in PKCS#8: {0}")]
 pub struct KeyError(String);
 
+/// Why a ServiceAccount token is refused.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum TokenError {
+    #[error("it is not a JWT")]
+    Malformed,
+    #[error("it was not signed by this cluster")]
+    UnknownKey,
+    #[error("it is not valid: {0}")]
+    Invalid(#[from] jsonwebtoken::errors::Error),
+    #[error("it has expired: request a new one")]
+    Expired,
+    #[error("it is not valid yet: check that the masters' clocks are in sync")]
+    NotYetValid,
+    #[error("its timestamps are out of range")]
+    TimeOutOfRange,
+    #[error("it is only valid for this API server")]
+    OtherAudience,
+    #[error("its Secret was deleted or contains another token")]
+    SecretGone,
+    #[error("its ServiceAccount was deleted")]
+    AccountGone,
+}
+
 impl TokenKeys {
     /// Generates a key pair as PKCS#8 DER, which must be kept secret.
     ///
@@ -97,21 +120,20 @@ impl TokenKeys {
         &self,
         token: &str,
         issuer: &str,
-    ) -> Result<T, String> {
+    ) -> Result<T, TokenError> {
         let mut validation = Validation::new(Algorithm::ES256);
         validation.required_spec_claims.clear();
         validation.validate_exp = false;
         validation.validate_aud = false;
         validation.set_issuer(&[issuer]);
-        let decoded = jsonwebtoken::decode(token, self.verifying_key(token)?, &validation);
-        decoded.map(|decoded| decoded.claims).map_err(|error| format!("it is not valid: {error}"))
+        Ok(jsonwebtoken::decode(token, self.verifying_key(token)?, &validation)?.claims)
     }
 
     /// The key that a token names in its header.
-    fn verifying_key(&self, token: &str) -> Result<&DecodingKey, String> {
-        let header = jsonwebtoken::decode_header(token).map_err(|_| "it is not a JWT".to_owned())?;
+    fn verifying_key(&self, token: &str) -> Result<&DecodingKey, TokenError> {
+        let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Malformed)?;
         let key = self.verifying.iter().find(|(id, _)| header.kid.as_ref() == Some(id));
-        key.map(|(_, key)| key).ok_or_else(|| "it was not signed by this cluster".to_owned())
+        key.map(|(_, key)| key).ok_or(TokenError::UnknownKey)
     }
 
     /// Verifies a token of this cluster at the current time for one of the audiences, and returns its
@@ -122,21 +144,20 @@ impl TokenKeys {
         issuer: &str,
         audiences: &[&str],
         now: Timestamp,
-    ) -> Result<TokenClaims, String> {
+    ) -> Result<TokenClaims, TokenError> {
         let key = self.verifying_key(token)?;
         // Expiry is checked below, with the injected clock.
         let mut validation = Validation::new(Algorithm::ES256);
         validation.validate_exp = false;
         validation.set_audience(audiences);
         validation.set_issuer(&[issuer]);
-        let decoded = jsonwebtoken::decode::<WireClaims>(token, key, &validation);
-        let wire = decoded.map_err(|error| format!("it is not valid: {error}"))?.claims;
+        let wire = jsonwebtoken::decode::<WireClaims>(token, key, &validation)?.claims;
         let now = now.as_second();
         if wire.exp <= now {
-            return Err("it has expired: request a new one".into());
+            return Err(TokenError::Expired);
         }
         if wire.nbf > now + 60 {
-            return Err("it is not valid yet: check that the masters' clocks are in sync".into());
+            return Err(TokenError::NotYetValid);
         }
         TokenClaims::from_wire(wire)
     }
@@ -218,9 +239,8 @@ impl TokenClaims {
         }
     }
 
-    fn from_wire(wire: WireClaims) -> Result<Self, String> {
-        let time =
-            |second| Timestamp::from_second(second).map_err(|_| "its timestamps are out of range".to_owned());
+    fn from_wire(wire: WireClaims) -> Result<Self, TokenError> {
+        let time = |second| Timestamp::from_second(second).map_err(|_| TokenError::TimeOutOfRange);
         Ok(Self {
             issuer: wire.iss,
             audiences: wire.aud,

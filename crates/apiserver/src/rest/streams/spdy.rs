@@ -9,7 +9,7 @@ mod headers;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-pub(super) use headers::{Inflater, empty as empty_headers};
+pub(super) use headers::{HeaderError, Inflater, empty as empty_headers};
 
 /// The maximum size of a frame. Clients send at most one copy buffer.
 const MAX_FRAME_BYTES: usize = 1 << 20;

@@ -12,7 +12,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use xebec_rpc::v1::port_forward_request::Message;
 
 use super::super::socket::SocketReader;
-use super::super::spdy::{self, Frame, Inflater};
+use super::super::spdy::{self, Frame, FrameError, HeaderError, Inflater};
 use super::relay::{self, ForwardedConnection};
 use crate::pod_streams::PodPorts;
 
@@ -25,6 +25,17 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The status codes `PROTOCOL_ERROR` and `REFUSED_STREAM` of RST_STREAM.
 const PROTOCOL_ERROR: u32 = 1;
 const REFUSED_STREAM: u32 = 3;
+
+/// Why a session ends early.
+#[derive(Debug, thiserror::Error)]
+enum SessionError {
+    #[error(transparent)]
+    Frame(#[from] FrameError),
+    #[error(transparent)]
+    Headers(#[from] HeaderError),
+    #[error("the client disconnected")]
+    Disconnected,
+}
 
 /// The streams of a session.
 enum SessionStream {
@@ -68,8 +79,8 @@ pub(super) async fn run(ports: PodPorts, mut incoming: SocketReader, outgoing: m
         };
         let Some(message) = message else { return };
         buffer.extend_from_slice(&message);
-        if let Err(detail) = session.handle_frames(&mut buffer).await {
-            tracing::debug!(detail, "a port-forward ended");
+        if let Err(error) = session.handle_frames(&mut buffer).await {
+            tracing::debug!(detail = error.to_string(), "a port-forward ended");
             return;
         }
     }
@@ -85,19 +96,17 @@ impl PortForwardSession {
         }
     }
 
-    async fn handle_frames(&mut self, buffer: &mut BytesMut) -> Result<(), String> {
-        while let Some(frame) = spdy::decode(buffer).map_err(|error| error.to_string())? {
+    async fn handle_frames(&mut self, buffer: &mut BytesMut) -> Result<(), SessionError> {
+        while let Some(frame) = spdy::decode(buffer)? {
             self.on_frame(frame).await?;
         }
         Ok(())
     }
 
-    async fn on_frame(&mut self, frame: Frame) -> Result<(), String> {
+    async fn on_frame(&mut self, frame: Frame) -> Result<(), SessionError> {
         match frame {
             Frame::SynStream { stream, headers, fin } => self.open(stream, &headers, fin).await,
-            Frame::Headers { headers } => {
-                self.inflater.headers(&headers).map(drop).map_err(|error| error.to_string())
-            }
+            Frame::Headers { headers } => Ok(self.inflater.headers(&headers).map(drop)?),
             Frame::Data { stream, data, fin } => {
                 self.forward_data(stream, data, fin).await;
                 Ok(())
@@ -108,12 +117,12 @@ impl PortForwardSession {
         }
     }
 
-    async fn send(&self, frame: Bytes) -> Result<(), String> {
-        self.outgoing.send(frame).await.map_err(|_| "the client disconnected".to_owned())
+    async fn send(&self, frame: Bytes) -> Result<(), SessionError> {
+        self.outgoing.send(frame).await.map_err(|_| SessionError::Disconnected)
     }
 
-    async fn open(&mut self, stream: u32, headers: &[u8], fin: bool) -> Result<(), String> {
-        let headers = self.inflater.headers(headers).map_err(|error| error.to_string())?;
+    async fn open(&mut self, stream: u32, headers: &[u8], fin: bool) -> Result<(), SessionError> {
+        let headers = self.inflater.headers(headers)?;
         if self.streams.len() >= MAX_STREAMS || self.streams.contains_key(&stream) {
             return self.send(spdy::rst_stream(stream, REFUSED_STREAM)).await;
         }
@@ -150,7 +159,7 @@ impl PortForwardSession {
 
     /// The client resets a stream. Resetting the data stream ends the connection, and the client
     /// expects an empty error stream.
-    async fn reset(&mut self, stream: u32) -> Result<(), String> {
+    async fn reset(&mut self, stream: u32) -> Result<(), SessionError> {
         let Some(SessionStream::Data { errors, connection, .. }) = self.streams.remove(&stream) else {
             return Ok(());
         };
