@@ -42,6 +42,14 @@ impl NamespaceId {
     }
 }
 
+/// How a server answers a delete.
+#[derive(PartialEq, Eq)]
+enum DeleteAnswer {
+    Accepted,
+    /// It does not know the path or the method.
+    Unsupported,
+}
+
 /// The objects of one API in one namespace.
 pub(super) struct RemoteContent<'a> {
     pub(super) server: &'a ApiServer,
@@ -69,7 +77,7 @@ impl RemoteContent<'_> {
     async fn delete_kind(&self, plural: &str) -> Result<Vec<Object>, OutboundError> {
         let collection =
             child_path(&format!("/{}/namespaces/{}", self.remote.path(), self.namespace.name), plural)?;
-        if !self.delete(&collection).await? {
+        if self.delete(&collection).await? == DeleteAnswer::Unsupported {
             for object in self.list(&collection).await? {
                 if !object.is_terminating() {
                     self.delete(&child_path(&collection, object.name())?).await?;
@@ -79,13 +87,13 @@ impl RemoteContent<'_> {
         self.list(&collection).await
     }
 
-    /// Returns whether the server knows the path and the method.
-    async fn delete(&self, path: &str) -> Result<bool, OutboundError> {
+    async fn delete(&self, path: &str) -> Result<DeleteAnswer, OutboundError> {
         self.server.barrier().await?;
         if !self.namespace.is_terminating(self.server) {
             return Err(OutboundError::new("the namespace is gone"));
         }
-        Ok(self.call(Method::DELETE, &format!("{path}?propagationPolicy=Background")).await?.is_some())
+        let body = self.call(Method::DELETE, &format!("{path}?propagationPolicy=Background")).await?;
+        Ok(if body.is_some() { DeleteAnswer::Accepted } else { DeleteAnswer::Unsupported })
     }
 
     async fn list(&self, collection: &str) -> Result<Vec<Object>, OutboundError> {

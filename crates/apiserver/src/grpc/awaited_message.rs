@@ -44,6 +44,13 @@ struct MessageWait {
     _slot: BodySlot,
 }
 
+/// How much of the message has arrived.
+#[derive(PartialEq, Eq)]
+enum Arrival {
+    Partial,
+    Complete,
+}
+
 impl AwaitedMessage {
     /// For a method with a single request message: the deadline applies to the whole body.
     pub(super) fn whole(body: Body, limits: MessageLimits, slot: BodySlot) -> Self {
@@ -62,15 +69,15 @@ impl AwaitedMessage {
 }
 
 impl MessageWait {
-    /// Whether the message is complete with these bytes.
-    fn receive(&mut self, data: &[u8]) -> Result<bool, Error> {
+    fn receive(&mut self, data: &[u8]) -> Result<Arrival, Error> {
         self.received += data.len();
         if let Some(prefix) = &mut self.prefix {
             prefix.extend(data.iter().take(PREFIX_BYTES - prefix.len()));
             if let [_, length @ ..] = prefix.as_slice()
                 && let Ok(length) = <[u8; 4]>::try_from(length)
             {
-                return Ok(self.received - PREFIX_BYTES >= u32::from_be_bytes(length) as usize);
+                let is_complete = self.received - PREFIX_BYTES >= u32::from_be_bytes(length) as usize;
+                return Ok(if is_complete { Arrival::Complete } else { Arrival::Partial });
             }
         }
         if self.received > self.limits.bytes {
@@ -78,7 +85,7 @@ impl MessageWait {
                 format!("the message is too large: at most {} bytes", self.limits.bytes - PREFIX_BYTES);
             return Err(failure(Reason::RequestEntityTooLarge, message));
         }
-        Ok(false)
+        Ok(Arrival::Partial)
     }
 }
 
@@ -105,7 +112,7 @@ impl HttpBody for AwaitedMessage {
             Poll::Pending => false,
             Poll::Ready(Some(Ok(frame))) => match frame.data_ref() {
                 Some(data) => match wait.receive(data) {
-                    Ok(is_complete) => is_complete || this.body.is_end_stream(),
+                    Ok(arrival) => arrival == Arrival::Complete || this.body.is_end_stream(),
                     Err(error) => return Poll::Ready(Some(Err(error))),
                 },
                 None => true,
