@@ -126,6 +126,8 @@ impl ApiServer {
         decision: WriteDecision<T>,
         base: u64,
     ) -> Result<ProposalResult<T>, ApiError> {
+        debug_assert!(!ctx.dry_run, "a dry run is never proposed");
+        debug_assert!(!decision.transaction.preconditions.is_empty(), "a proposal cannot be applied twice");
         let id = self.settings().ids.proposal();
         let transaction = Transaction { fence: ctx.fence, id: Some(id), ..decision.transaction };
         match self.store().propose(transaction.clone()).await {

@@ -10,7 +10,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use futures::future::BoxFuture;
-use http::header::{CONNECTION, COOKIE, HOST, UPGRADE};
+use http::header::{AUTHORIZATION, CONNECTION, COOKIE, HOST, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
@@ -75,6 +75,7 @@ impl ForwardedRequest {
         pool: &ConnectionPool,
         destination: Destination,
     ) -> Result<Response, ApiError> {
+        debug_assert!(!self.request.headers().contains_key(AUTHORIZATION), "credentials are never passed on");
         let mut revoked = server.credentials_revoked(ctx);
         let mut answer = tokio::select! {
             answer = pool.send(server, destination, self.request) => answer.map_err(unreachable)?,

@@ -60,6 +60,7 @@ pub(super) async fn serve(
         return node_paths::serve(server, address.name, verb, &path.rest, reply).await;
     }
     let destination = destination(server, &object, &address)?;
+    debug_assert!(matches!(destination, Destination::Tunneled { .. }), "only an agent connects for a user");
     let host = requested_host(&request).unwrap_or_else(|| destination.authority());
     let (has_body, rest) =
         (request.method() != Method::HEAD, if path.rest.is_empty() { "/" } else { &path.rest });

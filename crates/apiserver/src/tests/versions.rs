@@ -5,7 +5,6 @@ use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
 use super::{admin, api, events, object, target};
-use crate::pipeline::WriteDecision;
 use crate::store::codec;
 use crate::{DeleteOptions, ListOptions, Patch, Target, WatchKind};
 
@@ -114,9 +113,7 @@ async fn separately_stored_events_are_migrated() {
         event.set(&["metadata", "namespace"], namespace);
         let operations = vec![codec::put(Target::object(row, namespace, name).key(), &event)];
         let transaction = xebec_state::Transaction { operations, ..Default::default() };
-        let decide =
-            |_| async { Ok(WriteDecision { transaction: transaction.clone(), finish: Box::new(|_| ()) }) };
-        api.0.commit(&admin(), decide).await.expect("stored");
+        api.0.store().propose(transaction).await.expect("stored");
     };
     let old =
         json!({"metadata": {"name": "taken"}, "involvedObject": {"namespace": "default"}, "message": "Mine"});
