@@ -24,11 +24,10 @@ use xebec_state::State;
 
 pub use front_proxy::FrontProxy;
 pub(crate) use front_proxy::add_identity;
-pub(crate) use remote_api::{RemoteApi, RemoteDocument};
+pub(crate) use remote_api::{ExternalVersion, RemoteApi, RemoteDocument};
 
 use crate::ApiServer;
 use crate::compiled::Compiled;
-use crate::rest::ExternalVersion;
 use crate::store::codec;
 
 const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";

@@ -5,6 +5,8 @@
 //! Each node takes one measurement at a time; concurrent and immediately following requests share
 //! it.
 
+pub(crate) mod usage_lists;
+
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

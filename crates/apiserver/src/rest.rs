@@ -48,8 +48,6 @@ use axum::response::Response;
 use axum::routing::{any, get};
 use xebec_api::error::{ApiError, Reason};
 
-pub(crate) use discovery::catalog::ExternalVersion;
-pub(crate) use metrics::pod_metrics_list;
 pub use query::Query;
 pub use reply::Reply;
 #[cfg(feature = "fuzz")]

@@ -20,7 +20,6 @@ use super::{FrontProxy, add_identity, resource_list};
 use crate::outbound::{
     ConnectionPool, DEADLINE_EXCEEDED, Destination, OutboundError, ServerTrust, ServiceReference, read_answer,
 };
-use crate::rest::ExternalVersion;
 use crate::{ApiServer, MASTERS_GROUP, User};
 
 /// How long a server may take to list its resources, as in Kubernetes.
@@ -47,6 +46,19 @@ pub(crate) struct RemoteDocument {
     pub(crate) json: Bytes,
     /// The hash of `json`.
     pub(crate) fingerprint: u64,
+}
+
+/// The entry of a [`RemoteApi`] in discovery. It replaces a local version of the same name.
+#[derive(Clone)]
+pub(crate) struct ExternalVersion {
+    pub(crate) group: String,
+    pub(crate) version: String,
+    pub(crate) group_priority: i64,
+    pub(crate) version_priority: i64,
+    /// The resources in the form of aggregated discovery.
+    pub(crate) resources: Vec<Value>,
+    /// Whether the server did not answer.
+    pub(crate) stale: bool,
 }
 
 impl RemoteApi {

@@ -5,7 +5,7 @@
 #![allow(clippy::disallowed_methods, reason = "the schema table lacks APIResource")]
 
 mod aggregated;
-pub(crate) mod catalog;
+mod catalog;
 mod verbs;
 
 use std::sync::Arc;

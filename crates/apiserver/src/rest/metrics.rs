@@ -11,21 +11,15 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
-use serde_json::{Value, json};
+use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::time::rfc3339;
 use xebec_model::{list, object};
-use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use super::{Reply, RestApi, no_such_resource, resources};
-use crate::metrics::NodeUsage;
-use crate::{ApiServer, RequestContext};
-
-const VERSION: &str = "metrics.k8s.io/v1beta1";
-/// The duration of a measurement by the agent.
-const WINDOW: &str = "1s";
+use crate::RequestContext;
+use crate::metrics::usage_lists::{VERSION, node_metrics_list, pod_metrics_list};
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new().route("/apis/metrics.k8s.io/v1beta1/{*rest}", get(serve))
@@ -63,8 +57,8 @@ async fn read_metrics(
     let labels = query.get("labelSelector");
     let segments: Vec<&str> = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).collect();
     let value = match segments.get(3..).unwrap_or_default() {
-        ["nodes"] => nodes(&api.server, ctx, "").await?,
-        ["nodes", name] => only_item(nodes(&api.server, ctx, name).await?, "nodes", name)?,
+        ["nodes"] => node_metrics_list(&api.server, ctx, "").await?,
+        ["nodes", name] => only_item(node_metrics_list(&api.server, ctx, name).await?, "nodes", name)?,
         ["pods"] => pod_metrics_list(&api.server, ctx, ["", ""], labels).await?,
         ["namespaces", namespace, "pods"] => {
             pod_metrics_list(&api.server, ctx, [*namespace, ""], labels).await?
@@ -85,55 +79,4 @@ fn only_item(list: Value, plural: &str, name: &str) -> Result<Value, ApiError> {
     kind.set(&mut item, kind.get(&list).trim_end_matches("List"));
     object::API_VERSION.in_json().set(&mut item, VERSION);
     Ok(item)
-}
-
-fn agents(server: &ApiServer) -> Result<&Arc<dyn NodeUsage>, ApiError> {
-    let agents = server.usage_slot().get();
-    agents.ok_or_else(|| {
-        ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
-    })
-}
-
-fn list(kind: &str, items: Vec<Value>) -> Value {
-    json!({"kind": kind, "apiVersion": VERSION, "metadata": {}, "items": items})
-}
-
-fn now(server: &ApiServer) -> String {
-    rfc3339(server.settings().clock.now())
-}
-
-async fn nodes(server: &ApiServer, ctx: &RequestContext, name: &str) -> Result<Value, ApiError> {
-    let measured = server.node_metrics(ctx, agents(server)?.as_ref(), name).await?;
-    let now = now(server);
-    let items = measured.iter().filter_map(|node: &node_metrics_response::Node| {
-        let usage = amounts(node.usage.as_ref()?);
-        Some(json!({"metadata": {"name": node.name, "creationTimestamp": now}, "timestamp": now,
-            "window": WINDOW, "usage": usage}))
-    });
-    Ok(list("NodeMetricsList", items.collect()))
-}
-
-/// The usage of pods. An empty namespace or name selects all.
-pub(crate) async fn pod_metrics_list(
-    server: &ApiServer,
-    ctx: &RequestContext,
-    [namespace, name]: [&str; 2],
-    labels: &str,
-) -> Result<Value, ApiError> {
-    let agents = agents(server)?.as_ref();
-    let (measured, _) = server.pod_metrics(ctx, agents, namespace, name, labels).await?;
-    let now = now(server);
-    let items = measured.iter().map(|pod: &pod_metrics_response::Pod| {
-        let containers = pod.containers.iter().filter_map(|container| {
-            Some(json!({"name": container.name, "usage": amounts(container.usage.as_ref()?)}))
-        });
-        json!({"metadata": {"name": pod.name, "namespace": pod.namespace, "creationTimestamp": now},
-            "timestamp": now, "window": WINDOW, "containers": containers.collect::<Vec<Value>>()})
-    });
-    Ok(list("PodMetricsList", items.collect()))
-}
-
-fn amounts(usage: &Usage) -> Value {
-    let Usage { cpu_nanocores, memory_working_set_bytes } = usage;
-    json!({"cpu": format!("{cpu_nanocores}n"), "memory": memory_working_set_bytes.to_string()})
 }

@@ -5,28 +5,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_kinds::custom::VersionPriority;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 
+use crate::aggregation::ExternalVersion;
+
 /// The priorities that Kubernetes gives to the group and the versions of a definition.
 const CUSTOM_GROUP_PRIORITY: i64 = 1000;
 const LOCAL_VERSION_PRIORITY: i64 = 100;
-
-/// A group version that another server serves. It replaces a local one of the same name.
-#[derive(Clone)]
-pub(crate) struct ExternalVersion {
-    pub(crate) group: String,
-    pub(crate) version: String,
-    pub(crate) group_priority: i64,
-    pub(crate) version_priority: i64,
-    /// The resources in the form of aggregated discovery.
-    pub(crate) resources: Vec<Value>,
-    /// Whether the server did not answer.
-    pub(crate) stale: bool,
-}
 
 /// The groups by name. The core group has an empty one.
 #[derive(Default)]
