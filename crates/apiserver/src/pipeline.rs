@@ -198,7 +198,7 @@ impl ApiServer {
             let _seat = self.acquire_seat(ctx, &attributes).await?;
             long_work::drive(is_large, pin!(handler(body))).await
         };
-        let timer = self.monitoring().requests.start(verb);
+        let timer = self.prometheus_metrics().requests.start(verb);
         // What requests share is immutable, or behind locks that are never left half changed.
         let request = AssertUnwindSafe(request.instrument(span)).catch_unwind();
         let outcome = match tokio::time::timeout(ctx.timeout, request).await {

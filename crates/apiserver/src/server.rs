@@ -11,11 +11,11 @@ use crate::aggregation::ApiAggregator;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::compiled::Compiled;
-use crate::metrics::{NodeUsage, UsageCache};
-use crate::monitoring::ServerMetrics;
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::{AdmissionRegistry, FlowControl};
 use crate::pod_streams::NodeDialer;
+use crate::prometheus_metrics::PrometheusMetrics;
+use crate::resource_usage::{NodeUsage, UsageCache};
 use crate::watch_hub::WatchHub;
 use crate::{ApiServerSettings, Store};
 
@@ -29,7 +29,7 @@ pub struct ApiServer {
     flow: FlowControl,
     history: RevisionHistory,
     watch_hub: WatchHub,
-    monitoring: ServerMetrics,
+    prometheus_metrics: PrometheusMetrics,
     aggregator: ApiAggregator,
     usage_cache: UsageCache,
     token_keys: ArcSwapOption<TokenKeys>,
@@ -54,7 +54,7 @@ impl ApiServer {
         let started_at = Instant::now();
         Self {
             watch_hub: WatchHub::start(store.clone()),
-            monitoring: ServerMetrics::default(),
+            prometheus_metrics: PrometheusMetrics::default(),
             store,
             settings,
             kinds: Compiled::default(),
@@ -126,8 +126,8 @@ impl ApiServer {
         &self.watch_hub
     }
 
-    pub(crate) fn monitoring(&self) -> &ServerMetrics {
-        &self.monitoring
+    pub(crate) fn prometheus_metrics(&self) -> &PrometheusMetrics {
+        &self.prometheus_metrics
     }
 
     pub(crate) fn aggregator(&self) -> &ApiAggregator {

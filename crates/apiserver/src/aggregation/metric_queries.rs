@@ -7,7 +7,7 @@ use xebec_api::name;
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSubject};
 
 use super::RemoteApi;
-use crate::metrics::usage_lists::pod_metrics_list;
+use crate::resource_usage::usage_lists::pod_metrics_list;
 use crate::{ApiServer, RequestContext};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'*');

@@ -19,7 +19,7 @@ use super::negotiate::{self, MediaType};
 use super::query::Query;
 use super::{Reply, RestApi, no_such_resource, resources};
 use crate::RequestContext;
-use crate::metrics::usage_lists::{VERSION, node_metrics_list, pod_metrics_list};
+use crate::resource_usage::usage_lists::{VERSION, node_metrics_list, pod_metrics_list};
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new().route("/apis/metrics.k8s.io/v1beta1/{*rest}", get(serve))

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use tonic::{Request, Response, Status};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
-use xebec_apiserver::metrics::NodeUsage;
+use xebec_apiserver::resource_usage::NodeUsage;
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::{UsageRequest, UsageResponse};
 use xebec_rpc::v1::metrics_server::Metrics;

@@ -7,7 +7,7 @@ use xebec_rpc::node::v1::{UsageResponse, usage_response};
 use xebec_rpc::v1::Usage;
 
 use super::{RestFixture, TestRequest};
-use crate::metrics::NodeUsage;
+use crate::resource_usage::NodeUsage;
 
 /// Only `n1` answers.
 struct FakeAgents;

@@ -17,12 +17,12 @@ use self::request_metrics::{RequestLabels, RequestMetrics};
 use crate::{ApiServer, Verb};
 
 /// The metrics that are updated as things happen.
-pub(crate) struct ServerMetrics {
+pub(crate) struct PrometheusMetrics {
     registry: Mutex<Registry>,
     pub(crate) requests: RequestMetrics,
 }
 
-impl Default for ServerMetrics {
+impl Default for PrometheusMetrics {
     fn default() -> Self {
         let mut registry = Registry::default();
         Self { requests: RequestMetrics::new(&mut registry), registry: Mutex::new(registry) }
@@ -32,7 +32,7 @@ impl Default for ServerMetrics {
 impl ApiServer {
     /// The registry behind `/metrics`, for the other parts of the master.
     pub fn metrics_registry(&self) -> MutexGuard<'_, Registry> {
-        self.monitoring().registry.lock().unwrap_or_else(PoisonError::into_inner)
+        self.prometheus_metrics().registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// All metrics in the OpenMetrics text format.
