@@ -22,7 +22,6 @@ pub mod certificate_request;
 pub mod clock;
 mod compiled;
 mod custom_kinds;
-mod fairness;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;
 pub mod grpc;
@@ -32,6 +31,7 @@ mod outbound;
 mod pagination;
 mod pipeline;
 pub mod pod_streams;
+mod priority_levels;
 mod prometheus_metrics;
 mod request;
 pub mod resource_usage;

@@ -9,13 +9,13 @@ mod authorization;
 pub(crate) mod decode;
 pub(crate) mod defaulting;
 mod dynamic_admission;
-mod flow_control;
 mod mutating_admission;
 mod plugins;
 mod proposal_outcome;
 mod propose;
 pub(crate) mod quota;
 pub(crate) mod received_body;
+mod user_slots;
 mod validation;
 mod warnings;
 mod write_request;
@@ -36,10 +36,10 @@ use xebec_kinds::warnings::deprecated_version;
 pub(crate) use authorization::{Selectors, refused};
 pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
-pub(crate) use flow_control::FlowControl;
 pub(crate) use plugins::token_volume;
 pub(crate) use propose::WriteDecision;
 pub(crate) use received_body::ReceivedBody;
+pub(crate) use user_slots::UserSlots;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{
@@ -184,14 +184,14 @@ impl ApiServer {
             if !verb.is_read() {
                 validation::check_manager(ctx)?;
             }
-            let body_slot = self.flow().acquire_body_slot(ctx, verb).await?;
+            let body_slot = self.user_slots().acquire_body_slot(ctx, verb).await?;
             let ReceivedBody { is_large, decode, turns_out_large } = body.await?;
             let mut is_large = is_large || self.is_large_by_target(verb, target);
-            let mut _large_slot = self.flow().acquire_large_slot(ctx, is_large).await?;
+            let mut _large_slot = self.user_slots().acquire_large_slot(ctx, is_large).await?;
             let body = long_work::run(is_large, decode)?;
             if !is_large && turns_out_large(&body) {
                 is_large = true;
-                _large_slot = self.flow().acquire_large_slot(ctx, is_large).await?;
+                _large_slot = self.user_slots().acquire_large_slot(ctx, is_large).await?;
             }
             // The queue of the priority level bounds the request from here on.
             drop(body_slot);

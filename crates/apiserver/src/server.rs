@@ -12,8 +12,9 @@ use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::compiled::Compiled;
 use crate::pagination::history::RevisionHistory;
-use crate::pipeline::{AdmissionRegistry, FlowControl};
+use crate::pipeline::{AdmissionRegistry, UserSlots};
 use crate::pod_streams::NodeDialer;
+use crate::priority_levels::FairnessPolicy;
 use crate::prometheus_metrics::PrometheusMetrics;
 use crate::resource_usage::{NodeUsage, UsageCache};
 use crate::watch_hub::WatchHub;
@@ -26,7 +27,8 @@ pub struct ApiServer {
     kinds: Compiled<KindRegistry>,
     admission: AdmissionRegistry,
     authorizer: Authorizer,
-    flow: FlowControl,
+    user_slots: UserSlots,
+    fairness: Compiled<FairnessPolicy>,
     history: RevisionHistory,
     watch_hub: WatchHub,
     prometheus_metrics: PrometheusMetrics,
@@ -46,7 +48,7 @@ impl ApiServer {
     /// Outside a Tokio runtime.
     #[must_use]
     pub fn new(store: Arc<dyn Store>, mut settings: ApiServerSettings) -> Self {
-        let flow = FlowControl::new(settings.max_in_flight);
+        let user_slots = UserSlots::new(settings.max_in_flight);
         let (authorizer, history) = (Authorizer::default(), RevisionHistory::default());
         let usage_cache = UsageCache::default();
         let token_keys = ArcSwapOption::new(settings.token_keys.take().map(Arc::new));
@@ -60,7 +62,8 @@ impl ApiServer {
             kinds: Compiled::default(),
             admission: AdmissionRegistry::default(),
             authorizer,
-            flow,
+            user_slots,
+            fairness: Compiled::default(),
             history,
             aggregator: ApiAggregator::default(),
             usage_cache,
@@ -110,8 +113,12 @@ impl ApiServer {
         &self.admission
     }
 
-    pub(crate) fn flow(&self) -> &FlowControl {
-        &self.flow
+    pub(crate) fn user_slots(&self) -> &UserSlots {
+        &self.user_slots
+    }
+
+    pub(crate) fn compiled_fairness(&self) -> &Compiled<FairnessPolicy> {
+        &self.fairness
     }
 
     pub(crate) fn history(&self) -> &RevisionHistory {

@@ -118,7 +118,7 @@ impl CallGate {
             ));
         }
         // The sender holds a slot until the message has arrived.
-        let slot = self.server.flow().acquire_body_slot(&context, Verb::Create).await?;
+        let slot = self.server.user_slots().acquire_body_slot(&context, Verb::Create).await?;
         let bytes = if path == DISCOVER { DISCOVER_BYTES } else { USER_BYTES };
         let limits = MessageLimits { bytes, time: USER_TIME.min(context.timeout / 10 * 9) };
         let body = if path == REFLECTION || CLIENT_STREAMING.contains(&path) {

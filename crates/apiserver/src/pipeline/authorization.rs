@@ -72,7 +72,7 @@ impl ApiServer {
     ) -> Result<(), ApiError> {
         let is_allowed = || self.authorizer().allows(&self.state(), &ctx.user, attributes);
         if !is_allowed() {
-            let _slot = self.flow().acquire_recheck_slot(ctx).await?;
+            let _slot = self.user_slots().acquire_recheck_slot(ctx).await?;
             self.barrier().await?;
             if !is_allowed() {
                 return Err(refused(ctx, attributes));

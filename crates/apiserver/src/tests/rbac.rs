@@ -443,7 +443,7 @@ async fn repeated_refusals_do_not_delay_other_users() {
     let secret = AccessRequest::new("get", "", "secrets", "default", "x");
     let mut held = Vec::new();
     for _ in 0..api.0.settings().max_in_flight / 4 {
-        held.push(api.0.flow().acquire_recheck_slot(&eve).await.expect("within the share"));
+        held.push(api.0.user_slots().acquire_recheck_slot(&eve).await.expect("within the share"));
     }
     let output = async |context: &RequestContext| {
         api.0.check_access(context, &secret).await.expect_err("refused").reason

@@ -1,6 +1,5 @@
-//! Stage 3: limits concurrent requests. [`crate::fairness`] hands out the seats for processing them.
-//!
-//! Three more limits apply earlier, each with a share per user:
+//! Stage 3, flow control, has two halves. [`crate::priority_levels`] hands out the seats for processing
+//! requests. This module has the three limits that apply earlier, each with a share per user:
 //!
 //! - bodies that are being received, so that slow senders do not block others;
 //! - refusals that are decided again, so that unauthorized users do not overload the leader;
@@ -16,8 +15,6 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use xebec_api::error::{ApiError, Reason};
 
-use crate::compiled::Compiled;
-use crate::fairness::FairnessPolicy;
 use crate::{MASTERS_GROUP, NODES_GROUP, RequestContext, Verb};
 
 /// How long a request waits for a slot.
@@ -28,24 +25,18 @@ const MAX_SHARE_DIVISOR: usize = 4;
 /// How many large requests a master processes at once.
 const LARGE_REQUEST_SLOTS: usize = 16;
 
-/// The limits for concurrent requests.
-pub(crate) struct FlowControl {
-    pub(crate) policy: Compiled<FairnessPolicy>,
+/// The slots that a request takes before it asks for a seat.
+pub(crate) struct UserSlots {
     bodies: FairShareLimit,
     refusals: FairShareLimit,
     large_requests: FairShareLimit,
 }
 
-impl FlowControl {
+impl UserSlots {
     pub(crate) fn new(max_in_flight: usize) -> Self {
         let slots = max_in_flight.clamp(1, Semaphore::MAX_PERMITS);
         let (bodies, refusals) = (FairShareLimit::new(slots), FairShareLimit::new(slots));
-        Self {
-            policy: Compiled::default(),
-            bodies,
-            refusals,
-            large_requests: FairShareLimit::new(LARGE_REQUEST_SLOTS),
-        }
+        Self { bodies, refusals, large_requests: FairShareLimit::new(LARGE_REQUEST_SLOTS) }
     }
 
     /// Takes a slot for receiving a request body, or returns `TooManyRequests` after a timeout.
@@ -144,7 +135,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn each_user_has_a_share_of_the_body_slots() {
-        let flow = FlowControl::new(8);
+        let flow = UserSlots::new(8);
         let mut held = Vec::new();
         for name in ["a", "a", "b", "b", "c", "c", "d"] {
             held.push(
@@ -171,7 +162,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_accounts_of_a_namespace_share_their_slots_for_large_requests() {
-        let flow = FlowControl::new(800);
+        let flow = UserSlots::new(800);
         let (mut held, mut admitted) = (Vec::new(), Vec::new());
         for account in ["a:1", "a:2", "a:3", "a:4", "a:5", "b:1"] {
             let ctx = user_context(&format!("system:serviceaccount:{account}"));
@@ -185,7 +176,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn each_user_has_a_share_of_the_recheck_slots() {
-        let flow = FlowControl::new(4);
+        let flow = UserSlots::new(4);
         let held = flow.acquire_recheck_slot(&user_context("a")).await.expect("within the share");
         let refused =
             flow.acquire_recheck_slot(&user_context("a")).await.expect_err("a quarter is its share");

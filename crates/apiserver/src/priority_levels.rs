@@ -79,7 +79,7 @@ impl ApiServer {
     fn fairness_policy(&self) -> Arc<FairnessPolicy> {
         let (state, seats) = (self.state(), self.settings().seats);
         let compile = |previous: Option<&_>| FairnessPolicy::compile(&state, seats, previous);
-        self.flow().policy.get(&state, &[SCHEMAS, LEVELS], compile)
+        self.compiled_fairness().get(&state, &[SCHEMAS, LEVELS], compile)
     }
 
     /// The response headers that tell a client how its request was classified.
