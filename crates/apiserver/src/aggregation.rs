@@ -27,7 +27,7 @@ pub(crate) use front_proxy::add_identity;
 pub(crate) use remote_api::{ExternalVersion, RemoteApi, RemoteDocument};
 
 use crate::ApiServer;
-use crate::compiled::Compiled;
+use crate::compilation_cache::CompilationCache;
 use crate::store::codec;
 
 const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
@@ -39,7 +39,7 @@ type RemoteApis = BTreeMap<String, Arc<RemoteApi>>;
 #[derive(Default)]
 pub(crate) struct ApiAggregator {
     front_proxy: OnceLock<FrontProxy>,
-    remotes: Compiled<RemoteApis>,
+    remotes: CompilationCache<RemoteApis>,
     sweeps: namespace_sweep::SweepQueue,
 }
 

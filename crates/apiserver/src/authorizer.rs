@@ -25,7 +25,7 @@ pub(crate) use node::bound_volume;
 pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path, matches_resource};
 use rbac::{RESOURCES, SubjectGrants};
 
-use crate::compiled::Compiled;
+use crate::compilation_cache::CompilationCache;
 use crate::{MASTERS_GROUP, User};
 
 pub(crate) const RBAC_GROUP: &str = "rbac.authorization.k8s.io";
@@ -119,7 +119,7 @@ impl<'a> AccessRequest<'a> {
 /// Authorizes requests with the compiled rules of the latest state. Clones share the rules.
 #[derive(Clone, Default)]
 pub struct Authorizer {
-    grants: Arc<Compiled<SubjectGrants>>,
+    grants: Arc<CompilationCache<SubjectGrants>>,
 }
 
 impl Authorizer {

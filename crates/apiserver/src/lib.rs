@@ -20,7 +20,7 @@ pub mod authentication;
 mod authorizer;
 pub mod certificate_request;
 pub mod clock;
-mod compiled;
+mod compilation_cache;
 mod custom_kinds;
 #[cfg(any(test, feature = "fake"))]
 pub mod fake;

@@ -10,7 +10,7 @@ use xebec_state::State;
 use crate::aggregation::ApiAggregator;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
-use crate::compiled::Compiled;
+use crate::compilation_cache::CompilationCache;
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::{AdmissionRegistry, UserSlots};
 use crate::pod_streams::NodeDialer;
@@ -24,11 +24,11 @@ use crate::{ApiServerSettings, Store};
 pub struct ApiServer {
     store: Arc<dyn Store>,
     settings: ApiServerSettings,
-    kinds: Compiled<KindRegistry>,
+    kinds: CompilationCache<KindRegistry>,
     admission: AdmissionRegistry,
     authorizer: Authorizer,
     user_slots: UserSlots,
-    fairness: Compiled<FairnessPolicy>,
+    fairness: CompilationCache<FairnessPolicy>,
     history: RevisionHistory,
     watch_hub: WatchHub,
     prometheus_metrics: PrometheusMetrics,
@@ -59,11 +59,11 @@ impl ApiServer {
             prometheus_metrics: PrometheusMetrics::default(),
             store,
             settings,
-            kinds: Compiled::default(),
+            kinds: CompilationCache::default(),
             admission: AdmissionRegistry::default(),
             authorizer,
             user_slots,
-            fairness: Compiled::default(),
+            fairness: CompilationCache::default(),
             history,
             aggregator: ApiAggregator::default(),
             usage_cache,
@@ -117,7 +117,7 @@ impl ApiServer {
         &self.user_slots
     }
 
-    pub(crate) fn compiled_fairness(&self) -> &Compiled<FairnessPolicy> {
+    pub(crate) fn compiled_fairness(&self) -> &CompilationCache<FairnessPolicy> {
         &self.fairness
     }
 
@@ -125,7 +125,7 @@ impl ApiServer {
         &self.history
     }
 
-    pub(crate) fn compiled_kinds(&self) -> &Compiled<KindRegistry> {
+    pub(crate) fn compiled_kinds(&self) -> &CompilationCache<KindRegistry> {
         &self.kinds
     }
 

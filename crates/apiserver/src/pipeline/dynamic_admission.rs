@@ -42,7 +42,7 @@ use self::request_objects::RequestObjects;
 use self::stalled_calls::StallCounter;
 use super::{AdmissionContext, forbidden};
 use crate::authentication;
-use crate::compiled::Compiled;
+use crate::compilation_cache::CompilationCache;
 use crate::long_work;
 use crate::pipeline::received_body::is_long_for_cel;
 use crate::store::codec;
@@ -54,7 +54,7 @@ pub(super) const CONFIGURATION_GROUP: &str = "admissionregistration.k8s.io";
 /// What all requests of a server share.
 #[derive(Default)]
 pub(crate) struct AdmissionRegistry {
-    configuration: Compiled<AdmissionConfiguration>,
+    configuration: CompilationCache<AdmissionConfiguration>,
     stalled: StallCounter,
     failures: FailureQueue,
 }

@@ -1,4 +1,4 @@
-//! [`Compiled`]: a value that is derived from stored objects, and derived again only when they change.
+//! [`CompilationCache`]: keeps a value that is derived from stored objects until they change.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -6,7 +6,7 @@ use arc_swap::ArcSwapOption;
 use xebec_state::State;
 
 /// Caches what is compiled from the objects of some resources, such as the rules of all roles.
-pub(crate) struct Compiled<T> {
+pub(crate) struct CompilationCache<T> {
     latest: ArcSwapOption<Compilation<T>>,
     /// Held while compiling, so that concurrent requests share one result.
     compiling: Mutex<()>,
@@ -18,13 +18,13 @@ struct Compilation<T> {
     value: Arc<T>,
 }
 
-impl<T> Default for Compiled<T> {
+impl<T> Default for CompilationCache<T> {
     fn default() -> Self {
         Self { latest: ArcSwapOption::empty(), compiling: Mutex::default() }
     }
 }
 
-impl<T> Compiled<T> {
+impl<T> CompilationCache<T> {
     /// The value for `state`. `compile` runs only if objects of `resources` differ from those of the
     /// cached value, and gets that value so that it can reuse the parts that did not change.
     pub(crate) fn get(
