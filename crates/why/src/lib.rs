@@ -35,7 +35,7 @@ pub use similar::similar_name;
 
 /// Explains the state of an object.
 pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
-    match built_in_kind(object).unwrap_or_default() {
+    let explanation = match built_in_kind(object).unwrap_or_default() {
         "Pod" => pod::explain(facts, object),
         "Namespace" => namespace::explain(facts, object),
         "CustomResourceDefinition" => definition::explain(facts, object),
@@ -56,7 +56,9 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "ConfigMap" | "Secret" => config_map::explain(facts, object),
         "APIService" => api_service::explain(facts, object),
         _ => generic::explain(facts, object),
-    }
+    };
+    debug_assert!(!explanation.reasons.is_empty(), "an explanation starts with its cause");
+    explanation
 }
 
 /// For an object that does not exist: says that it was preempted or suggests a similar name, and lists

@@ -31,7 +31,7 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanat
     Some(waiting.reason_if_some(describe_template(facts, pod, claim)))
 }
 
-/// A claim that is only deleted would return from its StatefulSet's template, with the same defect.
+/// Deleting a StatefulSet's claim does not help, because the template creates it again with the same defect.
 fn describe_template(facts: &ClusterFacts, pod: &Object, claim: &Object) -> Option<String> {
     let set = facts.objects("StatefulSet").find(|set| pod.controller_uid() == Some(set.uid()))?;
     let is_pending = status::PHASE.is(claim, ClaimPhase::Pending);

@@ -22,8 +22,8 @@ pub(crate) fn is_out_of_reach(failure: &FilterFailure) -> bool {
     matches!(failure, FilterFailure::Volume(VolumeConflict::NodeAffinity(_) | VolumeConflict::Zone(_)))
 }
 
-/// Explains a pod that has its room on a node and waits for its claims. Unlike a preemptor, it is not marked
-/// as unschedulable.
+/// Explains a pod for which the scheduler has chosen a node, and that waits until its claims are bound.
+/// A pod that preempts others has a nominated node too, but it also has the condition `PodScheduled`.
 pub(crate) fn explain_reserved(pod: &Object, opening: &str) -> Option<Explanation> {
     let node = pod::status::NOMINATED_NODE_NAME.get(pod);
     (!node.is_empty() && has_claims(pod) && condition::find(pod, "PodScheduled").is_none()).then(|| {
