@@ -1,7 +1,7 @@
 //! Makes room for a pod that fits nowhere, at the cost of pods with a lower priority.
 //!
-//! Those of them that are terminating count as gone. A later pass, also that of another leader, therefore
-//! finds the same room without further victims, and needs no memory of this one.
+//! Such pods count as gone once they are terminating. A later pass, even that of another leader, therefore
+//! finds the same room and takes no further victims. So the scheduler does not remember a preemption.
 
 mod system_rollout;
 
@@ -148,6 +148,11 @@ impl<'a> VictimSearch<'a, '_> {
         let (leaving, staying): (Vec<_>, _) =
             removable.partition(|other| other.is_terminating || other.is_placeholder);
         let pods = self.reprieve(node, emptied, staying);
+        debug_assert!(pods.iter().all(|victim| !victim.is_terminating), "a pod is a victim only once");
+        debug_assert!(
+            pods.iter().all(|victim| victim.priority < pod.priority),
+            "victims have a lower priority"
+        );
         for other in leaving.into_iter().map(Arc::as_ref).chain(pods.iter().copied()) {
             self.filters.recount(other, node, 1);
         }

@@ -164,11 +164,12 @@ impl SchedulingQueue {
 
     fn insert(&mut self, pod: QueuedPod) {
         let key = pod.info.key();
-        match pod.stage {
+        let is_new = match pod.stage {
             QueueStage::Ready => self.ready.insert(&pod.info),
             QueueStage::BackingOff => self.backing_off.insert((pod.not_before, key.clone())),
-            QueueStage::InFlight { .. } | QueueStage::Waiting => false,
+            QueueStage::InFlight { .. } | QueueStage::Waiting => true,
         };
+        debug_assert!(is_new, "a pod is queued once");
         for event in &pod.awaited {
             self.subscribers.entry(event.clone()).or_default().insert(key.clone());
         }
@@ -177,11 +178,12 @@ impl SchedulingQueue {
 
     fn remove(&mut self, key: &NamespacedName) -> Option<QueuedPod> {
         let pod = self.pods.remove(key)?;
-        match pod.stage {
+        let was_listed = match pod.stage {
             QueueStage::Ready => self.ready.remove(&pod.info),
             QueueStage::BackingOff => self.backing_off.remove(&(pod.not_before, key.clone())),
-            QueueStage::InFlight { .. } | QueueStage::Waiting => false,
+            QueueStage::InFlight { .. } | QueueStage::Waiting => true,
         };
+        debug_assert!(was_listed, "a pod is in the list of its stage");
         for event in &pod.awaited {
             if self.subscribers.get_mut(event).is_some_and(|keys| keys.remove(key) && keys.is_empty()) {
                 self.subscribers.remove(event);

@@ -50,8 +50,8 @@ pub fn schedule_in_order(
     decisions
 }
 
-/// Of several writes to one version of a shared claim, only one succeeds. So each gets the content of the last,
-/// which includes the others.
+/// Pods that share a claim each write it, and only the first write succeeds. So every write gets the content
+/// of the last one, which includes the changes of all others.
 fn merge_updates(decisions: &mut [SchedulingDecision]) {
     let mut latest = BTreeMap::new();
     for decision in decisions.iter_mut().rev() {
@@ -102,7 +102,9 @@ fn find_node(pod: &PodInfo, cache: &mut SchedulingCache) -> Result<SchedulingOut
     }
     let sample = sample_nodes(pod, cache, &filters);
     let Some(index) = pick_node(pod, cache, &sample.feasible) else {
-        return Err(cache.nodes.iter().flat_map(|node| filters.check(node)).collect());
+        let failures: Vec<_> = cache.nodes.iter().flat_map(|node| filters.check(node)).collect();
+        debug_assert!(failures.len() >= cache.nodes.len(), "every rejected node has a reason");
+        return Err(failures);
     };
     let outcome = filters.outcome_on(&cache.nodes[index]);
     cache.next_node = sample.next_node;

@@ -1,5 +1,5 @@
-//! How many pods match a topology spread constraint in each domain. The first pod with a constraint pays
-//! for counting. After that the counts follow the changes, so its siblings visit neither nodes nor pods.
+//! How many pods match a topology spread constraint in each domain. They are counted for the first pod that
+//! has the constraint. The cache then keeps the counts up to date, so further such pods need no counting.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};

@@ -17,6 +17,7 @@ impl ZoneCounts {
         }
         let zones = self.0.entry(pod.owner_uid.clone()).or_default();
         *zones.entry(node.zone.clone()).or_default() += change;
+        debug_assert!(zones.values().all(|count| *count >= 0), "only a counted pod leaves a zone");
         zones.retain(|_, count| *count != 0);
         if zones.is_empty() {
             self.0.remove(&pod.owner_uid);
