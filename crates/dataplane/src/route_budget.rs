@@ -59,9 +59,8 @@ pub fn service_routes(service: &Object) -> usize {
 /// The routes that a slice adds to its Service.
 #[must_use]
 pub fn slice_routes(slice: &Object) -> usize {
-    let addresses = endpoint_slice::ENDPOINTS
-        .get(slice)
-        .map(|it| endpoint::ADDRESSES.find(it).map_or(1, |all| all.len()));
+    let count_addresses = |endpoint| endpoint::ADDRESSES.find(endpoint).map_or(1, |all| all.len());
+    let addresses = endpoint_slice::ENDPOINTS.get(slice).map(count_addresses);
     endpoint_slice::PORTS.get(slice).len().max(1) * addresses.sum::<usize>().max(1)
 }
 
@@ -80,6 +79,7 @@ pub(crate) fn left_out<N: Ord + Clone>(routes: &BTreeMap<N, usize>) -> Vec<N> {
         total -= routes;
         left_out.push(name.clone());
     }
+    debug_assert!(total <= MAX_ROUTES_PER_NAMESPACE, "the remaining Services fit the budget");
     left_out
 }
 

@@ -210,6 +210,7 @@ fn compile_port(
         is_local_policy(spec::EXTERNAL_TRAFFIC_POLICY) || needs_true_peers(service),
     );
     let inside = select(has_outside_clients, false);
+    debug_assert!([&internal, &outside, &inside].iter().all(|all| all.is_sorted()), "endpoints are sorted");
     let used = |endpoint: &Endpoint| {
         [&internal, &outside, &inside].iter().any(|all| all.binary_search(endpoint).is_ok())
     };

@@ -1,5 +1,5 @@
-//! Applies [`crate::route_budget`] to headless Services, the only ones whose records multiply. Whatever
-//! it leaves out is also left out of the budget of all Services, and so is reported.
+//! Applies [`crate::route_budget`] to headless Services, the only ones whose records multiply. A Service that
+//! is left out here also exceeds the budget of all Services, so the leader and `xctl why` report it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -40,8 +40,29 @@ pub struct IngressBackend {
     pub(super) rank: usize,
 }
 
-/// Why a backend was not found: the reason in CamelCase and a message.
-pub(super) type BackendError = (&'static str, String);
+/// Why the backend of a rule was not found.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum BackendError<'a> {
+    #[error("only Service backends are supported: specify a Service")]
+    NotAService,
+    #[error("service {name:?} does not exist in namespace {namespace:?}: create it, or specify another")]
+    ServiceNotFound { namespace: &'a str, name: &'a str },
+    #[error("service {0:?} is of type ExternalName: use a Service with endpoints")]
+    ExternalName(&'a str),
+    #[error("service {name:?} has no TCP port {requested}: it has {available}")]
+    PortNotFound { name: &'a str, requested: String, available: String },
+}
+
+impl BackendError<'_> {
+    /// The reason of the event that reports it.
+    pub(super) fn reason(&self) -> &'static str {
+        match self {
+            Self::NotAService | Self::ExternalName(_) => UNSUPPORTED_BACKEND,
+            Self::ServiceNotFound { .. } => "ServiceNotFound",
+            Self::PortNotFound { .. } => "PortNotFound",
+        }
+    }
+}
 
 type ServiceName<'a> = (&'a str, &'a str);
 
@@ -70,33 +91,20 @@ impl<'a> ServiceIndex<'a> {
         &mut self,
         namespace: &'a str,
         backend: &'a xebec_model::IngressBackend,
-    ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError> {
-        let Some(reference) = ingress_backend::SERVICE.find(backend) else {
-            return Err((
-                UNSUPPORTED_BACKEND,
-                "only Service backends are supported: specify a Service".to_owned(),
-            ));
-        };
+    ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError<'a>> {
+        let reference = ingress_backend::SERVICE.find(backend).ok_or(BackendError::NotAService)?;
         let name = ingress_service_backend::NAME.get(reference);
         let key = (namespace, name);
-        let Some(&service) = self.services.get(&key) else {
-            let message = format!(
-                "service {name:?} does not exist in namespace {namespace:?}: create it, or specify another"
-            );
-            return Err(("ServiceNotFound", message));
-        };
+        let service = *self.services.get(&key).ok_or(BackendError::ServiceNotFound { namespace, name })?;
         if spec::TYPE.is(service, ServiceType::ExternalName) {
-            let message = format!("service {name:?} is of type ExternalName: use a Service with endpoints");
-            return Err((UNSUPPORTED_BACKEND, message));
+            return Err(BackendError::ExternalName(name));
         }
         let slices =
             if self.over_budget.contains(&key) { &[] } else { self.slices.for_service(namespace, name) };
         let ports = self.ports.entry(key).or_insert_with(|| ServicePorts::new(service, slices));
         let requested = ingress_service_backend::PORT.get(reference);
-        match ports.endpoints(requested) {
-            Some(endpoints) => Ok((name, endpoints)),
-            None => Err(("PortNotFound", ports.describe_missing(name, requested))),
-        }
+        let endpoints = ports.endpoints(requested).ok_or_else(|| ports.port_not_found(name, requested))?;
+        Ok((name, endpoints))
     }
 }
 
@@ -132,7 +140,7 @@ impl<'a> ServicePorts<'a> {
         Some(Arc::clone(endpoints))
     }
 
-    fn describe_missing(&self, service: &str, requested: &ServiceBackendPort) -> String {
+    fn port_not_found(&self, name: &'a str, requested: &ServiceBackendPort) -> BackendError<'a> {
         let requested = match service_backend_port::NUMBER.find(requested) {
             Some(number) => number.to_string(),
             None => format!("{:?}", service_backend_port::NAME.get(requested)),
@@ -143,6 +151,6 @@ impl<'a> ServicePorts<'a> {
         };
         let listed: Vec<String> = self.names_by_number.iter().take(MAX_LISTED_PORTS).map(describe).collect();
         let more = if self.names_by_number.len() > MAX_LISTED_PORTS { " and more" } else { "" };
-        format!("service {service:?} has no TCP port {requested}: it has {}{more}", listed.join(", "))
+        BackendError::PortNotFound { name, requested, available: listed.join(", ") + more }
     }
 }

@@ -11,8 +11,8 @@ pub fn is_ingress_service(service: &Object) -> bool {
     service.name() == "ingress" && service.namespace() == "kube-system"
 }
 
-/// Whether this Service's pods decide by a client's address what they believe. A client from
-/// outside must then stay on its node: on the way to another one, it would get the node's address.
+/// Whether this Service's pods trust forwarded headers depending on the client's address. A connection from
+/// outside must then stay on its node, because forwarding it to another node would replace that address.
 #[must_use]
 pub fn needs_true_peers(service: &Object) -> bool {
     is_ingress_service(service) && service.annotation(TRUSTED_PROXIES).is_some()

@@ -202,7 +202,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
             Ok((service, endpoints)) => {
                 (backend.service, backend.endpoints) = (service.to_owned(), endpoints)
             }
-            Err((reason, message)) => self.report_problem(reason, format!("{rule}: {message}")),
+            Err(error) => self.report_problem(error.reason(), format!("{rule}: {error}")),
         }
         self.register(backend)
     }
@@ -212,6 +212,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
     }
 
     fn register(&mut self, backend: IngressBackend) -> Arc<IngressBackend> {
+        debug_assert!(!backend.is_refused || backend.endpoints.is_empty(), "a refusal has no endpoints");
         let backend = Arc::new(backend);
         self.shared.table.backends.push(Arc::clone(&backend));
         backend
