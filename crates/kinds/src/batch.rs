@@ -6,7 +6,7 @@ mod schedule;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_api::time;
-use xebec_model::untyped::pod::condition;
+use xebec_model::{condition, cron_job, job, object};
 
 pub use index_set::IndexSet;
 pub use schedule::CronSchedule;
@@ -21,15 +21,15 @@ pub const SCHEDULED_SINCE: &str = "xebec.io/scheduled-since";
 #[must_use]
 pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
     let created =
-        cron_job.get(&["status"]).and(time::parse(cron_job.text(&["metadata", "creationTimestamp"])));
-    let last_run = time::parse(cron_job.text(&["status", "lastScheduleTime"]));
+        object::metadata::CREATION_TIMESTAMP.find(cron_job).filter(|_| cron_job::STATUS.is_set(cron_job));
+    let last_run = cron_job::status::LAST_SCHEDULE_TIME.find(cron_job);
     last_run.or(created).max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
 }
 
 /// Whether a condition of a Job is true.
 #[must_use]
 pub fn has_condition(job: &Object, kind: &str) -> bool {
-    condition(job, kind).is_some_and(|condition| condition["status"] == "True")
+    condition::is_true(job, kind)
 }
 
 /// `Complete` or `Failed`, if the Job has finished.
@@ -41,6 +41,5 @@ pub fn final_condition(job: &Object) -> Option<&'static str> {
 /// The controller that runs a Job, unless it is the built-in one.
 #[must_use]
 pub fn external_controller(job: &Object) -> Option<&str> {
-    Some(job.text(&["spec", "managedBy"]))
-        .filter(|name| !matches!(*name, "" | "kubernetes.io/job-controller"))
+    job::spec::MANAGED_BY.non_empty(job).filter(|name| *name != "kubernetes.io/job-controller")
 }

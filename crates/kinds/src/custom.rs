@@ -17,7 +17,12 @@ mod version_schema;
 use std::sync::Arc;
 
 use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{
+    CustomResourceDefinitionNames, CustomResourceDefinitionVersion, custom_resource_definition as crd,
+    custom_resource_definition_names as names, custom_resource_definition_version as version,
+    selectable_field,
+};
 
 use self::custom_strategy::CustomStrategy;
 pub use self::definition::{KindDefinition, is_established, storage_name};
@@ -65,17 +70,18 @@ impl CustomKind {
     #[must_use]
     pub fn from_definition(object: &Object, compiler: Option<SchemaCompiler>) -> Option<Self> {
         let definition = Arc::new(KindDefinition::from_object(object, compiler)?);
-        let mut versions: Vec<&Value> = list(object, &["spec", "versions"]).collect();
-        versions.sort_by_key(|&version| VersionPriority::from_name(text(version, "name")));
-        let is_current = |version: &&Value| version["served"] == true && version["deprecated"] != true;
-        let successor = versions.iter().copied().find(is_current).map(|version| text(version, "name"));
+        let mut versions: Vec<_> = crd::spec::VERSIONS.get(object).collect();
+        versions.sort_by_key(|&version| VersionPriority::from_name(version::NAME.get(version)));
+        let current =
+            versions.iter().find(|version| version::SERVED.get(version) && !version::DEPRECATED.get(version));
+        let successor = current.map(|version| version::NAME.get(version));
         let (mut served, mut storage) = (Vec::new(), None);
         for version in versions {
             let row = Arc::new(version_row(object, &definition, version, successor)?);
             if row.version() == definition.storage_version {
                 storage = Some(row.clone());
             }
-            if version["served"] == true {
+            if version::SERVED.get(version) {
                 served.push(row);
             }
         }
@@ -103,34 +109,36 @@ impl CustomKind {
 fn version_row(
     object: &Object,
     definition: &Arc<KindDefinition>,
-    version: &Value,
+    version: &CustomResourceDefinitionVersion,
     successor: Option<&str>,
 ) -> Option<Resource> {
-    let accepted = &definition.accepted_names;
+    let accepted = CustomResourceDefinitionNames::from_json(&definition.accepted_names);
     let names = ResourceNames {
-        group: object.text(&["spec", "group"]).to_owned(),
-        version: text(version, "name").to_owned(),
-        kind: text(accepted, "kind").to_owned(),
+        group: crd::spec::GROUP.get(object).to_owned(),
+        version: version::NAME.get(version).to_owned(),
+        kind: names::KIND.get(accepted).to_owned(),
         // The plural decides where objects are stored, so a write to the status must not change it.
-        plural: object.text(&["spec", "names", "plural"]).to_owned(),
-        singular: text(accepted, "singular").to_owned(),
-        short_names: texts(accepted, "shortNames"),
+        plural: crd::spec::names::PLURAL.get(object).to_owned(),
+        singular: names::SINGULAR.get(accepted).to_owned(),
+        short_names: names::SHORT_NAMES.get(accepted).map(str::to_owned).collect(),
     };
-    let selectable =
-        items(version, "selectableFields").filter_map(|field| text(field, "jsonPath").strip_prefix('.'));
+    let selectable = version::SELECTABLE_FIELDS
+        .get(version)
+        .filter_map(|field| selectable_field::JSON_PATH.get(field).strip_prefix('.'));
     let custom = CustomVersion {
         definition: definition.clone(),
         columns: PrinterColumn::from_version(version),
         selectable_fields: selectable.map(str::to_owned).collect(),
-        scale: ScalePaths::from_subresource(&version["subresources"]["scale"]),
-        deprecation_warning: (version["deprecated"] == true)
+        scale: ScalePaths::from_subresource(version::subresources::SCALE.get(version)),
+        deprecation_warning: version::DEPRECATED
+            .get(version)
             .then(|| deprecation_warning(&names, version, successor)),
         schema: definition.schema(&names.version)?.clone(),
     };
-    let has_status = version["subresources"]["status"].is_object();
+    let has_status = version::subresources::STATUS.json(version).is_some_and(Value::is_object);
     Some(Resource {
         names,
-        namespaced: object.text(&["spec", "scope"]) == "Namespaced",
+        namespaced: crd::spec::SCOPE.get(object) == "Namespaced",
         subresources: match (has_status, custom.scale.is_some()) {
             (true, true) => &["status", "scale"],
             (true, false) => &["status"],
@@ -143,8 +151,12 @@ fn version_row(
     })
 }
 
-fn deprecation_warning(names: &ResourceNames, version: &Value, successor: Option<&str>) -> String {
-    if let Some(warning) = version["deprecationWarning"].as_str() {
+fn deprecation_warning(
+    names: &ResourceNames,
+    version: &CustomResourceDefinitionVersion,
+    successor: Option<&str>,
+) -> String {
+    if let Some(warning) = version::DEPRECATION_WARNING.find(version) {
         return warning.to_owned();
     }
     let ResourceNames { group, version, kind, .. } = names;
@@ -152,16 +164,4 @@ fn deprecation_warning(names: &ResourceNames, version: &Value, successor: Option
         successor.filter(|name| VersionPriority::from_name(name) < VersionPriority::from_name(version));
     let advice = newer.map(|name| format!("; use {group}/{name} {kind}")).unwrap_or_default();
     format!("{group}/{version} {kind} is deprecated{advice}")
-}
-
-fn text<'a>(parent: &'a Value, field: &str) -> &'a str {
-    parent[field].as_str().unwrap_or_default()
-}
-
-fn items<'a>(parent: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-    parent[field].as_array().into_iter().flatten()
-}
-
-fn texts(parent: &Value, field: &str) -> Vec<String> {
-    items(parent, field).filter_map(Value::as_str).map(str::to_owned).collect()
 }

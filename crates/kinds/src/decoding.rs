@@ -4,6 +4,7 @@
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::object;
 use xebec_schema::{schema_table, strict_decoding};
 
 use crate::custom::CustomVersion;
@@ -51,7 +52,7 @@ fn decode_custom(custom: &CustomVersion, object: &mut Object) -> Result<Vec<Fiel
     let below_metadata =
         |error: FieldError| FieldError { field: format!("metadata.{}", error.field), ..error };
     let mut unknown = Vec::new();
-    if let Some(metadata) = object.as_map_mut().get_mut("metadata") {
+    if let Some(metadata) = object::METADATA.json_mut(object) {
         let schema = schema_table::get(schema_table::OBJECT_META).expect("the table has ObjectMeta");
         let found = strict_decoding::decode(schema, metadata, true).map_err(below_metadata)?;
         unknown.extend(found.into_iter().map(below_metadata));
@@ -63,7 +64,7 @@ fn decode_custom(custom: &CustomVersion, object: &mut Object) -> Result<Vec<Fiel
 
 /// Errors quote the wrong value. For a Secret, this removes it from the message.
 fn without_secrets(row: &Resource, error: FieldError) -> FieldError {
-    let is_data_entry = error.field.starts_with("data[") || error.field.starts_with("stringData[");
+    let is_data_entry = matches!(error.field.split_once('['), Some(("data" | "stringData", _)));
     let expected = match error.field.as_str() {
         "data" | "stringData" => "a map of keys and values",
         _ if is_data_entry => "a string; put quotes around it",

@@ -11,7 +11,7 @@ use xebec_api::json_size;
 use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::field::{self, Choice, Field, HasZero, Json, List, Map, Part};
+use xebec_model::field::{self, Choice, Field, FieldType, HasZero, Json, List, Map, Part};
 
 /// How much of a value an error quotes.
 const MAX_QUOTED_BYTES: usize = 1 << 10;
@@ -33,33 +33,6 @@ impl<T> Clone for FieldRef<'_, T> {
     }
 }
 
-// TRANSITION: access by string. Delete this block at the end.
-impl<'a> FieldRef<'a> {
-    pub(crate) fn field(object: &'a Object, name: &str) -> Self {
-        Self::new(name.to_owned(), object.get(&[name]))
-    }
-
-    pub(crate) fn key(&self, name: &str) -> Self {
-        Self::new(format!("{}.{name}", self.path), self.value.get(name))
-    }
-
-    pub(crate) fn items(&self, name: &str) -> Vec<Self> {
-        self.key(name).elements()
-    }
-
-    pub(crate) fn elements(&self) -> Vec<Self> {
-        self.cast::<List<Json>>().elements()
-    }
-
-    pub(crate) fn entries(&self) -> Vec<(&'a str, Self)> {
-        self.cast::<Map<Json>>().entries()
-    }
-
-    pub(crate) fn text_of(&self, name: &str) -> &'a str {
-        self.value.get(name).and_then(Value::as_str).unwrap_or_default()
-    }
-}
-
 impl<'a, S: 'static> FieldRef<'a, Part<S>> {
     /// The part, for reading its fields without their paths.
     pub(crate) fn part(&self) -> &'a Part<S> {
@@ -71,6 +44,21 @@ impl<'a, S: 'static> FieldRef<'a, Part<S>> {
         FieldRef::new(format!("{}.{field}", self.path), field.json(self.part()))
     }
 
+    /// A field of this part, if it is set.
+    pub(crate) fn find<T>(&self, field: Field<Part<S>, T>) -> Option<FieldRef<'a, T>> {
+        self.has(field).then(|| self.at(field))
+    }
+
+    /// Whether a field of this part is set.
+    pub(crate) fn has<T>(&self, field: Field<Part<S>, T>) -> bool {
+        field.is_set(self.part())
+    }
+
+    /// A field of this part as it is written, even if it is no value of its enum.
+    pub(crate) fn text_of<T>(&self, field: Field<Part<S>, T>) -> &'a str {
+        field.text(self.part())
+    }
+
     /// The value of a field of this part, or the zero value.
     pub(crate) fn get<T: HasZero>(&self, field: Field<Part<S>, T>) -> T::Read<'a> {
         field.get(self.part())
@@ -78,7 +66,7 @@ impl<'a, S: 'static> FieldRef<'a, Part<S>> {
 
     /// The items of a list of this part.
     pub(crate) fn items<T>(&self, list: Field<Part<S>, List<T>>) -> Vec<FieldRef<'a, T>> {
-        if list.is_set(self.part()) { self.at(list).elements() } else { Vec::new() }
+        self.find(list).map(|list| list.elements()).unwrap_or_default()
     }
 }
 
@@ -91,6 +79,12 @@ impl<'a, T> FieldRef<'a, List<T>> {
 }
 
 impl<'a, T> FieldRef<'a, Map<T>> {
+    /// An entry of this map. Its path has the key after a dot.
+    pub(crate) fn key(&self, key: &str) -> FieldRef<'a, T> {
+        let value = Map::<Json>::read(self.value).and_then(|map| map.json(key));
+        FieldRef::new(format!("{}.{key}", self.path), value)
+    }
+
     /// The entries of this map. Their paths have the key in brackets.
     pub(crate) fn entries(&self) -> Vec<(&'a str, FieldRef<'a, T>)> {
         let entries = self.value.as_object().into_iter().flatten();
@@ -125,11 +119,6 @@ impl<'a, T> FieldRef<'a, T> {
     /// A field of an object.
     pub(crate) fn of(object: &'a Object, field: Field<Object, T>) -> Self {
         Self::new(field.to_string(), field.json(object))
-    }
-
-    /// A field that does not exist.
-    pub(crate) fn missing() -> Self {
-        Self::new(String::new(), None)
     }
 
     /// The same field as another type, for rules that serve types of the same form.
@@ -219,6 +208,13 @@ impl<'a, T> FieldRef<'a, T> {
     pub(crate) fn validate_unless_empty(&self, rule: fn(&str) -> RuleResult, errors: &mut Vec<FieldError>) {
         if !self.is_empty() {
             self.validate(rule, errors);
+        }
+    }
+
+    /// Requires a value that is not empty.
+    pub(crate) fn require_value(&self, errors: &mut Vec<FieldError>) {
+        if self.is_empty() {
+            errors.push(self.required(""));
         }
     }
 

@@ -2,6 +2,7 @@
 
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::field::Field;
 
 use crate::resource::Resource;
 
@@ -109,6 +110,16 @@ fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, A
             format!("field label not supported: {field}: {} cannot be selected by it", row.plural());
         ApiError::new(Reason::BadRequest, message)
     })
+}
+
+/// The text of the field with this name, such as `spec.nodeName`, if it is one of the `selectable` ones.
+pub(crate) fn selected_text<T>(
+    object: &Object,
+    name: &str,
+    selectable: &[Field<Object, T>],
+) -> Option<String> {
+    let field = selectable.iter().find(|field| name.split('.').eq(field.path().iter().copied()))?;
+    Some(field.text(object).to_owned())
 }
 
 fn split_unescaped(text: &str) -> Vec<String> {

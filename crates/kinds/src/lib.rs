@@ -6,6 +6,8 @@
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod address;
 pub mod admission;
 pub mod batch;

@@ -1,6 +1,10 @@
 //! What the built-in provisioner cannot give. Its volumes are plain folders on one node.
 
 use xebec_api::object::Object;
+use xebec_model::{
+    VolumeBindingMode, VolumeMode, persistent_volume_claim, persistent_volume_claim_spec as spec,
+    storage_class,
+};
 
 use crate::field_ref::FieldRef;
 
@@ -16,7 +20,7 @@ pub struct UnmetDemand {
 /// The first demand of a claim or its class that a folder cannot meet.
 #[must_use]
 pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> {
-    let spec = FieldRef::field(claim, "spec");
+    let spec = FieldRef::of(claim, persistent_volume_claim::SPEC);
     let unmet = |what: &str, object: &str, change: &str| {
         Some(UnmetDemand {
             cause: format!(
@@ -26,18 +30,24 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
             fix: format!("create the {object} again {change}, or use the class of a CSI driver"),
         })
     };
-    if let Some(mode) = spec.items("accessModes").iter().find(|mode| mode.text().ends_with("Many")) {
+    if let Some(mode) = spec.items(spec::ACCESS_MODES).iter().find(|mode| mode.text().ends_with("Many")) {
         return unmet(&format!("the access mode {}", mode.text()), "claim", "with ReadWriteOnce");
     }
-    if spec.text_of("volumeMode") == "Block" {
+    if spec::VOLUME_MODE.is(spec.part(), VolumeMode::Block) {
         return unmet("the volumeMode Block", "claim", "with Filesystem");
     }
-    if class.text(&["volumeBindingMode"]) == "Immediate" {
+    if storage_class::VOLUME_BINDING_MODE.is(class, VolumeBindingMode::Immediate) {
         return unmet("the volumeBindingMode Immediate", "class", "with WaitForFirstConsumer");
     }
-    let of_claim = ["selector", "dataSource", "dataSourceRef", "volumeAttributesClassName"];
-    let of_claim = of_claim.map(|field| (spec.key(field), "claim"));
-    let of_class = ["parameters", "mountOptions"].map(|field| (FieldRef::field(class, field), "class"));
+    let of_claim = [
+        spec::SELECTOR.untyped(),
+        spec::DATA_SOURCE.untyped(),
+        spec::DATA_SOURCE_REF.untyped(),
+        spec::VOLUME_ATTRIBUTES_CLASS_NAME.untyped(),
+    ];
+    let of_claim = of_claim.map(|field| (spec.at(field), "claim"));
+    let of_class = [storage_class::PARAMETERS.untyped(), storage_class::MOUNT_OPTIONS.untyped()]
+        .map(|field| (FieldRef::of(class, field), "class"));
     let (field, object) = of_claim.into_iter().chain(of_class).find(|(field, _)| !field.is_empty())?;
     unmet(&field.path, object, "without that field")
 }

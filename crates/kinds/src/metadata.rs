@@ -6,6 +6,8 @@ use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::{MAX_ANNOTATIONS_BYTES, Object};
+use xebec_model::field::{Map, Text};
+use xebec_model::{ObjectMeta, OwnerReference, object, object_meta as meta, owner_reference};
 
 use crate::field_ref::FieldRef;
 use crate::resource::Resource;
@@ -36,10 +38,10 @@ const STRICT_FINALIZER_GROUPS: [&str; 16] = [
 #[must_use]
 pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let metadata = FieldRef::field(object, "metadata");
+    let metadata = FieldRef::of(object, object::METADATA);
     validate_name(row, &metadata, &mut errors);
     validate_namespace(row, &metadata, &mut errors);
-    validate_mutable_fields(row.group(), &metadata, &FieldRef::missing(), &mut errors);
+    validate_mutable_fields(row.group(), &metadata, ObjectMeta::unset(), &mut errors);
     errors
 }
 
@@ -48,82 +50,92 @@ pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
 #[must_use]
 pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new_meta, old_meta) = (FieldRef::field(new, "metadata"), FieldRef::field(old, "metadata"));
-    for field in ["name", "namespace", "uid", "creationTimestamp"] {
-        let (new, old) = (new_meta.key(field), old_meta.key(field));
+    let (new_meta, old_meta) = (FieldRef::of(new, object::METADATA), FieldRef::of(old, object::METADATA));
+    for field in [
+        meta::NAME.untyped(),
+        meta::NAMESPACE.untyped(),
+        meta::UID.untyped(),
+        meta::CREATION_TIMESTAMP.untyped(),
+    ] {
+        let (new, old) = (new_meta.at(field), old_meta.at(field));
         // The server restores missing fields.
         if new.is_set() {
             new.validate_immutable(&old, &mut errors);
         }
     }
     if old.is_terminating() {
-        reject_new_finalizers(&new_meta, &old_meta, &mut errors);
+        reject_new_finalizers(&new_meta, old_meta.part(), &mut errors);
     }
     let (group, _) = old.api_version().split_once('/').unwrap_or_default();
-    validate_mutable_fields(group, &new_meta, &old_meta, &mut errors);
+    validate_mutable_fields(group, &new_meta, old_meta.part(), &mut errors);
     errors
 }
 
 /// Validates fields that can always be changed, except for values that `stored` also has.
 fn validate_mutable_fields(
     group: &str,
-    metadata: &FieldRef<'_>,
-    stored: &FieldRef<'_>,
+    metadata: &FieldRef<'_, ObjectMeta>,
+    stored: &ObjectMeta,
     errors: &mut Vec<FieldError>,
 ) {
-    validate_changed_labels(&metadata.key("labels"), &stored.key("labels"), errors);
-    validate_changed_annotations(&metadata.key("annotations"), &stored.key("annotations"), errors);
+    validate_changed_labels(&metadata.at(meta::LABELS), stored, errors);
+    validate_changed_annotations(&metadata.at(meta::ANNOTATIONS), stored, errors);
     validate_owner_references(metadata, stored, errors);
     validate_finalizers(group, metadata, stored, errors);
 }
 
 /// Validates a map of labels, in any part of an object.
-pub(crate) fn validate_labels(labels: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_changed_labels(labels, &FieldRef::missing(), errors);
+pub(crate) fn validate_labels(labels: &FieldRef<'_, Map<Text>>, errors: &mut Vec<FieldError>) {
+    validate_changed_labels(labels, ObjectMeta::unset(), errors);
 }
 
-fn validate_changed_labels(labels: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_changed_labels(
+    labels: &FieldRef<'_, Map<Text>>,
+    stored: &ObjectMeta,
+    errors: &mut Vec<FieldError>,
+) {
+    let stored = meta::LABELS.get(stored).untyped();
     for (key, value) in labels.entries() {
-        let before = stored.key(key);
-        if !before.is_set() {
+        let before = stored.get(key);
+        if before.is_none() {
             errors.extend(name::qualified(key).err().map(|why| invalid_entry(labels, key, &why)));
         }
         if let Err(why) = name::label_value(value.text())
-            && before.value != value.value
+            && before != Some(value.value)
         {
             errors.push(invalid_entry(labels, value.text(), &why));
         }
     }
 }
 
-pub(crate) fn validate_annotations(annotations: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_changed_annotations(annotations, &FieldRef::missing(), errors);
+pub(crate) fn validate_annotations(annotations: &FieldRef<'_, Map<Text>>, errors: &mut Vec<FieldError>) {
+    validate_changed_annotations(annotations, ObjectMeta::unset(), errors);
 }
 
 fn validate_changed_annotations(
-    annotations: &FieldRef<'_>,
-    stored: &FieldRef<'_>,
+    annotations: &FieldRef<'_, Map<Text>>,
+    stored: &ObjectMeta,
     errors: &mut Vec<FieldError>,
 ) {
-    for (key, _) in annotations.entries().into_iter().filter(|(key, _)| !stored.key(key).is_set()) {
+    let (entries, stored) = (annotations.entries(), meta::ANNOTATIONS.get(stored));
+    for (key, _) in entries.iter().filter(|(key, _)| stored.untyped().get(key).is_none()) {
         // Unlike label keys, annotation keys may have upper-case prefixes.
         let rule = name::qualified(&key.to_lowercase());
         errors.extend(rule.err().map(|why| invalid_entry(annotations, key, &why)));
     }
-    let bytes = |map: &FieldRef<'_>| -> usize {
-        map.entries().iter().map(|(key, value)| key.len() + value.text().len()).sum()
-    };
-    if bytes(annotations) > MAX_ANNOTATIONS_BYTES.max(bytes(stored)) {
+    let bytes: usize = entries.iter().map(|(key, value)| key.len() + value.text().len()).sum();
+    let stored_bytes: usize = stored.keys().map(|key| key.len() + stored.text(key).len()).sum();
+    if bytes > MAX_ANNOTATIONS_BYTES.max(stored_bytes) {
         errors.push(annotations.too_long(MAX_ANNOTATIONS_BYTES));
     }
 }
 
-fn invalid_entry(map: &FieldRef<'_>, key: &str, why: &str) -> FieldError {
+fn invalid_entry(map: &FieldRef<'_, Map<Text>>, key: &str, why: &str) -> FieldError {
     <FieldRef>::new(map.path.clone(), Some(&json!(key))).invalid(why)
 }
 
-fn validate_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (name, base) = (metadata.key("name"), metadata.key("generateName"));
+fn validate_name(row: &Resource, metadata: &FieldRef<'_, ObjectMeta>, errors: &mut Vec<FieldError>) {
+    let (name, base) = (metadata.at(meta::NAME), metadata.at(meta::GENERATE_NAME));
     if !base.text().is_empty() {
         let example = name::generated(base.text(), "aaaaa");
         errors.extend(row.strategy.validate_name(&example).err().map(|why| base.invalid(&why)));
@@ -135,8 +147,8 @@ fn validate_name(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<Field
     }
 }
 
-fn validate_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let namespace = metadata.key("namespace");
+fn validate_namespace(row: &Resource, metadata: &FieldRef<'_, ObjectMeta>, errors: &mut Vec<FieldError>) {
+    let namespace = metadata.at(meta::NAMESPACE);
     if row.namespaced {
         namespace.require(name::dns_label, errors);
     } else if !namespace.is_empty() {
@@ -144,45 +156,52 @@ fn validate_namespace(row: &Resource, metadata: &FieldRef<'_>, errors: &mut Vec<
     }
 }
 
-fn validate_owner_references(metadata: &FieldRef<'_>, stored: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let stored: HashSet<&Value> = stored.items("ownerReferences").iter().map(|owner| owner.value).collect();
-    let is_stored = |owner: &FieldRef<'_>| stored.contains(owner.value);
-    let owners = metadata.items("ownerReferences");
+fn validate_owner_references(
+    metadata: &FieldRef<'_, ObjectMeta>,
+    stored: &ObjectMeta,
+    errors: &mut Vec<FieldError>,
+) {
+    let stored: HashSet<&Value> = meta::OWNER_REFERENCES.get(stored).map(OwnerReference::json).collect();
+    let is_stored = |owner: &FieldRef<'_, OwnerReference>| stored.contains(owner.value);
+    let owners = metadata.items(meta::OWNER_REFERENCES);
     for owner in owners.iter().filter(|owner| !is_stored(owner)) {
-        for field in ["apiVersion", "kind", "name", "uid"] {
-            if owner.text_of(field).is_empty() {
-                let noun = if field == "apiVersion" { "version" } else { field };
-                errors.push(owner.key(field).invalid(&format!("{noun} must not be empty")));
+        for (field, noun) in [
+            (owner_reference::API_VERSION, "version"),
+            (owner_reference::KIND, "kind"),
+            (owner_reference::NAME, "name"),
+            (owner_reference::UID, "uid"),
+        ] {
+            if owner.get(field).is_empty() {
+                errors.push(owner.at(field).invalid(&format!("{noun} must not be empty")));
             }
         }
-        if (owner.text_of("apiVersion"), owner.text_of("kind")) == ("v1", "Event") {
+        if (owner.get(owner_reference::API_VERSION), owner.get(owner_reference::KIND)) == ("v1", "Event") {
             errors.push(owner.invalid("/v1, Kind=Event is disallowed from being an owner"));
         }
     }
-    let controllers: Vec<&FieldRef<'_>> =
-        owners.iter().filter(|owner| owner.key("controller").is_true()).collect();
+    let controllers: Vec<_> = owners.iter().filter(|owner| owner.get(owner_reference::CONTROLLER)).collect();
     if let [first, second, ..] = controllers.as_slice()
         && !controllers.iter().all(|owner| is_stored(owner))
     {
         let why = format!(
             "Only one reference can have Controller set to true. Found \"true\" in references for {} and {}",
-            first.text_of("name"),
-            second.text_of("name")
+            first.get(owner_reference::NAME),
+            second.get(owner_reference::NAME)
         );
-        let list = metadata.key("ownerReferences");
+        let list = metadata.at(meta::OWNER_REFERENCES);
         errors.push(FieldError::invalid(list.path, why));
     }
 }
 
 fn validate_finalizers(
     group: &str,
-    metadata: &FieldRef<'_>,
-    stored: &FieldRef<'_>,
+    metadata: &FieldRef<'_, ObjectMeta>,
+    stored: &ObjectMeta,
     errors: &mut Vec<FieldError>,
 ) {
-    let stored: BTreeSet<&str> = stored.items("finalizers").iter().map(FieldRef::text).collect();
+    let stored: BTreeSet<&str> = meta::FINALIZERS.get(stored).collect();
     let is_stored = |text: &str| stored.contains(text);
-    let finalizers = metadata.items("finalizers");
+    let finalizers = metadata.items(meta::FINALIZERS);
     for finalizer in finalizers.iter().filter(|finalizer| !is_stored(finalizer.text())) {
         let text = finalizer.text();
         if let Err(why) = name::qualified(text) {
@@ -199,21 +218,21 @@ fn validate_finalizers(
     let has = |name: &&str| finalizers.iter().any(|finalizer| finalizer.text() == *name);
     if exclusive.iter().all(has) && !exclusive.into_iter().all(is_stored) {
         let why = "finalizer orphan and foregroundDeletion cannot be both set";
-        errors.push(metadata.key("finalizers").invalid(why));
+        errors.push(metadata.at(meta::FINALIZERS).invalid(why));
     }
 }
 
-fn reject_new_finalizers(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let known: BTreeSet<&str> = old.items("finalizers").iter().map(FieldRef::text).collect();
+fn reject_new_finalizers(new: &FieldRef<'_, ObjectMeta>, stored: &ObjectMeta, errors: &mut Vec<FieldError>) {
+    let known: BTreeSet<&str> = meta::FINALIZERS.get(stored).collect();
     let added: Vec<Value> = new
-        .items("finalizers")
+        .items(meta::FINALIZERS)
         .iter()
         .filter(|finalizer| !known.contains(finalizer.text()))
         .map(|finalizer| finalizer.value.clone())
         .collect();
     if !added.is_empty() {
         let added = Value::Array(added);
-        errors.push(new.key("finalizers").forbidden(&format!(
+        errors.push(new.at(meta::FINALIZERS).forbidden(&format!(
             "no new finalizers can be added if the object is being deleted, found new finalizers {added}"
         )));
     }

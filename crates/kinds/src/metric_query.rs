@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use xebec_api::quantity::Quantity;
-use xebec_api::time;
+use xebec_model::{container_metrics, list, metric_value, object, pod_metrics};
 
 /// One request for the values of a metric.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,12 +101,12 @@ impl MetricQuery {
     /// The samples in the API's answer. An item without the metric has none.
     #[must_use]
     pub fn samples(&self, list: &Value) -> Vec<MetricSample> {
-        let items = list["items"].as_array().into_iter().flatten();
+        let items = list::ITEMS.in_json().get(list);
         let sample = |item: &Value| match &self.subject {
             MetricSubject::PodUsage { container, .. } => self.usage_sample(item, container.as_deref()),
             _ => Some(MetricSample {
-                name: item["describedObject"]["name"].as_str().unwrap_or_default().to_owned(),
-                millis: millis(&item["value"])?,
+                name: metric_value::described_object::NAME.in_json().get(item).to_owned(),
+                millis: millis(metric_value::VALUE.in_json().find(item)?)?,
                 since: None,
             }),
         };
@@ -114,31 +114,31 @@ impl MetricQuery {
     }
 
     fn usage_sample(&self, pod: &Value, container: Option<&str>) -> Option<MetricSample> {
-        let containers = pod["containers"].as_array()?.iter();
-        let counted = containers.filter(|it| container.is_none_or(|name| it["name"] == name));
-        let amounts: Vec<i64> =
-            counted.map(|it| millis(&it["usage"][&self.metric])).collect::<Option<_>>()?;
-        let window = pod["window"].as_str().and_then(|text| text.parse::<SignedDuration>().ok());
+        let containers = pod_metrics::CONTAINERS.in_json().get(pod);
+        let counted = containers
+            .filter(|it| container.is_none_or(|name| container_metrics::NAME.find(it) == Some(name)));
+        let amounts: Vec<i64> = counted
+            .map(|it| millis(container_metrics::USAGE.get(it).get(&self.metric)?))
+            .collect::<Option<_>>()?;
+        let window = pod_metrics::WINDOW.in_json().get(pod).parse::<SignedDuration>();
         let window = window.map_or(Duration::ZERO, SignedDuration::unsigned_abs);
         Some(MetricSample {
-            name: pod["metadata"]["name"].as_str()?.to_owned(),
+            name: object::metadata::NAME.in_json().find(pod)?.to_owned(),
             millis: amounts.into_iter().reduce(i64::saturating_add)?,
-            since: pod["timestamp"]
-                .as_str()
-                .and_then(time::parse)
-                .and_then(|end| end.checked_sub(window).ok()),
+            since: pod_metrics::TIMESTAMP.in_json().find(pod).and_then(|end| end.checked_sub(window).ok()),
         })
     }
 }
 
-fn millis(quantity: &Value) -> Option<i64> {
-    let millis = Quantity::from_json(quantity)?.millis();
+fn millis(quantity: Quantity) -> Option<i64> {
+    let millis = quantity.millis();
     i64::try_from(millis.clamp(i64::MIN.into(), i64::MAX.into())).ok()
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use xebec_api::time;
 
     use super::*;
 

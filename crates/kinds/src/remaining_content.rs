@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::object;
 
 /// The objects that are left in a namespace, and the failures that may hide more.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl RemainingContent {
     /// Counts a remaining object.
     pub fn count(&mut self, group: &str, plural: &str, object: &Object) {
         *self.objects.entry(format!("{plural}.{group}")).or_default() += 1;
-        for finalizer in list(object, &["metadata", "finalizers"]).filter_map(Value::as_str) {
+        for finalizer in object::metadata::FINALIZERS.get(object) {
             *self.finalizers.entry(finalizer.to_owned()).or_default() += 1;
         }
     }

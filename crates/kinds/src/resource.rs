@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_model::{HasResourceName, ResourceName};
+use xebec_model::{HasResourceName, ResourceName, workload};
 use xebec_schema::schema_table::{self, TypeSchema};
 use xebec_schema::{equality, normal_form};
 
@@ -205,22 +205,26 @@ impl Resource {
     /// Keeps a stored pod template that would only gain defaults which an earlier release did not set. Any
     /// change of a template replaces its pods.
     fn keep_template(&self, new: &mut Object, old: &Object) {
-        let path = &["spec", "template"];
+        let template = workload::spec::TEMPLATE;
         if matches!(self.built_in_kind(), Some("Deployment" | "DaemonSet" | "ReplicaSet"))
-            && let (Some(stored), Some(written)) = (old.get(path), new.get(path))
+            && let (Some(stored), Some(written)) = (template.json(old), template.json(new))
             && stored != written
         {
             let mut defaulted = old.clone();
             self.normalize(&mut defaulted);
             self.strategy.default_fields(&mut defaulted);
-            if defaulted.get(path).is_some_and(|template| equality::is_same_template(template, written)) {
-                new.set(path, stored.clone());
+            if template
+                .json(&defaulted)
+                .is_some_and(|defaulted| equality::is_same_template(defaulted, written))
+            {
+                template.set(new, stored.clone());
             }
         }
     }
 
     /// Whether a top-level field means the same in two objects, whether or not they are in the normal form.
     #[must_use]
+    #[allow(clippy::disallowed_methods, reason = "callers walk all fields of any kind")]
     pub fn is_same_field(&self, name: &str, one: &Object, other: &Object) -> bool {
         let (one, other) = (one.get(&[name]), other.get(&[name]));
         one == other

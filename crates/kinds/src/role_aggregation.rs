@@ -6,18 +6,20 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::cluster_role::RULES;
+use xebec_model::cluster_role::aggregation_rule::CLUSTER_ROLE_SELECTORS;
+use xebec_model::{LabelSelectorSpec, PolicyRule};
 
 /// The annotation of a role whose `rules` are only a copy of those that it selects.
 pub const COPIED_RULES: &str = "xebec.io/aggregated-rules";
-const SELECTORS: &[&str] = &["aggregationRule", "clusterRoleSelectors"];
 
 /// Whether a role consists only of the roles that it selects.
 #[must_use]
 pub fn is_pure_aggregate(role: &Object) -> bool {
-    list(role, SELECTORS).next().is_some()
-        && (role.annotation(COPIED_RULES).is_some() || list(role, &["rules"]).next().is_none())
+    !CLUSTER_ROLE_SELECTORS.get(role).is_empty()
+        && (role.annotation(COPIED_RULES).is_some() || RULES.get(role).is_empty())
 }
 
 /// What decides which ClusterRoles a role selects, and which select it.
@@ -32,7 +34,7 @@ impl RoleSelection {
     pub fn from_role(role: &Object) -> Self {
         Self {
             labels: role.labels().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
-            selectors: list(role, SELECTORS).map(LabelSelector::from_object).collect(),
+            selectors: CLUSTER_ROLE_SELECTORS.get(role).map(LabelSelectorSpec::parse).collect(),
         }
     }
 
@@ -65,6 +67,6 @@ pub fn effective_rules(roles: &[Object]) -> impl Iterator<Item = (&Object, Vec<&
     let reached = reached_roles(&selections.iter().collect::<Vec<_>>());
     roles.iter().zip(reached).map(move |(role, reached)| {
         let sources = reached.into_iter().map(|index| &roles[index]).filter(|role| !is_pure_aggregate(role));
-        (role, sources.flat_map(|source| list(source, &["rules"])).collect())
+        (role, sources.flat_map(|source| RULES.get(source)).map(PolicyRule::json).collect())
     })
 }

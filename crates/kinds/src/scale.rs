@@ -4,6 +4,8 @@
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::object::metadata;
+use xebec_model::{object, replication_controller, scale, workload};
 
 use crate::custom::ScalePaths;
 use crate::resource::Resource;
@@ -12,35 +14,35 @@ use crate::resource::Resource;
 #[must_use]
 pub fn from_object(row: &Resource, object: &Object) -> Object {
     let mut scale = Object::default();
-    scale.set(&["apiVersion"], "autoscaling/v1");
-    scale.set(&["kind"], "Scale");
-    for field in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
-        if let Some(value) = object.get(&["metadata", field]) {
-            scale.set(&["metadata", field], value.clone());
-        }
+    object::API_VERSION.set(&mut scale, "autoscaling/v1");
+    object::KIND.set(&mut scale, "Scale");
+    for field in [metadata::NAME, metadata::NAMESPACE, metadata::UID, metadata::RESOURCE_VERSION] {
+        field.copy(object, &mut scale);
     }
-    let number = |path: &[&str], default: i64| object.get(path).and_then(Value::as_i64).unwrap_or(default);
+    metadata::CREATION_TIMESTAMP.copy(object, &mut scale);
+    #[allow(clippy::disallowed_methods, reason = "the definition gives the path")]
+    let number = |path: &[&str]| object.get(path).and_then(Value::as_i64).unwrap_or_default();
     let (desired, observed, selector) = match custom_paths(row) {
         Some(paths) => (
-            number(&paths.spec_replicas(), 0),
-            number(&paths.status_replicas(), 0),
+            number(&paths.spec_replicas()),
+            number(&paths.status_replicas()),
             paths.selector(object).to_owned(),
         ),
         None => (
-            number(&["spec", "replicas"], 1),
-            number(&["status", "replicas"], 0),
+            workload::spec::REPLICAS.find(object).unwrap_or(1),
+            workload::status::REPLICAS.get(object),
             selector(object).to_string(),
         ),
     };
-    scale.set(&["spec", "replicas"], desired);
-    scale.set(&["status"], json!({"replicas": observed, "selector": selector}));
+    scale::spec::REPLICAS.set(&mut scale, desired);
+    scale::STATUS.set(&mut scale, json!({"replicas": observed, "selector": selector}));
     scale
 }
 
 /// Where an object has the replicas of its Scale.
 #[must_use]
 pub fn replicas_path(row: &Resource) -> Vec<&str> {
-    custom_paths(row).map_or_else(|| vec!["spec", "replicas"], ScalePaths::spec_replicas)
+    custom_paths(row).map_or_else(|| workload::spec::REPLICAS.path().to_vec(), ScalePaths::spec_replicas)
 }
 
 fn custom_paths(row: &Resource) -> Option<&ScalePaths> {
@@ -50,7 +52,7 @@ fn custom_paths(row: &Resource) -> Option<&ScalePaths> {
 /// The pod selector. A ReplicationController's selector is a plain map.
 fn selector(object: &Object) -> LabelSelector {
     if object.kind() == "ReplicationController" {
-        return LabelSelector::from_pairs(object.text_map(&["spec", "selector"]));
+        return LabelSelector::from_pairs(replication_controller::spec::SELECTOR.get(object));
     }
-    object.get(&["spec", "selector"]).map(LabelSelector::from_object).unwrap_or_default()
+    workload::spec::SELECTOR.get(object).parse()
 }

@@ -3,6 +3,7 @@
 use xebec_api::json_path::scalar;
 use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_model::object;
 
 use crate::custom::{CustomVersion, PrinterColumn};
 use crate::resource::{Column, Resource};
@@ -65,7 +66,7 @@ fn custom_columns(custom: &CustomVersion, wide: bool) -> impl Iterator<Item = &P
 
 /// The age of an object.
 pub(crate) fn age(object: &Object, now: i64) -> String {
-    time::age(object.text(&["metadata", "creationTimestamp"]), now)
+    time::age(object::metadata::CREATION_TIMESTAMP.text(object), now)
 }
 
 /// Whether a kind defines its complete table. Otherwise its columns are between NAME and AGE.

@@ -19,8 +19,6 @@ use xebec_schema::schema_table;
 use self::search::UnsupportedFieldSearch;
 use crate::resource::Resource;
 
-const DROPPED: &str = "is dropped, as in Kubernetes";
-
 /// Which fields of the listed types are supported.
 struct TypeSupport {
     /// Names of types in the schema table without the prefix `api.`.
@@ -38,10 +36,28 @@ struct UnsupportedFields {
     fields: &'static str,
     /// The values that cause a warning.
     values: ReportedValues,
-    /// The verb of the warning.
-    outcome: &'static str,
+    outcome: Outcome,
     /// What happens instead, or what to use.
     reason: &'static str,
+}
+
+/// What the cluster does with a field that it does not honor.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Ignored,
+    Refused,
+    Dropped,
+}
+
+impl Outcome {
+    /// The verb of the warning.
+    fn verb(self) -> &'static str {
+        match self {
+            Self::Ignored => "has no effect",
+            Self::Refused => "is not supported",
+            Self::Dropped => "is dropped, as in Kubernetes",
+        }
+    }
 }
 
 /// The values of a field that cause a warning. Defaults and values that match the actual behavior do
@@ -58,17 +74,17 @@ enum ReportedValues {
 }
 
 const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values, outcome: "has no effect", reason }
+    UnsupportedFields { fields, values, outcome: Outcome::Ignored, reason }
 }
 
 /// Fields that are stored, and that the node or controller then refuses to act on.
 const fn refused(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values, outcome: "is not supported", reason }
+    UnsupportedFields { fields, values, outcome: Outcome::Refused, reason }
 }
 
 /// Fields of a feature that Kubernetes has turned off by default. See [`drop_disabled_fields`].
 const fn dropped(fields: &'static str, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values: ReportedValues::NonZero, outcome: DROPPED, reason }
+    UnsupportedFields { fields, values: ReportedValues::NonZero, outcome: Outcome::Dropped, reason }
 }
 
 /// The level of support for a field.
@@ -104,9 +120,10 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
 
 /// Removes the dropped fields from an object's spec, unless it was stored with them. Templates keep them, since
 /// controllers compare a template with its copies.
+#[allow(clippy::disallowed_methods, reason = "the names are those of the table, which a test checks")]
 pub(crate) fn drop_disabled_fields(spec_type: &str, new: &mut Object, old: Option<&Object>) {
     let entries = find_row(spec_type).into_iter().flat_map(|row| row.unsupported);
-    for entry in entries.filter(|entry| entry.outcome == DROPPED) {
+    for entry in entries.filter(|entry| entry.outcome == Outcome::Dropped) {
         for field in entry.fields.split_ascii_whitespace() {
             if old.is_none_or(|old| old.get(&["spec", field]).is_none()) {
                 new.remove(&["spec", field]);

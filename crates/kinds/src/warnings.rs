@@ -18,14 +18,15 @@ mod volume_paths;
 
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::{ObjectMeta, PodSpec, cron_job, object, pod, pod_template, pod_template_spec, workload};
 
 use crate::field_ref::FieldRef;
 use crate::resource::Resource;
 
 /// The metadata and spec of a pod or pod template.
 struct PodParts<'a> {
-    metadata: FieldRef<'a>,
-    spec: FieldRef<'a>,
+    metadata: FieldRef<'a, ObjectMeta>,
+    spec: FieldRef<'a, PodSpec>,
 }
 
 /// The warning for a deprecated version of a kind.
@@ -60,17 +61,23 @@ pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
 }
 
 fn pod_parts<'a>(kind: &str, object: &'a Object) -> Option<PodParts<'a>> {
-    let spec = FieldRef::field(object, "spec");
     let template = match kind {
-        "Pod" => return Some(PodParts { metadata: FieldRef::field(object, "metadata"), spec }),
-        "PodTemplate" => FieldRef::field(object, "template"),
-        "CronJob" => spec.key("jobTemplate").key("spec").key("template"),
+        "Pod" => {
+            let (metadata, spec) = (FieldRef::of(object, object::METADATA), FieldRef::of(object, pod::SPEC));
+            return Some(PodParts { metadata, spec });
+        }
+        "PodTemplate" => pod_template::TEMPLATE,
+        "CronJob" => cron_job::spec::job_template::spec::TEMPLATE,
         "DaemonSet" | "Deployment" | "Job" | "ReplicaSet" | "ReplicationController" | "StatefulSet" => {
-            spec.key("template")
+            workload::spec::TEMPLATE
         }
         _ => return None,
     };
-    Some(PodParts { metadata: template.key("metadata"), spec: template.key("spec") })
+    let template = FieldRef::of(object, template);
+    Some(PodParts {
+        metadata: template.at(pod_template_spec::METADATA),
+        spec: template.at(pod_template_spec::SPEC),
+    })
 }
 
 /// The host name of a pod is derived from these names and cannot contain dots.

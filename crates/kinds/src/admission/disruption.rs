@@ -6,11 +6,14 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
-use xebec_api::selector::LabelSelector;
+use serde_json::json;
+use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
-use xebec_model::untyped::pod::is_ready;
+use xebec_model::field::IntOrString;
+use xebec_model::pod::is_ready;
+use xebec_model::{
+    Condition, condition, object, owner_reference, pod, pod_disruption_budget as budget, workload,
+};
 
 /// The kinds with `spec.replicas`, and their storage names.
 const SCALABLE_KINDS: [(&str, &str); 4] = [
@@ -22,11 +25,12 @@ const SCALABLE_KINDS: [(&str, &str); 4] = [
 
 /// Sets the condition by which a Job tells a disruption from a failure of the pod itself.
 pub fn mark_target(pod: &mut Object, reason: &str, message: &str, now: Timestamp) {
-    let others = list(pod, &["status", "conditions"]).filter(|entry| entry["type"] != "DisruptionTarget");
+    let others =
+        pod::status::CONDITIONS.get(pod).filter(|entry| condition::TYPE.get(entry) != "DisruptionTarget");
     let target = json!({"type": "DisruptionTarget", "status": "True", "reason": reason, "message": message,
         "lastProbeTime": null, "lastTransitionTime": rfc3339(now)});
-    let conditions: Vec<Value> = others.cloned().chain([target]).collect();
-    pod.set(&["status", "conditions"], conditions);
+    let conditions: Vec<Condition> = others.cloned().chain([target.into()]).collect();
+    pod::status::CONDITIONS.set(pod, conditions);
 }
 
 /// The status of a budget.
@@ -51,13 +55,13 @@ impl DisruptionBudgetStatus {
     pub fn write_to(&self, budget: &mut Object) {
         let generation = budget.generation();
         for (field, number) in [
-            ("observedGeneration", generation),
-            ("expectedPods", self.expected),
-            ("desiredHealthy", self.desired),
-            ("currentHealthy", self.healthy),
-            ("disruptionsAllowed", self.allowed()),
+            (budget::status::OBSERVED_GENERATION, generation),
+            (budget::status::EXPECTED_PODS, self.expected),
+            (budget::status::DESIRED_HEALTHY, self.desired),
+            (budget::status::CURRENT_HEALTHY, self.healthy),
+            (budget::status::DISRUPTIONS_ALLOWED, self.allowed()),
         ] {
-            budget.set(&["status", field], json!(number));
+            field.set(budget, number);
         }
     }
 }
@@ -65,9 +69,8 @@ impl DisruptionBudgetStatus {
 /// Whether a budget selects a pod. Without a selector it selects none, with an empty selector all.
 #[must_use]
 pub fn covers(budget: &Object, pod: &Object) -> bool {
-    let selector = budget.get(&["spec", "selector"]);
-    budget.namespace() == pod.namespace()
-        && selector.is_some_and(|selector| LabelSelector::from_object(selector).matches(pod))
+    let selector = budget::spec::SELECTOR.find(budget);
+    budget.namespace() == pod.namespace() && selector.is_some_and(|selector| selector.parse().matches(pod))
 }
 
 /// Computes the status of a budget from its pods. `find` reads an object of their namespace by storage
@@ -81,18 +84,18 @@ pub fn compute_status(
     pods: &[Object],
     find: impl Fn(&str, &str) -> Option<Object>,
 ) -> Result<DisruptionBudgetStatus, String> {
-    let part = |field: &str| budget.get(&["spec", field]).filter(|value| !value.is_null());
+    let amounts = (budget::spec::MAX_UNAVAILABLE.find(budget), budget::spec::MIN_AVAILABLE.find(budget));
     let healthy = pods.iter().filter(|pod| is_ready(pod) && !pod.is_terminating()).count();
-    let (expected, desired) = match (part("maxUnavailable"), part("minAvailable")) {
+    let (expected, desired) = match amounts {
         (Some(max_unavailable), _) => {
             let expected = total_replicas(pods, &find)?;
             (expected, (expected - scaled_value(max_unavailable, expected)).max(0))
         }
-        (None, Some(min_available)) if min_available.is_string() => {
+        (None, Some(min_available @ IntOrString::String(_))) => {
             let expected = total_replicas(pods, &find)?;
             (expected, scaled_value(min_available, expected))
         }
-        (None, Some(min_available)) => (saturating_i64(pods.len()), scaled_value(min_available, 0)),
+        (None, Some(IntOrString::Int(min_available))) => (saturating_i64(pods.len()), min_available),
         (None, None) => (0, 0),
     };
     Ok(DisruptionBudgetStatus { expected, desired, healthy: saturating_i64(healthy) })
@@ -103,11 +106,11 @@ fn saturating_i64(count: usize) -> i64 {
 }
 
 /// An absolute number, or a percentage of `total`, rounded up.
-fn scaled_value(value: &Value, total: i64) -> i64 {
-    if let Some(number) = value.as_i64() {
-        return number;
-    }
-    let percent = value.as_str().and_then(|text| text.strip_suffix('%')?.parse::<u64>().ok());
+fn scaled_value(value: IntOrString<'_>, total: i64) -> i64 {
+    let percent = match value {
+        IntOrString::Int(number) => return number,
+        IntOrString::String(text) => text.strip_suffix('%').and_then(|digits| digits.parse::<u64>().ok()),
+    };
     let part = u64::try_from(total).unwrap_or_default().saturating_mul(percent.unwrap_or_default());
     i64::try_from(part.div_ceil(100)).unwrap_or(i64::MAX)
 }
@@ -118,7 +121,7 @@ fn total_replicas(pods: &[Object], find: &impl Fn(&str, &str) -> Option<Object>)
     for pod in pods {
         let owner = owner(pod, find);
         let owner = owner.ok_or_else(|| format!("found no controllers for pod {:?}", pod.name()))?;
-        let replicas = owner.get(&["spec", "replicas"]).and_then(Value::as_i64).unwrap_or(1);
+        let replicas = workload::spec::REPLICAS.find(&owner).unwrap_or(1);
         replicas_by_owner.insert(owner.uid().to_owned(), replicas);
     }
     Ok(replicas_by_owner.values().sum())
@@ -137,15 +140,17 @@ fn controller(
     kinds: &[(&str, &str)],
     find: &impl Fn(&str, &str) -> Option<Object>,
 ) -> Option<Object> {
-    let mut owners = list(object, &["metadata", "ownerReferences"]);
-    let reference = owners.find(|owner| owner.get("controller") == Some(&Value::Bool(true)))?;
-    let text = |key: &str| reference.get(key).and_then(Value::as_str).unwrap_or_default();
-    let (_, resource) = kinds.iter().find(|(kind, _)| *kind == text("kind"))?;
-    find(resource, text("name")).filter(|found| found.uid() == text("uid"))
+    let mut owners = object::metadata::OWNER_REFERENCES.get(object);
+    let reference = owners.find(|owner| owner_reference::CONTROLLER.get(owner))?;
+    let (_, resource) = kinds.iter().find(|(kind, _)| *kind == owner_reference::KIND.get(reference))?;
+    let found = find(resource, owner_reference::NAME.get(reference))?;
+    (found.uid() == owner_reference::UID.get(reference)).then_some(found)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     fn object(value: &Value) -> Object {

@@ -5,47 +5,53 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod::sum_containers;
+use xebec_model::field::{Entries, Field, List, Map};
+use xebec_model::resources::sum_containers;
+use xebec_model::{
+    Container, LimitRangeItem, ResourceRequirements, container, limit_range, limit_range_item as item,
+    object, persistent_volume_claim, pod, resource_requirements as requirements,
+};
 
 /// The annotation that lists the defaults that a pod received.
 const DEFAULTS_ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
 /// The container lists of a pod, with the name of a single item.
-const CONTAINER_LISTS: [(&str, &str); 2] =
-    [("containers", "container"), ("initContainers", "init container")];
+const CONTAINER_LISTS: [(Field<Object, List<Container>>, &str); 2] =
+    [(pod::spec::CONTAINERS, "container"), (pod::spec::INIT_CONTAINERS, "init container")];
 
 type ResourceList = BTreeMap<String, Quantity>;
+
+/// The `requests` or the `limits` of a container or a pod.
+pub(super) type Requirement = Field<ResourceRequirements, Map<Quantity>>;
 
 /// Sets the default requests and limits of a new pod's containers, and lists them in an annotation.
 /// Returns whether anything was set.
 pub fn apply_defaults(ranges: &[Object], pod: &mut Object) -> bool {
     let mut applied = Vec::new();
-    for item in ranges.iter().flat_map(|range| list(range, &["spec", "limits"])) {
-        if limit_type(item) == "Container" {
+    for item in ranges.iter().flat_map(|range| limit_range::spec::LIMITS.get(range)) {
+        if item::TYPE.get(item) == "Container" {
             apply_item_defaults(item, pod, &mut applied);
         }
     }
     if !applied.is_empty() {
         let text = format!("LimitRanger plugin set: {}", applied.join("; "));
-        pod.set(&["metadata", "annotations", DEFAULTS_ANNOTATION], text);
+        object::metadata::ANNOTATIONS.insert(pod, DEFAULTS_ANNOTATION, text);
     }
     !applied.is_empty()
 }
 
-fn apply_item_defaults(item: &Value, pod: &mut Object, applied: &mut Vec<String>) {
-    let Some(spec) = pod.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) else { return };
+fn apply_item_defaults(item: &LimitRangeItem, pod: &mut Object, applied: &mut Vec<String>) {
     for (field, container_noun) in CONTAINER_LISTS {
-        let containers = spec.get_mut(field).and_then(Value::as_array_mut);
-        for container in containers.into_iter().flatten().filter_map(Value::as_object_mut) {
-            let name = container.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
-            for (from, to, noun) in
-                [("defaultRequest", "requests", "request"), ("default", "limits", "limit")]
-            {
-                let Some(defaults) = item.get(from).and_then(Value::as_object) else { continue };
-                let defaulted = fill_missing(container, to, defaults);
+        for container in field.items_mut(pod) {
+            let name = container::NAME.get(container).to_owned();
+            for (from, to, noun) in [
+                (item::DEFAULT_REQUEST, requirements::REQUESTS, "request"),
+                (item::DEFAULT, requirements::LIMITS, "limit"),
+            ] {
+                let Some(defaults) = from.find(item) else { continue };
+                let defaulted = fill_missing(container::RESOURCES.ensure(container), to, &defaults);
                 if !defaulted.is_empty() {
                     applied.push(format!("{} {noun} for {container_noun} {name}", defaulted.join(", ")));
                 }
@@ -56,16 +62,16 @@ fn apply_item_defaults(item: &Value, pod: &mut Object, applied: &mut Vec<String>
 
 /// Sets missing values and returns their names.
 fn fill_missing<'a>(
-    container: &mut Map<String, Value>,
-    field: &str,
-    defaults: &'a Map<String, Value>,
+    resources: &mut ResourceRequirements,
+    field: Requirement,
+    defaults: &Entries<'a, Quantity>,
 ) -> Vec<&'a str> {
-    let explicit = container.get("resources").and_then(|resources| resources.get(field));
-    let is_absent = |name: &&str| explicit.and_then(|amounts| amounts.get(*name)).is_none();
-    let defaulted: Vec<&str> = defaults.keys().map(String::as_str).filter(is_absent).collect();
-    let resources = container.entry("resources").or_insert_with(|| Value::Object(Map::new()));
-    for name in &defaulted {
-        resources[field][*name] = defaults[*name].clone();
+    let mut defaulted = Vec::new();
+    for (name, amount) in defaults.untyped() {
+        if !field.get(resources).contains_key(name) {
+            field.insert(resources, name, amount.clone());
+            defaulted.push(name);
+        }
     }
     defaulted
 }
@@ -74,19 +80,22 @@ fn fill_missing<'a>(
 #[must_use]
 pub fn pod_violations(ranges: &[Object], pod: &Object) -> Vec<String> {
     let mut violations = Vec::new();
-    for item in ranges.iter().flat_map(|range| list(range, &["spec", "limits"])) {
-        match limit_type(item) {
+    for item in ranges.iter().flat_map(|range| limit_range::spec::LIMITS.get(range)) {
+        match item::TYPE.get(item) {
             "Container" => {
-                for container in CONTAINER_LISTS.iter().flat_map(|(field, _)| list(pod, &["spec", *field])) {
-                    let requested = ResourceRequirements {
-                        requests: container_resources(container, "requests"),
-                        limits: container_resources(container, "limits"),
+                for container in CONTAINER_LISTS.iter().flat_map(|(field, _)| field.get(pod)) {
+                    let requested = RequestedAmounts {
+                        requests: container_resources(container, requirements::REQUESTS),
+                        limits: container_resources(container, requirements::LIMITS),
                     };
                     requested.check(item, &mut violations);
                 }
             }
-            "Pod" => ResourceRequirements { requests: total(pod, "requests"), limits: total(pod, "limits") }
-                .check(item, &mut violations),
+            "Pod" => RequestedAmounts {
+                requests: total(pod, requirements::REQUESTS),
+                limits: total(pod, requirements::LIMITS),
+            }
+            .check(item, &mut violations),
             _ => {}
         }
     }
@@ -97,36 +106,33 @@ pub fn pod_violations(ranges: &[Object], pod: &Object) -> Vec<String> {
 #[must_use]
 pub fn claim_violations(ranges: &[Object], claim: &Object) -> Vec<String> {
     let mut violations = Vec::new();
-    let requests = amounts(claim.get(&["spec", "resources", "requests"]));
-    for item in ranges.iter().flat_map(|range| list(range, &["spec", "limits"])) {
-        if limit_type(item) == "PersistentVolumeClaim" {
+    let requests = amounts(&persistent_volume_claim::spec::resources::REQUESTS.get(claim));
+    for item in ranges.iter().flat_map(|range| limit_range::spec::LIMITS.get(range)) {
+        if item::TYPE.get(item) == "PersistentVolumeClaim" {
             // A claim has no limits: its request is checked against both bounds.
-            ResourceRequirements { requests: requests.clone(), limits: requests.clone() }
+            RequestedAmounts { requests: requests.clone(), limits: requests.clone() }
                 .check(item, &mut violations);
         }
     }
     violations
 }
 
-fn limit_type(item: &Value) -> &str {
-    item.get("type").and_then(Value::as_str).unwrap_or_default()
-}
-
-pub(crate) fn amounts(list: Option<&Value>) -> ResourceList {
-    let list = list.and_then(Value::as_object).into_iter().flatten();
-    list.filter_map(|(name, amount)| Some((name.clone(), Quantity::parse(amount.as_str()?).ok()?))).collect()
+pub(crate) fn amounts(list: &Entries<'_, Quantity>) -> ResourceList {
+    list.untyped()
+        .filter_map(|(name, amount)| Some((name.to_owned(), Quantity::parse(amount.as_str()?).ok()?)))
+        .collect()
 }
 
 /// The requests or limits of a container.
-fn container_resources(container: &Value, field: &str) -> ResourceList {
-    amounts(container.get("resources").and_then(|resources| resources.get(field)))
+fn container_resources(container: &Container, field: Requirement) -> ResourceList {
+    amounts(&field.get(container::RESOURCES.get(container)))
 }
 
 /// The requests or limits of a whole pod. Those in the pod's own `resources` take precedence over the
 /// sum of its containers.
-pub(crate) fn total(pod: &Object, field: &str) -> ResourceList {
+pub(super) fn total(pod: &Object, field: Requirement) -> ResourceList {
     let mut total = sum_containers(pod, |container| container_resources(container, field), add, raise_to);
-    let pod_level = amounts(pod.get(&["spec", "resources", field]));
+    let pod_level = amounts(&field.get(pod::spec::RESOURCES.get(pod)));
     let is_pod_level = |name: &str| matches!(name, "cpu" | "memory") || name.starts_with("hugepages-");
     total.extend(pod_level.into_iter().filter(|(name, _)| is_pod_level(name)));
     total
@@ -148,19 +154,19 @@ pub(crate) fn raise_to(to: &mut ResourceList, min: &ResourceList) {
 }
 
 /// The requests and limits of a container or a pod.
-struct ResourceRequirements {
+struct RequestedAmounts {
     requests: ResourceList,
     limits: ResourceList,
 }
 
-impl ResourceRequirements {
-    fn check(&self, item: &Value, violations: &mut Vec<String>) {
-        let kind = limit_type(item);
-        for (name, min) in amounts(item.get("min")) {
+impl RequestedAmounts {
+    fn check(&self, item: &LimitRangeItem, violations: &mut Vec<String>) {
+        let kind = item::TYPE.get(item);
+        for (name, min) in amounts(&item::MIN.get(item)) {
             let why = self.min_violation(&name, min);
             violations.extend(why.map(|why| format!("minimum {name} usage per {kind} is {min}{why}")));
         }
-        for (name, max) in amounts(item.get("max")) {
+        for (name, max) in amounts(&item::MAX.get(item)) {
             let why = self.max_violation(
                 &name,
                 max,
@@ -168,7 +174,7 @@ impl ResourceRequirements {
             );
             violations.extend(why.map(|why| format!("maximum {name} usage per {kind} is {max}{why}")));
         }
-        for (name, max) in amounts(item.get("maxLimitRequestRatio")) {
+        for (name, max) in amounts(&item::MAX_LIMIT_REQUEST_RATIO.get(item)) {
             let why = self.ratio_violation(&name, max);
             violations.extend(
                 why.map(|why| format!("{name} max limit to request ratio per {kind} is {max}, but {why}")),
@@ -219,7 +225,7 @@ fn ratio(limit: Quantity, request: Quantity) -> String {
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 

@@ -4,30 +4,29 @@
 //! does. `status.resources` keeps the largest size until the node reports the actual one, and quotas and the
 //! scheduler count at least that.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::{Resources, requests};
+use xebec_api::object::Object;
+use xebec_model::field::{Field, List};
+use xebec_model::resources::{Resources, requests};
+use xebec_model::{Container, PodSpec, container, node, pod, pod_spec, resource_requirements};
 
 use super::quota::pod_total;
 
 /// The resources whose amounts can change.
 pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 /// The lists of containers that have resources.
-pub(crate) const CONTAINER_LISTS: [&str; 2] = ["containers", "initContainers"];
+pub(crate) const CONTAINER_LISTS: [Field<PodSpec, List<Container>>; 2] =
+    [pod_spec::CONTAINERS, pod_spec::INIT_CONTAINERS];
 
 /// Undoes the changes to containers that are not a resize. A container that is new at its position
 /// stays, for validation to refuse.
 pub fn drop_other_changes(new: &mut Object, old: &Object) {
-    let Some(spec) = new.as_map_mut().get_mut("spec") else { return };
-    let is_resize_field = |field: &str| matches!(field, "resources" | "resizePolicy");
-    for name in CONTAINER_LISTS {
-        let containers = spec.get_mut(name).and_then(Value::as_array_mut).into_iter().flatten();
-        for pair in containers.zip(list(old, &["spec", name])) {
-            if let (Value::Object(container), Value::Object(stored)) = pair
-                && container.get("name") == stored.get("name")
-            {
-                container.retain(|field, _| is_resize_field(field));
-                container.extend(stored.clone().into_iter().filter(|(field, _)| !is_resize_field(field)));
+    let Some(spec) = pod::SPEC.find_mut(new) else { return };
+    for list in CONTAINER_LISTS {
+        for (container, stored) in list.items_mut(spec).zip(list.get(pod::SPEC.get(old))) {
+            if container::NAME.find(container) == container::NAME.find(stored) {
+                let written = std::mem::replace(container, stored.clone());
+                container::RESOURCES.copy(&written, container);
+                container::RESIZE_POLICY.copy(&written, container);
             }
         }
     }
@@ -35,10 +34,10 @@ pub fn drop_other_changes(new: &mut Object, old: &Object) {
 
 /// Records in the status what the pod held before the resize.
 pub fn record_held_resources(new: &mut Object, old: &Object) {
-    for field in ["requests", "limits"] {
+    for field in [resource_requirements::REQUESTS, resource_requirements::LIMITS] {
         for (name, amount) in pod_total(old, field) {
             if RESIZABLE.contains(&name.as_str()) {
-                new.set(&["status", "resources", field, &name], amount.to_string());
+                field.insert(pod::status::RESOURCES.ensure(new), &name, amount);
             }
         }
     }
@@ -47,7 +46,7 @@ pub fn record_held_resources(new: &mut Object, old: &Object) {
 /// Why the pod has outgrown its node, if it has.
 #[must_use]
 pub fn node_shortage(new: &Object, old: &Object, node: &Object) -> Option<String> {
-    let allocatable = Resources::from_untyped(node.get(&["status", "allocatable"]));
+    let allocatable = Resources::from_quantities(node::status::ALLOCATABLE.get(node));
     let (new, old) = (requests(new), requests(old));
     let amounts = [
         ("cpu", new.cpu_millis, old.cpu_millis, allocatable.cpu_millis),

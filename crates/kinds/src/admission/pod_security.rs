@@ -5,8 +5,10 @@
 mod baseline;
 mod restricted;
 
-use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::{
+    Container, PodTemplateSpec, SecurityContext, container, object, pod, pod_spec, pod_template_spec,
+};
 
 /// The prefix of the namespace labels. The mode follows, such as `enforce`.
 const LABEL_PREFIX: &str = "pod-security.kubernetes.io/";
@@ -56,11 +58,11 @@ pub fn label(mode: &str) -> String {
 /// "restricted:latest": …`; `None` if there are none.
 #[must_use]
 pub fn violation(namespace: &Object, mode: &str, pod: &PodSpec<'_>) -> Option<String> {
-    let label_value = |label: &str| namespace.text(&["metadata", "labels", label]).to_owned();
-    let level = Level::parse(&label_value(&label(mode)))?;
+    let label_value = |label: &str| object::metadata::LABELS.get(namespace).text(label);
+    let level = Level::parse(label_value(&label(mode)))?;
     let found = violations(level, pod);
     let version = label_value(&label(&format!("{mode}-version")));
-    let version = if version.is_empty() { "latest" } else { &version };
+    let version = if version.is_empty() { "latest" } else { version };
     (!found.is_empty()).then(|| format!("PodSecurity \"{}:{version}\": {}", level.as_str(), found.join(", ")))
 }
 
@@ -69,8 +71,8 @@ pub fn violation(namespace: &Object, mode: &str, pod: &PodSpec<'_>) -> Option<St
 pub fn violations(level: Level, pod: &PodSpec<'_>) -> Vec<String> {
     let found = match level {
         Level::Privileged => Vec::new(),
-        Level::Baseline => baseline::check(pod, false),
-        Level::Restricted => [baseline::check(pod, true), restricted::check(pod)].concat(),
+        Level::Baseline => baseline::check(pod, level),
+        Level::Restricted => [baseline::check(pod, level), restricted::check(pod)].concat(),
     };
     found.into_iter().map(|(reason, detail)| format!("{reason} ({detail})")).collect()
 }
@@ -81,7 +83,7 @@ type Violation = (&'static str, String);
 /// What the levels restrict in a pod or a pod template.
 #[derive(PartialEq, Eq)]
 pub struct PodSpec<'a> {
-    spec: &'a Value,
+    spec: &'a xebec_model::PodSpec,
     /// The annotations that select an AppArmor profile.
     app_armor_annotations: Vec<(&'a str, &'a str)>,
 }
@@ -89,10 +91,16 @@ pub struct PodSpec<'a> {
 impl<'a> PodSpec<'a> {
     /// The pod template at a path of an object. With an empty path, the object is a pod.
     #[must_use]
+    #[allow(clippy::disallowed_methods, reason = "the caller gives the path of the template")]
     pub fn at(object: &'a Object, path: &[&str]) -> Option<Self> {
-        let annotations = object.text_map(&[path, &["metadata", "annotations"]].concat());
+        let (spec, annotations) = if path.is_empty() {
+            (pod::SPEC.find(object)?, object::metadata::ANNOTATIONS.get(object))
+        } else {
+            let template = PodTemplateSpec::from_json(object.get(path)?);
+            (pod_template_spec::SPEC.find(template)?, pod_template_spec::metadata::ANNOTATIONS.get(template))
+        };
         Some(Self {
-            spec: object.get(&[path, &["spec"]].concat())?,
+            spec,
             app_armor_annotations: annotations.filter(|(key, _)| key.starts_with(APP_ARMOR_PREFIX)).collect(),
         })
     }
@@ -100,46 +108,44 @@ impl<'a> PodSpec<'a> {
     /// Whether both have the same containers with the same images and profiles.
     #[must_use]
     pub fn runs_the_same_as(&self, other: &Self) -> bool {
-        let identity = |container: &'a Value| (name(container), &container["image"]);
+        let identity =
+            |container: &'a Container| (container::NAME.get(container), container::IMAGE.find(container));
         self.containers().map(identity).eq(other.containers().map(identity))
             && self.app_armor_annotations == other.app_armor_annotations
     }
 
-    fn items(&self, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-        self.spec.get(field).and_then(Value::as_array).into_iter().flatten()
+    fn containers(&self) -> impl Iterator<Item = &'a Container> + use<'a> {
+        let spec = self.spec;
+        [pod_spec::INIT_CONTAINERS, pod_spec::CONTAINERS, pod_spec::EPHEMERAL_CONTAINERS]
+            .into_iter()
+            .flat_map(move |list| list.get(spec))
     }
 
-    fn containers(&self) -> impl Iterator<Item = &'a Value> + use<'a> {
-        let lists = ["initContainers", "containers", "ephemeralContainers"].map(|field| self.items(field));
-        lists.into_iter().flatten()
+    /// The pod's security context, read like a container's: the fields that both have are alike.
+    fn context(&self) -> &'a SecurityContext {
+        SecurityContext::from_json(pod_spec::SECURITY_CONTEXT.get(self.spec).json())
     }
 
     /// The containers that match a condition, as the subject of a sentence.
-    fn containers_where(&self, predicate: impl Fn(&Value) -> bool) -> Option<String> {
+    fn containers_where(&self, predicate: impl Fn(&Container) -> bool) -> Option<String> {
         let matching = self.containers().filter(|container| predicate(container));
-        quoted_with_noun("container", &matching.map(name).collect::<Vec<_>>())
+        quoted_with_noun(
+            "container",
+            &matching.map(|container| container::NAME.get(container)).collect::<Vec<_>>(),
+        )
     }
 
     /// The pod and the containers whose security context matches a condition.
-    fn contexts_where(&self, is_violating: impl Fn(&Value) -> bool) -> Option<String> {
-        let pod = is_violating(context(self.spec)).then(|| "pod".to_owned());
+    fn contexts_where(&self, is_violating: impl Fn(&SecurityContext) -> bool) -> Option<String> {
+        let pod = is_violating(self.context()).then(|| "pod".to_owned());
         let contexts: Vec<String> = pod
             .into_iter()
-            .chain(self.containers_where(|container| is_violating(context(container))))
+            .chain(
+                self.containers_where(|container| is_violating(container::SECURITY_CONTEXT.get(container))),
+            )
             .collect();
         (!contexts.is_empty()).then(|| contexts.join(" and "))
     }
-}
-
-static NULL: Value = Value::Null;
-
-/// The security context of a pod or a container.
-fn context(value: &Value) -> &Value {
-    value.get("securityContext").unwrap_or(&NULL)
-}
-
-fn name(value: &Value) -> &str {
-    value.get("name").and_then(Value::as_str).unwrap_or_default()
 }
 
 /// `container "a"` or `containers "a", "b"`; `None` for an empty list.
@@ -152,20 +158,15 @@ fn quoted(names: &[&str]) -> String {
     names.iter().map(|name| format!("{name:?}")).collect::<Vec<_>>().join(", ")
 }
 
-/// The strings of a list, such as the added capabilities.
-fn strings_at<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item = &'a str> + use<'a> {
-    value.pointer(pointer).and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str)
-}
-
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
     fn pod(spec: &Value) -> PodSpec<'_> {
-        PodSpec { spec, app_armor_annotations: Vec::new() }
+        PodSpec { spec: xebec_model::PodSpec::from_json(spec), app_armor_annotations: Vec::new() }
     }
 
     fn violation_text(level: Level, spec: &Value) -> String {

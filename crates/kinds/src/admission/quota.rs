@@ -4,12 +4,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Map, Value, json};
-use xebec_api::object::{Object, list};
+use serde_json::json;
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod::{is_terminal, qos_class};
+use xebec_model::pod::is_terminal;
+use xebec_model::pod::spec::affinity::{pod_affinity, pod_anti_affinity};
+use xebec_model::resource_requirements::{LIMITS, REQUESTS};
+use xebec_model::resources::qos_class;
+use xebec_model::{
+    QosClass, ServiceType, container, persistent_volume_claim as claim, pod, pod_affinity_term,
+    resource_quota, scoped_resource_selector_requirement as requirement, service, weighted_pod_affinity_term,
+};
 
-use crate::admission::limit_range::{add, amounts, raise_to, total};
+use crate::admission::limit_range::{Requirement, add, amounts, raise_to, total};
 use crate::registry::KindRegistry;
 use crate::resource::Resource;
 
@@ -17,19 +24,19 @@ use crate::resource::Resource;
 pub type ResourceList = BTreeMap<String, Quantity>;
 
 /// The resources that each container must specify if a quota limits them.
-const REQUIRED_RESOURCES: [(&str, &str, &str); 6] = [
-    ("cpu", "requests", "cpu"),
-    ("limits.cpu", "limits", "cpu"),
-    ("limits.memory", "limits", "memory"),
-    ("memory", "requests", "memory"),
-    ("requests.cpu", "requests", "cpu"),
-    ("requests.memory", "requests", "memory"),
+const REQUIRED_RESOURCES: [(&str, Requirement, &str); 6] = [
+    ("cpu", REQUESTS, "cpu"),
+    ("limits.cpu", LIMITS, "cpu"),
+    ("limits.memory", LIMITS, "memory"),
+    ("memory", REQUESTS, "memory"),
+    ("requests.cpu", REQUESTS, "cpu"),
+    ("requests.memory", REQUESTS, "memory"),
 ];
 
 /// The limits of a quota.
 #[must_use]
 pub fn hard(quota: &Object) -> ResourceList {
-    amounts(quota.get(&["spec", "hard"]))
+    amounts(&resource_quota::spec::HARD.get(quota))
 }
 
 /// The usage of the limited resources. `list` returns the objects of the quota's namespace by storage
@@ -115,45 +122,44 @@ pub fn usage(row: &Resource, object: &Object) -> ResourceList {
 }
 
 /// The `requests` or `limits` of a pod with its overhead, and at least those from before a resize.
-pub(super) fn pod_total(pod: &Object, field: &str) -> ResourceList {
-    let (mut total, mut overhead) = (total(pod, field), amounts(pod.get(&["spec", "overhead"])));
+pub(super) fn pod_total(pod: &Object, field: Requirement) -> ResourceList {
+    let (mut total, mut overhead) = (total(pod, field), amounts(&pod::spec::OVERHEAD.get(pod)));
     // The overhead does not create a limit where there is none.
-    overhead.retain(|name, _| field == "requests" || total.contains_key(name));
+    overhead.retain(|name, _| field == REQUESTS || total.contains_key(name));
     add(&mut total, &overhead);
-    raise_to(&mut total, &amounts(pod.get(&["status", "resources", field])));
+    raise_to(&mut total, &amounts(&field.get(pod::status::RESOURCES.get(pod))));
     total
 }
 
 fn add_pod_usage(pod: &Object, usage: &mut ResourceList) {
-    for (name, amount) in pod_total(pod, "requests") {
+    for (name, amount) in pod_total(pod, REQUESTS) {
         // Extended resources are counted only with the prefix `requests.`.
         if !name.contains('/') {
             usage.insert(name.clone(), amount);
         }
         usage.insert(format!("requests.{name}"), amount);
     }
-    for (name, amount) in pod_total(pod, "limits") {
+    for (name, amount) in pod_total(pod, LIMITS) {
         usage.insert(format!("limits.{name}"), amount);
     }
 }
 
 fn add_service_usage(service: &Object, usage: &mut ResourceList) {
-    let is_load_balancer = service.text(&["spec", "type"]) == "LoadBalancer";
-    let skips_node_ports =
-        service.get(&["spec", "allocateLoadBalancerNodePorts"]) == Some(&Value::Bool(false));
+    let is_load_balancer = service::spec::TYPE.is(service, ServiceType::LoadBalancer);
+    let skips_node_ports = service::spec::ALLOCATE_LOAD_BALANCER_NODE_PORTS.find(service) == Some(false);
     let has_node_ports =
-        is_load_balancer && !skips_node_ports || service.text(&["spec", "type"]) == "NodePort";
-    let ports = if has_node_ports { list(service, &["spec", "ports"]).count() } else { 0 };
+        is_load_balancer && !skips_node_ports || service::spec::TYPE.is(service, ServiceType::NodePort);
+    let ports = if has_node_ports { service::spec::PORTS.get(service).len() } else { 0 };
     let ports = i64::try_from(ports).unwrap_or(i64::MAX);
     usage.insert("services.loadbalancers".to_owned(), Quantity::from_value(i64::from(is_load_balancer)));
     usage.insert("services.nodeports".to_owned(), Quantity::from_value(ports));
 }
 
 fn add_claim_usage(claim: &Object, usage: &mut ResourceList) {
-    let storage = claim.text(&["spec", "resources", "requests", "storage"]);
+    let storage = claim::spec::resources::REQUESTS.get(claim).text("storage");
     let mut used = vec![("persistentvolumeclaims", Quantity::from_value(1))];
     used.extend(Quantity::parse(storage).ok().map(|storage| ("requests.storage", storage)));
-    let class = claim.text(&["spec", "storageClassName"]);
+    let class = claim::spec::STORAGE_CLASS_NAME.get(claim);
     for (name, amount) in used {
         usage.insert(name.to_owned(), amount);
         if !class.is_empty() {
@@ -165,12 +171,11 @@ fn add_claim_usage(claim: &Object, usage: &mut ResourceList) {
 /// Whether an object is in all scopes of a quota. Each scope applies to a single kind.
 #[must_use]
 pub fn covers(quota: &Object, row: &Resource, object: &Object) -> bool {
-    let scopes = list(quota, &["spec", "scopes"]).filter_map(Value::as_str);
+    let scopes = resource_quota::spec::SCOPES.get(quota);
     let named = scopes.map(|scope| (scope, "Exists", Vec::new()));
-    let selected = list(quota, &["spec", "scopeSelector", "matchExpressions"]).map(|expression| {
-        let text = |key: &str| expression.get(key).and_then(Value::as_str).unwrap_or_default();
-        let values = expression.get("values").and_then(Value::as_array).into_iter().flatten();
-        (text("scopeName"), text("operator"), values.filter_map(Value::as_str).collect::<Vec<&str>>())
+    let selected = resource_quota::spec::scope_selector::MATCH_EXPRESSIONS.get(quota).map(|expression| {
+        let values: Vec<&str> = requirement::VALUES.get(expression).collect();
+        (requirement::SCOPE_NAME.get(expression), requirement::OPERATOR.get(expression), values)
     });
     let kind = row.storage_name();
     named.chain(selected).all(|(scope, operator, values)| match kind.as_str() {
@@ -183,14 +188,14 @@ pub fn covers(quota: &Object, row: &Resource, object: &Object) -> bool {
 }
 
 fn pod_matches_scope(pod: &Object, scope: &str, operator: &str, values: &[&str]) -> bool {
-    let has_deadline = pod.get(&["spec", "activeDeadlineSeconds"]).is_some();
+    let has_deadline = pod::spec::ACTIVE_DEADLINE_SECONDS.is_set(pod);
     match scope {
         "Terminating" => has_deadline,
         "NotTerminating" => !has_deadline,
-        "BestEffort" => qos_class(pod) == "BestEffort",
-        "NotBestEffort" => qos_class(pod) != "BestEffort",
+        "BestEffort" => qos_class(pod) == QosClass::BestEffort,
+        "NotBestEffort" => qos_class(pod) != QosClass::BestEffort,
         "CrossNamespacePodAffinity" => has_cross_namespace_affinity(pod),
-        "PriorityClass" => selects(operator, values, &[pod.text(&["spec", "priorityClassName"])]),
+        "PriorityClass" => selects(operator, values, &[pod::spec::PRIORITY_CLASS_NAME.get(pod)]),
         _ => false,
     }
 }
@@ -210,25 +215,31 @@ fn selects(operator: &str, values: &[&str], classes: &[&str]) -> bool {
 
 /// The current and the requested VolumeAttributesClass of a claim.
 fn attributes_classes(claim: &Object) -> [&str; 3] {
-    let paths: [&[&str]; 3] = [
-        &["spec", "volumeAttributesClassName"],
-        &["status", "currentVolumeAttributesClassName"],
-        &["status", "modifyVolumeStatus", "targetVolumeAttributesClassName"],
-    ];
-    paths.map(|path| claim.text(path))
+    [
+        claim::spec::VOLUME_ATTRIBUTES_CLASS_NAME,
+        claim::status::CURRENT_VOLUME_ATTRIBUTES_CLASS_NAME,
+        claim::status::modify_volume_status::TARGET_VOLUME_ATTRIBUTES_CLASS_NAME,
+    ]
+    .map(|field| field.get(claim))
 }
 
 /// Whether a pod's affinity refers to pods in other namespaces.
 fn has_cross_namespace_affinity(pod: &Object) -> bool {
-    let mut terms = ["podAffinity", "podAntiAffinity"].into_iter().flat_map(|kind| {
-        let terms = |field| list(pod, &["spec", "affinity", kind, field]);
-        let preferred = terms("preferredDuringSchedulingIgnoredDuringExecution");
-        let preferred = preferred.filter_map(|preferred| preferred.get("podAffinityTerm"));
-        terms("requiredDuringSchedulingIgnoredDuringExecution").chain(preferred)
-    });
-    terms.any(|term| {
-        let namespaces = term.get("namespaces").and_then(Value::as_array);
-        namespaces.is_some_and(|names| !names.is_empty()) || term.get("namespaceSelector").is_some()
+    let required = [
+        pod_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+        pod_anti_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+    ];
+    let preferred = [
+        pod_affinity::PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+        pod_anti_affinity::PREFERRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION,
+    ];
+    let preferred = preferred
+        .into_iter()
+        .flat_map(|terms| terms.get(pod))
+        .map(|weighted| weighted_pod_affinity_term::POD_AFFINITY_TERM.get(weighted));
+    required.into_iter().flat_map(|terms| terms.get(pod)).chain(preferred).any(|term| {
+        !pod_affinity_term::NAMESPACES.get(term).is_empty()
+            || pod_affinity_term::NAMESPACE_SELECTOR.is_set(term)
     })
 }
 
@@ -239,12 +250,10 @@ pub fn missing_resources(quota: &Object, pod: &Object) -> Option<String> {
     let hard = hard(quota);
     let mut missing = Vec::new();
     for (name, field, resource) in REQUIRED_RESOURCES.iter().filter(|(name, ..)| hard.contains_key(*name)) {
-        let containers = list(pod, &["spec", "containers"]).chain(list(pod, &["spec", "initContainers"]));
-        let incomplete = containers.filter(|container| {
-            container.get("resources").and_then(|item| item.get(*field)?.get(*resource)).is_none()
-        });
+        let incomplete = pod::regular_containers(pod)
+            .filter(|container| !field.get(container::RESOURCES.get(container)).contains_key(resource));
         let names: BTreeSet<&str> =
-            incomplete.filter_map(|container| container.get("name")?.as_str()).collect();
+            incomplete.filter_map(|container| container::NAME.find(container)).collect();
         if !names.is_empty() {
             missing.push(format!("{name} for: {}", names.into_iter().collect::<Vec<_>>().join(",")));
         }
@@ -288,11 +297,9 @@ pub fn charge(
 
 /// Writes the usage to the quota's status.
 pub fn set_used(quota: &mut Object, used: &ResourceList) {
-    let used: Map<String, Value> =
-        used.iter().map(|(name, item)| (name.clone(), json!(item.to_string()))).collect();
-    let hard = quota.get(&["spec", "hard"]).cloned().unwrap_or_else(|| json!({}));
-    quota.set(&["status", "hard"], hard);
-    quota.set(&["status", "used"], used);
+    let hard = resource_quota::spec::HARD.json(quota).cloned().unwrap_or_else(|| json!({}));
+    resource_quota::status::HARD.set(quota, hard);
+    resource_quota::status::USED.set(quota, used.clone());
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use croner::Cron;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use xebec_api::object::Object;
+use xebec_model::cron_job;
 
 use self::local_time::LocalTime;
 
@@ -32,11 +33,11 @@ impl CronSchedule {
     /// # Errors
     /// The invalid field, and its defect.
     pub fn from_cron_job(cron_job: &Object) -> Result<Self, String> {
-        let zone = match cron_job.text(&["spec", "timeZone"]) {
+        let zone = match cron_job::spec::TIME_ZONE.get(cron_job) {
             "" => TimeZone::UTC,
             name => find_time_zone(name).map_err(|error| format!("spec.timeZone: {error}"))?,
         };
-        let recurrence = syntax::parse(cron_job.text(&["spec", "schedule"]));
+        let recurrence = syntax::parse(cron_job::spec::SCHEDULE.get(cron_job));
         Ok(Self { recurrence: recurrence.map_err(|error| format!("spec.schedule: {error}"))?, zone })
     }
 

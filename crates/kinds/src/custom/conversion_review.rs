@@ -4,8 +4,8 @@
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
+use xebec_model::{conversion_response as response, conversion_review as review, object, webhook_conversion};
 
-use super::{items, text};
 use crate::metadata;
 
 /// The versions of ConversionReview that the server sends.
@@ -28,8 +28,8 @@ impl ConversionReview<'_> {
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
         let objects: Vec<_> = self.objects.iter().map(|object| object.as_map()).collect();
-        let mut review = json!({"apiVersion": self.api_version(), "kind": "ConversionReview"});
-        review["request"] = json!({"uid": self.uid, "desiredAPIVersion": self.desired, "objects": objects});
+        let review = json!({"apiVersion": self.api_version(), "kind": "ConversionReview",
+            "request": {"uid": self.uid, "desiredAPIVersion": self.desired, "objects": objects}});
         review.to_string().into_bytes()
     }
 
@@ -38,10 +38,11 @@ impl ConversionReview<'_> {
     /// # Errors
     /// The webhook's own message, or what is wrong with the answer.
     pub fn read_answer(&self, body: &[u8]) -> Result<Vec<Object>, String> {
-        let mut answer: Value =
+        let mut answer: xebec_model::ConversionReview =
             serde_json::from_slice(body).map_err(|error| format!("the answer is not JSON: {error}"))?;
         self.check_envelope(&answer)?;
-        let converted = answer.pointer_mut("/response/convertedObjects").and_then(Value::as_array_mut);
+        let converted =
+            review::response::CONVERTED_OBJECTS.json_mut(&mut answer).and_then(Value::as_array_mut);
         let converted = converted.map(std::mem::take).unwrap_or_default();
         if converted.len() != self.objects.len() {
             return Err(format!("returned {} objects, expected {}", converted.len(), self.objects.len()));
@@ -55,28 +56,26 @@ impl ConversionReview<'_> {
     }
 
     fn api_version(&self) -> String {
-        let mut offered = items(self.webhook, "conversionReviewVersions").filter_map(Value::as_str);
+        let mut offered = webhook_conversion::CONVERSION_REVIEW_VERSIONS.in_json().get(self.webhook);
         format!(
             "apiextensions.k8s.io/{}",
             offered.find(|version| REVIEW_VERSIONS.contains(version)).unwrap_or("v1")
         )
     }
 
-    fn check_envelope(&self, answer: &Value) -> Result<(), String> {
-        let (response, expected) = (&answer["response"], self.api_version());
-        if !response.is_object() {
-            return Err("no response provided".to_owned());
-        }
+    fn check_envelope(&self, answer: &xebec_model::ConversionReview) -> Result<(), String> {
+        let response = review::RESPONSE.find(answer).ok_or("no response provided")?;
+        let (expected, uid) = (self.api_version(), response::UID.get(response));
         // Webhooks of v1beta1 need not repeat the type and the uid.
         if expected.ends_with("/v1") {
-            if answer["apiVersion"] != expected || answer["kind"] != "ConversionReview" {
+            if review::API_VERSION.get(answer) != expected || review::KIND.get(answer) != "ConversionReview" {
                 return Err(format!("expected webhook response of {expected}, Kind=ConversionReview"));
             }
-            if response["uid"] != self.uid {
-                return Err(format!("expected response.uid={:?}, got {:?}", self.uid, text(response, "uid")));
+            if uid != self.uid {
+                return Err(format!("expected response.uid={:?}, got {uid:?}", self.uid));
             }
         }
-        match (text(&response["result"], "status"), text(&response["result"], "message")) {
+        match (response::result::STATUS.get(response), response::result::MESSAGE.get(response)) {
             ("Success", _) => Ok(()),
             (status, "") => Err(format!("response.result.status was '{status}', not 'Success'")),
             (_, message) => Err(message.to_owned()),
@@ -103,15 +102,16 @@ impl ConversionReview<'_> {
 }
 
 fn restore_metadata(converted: &mut Object, original: &Object) -> Result<(), String> {
-    let changes = ["labels", "annotations"].map(|field| (field, converted.remove(&["metadata", field])));
-    converted.set(&["metadata"], original.get(&["metadata"]).cloned().unwrap_or_default());
+    let changes = [object::metadata::LABELS, object::metadata::ANNOTATIONS]
+        .map(|field| (field, field.remove(converted)));
+    object::METADATA.copy(original, converted);
     for (field, value) in changes {
         match value.unwrap_or_default() {
-            Value::Null => drop(converted.remove(&["metadata", field])),
+            Value::Null => drop(field.remove(converted)),
             Value::Object(map) if map.values().all(Value::is_string) => {
-                converted.set(&["metadata", field], map)
+                field.set(converted, Value::Object(map))
             }
-            _ => return Err(format!("metadata.{field} must be a map of strings")),
+            _ => return Err(format!("{field} must be a map of strings")),
         }
     }
     let errors = metadata::validate_update(converted, original);

@@ -56,6 +56,7 @@ impl Strategy for CustomStrategy {
         if field == "status" { !self.has_status } else { DefaultStrategy.counts_for_generation(field) }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the definition gives the path")]
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
         let is_selectable = self.selectable_fields.iter().any(|known| known == field);
         is_selectable.then(|| object.get(&split_path(field)).map(scalar).unwrap_or_default())

@@ -5,10 +5,13 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use serde_json::Value;
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::condition;
+use xebec_api::object::Object;
+use xebec_model::{
+    condition, custom_resource_definition as crd, custom_resource_definition_names as names,
+    custom_resource_definition_spec as spec, custom_resource_definition_version as version,
+};
 
-use super::{DerivedValues, SchemaCompiler, VersionSchema, text, texts};
+use super::{DerivedValues, SchemaCompiler, VersionSchema};
 use crate::resource_table;
 
 /// One revision of an established CustomResourceDefinition.
@@ -42,30 +45,32 @@ pub struct KindDefinition {
 
 impl KindDefinition {
     pub(super) fn from_object(object: &Object, compiler: Option<SchemaCompiler>) -> Option<Self> {
-        let (spec, accepted) = (object.get(&["spec"])?, object.get(&["status", "acceptedNames"])?);
-        if !is_established(object) || storage_name(object).is_none() || text(accepted, "kind").is_empty() {
+        let (spec, accepted) = (crd::SPEC.find(object)?, crd::status::ACCEPTED_NAMES.find(object)?);
+        if !is_established(object) || storage_name(object).is_none() || names::KIND.get(accepted).is_empty() {
             return None;
         }
-        let versions = || list(object, &["spec", "versions"]);
+        let versions = || spec::VERSIONS.get(spec);
         let schemas = versions().map(|version| {
-            let schema = VersionSchema::new(&version["schema"]["openAPIV3Schema"], compiler);
-            (text(version, "name").to_owned(), Arc::new(schema))
+            let schema =
+                VersionSchema::new(version::schema::OPEN_API_V3_SCHEMA.untyped().get(version), compiler);
+            (version::NAME.get(version).to_owned(), Arc::new(schema))
         });
         let mut hasher = DefaultHasher::new();
-        (object.uid(), spec, accepted).hash(&mut hasher);
-        let conversion = &spec["conversion"];
+        (object.uid(), spec.json(), accepted.json()).hash(&mut hasher);
+        let storage = versions().find(|version| version::STORAGE.get(version))?;
+        let has_webhook = spec::conversion::STRATEGY.get(spec) == "Webhook";
         Some(Self {
             name: object.name().to_owned(),
             uid: object.uid().to_owned(),
             revision: object.resource_version().parse().unwrap_or_default(),
             fingerprint: hasher.finish(),
-            accepted_names: accepted.clone(),
-            has_all_names: *accepted == spec["names"] && is_true(object, "NamesAccepted"),
-            list_kind: text(accepted, "listKind").to_owned(),
-            categories: texts(accepted, "categories"),
-            storage_version: text(versions().find(|version| version["storage"] == true)?, "name").to_owned(),
+            accepted_names: accepted.json().clone(),
+            has_all_names: accepted == spec::NAMES.get(spec) && condition::is_true(object, "NamesAccepted"),
+            list_kind: names::LIST_KIND.get(accepted).to_owned(),
+            categories: names::CATEGORIES.get(accepted).map(str::to_owned).collect(),
+            storage_version: version::NAME.get(storage).to_owned(),
             terminating: object.is_terminating(),
-            webhook: (conversion["strategy"] == "Webhook").then(|| conversion["webhook"].clone()),
+            webhook: has_webhook.then(|| spec::conversion::WEBHOOK.untyped().get(spec).clone()),
             derived: DerivedValues::default(),
             schemas: schemas.collect(),
         })
@@ -89,19 +94,14 @@ impl KindDefinition {
 /// Whether a definition has the condition `Established`.
 #[must_use]
 pub fn is_established(definition: &Object) -> bool {
-    is_true(definition, "Established")
+    condition::is_true(definition, "Established")
 }
 
 /// Where the objects of a definition are stored. `None` if the name belongs to the server: a definition
 /// never gives access to built-in objects or internal records, and never deletes them.
 #[must_use]
 pub fn storage_name(definition: &Object) -> Option<String> {
-    let (group, plural) =
-        (definition.text(&["spec", "group"]), definition.text(&["spec", "names", "plural"]));
+    let (group, plural) = (crd::spec::GROUP.get(definition), crd::spec::names::PLURAL.get(definition));
     let is_built_in = resource_table::served().any(|row| row.group() == group && row.plural() == plural);
     (group.contains('.') && !is_built_in).then(|| format!("{group}/{plural}"))
-}
-
-fn is_true(definition: &Object, condition_type: &str) -> bool {
-    condition(definition, condition_type).is_some_and(|condition| condition["status"] == "True")
 }

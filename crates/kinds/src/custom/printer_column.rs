@@ -4,8 +4,10 @@ use serde_json::{Value, json};
 use xebec_api::json_path::{JsonPath, scalar};
 use xebec_api::object::Object;
 use xebec_api::time;
-
-use super::{items, text};
+use xebec_model::{
+    CustomResourceColumnDefinition, CustomResourceDefinitionVersion,
+    custom_resource_column_definition as column, custom_resource_definition_version as version,
+};
 
 /// An entry of `additionalPrinterColumns`.
 #[derive(Clone, Debug)]
@@ -30,29 +32,29 @@ pub struct PrinterColumn {
 
 impl PrinterColumn {
     /// The columns of a version, or the age if it has none.
-    pub(super) fn from_version(version: &Value) -> Vec<Self> {
+    pub(super) fn from_version(version: &CustomResourceDefinitionVersion) -> Vec<Self> {
         let mut columns: Vec<Self> =
-            items(version, "additionalPrinterColumns").map(Self::from_entry).collect();
+            version::ADDITIONAL_PRINTER_COLUMNS.get(version).map(Self::from_entry).collect();
         if columns.is_empty() {
             let age = json!({"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"});
-            columns.push(Self::from_entry(&age));
+            columns.push(Self::from_entry(&age.into()));
         }
         columns
     }
 
-    fn from_entry(entry: &Value) -> Self {
-        let path = text(entry, "jsonPath");
-        let description = match text(entry, "description") {
+    fn from_entry(entry: &CustomResourceColumnDefinition) -> Self {
+        let path = column::JSON_PATH.get(entry);
+        let description = match column::DESCRIPTION.get(entry) {
             "" => format!("Custom resource definition column (in JSONPath format): {path}"),
             given => given.to_owned(),
         };
         Self {
-            name: text(entry, "name").to_owned(),
-            title: text(entry, "name").to_uppercase(),
-            cell_type: text(entry, "type").to_owned(),
-            format: text(entry, "format").to_owned(),
+            name: column::NAME.get(entry).to_owned(),
+            title: column::NAME.get(entry).to_uppercase(),
+            cell_type: column::TYPE.get(entry).to_owned(),
+            format: column::FORMAT.get(entry).to_owned(),
             description,
-            priority: entry["priority"].as_i64().unwrap_or_default(),
+            priority: column::PRIORITY.get(entry),
             json_path: path.to_owned(),
             path: JsonPath::parse(path).ok(),
         }

@@ -1,10 +1,9 @@
 //! [`ScalePaths`]: the fields of a custom object that the subresource `scale` reads and writes.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::{CustomResourceSubresourceScale, custom_resource_subresource_scale as scale};
 
-use super::text;
 use crate::field_ref::FieldRef;
 
 /// The maximum number of fields in a path. A write creates one nested map for each.
@@ -19,10 +18,10 @@ pub struct ScalePaths {
 }
 
 impl ScalePaths {
-    pub(super) fn from_subresource(scale: &Value) -> Option<Self> {
+    pub(super) fn from_subresource(scale: &CustomResourceSubresourceScale) -> Option<Self> {
         let [spec_replicas, status_replicas, label_selector] =
-            ["specReplicasPath", "statusReplicasPath", "labelSelectorPath"]
-                .map(|field| text(scale, field).to_owned());
+            [scale::SPEC_REPLICAS_PATH, scale::STATUS_REPLICAS_PATH, scale::LABEL_SELECTOR_PATH]
+                .map(|field| field.get(scale).to_owned());
         let is_writable =
             spec_replicas.starts_with(".spec.") && split_path(&spec_replicas).len() <= MAX_PATH_FIELDS;
         is_writable.then_some(Self { spec_replicas, status_replicas, label_selector })
@@ -42,11 +41,13 @@ impl ScalePaths {
 
     /// The pod selector of an object, or `""`.
     #[must_use]
+    #[allow(clippy::disallowed_methods, reason = "the definition gives the path")]
     pub fn selector<'a>(&self, object: &'a Object) -> &'a str {
         object.text(&split_path(&self.label_selector))
     }
 
     /// Checks that changed replicas fit into a Scale.
+    #[allow(clippy::disallowed_methods, reason = "the definition gives the paths")]
     pub(super) fn validate(&self, new: &Object, old: Option<&Object>, errors: &mut Vec<FieldError>) {
         for path in [&self.spec_replicas, &self.status_replicas] {
             let fields = split_path(path);

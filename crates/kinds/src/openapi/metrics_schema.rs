@@ -1,5 +1,7 @@
 //! The schemas of NodeMetrics and PodMetrics, which the schema table lacks.
 
+#![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
+
 use serde_json::{Value, json};
 use xebec_schema::openapi_schemas::custom_schema;
 

@@ -1,5 +1,7 @@
 //! Describes one operation on a path. Clients read the kind, `fieldValidation` and the patch types.
 
+#![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
+
 use serde_json::{Map, Value, json};
 use xebec_schema::openapi_schemas::{GROUP_VERSION_KIND, reference};
 use xebec_schema::schema_table::DELETE_OPTIONS;

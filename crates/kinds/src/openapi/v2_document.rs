@@ -1,5 +1,7 @@
 //! Converts a document from OpenAPI 3 to 2, so that both versions describe the same API.
 
+#![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
+
 use serde_json::{Map, Value, json};
 use xebec_schema::openapi_schemas::v2_schema;
 

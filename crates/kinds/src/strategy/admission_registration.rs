@@ -6,14 +6,16 @@ mod policies;
 mod policy_bindings;
 mod webhooks;
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::{
+    FailurePolicy, MatchResources, RuleWithOperations, Webhook, admission_policy, admission_policy_binding,
+    admission_policy_binding_spec, match_resources, rule_with_operations, service_reference, webhook,
+    webhook_configuration,
+};
 
-use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
 use crate::resource::Strategy;
 
-const FAILURE_POLICIES: &[&str] = &["Fail", "Ignore"];
 const REINVOCATION_POLICIES: &[&str] = &["IfNeeded", "Never"];
 
 /// The strategy of MutatingWebhookConfigurations.
@@ -21,9 +23,9 @@ pub(crate) struct MutatingWebhookConfiguration;
 
 impl Strategy for MutatingWebhookConfiguration {
     fn default_fields(&self, object: &mut Object) {
-        for webhook in items_mut(object.as_map_mut(), "webhooks") {
+        for webhook in webhook_configuration::WEBHOOKS.items_mut(object) {
             default_webhook(webhook);
-            set_default(webhook, "reinvocationPolicy", "Never");
+            webhook::REINVOCATION_POLICY.set_default(webhook, "Never");
         }
     }
 
@@ -37,7 +39,7 @@ pub(crate) struct ValidatingWebhookConfiguration;
 
 impl Strategy for ValidatingWebhookConfiguration {
     fn default_fields(&self, object: &mut Object) {
-        items_mut(object.as_map_mut(), "webhooks").for_each(default_webhook);
+        webhook_configuration::WEBHOOKS.items_mut(object).for_each(default_webhook);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
@@ -98,40 +100,40 @@ impl Strategy for MutatingAdmissionPolicyBinding {
 }
 
 fn default_policy(policy: &mut Object) {
-    let Some(spec) = spec(policy) else { return };
-    set_default(spec, "failurePolicy", "Fail");
-    if let Some(constraints) = map_mut(spec, "matchConstraints") {
+    admission_policy::spec::FAILURE_POLICY.set_default(policy, FailurePolicy::Fail);
+    if let Some(constraints) = admission_policy::spec::MATCH_CONSTRAINTS.find_mut(policy) {
         default_match_resources(constraints);
     }
 }
 
 fn default_binding(binding: &mut Object) {
-    if let Some(resources) = spec(binding).and_then(|spec| map_mut(spec, "matchResources")) {
+    let spec = admission_policy_binding::SPEC.ensure(binding);
+    if let Some(resources) = admission_policy_binding_spec::MATCH_RESOURCES.find_mut(spec) {
         default_match_resources(resources);
     }
 }
 
-fn default_webhook(webhook: &mut Map<String, Value>) {
-    set_default(webhook, "failurePolicy", "Fail");
-    set_default(webhook, "timeoutSeconds", 10);
-    default_matching(webhook);
-    items_mut(webhook, "rules").for_each(|rule| set_default(rule, "scope", "*"));
-    if let Some(service) = map_mut(webhook, "clientConfig").and_then(|config| map_mut(config, "service")) {
-        set_default(service, "port", 443);
+fn default_webhook(webhook: &mut Webhook) {
+    webhook::FAILURE_POLICY.set_default(webhook, FailurePolicy::Fail);
+    webhook::TIMEOUT_SECONDS.set_default(webhook, 10);
+    webhook::MATCH_POLICY.set_default(webhook, "Equivalent");
+    // Missing selectors match everything.
+    webhook::NAMESPACE_SELECTOR.ensure(webhook);
+    webhook::OBJECT_SELECTOR.ensure(webhook);
+    webhook::RULES.items_mut(webhook).for_each(default_rule);
+    if let Some(service) = webhook::client_config::SERVICE.find_mut(webhook) {
+        service_reference::PORT.set_default(service, 443);
     }
 }
 
-fn default_match_resources(resources: &mut Map<String, Value>) {
-    default_matching(resources);
-    for rules in ["resourceRules", "excludeResourceRules"] {
-        items_mut(resources, rules).for_each(|rule| set_default(rule, "scope", "*"));
-    }
+fn default_match_resources(resources: &mut MatchResources) {
+    match_resources::MATCH_POLICY.set_default(resources, "Equivalent");
+    match_resources::NAMESPACE_SELECTOR.ensure(resources);
+    match_resources::OBJECT_SELECTOR.ensure(resources);
+    match_resources::RESOURCE_RULES.items_mut(resources).for_each(default_rule);
+    match_resources::EXCLUDE_RESOURCE_RULES.items_mut(resources).for_each(default_rule);
 }
 
-/// Missing selectors match everything.
-fn default_matching(map: &mut Map<String, Value>) {
-    set_default(map, "matchPolicy", "Equivalent");
-    for selector in ["namespaceSelector", "objectSelector"] {
-        ensure_map(map, selector);
-    }
+fn default_rule(rule: &mut RuleWithOperations) {
+    rule_with_operations::SCOPE.set_default(rule, "*");
 }

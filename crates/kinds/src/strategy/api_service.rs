@@ -1,23 +1,28 @@
 //! APIServices.
 
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::condition;
+use xebec_model::field::{Field, Integer};
+use xebec_model::{
+    ApiServiceSpec, ConditionStatus, api_service, api_service_spec as spec, condition, object,
+    service_reference,
+};
 
-use super::defaults::{map_mut, set_default, spec};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
-const MAX_PRIORITIES: [(&str, i64); 2] = [("groupPriorityMinimum", 20_000), ("versionPriority", 1000)];
+const MAX_PRIORITIES: [(Field<ApiServiceSpec, Integer>, i64); 2] =
+    [(spec::GROUP_PRIORITY_MINIMUM, 20_000), (spec::VERSION_PRIORITY, 1000)];
 
 /// The strategy of APIServices.
 pub(crate) struct ApiService;
 
 impl Strategy for ApiService {
     fn default_fields(&self, object: &mut Object) {
-        if let Some(service) = spec(object).and_then(|spec| map_mut(spec, "service")) {
-            set_default(service, "port", 443);
+        if let Some(service) = spec::SERVICE.find_mut(api_service::SPEC.ensure(object)) {
+            service_reference::PORT.set_default(service, 443);
         }
     }
 
@@ -27,19 +32,19 @@ impl Strategy for ApiService {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::field(object, "spec"), Vec::new());
-        let name = format!("{}.{}", spec.text_of("version"), spec.text_of("group"));
+        let (spec, mut errors) = (FieldRef::of(object, api_service::SPEC), Vec::new());
+        let name = format!("{}.{}", spec.get(spec::VERSION), spec.get(spec::GROUP));
         if object.name() != name {
             let why = format!("must be `spec.version+\".\"+spec.group`: {name:?}");
-            errors.push(FieldRef::field(object, "metadata").key("name").invalid(&why));
+            errors.push(FieldRef::of(object, object::metadata::NAME).invalid(&why));
         }
         if name != "v1." {
-            spec.key("group").require(name::dns_subdomain, &mut errors);
+            spec.at(spec::GROUP).require(name::dns_subdomain, &mut errors);
         }
-        spec.key("version").require(name::dns1035_label, &mut errors);
+        spec.at(spec::VERSION).require(name::dns1035_label, &mut errors);
         for (field, max) in MAX_PRIORITIES {
-            if !spec.key(field).int().is_some_and(|priority| (1..=max).contains(&priority)) {
-                errors.push(spec.key(field).invalid(&format!("must be positive and less than {max}")));
+            if !(1..=max).contains(&spec.get(field)) {
+                errors.push(spec.at(field).invalid(&format!("must be positive and less than {max}")));
             }
         }
         validate_connection(&spec, &mut errors);
@@ -51,25 +56,28 @@ impl Strategy for ApiService {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let service = match object.text(&["spec", "service", "name"]) {
+        let service = match api_service::spec::service::NAME.get(object) {
             "" => "Local".to_owned(),
-            name => format!("{}/{name}", object.text(&["spec", "service", "namespace"])),
+            name => format!("{}/{name}", api_service::spec::service::NAMESPACE.get(object)),
         };
-        let text = |key: &str| condition(object, "Available").and_then(|available| available[key].as_str());
-        let available = match (text("status").unwrap_or("Unknown"), text("reason")) {
-            (status, Some(reason)) if status != "True" => format!("{status} ({reason})"),
-            (status, _) => status.to_owned(),
+        let available = condition::get(object, "Available");
+        let status = condition::STATUS.json(available).and_then(Value::as_str).unwrap_or("Unknown");
+        let is_available = condition::STATUS.is(available, ConditionStatus::True);
+        let available = match condition::REASON.find(available) {
+            Some(reason) if !is_available => format!("{status} ({reason})"),
+            _ => status.to_owned(),
         };
         vec![service, available]
     }
 }
 
-fn validate_connection(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (service, insecure) = (spec.key("service"), spec.key("insecureSkipTLSVerify"));
-    let has_bundle = !spec.text_of("caBundle").is_empty();
+fn validate_connection(spec: &FieldRef<'_, ApiServiceSpec>, errors: &mut Vec<FieldError>) {
+    let (service, insecure) = (spec.at(spec::SERVICE), spec.at(spec::INSECURE_SKIP_TLS_VERIFY));
+    let has_bundle = !spec.text_of(spec::CA_BUNDLE).is_empty();
     if !service.is_set() {
         errors.extend(
-            has_bundle.then(|| spec.key("caBundle").forbidden("local APIServices may not have a caBundle")),
+            has_bundle
+                .then(|| spec.at(spec::CA_BUNDLE).forbidden("local APIServices may not have a caBundle")),
         );
         errors.extend(
             insecure
@@ -78,9 +86,9 @@ fn validate_connection(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         );
         return;
     }
-    let missing = ["namespace", "name"].into_iter().filter(|field| service.text_of(field).is_empty());
-    errors.extend(missing.map(|field| service.key(field).required("")));
-    service.key("port").validate_port(errors);
+    service.at(service_reference::NAMESPACE).require_value(errors);
+    service.at(service_reference::NAME).require_value(errors);
+    service.at(service_reference::PORT).validate_port(errors);
     if insecure.is_true() && has_bundle {
         errors.push(insecure.invalid("may not be true if caBundle is present"));
     }

@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::field::Field;
 
 /// The maximum number of items in a cell. The rest is shown as a count.
 const MAX_ITEMS: usize = 3;
@@ -31,34 +32,11 @@ pub(super) fn truncated_list_of(
     }
 }
 
-/// Prints a string, a number or a list of strings; `<none>` if there is no value. In a list of maps,
-/// the path continues in the first item.
-pub(super) fn cell(object: &Object, path: &[&str]) -> String {
-    let mut value = object.as_map().get(path[0]);
-    for key in &path[1..] {
-        value = match value {
-            Some(Value::Array(items)) => items.first().and_then(|item| item.get(key)),
-            other => other.and_then(|value| value.get(key)),
-        };
-    }
-    match value {
-        None | Some(Value::Null) => "<none>".to_owned(),
-        Some(Value::String(text)) if text.is_empty() => "<none>".to_owned(),
-        Some(Value::String(text)) => text.clone(),
-        Some(Value::Array(items)) => {
-            items.iter().filter_map(Value::as_str).map(abbreviated).collect::<Vec<_>>().join(",")
-        }
+/// Prints a string, a number, a boolean or a list of strings; `<none>` if there is no value.
+pub(super) fn cell<T>(object: &Object, field: Field<Object, T>) -> String {
+    match field.json(object) {
+        None | Some(Value::String(_)) => or_none(field.text(object)),
+        Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","),
         Some(other) => other.to_string(),
-    }
-}
-
-/// The short form of an access mode.
-fn abbreviated(text: &str) -> &str {
-    match text {
-        "ReadWriteOnce" => "RWO",
-        "ReadOnlyMany" => "ROX",
-        "ReadWriteMany" => "RWX",
-        "ReadWriteOncePod" => "RWOP",
-        other => other,
     }
 }

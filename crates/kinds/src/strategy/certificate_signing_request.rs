@@ -1,11 +1,12 @@
 //! CertificateSigningRequests.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_model::{certificate_signing_request as csr, certificate_signing_request_spec as spec, condition};
 
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
 
@@ -21,20 +22,18 @@ impl Strategy for CertificateSigningRequest {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, csr::SPEC);
         let mut errors = Vec::new();
-        for field in ["request", "signerName", "usages"] {
-            if spec.key(field).is_empty() {
-                errors.push(spec.key(field).required(""));
-            }
+        for field in [spec::REQUEST.untyped(), spec::SIGNER_NAME.untyped(), spec::USAGES.untyped()] {
+            spec.at(field).require_value(&mut errors);
         }
-        spec.key("signerName").validate_unless_empty(signer_name, &mut errors);
-        spec.key("expirationSeconds").validate_at_least(600, &mut errors);
+        spec.at(spec::SIGNER_NAME).validate_unless_empty(signer_name, &mut errors);
+        spec.at(spec::EXPIRATION_SECONDS).validate_at_least(600, &mut errors);
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "spec.signerName").then(|| object.text(&["spec", "signerName"]).to_owned())
+        selected_text(object, field, &[csr::spec::SIGNER_NAME])
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -51,12 +50,12 @@ impl Strategy for CertificateSigningRequest {
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let seconds = object.get(&["spec", "expirationSeconds"]).and_then(Value::as_i64);
+        let seconds = csr::spec::EXPIRATION_SECONDS.find(object);
         vec![
             object.name().to_owned(),
             age(object, now),
-            object.text(&["spec", "signerName"]).to_owned(),
-            object.text(&["spec", "username"]).to_owned(),
+            csr::spec::SIGNER_NAME.get(object).to_owned(),
+            csr::spec::USERNAME.get(object).to_owned(),
             seconds.map_or_else(|| "<none>".to_owned(), time::human_duration),
             condition(object),
         ]
@@ -78,11 +77,11 @@ fn signer_name(name: &str) -> Result<(), String> {
 
 fn condition(request: &Object) -> String {
     let mut found: Vec<&str> =
-        list(request, &["status", "conditions"]).filter_map(|c| c.get("type")?.as_str()).collect();
+        csr::status::CONDITIONS.get(request).filter_map(|entry| condition::TYPE.find(entry)).collect();
     if found.is_empty() {
         found.push("Pending");
     }
-    if !request.text(&["status", "certificate"]).is_empty() {
+    if !csr::status::CERTIFICATE.text(request).is_empty() {
         found.push("Issued");
     }
     found.join(",")

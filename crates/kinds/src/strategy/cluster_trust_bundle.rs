@@ -5,9 +5,12 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::{cluster_trust_bundle, object};
 
+use super::cell_format::or_none;
 use super::certificate_signing_request::SIGNER_FORM;
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of ClusterTrustBundles.
@@ -20,14 +23,13 @@ impl Strategy for ClusterTrustBundle {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::from_iter(validate_name_prefix(object));
-        FieldRef::field(object, "spec")
-            .key("signerName")
+        FieldRef::of(object, cluster_trust_bundle::spec::SIGNER_NAME)
             .validate_unless_empty(qualified_signer, &mut errors);
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "spec.signerName").then(|| signer_name(object).to_owned())
+        selected_text(object, field, &[cluster_trust_bundle::spec::SIGNER_NAME])
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -35,7 +37,7 @@ impl Strategy for ClusterTrustBundle {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![super::cell_format::cell(object, &["spec", "signerName"])]
+        vec![or_none(cluster_trust_bundle::spec::SIGNER_NAME.get(object))]
     }
 }
 
@@ -43,13 +45,9 @@ pub(super) fn bundle_name(name: &str) -> Result<(), String> {
     name.split(':').try_for_each(name::dns_subdomain)
 }
 
-fn signer_name(object: &Object) -> &str {
-    object.text(&["spec", "signerName"])
-}
-
 /// The name cannot change, so this also keeps the signer from changing.
 fn validate_name_prefix(object: &Object) -> Option<FieldError> {
-    let signer = signer_name(object);
+    let signer = cluster_trust_bundle::spec::SIGNER_NAME.get(object);
     let found = object.name().rsplit_once(':').map_or("", |(prefix, _)| prefix);
     if found.replace(':', "/") == signer {
         return None;
@@ -60,7 +58,7 @@ fn validate_name_prefix(object: &Object) -> Option<FieldError> {
         let prefix = signer.replace('/', ":");
         format!("ClusterTrustBundle for signerName {signer} must be named with prefix {prefix}:")
     };
-    Some(FieldRef::field(object, "metadata").key("name").invalid(&detail))
+    Some(FieldRef::of(object, object::metadata::NAME).invalid(&detail))
 }
 
 /// Unlike a signing request, a bundle may name any signer of `kubernetes.io`.

@@ -3,49 +3,56 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::config_map;
+use xebec_model::field::{Entries, Field, FieldType as _, HasZero as _, Json, Map};
 
 use crate::field_ref::FieldRef;
 
 /// The maximum size of all values together.
 const MAX_BYTES: usize = 1024 * 1024;
 
+/// A map of keys and values, such as `data`.
+pub(super) type DataField = Field<Object, Json>;
+
 /// Validates the keys, that no key is in two maps, and the total size.
-pub(super) fn validate(object: &Object, fields: &[&str], size: fn(&str, &str) -> usize) -> Vec<FieldError> {
+pub(super) fn validate(
+    object: &Object,
+    fields: &[DataField],
+    size: fn(DataField, &str) -> usize,
+) -> Vec<FieldError> {
     let mut errors = Vec::new();
     let mut bytes = 0;
-    let first = FieldRef::field(object, fields[0]);
-    for field in fields {
-        for (key, value) in FieldRef::field(object, field).entries() {
+    let first = entries(object, fields[0]);
+    for &field in fields {
+        for (key, value) in FieldRef::of(object, field).cast::<Map<Json>>().entries() {
             if let Err(why) = name::config_key(key) {
                 let reported = serde_json::json!(key);
                 errors.push(<FieldRef>::new(value.path.clone(), Some(&reported)).invalid(&why));
             }
-            if *field != fields[0] && first.key(key).is_set() {
+            if field != fields[0] && first.get(key).is_some() {
                 errors.push(value.invalid("duplicate of key present in data"));
             }
             bytes += size(field, value.text());
         }
     }
     if bytes > MAX_BYTES {
-        errors.push(
-            <FieldRef>::new(fields[0].to_owned(), Some(&serde_json::Value::Null)).too_long(MAX_BYTES),
-        );
+        errors.push(<FieldRef>::new(fields[0].to_string(), None).too_long(MAX_BYTES));
     }
     errors
 }
 
 /// An immutable object stays immutable, and so do its data.
-pub(super) fn validate_update(new: &Object, old: &Object, fields: &[&str]) -> Vec<FieldError> {
+pub(super) fn validate_update(new: &Object, old: &Object, fields: &[DataField]) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    if !FieldRef::field(old, "immutable").is_true() {
+    if !config_map::IMMUTABLE.get(old) {
         return errors;
     }
     let why = "field is immutable when `immutable` is set";
-    if !FieldRef::field(new, "immutable").is_true() {
-        errors.push(FieldRef::field(new, "immutable").forbidden(why));
+    if !config_map::IMMUTABLE.get(new) {
+        errors.push(FieldRef::of(new, config_map::IMMUTABLE).forbidden(why));
     }
-    for field in fields {
-        let (new, old) = (FieldRef::field(new, field), FieldRef::field(old, field));
+    for &field in fields {
+        let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
         if new.value != old.value && !(new.is_empty() && old.is_empty()) {
             errors.push(new.forbidden(why));
         }
@@ -54,9 +61,12 @@ pub(super) fn validate_update(new: &Object, old: &Object, fields: &[&str]) -> Ve
 }
 
 /// The number of keys in these fields.
-pub(super) fn count(object: &Object, fields: &[&str]) -> String {
-    let counts = fields.iter().map(|field| FieldRef::field(object, field).entries().len());
-    counts.sum::<usize>().to_string()
+pub(super) fn count(object: &Object, fields: &[DataField]) -> String {
+    fields.iter().map(|&field| entries(object, field).len()).sum::<usize>().to_string()
+}
+
+fn entries(object: &Object, field: DataField) -> Entries<'_, Json> {
+    field.json(object).and_then(<Map<Json>>::read).unwrap_or_else(<Map<Json>>::zero)
 }
 
 /// The number of bytes that a base64 string encodes.

@@ -2,18 +2,21 @@
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::config_map;
 
-use super::config_data::{count, decoded_len, validate, validate_update};
+use super::config_data::{DataField, count, decoded_len, validate, validate_update};
 use crate::resource::{Column, Strategy};
 
-const FIELDS: [&str; 2] = ["data", "binaryData"];
+const FIELDS: [DataField; 2] = [config_map::DATA.untyped(), config_map::BINARY_DATA.untyped()];
 
 /// The strategy of ConfigMaps.
 pub(crate) struct ConfigMap;
 
 impl Strategy for ConfigMap {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let size = |field: &str, value: &str| if field == "data" { value.len() } else { decoded_len(value) };
+        let size = |field, value: &str| {
+            if field == config_map::DATA.untyped() { value.len() } else { decoded_len(value) }
+        };
         validate(object, &FIELDS, size)
     }
 

@@ -2,8 +2,9 @@
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::{controller_revision, object, owner_reference};
 
-use super::cell_format::cell;
+use super::cell_format::{cell, or_none};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -13,17 +14,18 @@ pub(crate) struct ControllerRevision;
 impl Strategy for ControllerRevision {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let data = FieldRef::field(object, "data");
+        let data = FieldRef::of(object, controller_revision::DATA);
         if !data.is_set() {
             errors.push(data.required(""));
         }
-        FieldRef::field(object, "revision").validate_not_negative(&mut errors);
+        FieldRef::of(object, controller_revision::REVISION).validate_not_negative(&mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "data").validate_immutable(&FieldRef::field(old, "data"), &mut errors);
+        FieldRef::of(new, controller_revision::DATA)
+            .validate_immutable(&FieldRef::of(old, controller_revision::DATA), &mut errors);
         errors
     }
 
@@ -32,6 +34,10 @@ impl Strategy for ControllerRevision {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, &["metadata", "ownerReferences", "name"]), cell(object, &["revision"])]
+        let owner = object::metadata::OWNER_REFERENCES.get(object).next();
+        vec![
+            or_none(owner.map_or("", |owner| owner_reference::NAME.get(owner))),
+            cell(object, controller_revision::REVISION),
+        ]
     }
 }

@@ -1,14 +1,15 @@
 //! CronJobs.
 
 use jiff::Timestamp;
-use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::time;
+use xebec_model::cron_job::{spec, status};
+use xebec_model::{ConcurrencyPolicy, job, object};
 
 use super::cell_format::or_none;
-use super::defaults::{ensure_map, map_mut, set_default, set_empty_status, spec};
-use super::job::{self, job_spec};
+use super::defaults::set_empty_status;
+use super::job::job_spec;
 use super::pod_template;
 use crate::batch::{CronSchedule, SCHEDULED_SINCE, find_time_zone};
 use crate::field_ref::FieldRef;
@@ -29,40 +30,45 @@ impl Strategy for CronJob {
     /// Sets [`SCHEDULED_SINCE`] if the schedule or its time zone changes, so that the earlier times of the new
     /// schedule are no missed runs. Keeps it through an update that omits it.
     fn record_change_time(&self, new: &mut Object, old: &Object, now: Timestamp) {
-        let is_changed = |field: &str| new.text(&["spec", field]) != old.text(&["spec", field]);
-        let since = if is_changed("schedule") || is_changed("timeZone") {
+        let since = if [spec::SCHEDULE, spec::TIME_ZONE].iter().any(|field| field.get(new) != field.get(old))
+        {
             Some(time::rfc3339(now))
         } else {
             old.annotation(SCHEDULED_SINCE).map(str::to_owned)
         };
         if let Some(since) = since {
-            new.set(&["metadata", "annotations", SCHEDULED_SINCE], since);
+            object::metadata::ANNOTATIONS.insert(new, SCHEDULED_SINCE, since);
         }
     }
 
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "concurrencyPolicy", "Allow");
-        set_default(spec, "suspend", false);
-        set_default(spec, "successfulJobsHistoryLimit", 3);
-        set_default(spec, "failedJobsHistoryLimit", 1);
-        if let Some(job) = map_mut(spec, "jobTemplate").and_then(|template| ensure_map(template, "spec")) {
-            job::default_template(job);
+        spec::CONCURRENCY_POLICY.set_default(object, ConcurrencyPolicy::Allow);
+        spec::SUSPEND.set_default(object, false);
+        spec::SUCCESSFUL_JOBS_HISTORY_LIMIT.set_default(object, 3);
+        spec::FAILED_JOBS_HISTORY_LIMIT.set_default(object, 1);
+        if spec::JOB_TEMPLATE.is_set(object) {
+            job_spec::default_fields(spec::job_template::SPEC.ensure(object));
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("schedule").require(CronSchedule::check_syntax, &mut errors);
-        spec.key("timeZone").validate(|name| find_time_zone(name).map(drop), &mut errors);
-        spec.key("concurrencyPolicy").require_one_of(&["Allow", "Forbid", "Replace"], &mut errors);
-        for field in ["startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"] {
-            spec.key(field).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::SCHEDULE).require(CronSchedule::check_syntax, &mut errors);
+        FieldRef::of(object, spec::TIME_ZONE).validate(|name| find_time_zone(name).map(drop), &mut errors);
+        FieldRef::of(object, spec::CONCURRENCY_POLICY).require_choice(&mut errors);
+        for field in [
+            spec::STARTING_DEADLINE_SECONDS,
+            spec::SUCCESSFUL_JOBS_HISTORY_LIMIT,
+            spec::FAILED_JOBS_HISTORY_LIMIT,
+        ] {
+            FieldRef::of(object, field).validate_not_negative(&mut errors);
         }
-        let job = spec.key("jobTemplate").key("spec");
-        errors.extend(job_spec::validate(&job));
-        let selection = [job.key("selector"), job.key("manualSelector")];
+        errors.extend(job_spec::validate(&FieldRef::of(object, spec::job_template::SPEC)));
+        let selection = [
+            spec::job_template::spec::SELECTOR.untyped(),
+            spec::job_template::spec::MANUAL_SELECTOR.untyped(),
+        ];
+        let selection = selection.map(|field| FieldRef::of(object, field));
         for field in selection.iter().filter(|field| field.map().is_some() || field.is_true()) {
             errors.push(field.invalid("`selector` will be auto-generated; remove this field"));
         }
@@ -70,7 +76,7 @@ impl Strategy for CronJob {
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let name = FieldRef::field(object, "metadata").key("name");
+        let name = FieldRef::of(object, object::metadata::NAME);
         if name.text().len() <= MAX_NAME_BYTES {
             return Vec::new();
         }
@@ -93,18 +99,17 @@ impl Strategy for CronJob {
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let zone = object.text(&["spec", "timeZone"]);
-        let suspended = object.get(&["spec", "suspend"]) == Some(&Value::Bool(true));
-        let last = object.text(&["status", "lastScheduleTime"]);
-        let job =
-            object.get(&["spec", "jobTemplate"]).and_then(Value::as_object).cloned().unwrap_or_default();
+        let zone = spec::TIME_ZONE.get(object);
+        let last = status::LAST_SCHEDULE_TIME.text(object);
+        let mut job = Object::default();
+        spec::job_template::SPEC.copy_to(object, job::SPEC, &mut job);
         let cells = [
-            object.text(&["spec", "schedule"]).to_owned(),
+            spec::SCHEDULE.get(object).to_owned(),
             or_none(zone),
-            if suspended { "True" } else { "False" }.to_owned(),
-            list(object, &["status", "active"]).count().to_string(),
+            if spec::SUSPEND.get(object) { "True" } else { "False" }.to_owned(),
+            status::ACTIVE.get(object).len().to_string(),
             if last.is_empty() { "<none>".to_owned() } else { time::age(last, now) },
         ];
-        cells.into_iter().chain(pod_template::wide_cells(&Object::from_map(job))).collect()
+        cells.into_iter().chain(pod_template::wide_cells(&job)).collect()
     }
 }

@@ -6,10 +6,16 @@ use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::ATTRIBUTES_CLASS_PROTECTION;
+use xebec_model::csi_driver::spec as driver;
+use xebec_model::field::{Field, Json};
+use xebec_model::storage::ATTRIBUTES_CLASS_PROTECTION;
+use xebec_model::{
+    csi_driver, csi_driver_spec, csi_node, csi_node_driver, csi_storage_capacity, csi_token_request,
+    volume_attachment, volume_attachment_source, volume_attachment_spec as attachment,
+    volume_attributes_class,
+};
 
-use super::cell_format::cell;
-use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
+use super::cell_format::{cell, or_none};
 use super::persistent_volume::add_finalizer;
 use super::pod_template::validate_label_selector;
 use super::volume_source;
@@ -26,15 +32,11 @@ pub(super) fn driver_name(text: &str) -> RuleResult {
     name::dns_subdomain(&text.to_ascii_lowercase())
 }
 
-/// Errors for the fields at these dotted paths that an update changes.
-fn changed_fields(new: &Object, old: &Object, paths: &[&str]) -> Vec<FieldError> {
+/// Errors for the fields that an update changes.
+fn changed_fields(new: &Object, old: &Object, fields: &[Field<Object, Json>]) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for path in paths {
-        let [new, old] = [new, old].map(|object| match path.split_once('.') {
-            Some((parent, key)) => FieldRef::field(object, parent).key(key),
-            None => FieldRef::field(object, path),
-        });
-        new.validate_immutable(&old, &mut errors);
+    for &field in fields {
+        FieldRef::of(new, field).validate_immutable(&FieldRef::of(old, field), &mut errors);
     }
     errors
 }
@@ -44,33 +46,41 @@ pub(crate) struct CsiDriver;
 
 impl Strategy for CsiDriver {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "attachRequired", true);
-        set_default(spec, "fsGroupPolicy", "ReadWriteOnceWithFSType");
-        set_default_if_empty(spec, "volumeLifecycleModes", json!(["Persistent"]));
-        for field in ["podInfoOnMount", "storageCapacity", "requiresRepublish", "seLinuxMount"] {
-            set_default(spec, field, false);
+        driver::ATTACH_REQUIRED.set_default(object, true);
+        driver::FS_GROUP_POLICY.set_default(object, "ReadWriteOnceWithFSType");
+        if driver::VOLUME_LIFECYCLE_MODES.get(object).is_empty() {
+            driver::VOLUME_LIFECYCLE_MODES.set(object, ["Persistent"]);
+        }
+        for field in [
+            driver::POD_INFO_ON_MOUNT,
+            driver::STORAGE_CAPACITY,
+            driver::REQUIRES_REPUBLISH,
+            driver::SE_LINUX_MOUNT,
+        ] {
+            field.set_default(object, false);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::field(object, "spec"), Vec::new());
-        spec.key("fsGroupPolicy").validate_one_of(&["File", "None", "ReadWriteOnceWithFSType"], &mut errors);
-        for mode in spec.items("volumeLifecycleModes") {
+        let (spec, mut errors) = (FieldRef::of(object, csi_driver::SPEC), Vec::new());
+        spec.at(csi_driver_spec::FS_GROUP_POLICY)
+            .validate_one_of(&["File", "None", "ReadWriteOnceWithFSType"], &mut errors);
+        for mode in spec.items(csi_driver_spec::VOLUME_LIFECYCLE_MODES) {
             mode.require_one_of(&["Ephemeral", "Persistent"], &mut errors);
         }
         let mut audiences = BTreeSet::new();
-        for request in spec.items("tokenRequests") {
-            if !audiences.insert(request.text_of("audience")) {
-                errors.push(request.key("audience").duplicate());
+        for request in spec.items(csi_driver_spec::TOKEN_REQUESTS) {
+            if !audiences.insert(request.get(csi_token_request::AUDIENCE)) {
+                errors.push(request.at(csi_token_request::AUDIENCE).duplicate());
             }
-            request.key("expirationSeconds").validate_at_least(600, &mut errors);
+            request.at(csi_token_request::EXPIRATION_SECONDS).validate_at_least(600, &mut errors);
         }
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        changed_fields(new, old, &["spec.attachRequired", "spec.volumeLifecycleModes"])
+        let fields = [driver::ATTACH_REQUIRED.untyped(), driver::VOLUME_LIFECYCLE_MODES.untyped()];
+        changed_fields(new, old, &fields)
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -78,8 +88,8 @@ impl Strategy for CsiDriver {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        ["attachRequired", "podInfoOnMount", "storageCapacity"]
-            .map(|field| cell(object, &["spec", field]))
+        [driver::ATTACH_REQUIRED, driver::POD_INFO_ON_MOUNT, driver::STORAGE_CAPACITY]
+            .map(|field| cell(object, field))
             .into()
     }
 }
@@ -90,14 +100,16 @@ pub(crate) struct CsiNode;
 impl Strategy for CsiNode {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let (mut names, mut errors) = (BTreeSet::new(), Vec::new());
-        for driver in FieldRef::field(object, "spec").items("drivers") {
-            driver.key("name").require(driver_name, &mut errors);
-            if !names.insert(driver.text_of("name")) {
-                errors.push(driver.key("name").duplicate());
+        for driver in FieldRef::of(object, csi_node::spec::DRIVERS).elements() {
+            driver.at(csi_node_driver::NAME).require(driver_name, &mut errors);
+            if !names.insert(driver.get(csi_node_driver::NAME)) {
+                errors.push(driver.at(csi_node_driver::NAME).duplicate());
             }
-            driver.key("nodeID").require(|_| Ok(()), &mut errors);
-            driver.key("allocatable").key("count").validate_not_negative(&mut errors);
-            driver.items("topologyKeys").iter().for_each(|key| key.require(name::qualified, &mut errors));
+            driver.at(csi_node_driver::NODE_ID).require(|_| Ok(()), &mut errors);
+            driver.at(csi_node_driver::allocatable::COUNT).validate_not_negative(&mut errors);
+            for key in driver.items(csi_node_driver::TOPOLOGY_KEYS) {
+                key.require(name::qualified, &mut errors);
+            }
         }
         errors
     }
@@ -107,7 +119,7 @@ impl Strategy for CsiNode {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![FieldRef::field(object, "spec").items("drivers").len().to_string()]
+        vec![csi_node::spec::DRIVERS.get(object).len().to_string()]
     }
 }
 
@@ -117,13 +129,18 @@ pub(crate) struct CsiStorageCapacity;
 impl Strategy for CsiStorageCapacity {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(object, "storageClassName").require(name::dns_subdomain, &mut errors);
-        validate_label_selector(&FieldRef::field(object, "nodeTopology"), &mut errors);
+        FieldRef::of(object, csi_storage_capacity::STORAGE_CLASS_NAME)
+            .require(name::dns_subdomain, &mut errors);
+        validate_label_selector(&FieldRef::of(object, csi_storage_capacity::NODE_TOPOLOGY), &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        changed_fields(new, old, &["nodeTopology", "storageClassName"])
+        let fields = [
+            csi_storage_capacity::NODE_TOPOLOGY.untyped(),
+            csi_storage_capacity::STORAGE_CLASS_NAME.untyped(),
+        ];
+        changed_fields(new, old, &fields)
     }
 }
 
@@ -133,22 +150,22 @@ pub(crate) struct VolumeAttachment;
 impl Strategy for VolumeAttachment {
     /// Only the driver says that a volume is attached.
     fn prepare_create(&self, object: &mut Object) {
-        object.set(&["status"], json!({"attached": false}));
+        volume_attachment::STATUS.set(object, json!({"attached": false}));
     }
 
     fn default_fields(&self, object: &mut Object) {
-        let source = spec(object).and_then(|spec| map_mut(spec, "source"));
-        if let Some(volume) = source.and_then(|source| map_mut(source, "inlineVolumeSpec")) {
-            volume_source::default_fields(volume);
-        }
+        volume_attachment::SPEC.ensure(object);
+        volume_source::default_persistent(object, volume_attachment::spec::source::INLINE_VOLUME_SPEC);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::field(object, "spec"), Vec::new());
-        spec.key("attacher").require(driver_name, &mut errors);
-        spec.key("nodeName").require(name::dns_subdomain, &mut errors);
-        let source = spec.key("source");
-        if source.key("persistentVolumeName").is_empty() == source.key("inlineVolumeSpec").is_empty() {
+        let (spec, mut errors) = (FieldRef::of(object, volume_attachment::SPEC), Vec::new());
+        spec.at(attachment::ATTACHER).require(driver_name, &mut errors);
+        spec.at(attachment::NODE_NAME).require(name::dns_subdomain, &mut errors);
+        let source = spec.at(attachment::SOURCE);
+        if source.at(volume_attachment_source::PERSISTENT_VOLUME_NAME).is_empty()
+            == source.at(volume_attachment_source::INLINE_VOLUME_SPEC).is_empty()
+        {
             errors.push(
                 source.required("must specify exactly one of inlineVolumeSpec and persistentVolumeName"),
             );
@@ -157,7 +174,7 @@ impl Strategy for VolumeAttachment {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        changed_fields(new, old, &["spec"])
+        changed_fields(new, old, &[volume_attachment::SPEC.untyped()])
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -166,10 +183,10 @@ impl Strategy for VolumeAttachment {
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
         vec![
-            cell(object, &["spec", "attacher"]),
-            cell(object, &["spec", "source", "persistentVolumeName"]),
-            cell(object, &["spec", "nodeName"]),
-            cell(object, &["status", "attached"]),
+            or_none(volume_attachment::spec::ATTACHER.get(object)),
+            or_none(volume_attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)),
+            or_none(volume_attachment::spec::NODE_NAME.get(object)),
+            cell(object, volume_attachment::status::ATTACHED),
         ]
     }
 }
@@ -184,9 +201,9 @@ impl Strategy for VolumeAttributesClass {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(object, "driverName")
+        FieldRef::of(object, volume_attributes_class::DRIVER_NAME)
             .require(|text| name::qualified(&text.to_lowercase()), &mut errors);
-        let parameters = FieldRef::field(object, "parameters");
+        let parameters = FieldRef::of(object, volume_attributes_class::PARAMETERS);
         if parameters.is_empty() {
             errors.push(parameters.required("must contain at least one key/value pair"));
         }
@@ -194,7 +211,9 @@ impl Strategy for VolumeAttributesClass {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        changed_fields(new, old, &["driverName", "parameters"])
+        let fields =
+            [volume_attributes_class::DRIVER_NAME.untyped(), volume_attributes_class::PARAMETERS.untyped()];
+        changed_fields(new, old, &fields)
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -202,6 +221,6 @@ impl Strategy for VolumeAttributesClass {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, &["driverName"])]
+        vec![or_none(volume_attributes_class::DRIVER_NAME.get(object))]
     }
 }

@@ -5,11 +5,14 @@ mod defined_names;
 mod defined_versions;
 mod stored_versions;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::{
+    CustomResourceConversion, custom_resource_conversion as conversion, custom_resource_definition as crd,
+    custom_resource_definition_spec as spec, object, service_reference, webhook_conversion,
+};
 
-use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::webhook_client;
 use crate::custom::is_established;
 use crate::field_ref::FieldRef;
@@ -21,36 +24,32 @@ pub(crate) struct CustomResourceDefinition;
 impl Strategy for CustomResourceDefinition {
     /// Generated clients require these fields.
     fn prepare_create(&self, object: &mut Object) {
-        object.set(&["status", "acceptedNames"], json!({"kind": "", "plural": ""}));
+        crd::status::ACCEPTED_NAMES.set(object, json!({"kind": "", "plural": ""}));
     }
 
     fn default_fields(&self, object: &mut Object) {
         stored_versions::record(object);
-        let Some(spec) = spec(object) else { return };
-        if let Some(conversion) = ensure_map(spec, "conversion") {
-            set_default(conversion, "strategy", "None");
-            let client = map_mut(conversion, "webhook").and_then(|webhook| map_mut(webhook, "clientConfig"));
-            if let Some(service) = client.and_then(|client| map_mut(client, "service")) {
-                set_default(service, "port", 443);
-            }
+        let spec = crd::SPEC.ensure(object);
+        spec::conversion::STRATEGY.set_default(spec, "None");
+        if let Some(service) = spec::conversion::webhook::client_config::SERVICE.find_mut(spec) {
+            service_reference::PORT.set_default(service, 443);
         }
-        let Some(names) = ensure_map(spec, "names") else { return };
-        let kind = names.get("kind").and_then(Value::as_str).unwrap_or_default().to_owned();
-        if !kind.is_empty() {
-            set_default(names, "singular", kind.to_lowercase());
-            set_default(names, "listKind", format!("{kind}List"));
+        spec::NAMES.ensure(spec);
+        if let Some(kind) = spec::names::KIND.non_empty(spec).map(str::to_owned) {
+            spec::names::SINGULAR.set_default(spec, kind.to_lowercase());
+            spec::names::LIST_KIND.set_default(spec, format!("{kind}List"));
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, crd::SPEC);
         let mut errors = Vec::new();
-        spec.key("scope").require_one_of(&["Cluster", "Namespaced"], &mut errors);
+        spec.at(spec::SCOPE).require_one_of(&["Cluster", "Namespaced"], &mut errors);
         defined_names::validate(object, &mut errors);
-        defined_versions::validate(&spec.key("versions"), &mut errors);
+        defined_versions::validate(&spec.at(spec::VERSIONS), &mut errors);
         stored_versions::validate(object, &mut errors);
-        validate_conversion(&spec.key("conversion"), &mut errors);
-        let preserve = spec.key("preserveUnknownFields");
+        validate_conversion(&spec.at(spec::CONVERSION), &mut errors);
+        let preserve = spec.at(spec::PRESERVE_UNKNOWN_FIELDS);
         if preserve.is_true() {
             errors.push(preserve.invalid(
                 "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead",
@@ -61,18 +60,18 @@ impl Strategy for CustomResourceDefinition {
 
     /// The name fixes the group and the plural. Stored objects also depend on the scope and the kind.
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let (spec, before) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
+        let (spec, before) = (FieldRef::of(new, crd::SPEC), FieldRef::of(old, crd::SPEC));
         let mut errors = Vec::new();
         if is_established(old) {
-            spec.key("scope").validate_immutable(&before.key("scope"), &mut errors);
-            spec.key("names").key("kind").validate_immutable(&before.key("names").key("kind"), &mut errors);
+            spec.at(spec::SCOPE).validate_immutable(&before.at(spec::SCOPE), &mut errors);
+            spec.at(spec::names::KIND).validate_immutable(&before.at(spec::names::KIND), &mut errors);
         }
         errors
     }
 
     fn validate_status(&self, new: &Object, _old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        defined_names::validate_spelling(&FieldRef::field(new, "status").key("acceptedNames"), &mut errors);
+        defined_names::validate_spelling(&FieldRef::of(new, crd::status::ACCEPTED_NAMES), &mut errors);
         errors
     }
 
@@ -81,25 +80,20 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![object.name().to_owned(), object.text(&["metadata", "creationTimestamp"]).to_owned()]
+        vec![object.name().to_owned(), object::metadata::CREATION_TIMESTAMP.text(object).to_owned()]
     }
 }
 
-fn validate_conversion(conversion: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    conversion.key("strategy").validate_one_of(&["None", "Webhook"], errors);
-    let webhook = conversion.key("webhook");
-    if conversion.text_of("strategy") == "Webhook" {
-        webhook_client::validate_config(&webhook.key("clientConfig"), errors);
-        webhook_client::validate_review_versions(&webhook.key("conversionReviewVersions"), errors);
+fn validate_conversion(conversion: &FieldRef<'_, CustomResourceConversion>, errors: &mut Vec<FieldError>) {
+    conversion.at(conversion::STRATEGY).validate_one_of(&["None", "Webhook"], errors);
+    let webhook = conversion.at(conversion::WEBHOOK);
+    if conversion.get(conversion::STRATEGY) == "Webhook" {
+        webhook_client::validate_config(&webhook.at(webhook_conversion::CLIENT_CONFIG), errors);
+        webhook_client::validate_review_versions(
+            &webhook.at(webhook_conversion::CONVERSION_REVIEW_VERSIONS),
+            errors,
+        );
     } else if !webhook.is_empty() {
         errors.push(webhook.forbidden("should not be set when strategy is not set to Webhook"));
-    }
-}
-
-fn validate_count(list: &FieldRef<'_>, max: usize, errors: &mut Vec<FieldError>) {
-    let count = list.value.as_array().map_or(0, Vec::len);
-    if count > max {
-        let message = format!("Too many: {count}: must have at most {max} items");
-        errors.push(FieldError::new("FieldValueTooMany", list.path.clone(), message));
     }
 }

@@ -1,12 +1,13 @@
 //! DaemonSets.
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::daemon_set::spec::{self, update_strategy};
+use xebec_model::daemon_set::status;
+use xebec_model::{DaemonSetUpdateType, RollingUpdateDaemonSet, rolling_update_daemon_set};
 
-use super::defaults::{set_default, spec};
-use super::pod_template::{self, is_zero, number, validate_count_or_percent, wide_cells};
+use super::pod_template::{self, is_zero, validate_count_or_percent, wide_cells};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -15,24 +16,24 @@ pub(crate) struct DaemonSet;
 
 impl Strategy for DaemonSet {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "revisionHistoryLimit", 10);
-        let parameters = [("maxUnavailable", json!(1)), ("maxSurge", json!(0))];
-        pod_template::default_update(spec, "updateStrategy", &parameters);
-        pod_template::default_fields(spec);
+        spec::REVISION_HISTORY_LIMIT.set_default(object, 10);
+        update_strategy::TYPE.set_default(object, DaemonSetUpdateType::RollingUpdate);
+        if update_strategy::TYPE.is(object, DaemonSetUpdateType::RollingUpdate) {
+            update_strategy::rolling_update::MAX_UNAVAILABLE.set_default(object, 1);
+            update_strategy::rolling_update::MAX_SURGE.set_default(object, 0);
+        }
+        pod_template::default_fields(object, spec::TEMPLATE);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("minReadySeconds").validate_not_negative(&mut errors);
-        spec.key("revisionHistoryLimit").validate_not_negative(&mut errors);
-        let strategy = spec.key("updateStrategy");
-        strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], &mut errors);
-        if strategy.text_of("type") == "RollingUpdate" {
-            validate_rolling_update(&strategy.key("rollingUpdate"), &mut errors);
+        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::REVISION_HISTORY_LIMIT).validate_not_negative(&mut errors);
+        FieldRef::of(object, update_strategy::TYPE).require_choice(&mut errors);
+        if update_strategy::TYPE.is(object, DaemonSetUpdateType::RollingUpdate) {
+            validate_rolling_update(&FieldRef::of(object, update_strategy::ROLLING_UPDATE), &mut errors);
         }
-        errors.extend(pod_template::validate_workload(&spec));
+        errors.extend(pod_template::validate_workload(object));
         errors
     }
 
@@ -58,21 +59,22 @@ impl Strategy for DaemonSet {
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
         let counts = [
-            "desiredNumberScheduled",
-            "currentNumberScheduled",
-            "numberReady",
-            "updatedNumberScheduled",
-            "numberAvailable",
+            status::DESIRED_NUMBER_SCHEDULED,
+            status::CURRENT_NUMBER_SCHEDULED,
+            status::NUMBER_READY,
+            status::UPDATED_NUMBER_SCHEDULED,
+            status::NUMBER_AVAILABLE,
         ];
-        let counts = counts.map(|field| number(object, &["status", field]).to_string());
-        let nodes = LabelSelector::from_pairs(object.text_map(&["spec", "template", "spec", "nodeSelector"]));
+        let counts = counts.map(|field| field.get(object).to_string());
+        let nodes = LabelSelector::from_pairs(spec::template::spec::NODE_SELECTOR.get(object));
         let nodes = if nodes.is_empty() { "<none>".to_owned() } else { nodes.to_string() };
         counts.into_iter().chain([nodes]).chain(wide_cells(object)).collect()
     }
 }
 
-fn validate_rolling_update(rolling: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (unavailable, surge) = (rolling.key("maxUnavailable"), rolling.key("maxSurge"));
+fn validate_rolling_update(rolling: &FieldRef<'_, RollingUpdateDaemonSet>, errors: &mut Vec<FieldError>) {
+    let unavailable = rolling.at(rolling_update_daemon_set::MAX_UNAVAILABLE);
+    let surge = rolling.at(rolling_update_daemon_set::MAX_SURGE);
     validate_count_or_percent(&unavailable, errors);
     validate_count_or_percent(&surge, errors);
     if is_zero(&unavailable) && is_zero(&surge) {

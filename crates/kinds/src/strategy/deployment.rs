@@ -1,11 +1,11 @@
 //! Deployments.
 
-use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::deployment::{spec, status};
+use xebec_model::{DeploymentStrategy, DeploymentUpdateType, deployment_strategy, rolling_update_deployment};
 
-use super::defaults::{set_default, spec};
-use super::pod_template::{self, is_zero, number, validate_count_or_percent, wide_cells};
+use super::pod_template::{self, is_zero, validate_count_or_percent, wide_cells};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -14,36 +14,38 @@ pub(crate) struct Deployment;
 
 impl Strategy for Deployment {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "replicas", 1);
-        set_default(spec, "revisionHistoryLimit", 10);
-        set_default(spec, "progressDeadlineSeconds", 600);
-        let quarter = json!("25%");
-        let parameters = [("maxUnavailable", quarter.clone()), ("maxSurge", quarter)];
-        pod_template::default_update(spec, "strategy", &parameters);
-        pod_template::default_fields(spec);
+        spec::REPLICAS.set_default(object, 1);
+        spec::REVISION_HISTORY_LIMIT.set_default(object, 10);
+        spec::PROGRESS_DEADLINE_SECONDS.set_default(object, 600);
+        spec::strategy::TYPE.set_default(object, DeploymentUpdateType::RollingUpdate);
+        if spec::strategy::TYPE.is(object, DeploymentUpdateType::RollingUpdate) {
+            spec::strategy::rolling_update::MAX_UNAVAILABLE.set_default(object, "25%");
+            spec::strategy::rolling_update::MAX_SURGE.set_default(object, "25%");
+        }
+        pod_template::default_fields(object, spec::TEMPLATE);
     }
 
     fn ruled_out_field(&self, object: &Object) -> Option<&'static [&'static str]> {
-        (object.text(&["spec", "strategy", "type"]) == "Recreate").then_some(&[
-            "spec",
-            "strategy",
-            "rollingUpdate",
-        ])
+        let recreates = spec::strategy::TYPE.is(object, DeploymentUpdateType::Recreate);
+        recreates.then_some(spec::strategy::ROLLING_UPDATE.path())
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        for field in ["replicas", "minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"] {
-            spec.key(field).validate_not_negative(&mut errors);
+        for field in [
+            spec::REPLICAS,
+            spec::MIN_READY_SECONDS,
+            spec::REVISION_HISTORY_LIMIT,
+            spec::PROGRESS_DEADLINE_SECONDS,
+        ] {
+            FieldRef::of(object, field).validate_not_negative(&mut errors);
         }
-        let (deadline, ready) = (spec.key("progressDeadlineSeconds"), spec.key("minReadySeconds"));
-        if deadline.int().is_some_and(|deadline| deadline <= ready.int().unwrap_or_default()) {
+        let deadline = FieldRef::of(object, spec::PROGRESS_DEADLINE_SECONDS);
+        if deadline.int().is_some_and(|deadline| deadline <= spec::MIN_READY_SECONDS.get(object)) {
             errors.push(deadline.invalid("must be greater than minReadySeconds"));
         }
-        validate_update_strategy(&spec.key("strategy"), &mut errors);
-        errors.extend(pod_template::validate_workload(&spec));
+        validate_update_strategy(&FieldRef::of(object, spec::STRATEGY), &mut errors);
+        errors.extend(pod_template::validate_workload(object));
         errors
     }
 
@@ -65,28 +67,28 @@ impl Strategy for Deployment {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let status = |field| number(object, &["status", field]);
         let mut cells = vec![
-            format!("{}/{}", status("readyReplicas"), number(object, &["spec", "replicas"])),
-            status("updatedReplicas").to_string(),
-            status("availableReplicas").to_string(),
+            format!("{}/{}", status::READY_REPLICAS.get(object), spec::REPLICAS.get(object)),
+            status::UPDATED_REPLICAS.get(object).to_string(),
+            status::AVAILABLE_REPLICAS.get(object).to_string(),
         ];
         cells.extend(wide_cells(object));
         cells
     }
 }
 
-fn validate_update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    strategy.key("type").require_one_of(&["Recreate", "RollingUpdate"], errors);
-    let rolling = strategy.key("rollingUpdate");
-    if strategy.text_of("type") == "Recreate" {
+fn validate_update_strategy(strategy: &FieldRef<'_, DeploymentStrategy>, errors: &mut Vec<FieldError>) {
+    strategy.at(deployment_strategy::TYPE).require_choice(errors);
+    let rolling = strategy.at(deployment_strategy::ROLLING_UPDATE);
+    if deployment_strategy::TYPE.is(strategy.part(), DeploymentUpdateType::Recreate) {
         if rolling.is_set() {
             let why = "may not be specified when strategy `type` is 'Recreate'";
             errors.push(rolling.forbidden(why));
         }
         return;
     }
-    let (unavailable, surge) = (rolling.key("maxUnavailable"), rolling.key("maxSurge"));
+    let unavailable = rolling.at(rolling_update_deployment::MAX_UNAVAILABLE);
+    let surge = rolling.at(rolling_update_deployment::MAX_SURGE);
     validate_count_or_percent(&unavailable, errors);
     validate_count_or_percent(&surge, errors);
     if is_zero(&unavailable) && is_zero(&surge) {

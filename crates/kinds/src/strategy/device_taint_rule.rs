@@ -3,13 +3,12 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::device_taint_rule::spec::taint;
+use xebec_model::{device_taint, device_taint_rule};
 
 use super::defaults::set_empty_status;
 use crate::field_ref::FieldRef;
 use crate::resource::Strategy;
-
-const EFFECT: &[&str] = &["spec", "taint", "effect"];
-const TIME_ADDED: &[&str] = &["spec", "taint", "timeAdded"];
 
 /// The strategy of DeviceTaintRules.
 pub(crate) struct DeviceTaintRule;
@@ -21,17 +20,19 @@ impl Strategy for DeviceTaintRule {
 
     /// Tolerations count from the time at which the taint got its effect.
     fn prepare_update(&self, new: &mut Object, old: &Object) {
-        if new.get(EFFECT) != old.get(EFFECT) && new.get(TIME_ADDED) == old.get(TIME_ADDED) {
-            new.remove(TIME_ADDED);
+        if taint::EFFECT.json(new) != taint::EFFECT.json(old)
+            && taint::TIME_ADDED.json(new) == taint::TIME_ADDED.json(old)
+        {
+            taint::TIME_ADDED.remove(new);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let taint = FieldRef::field(object, "spec").key("taint");
+        let taint = FieldRef::of(object, device_taint_rule::spec::TAINT);
         let mut errors = Vec::new();
-        taint.key("key").require(name::qualified, &mut errors);
-        taint.key("value").validate(name::label_value, &mut errors);
-        taint.key("effect").require_one_of(&["NoExecute", "NoSchedule", "None"], &mut errors);
+        taint.at(device_taint::KEY).require(name::qualified, &mut errors);
+        taint.at(device_taint::VALUE).validate(name::label_value, &mut errors);
+        taint.at(device_taint::EFFECT).require_one_of(&["NoExecute", "NoSchedule", "None"], &mut errors);
         errors
     }
 }
@@ -43,13 +44,13 @@ mod tests {
     #[test]
     fn a_new_effect_ends_the_time_of_the_old_one() {
         let mut old = Object::default();
-        old.set(EFFECT, "None");
-        old.set(TIME_ADDED, "2026-01-05T00:00:00Z");
+        old.set(taint::EFFECT.path(), "None");
+        old.set(taint::TIME_ADDED.path(), "2026-01-05T00:00:00Z");
         for (effect, keeps_time) in [("None", true), ("NoExecute", false)] {
             let mut new = old.clone();
-            new.set(EFFECT, effect);
+            new.set(taint::EFFECT.path(), effect);
             DeviceTaintRule.prepare_update(&mut new, &old);
-            assert_eq!(new.get(TIME_ADDED).is_some(), keeps_time, "{effect}");
+            assert_eq!(new.get(taint::TIME_ADDED.path()).is_some(), keeps_time, "{effect}");
         }
     }
 }

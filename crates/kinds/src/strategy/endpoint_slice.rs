@@ -3,14 +3,13 @@
 use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, Ipv6Addr};
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{Endpoint, Protocol, endpoint, endpoint_port, endpoint_slice, object};
 
 use super::cell_format::truncated_list;
-use super::defaults::{items_mut, set_default};
 use crate::address::non_special;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -22,22 +21,19 @@ pub(crate) struct EndpointSlice;
 
 impl Strategy for EndpointSlice {
     fn default_fields(&self, object: &mut Object) {
-        for port in items_mut(object.as_map_mut(), "ports") {
-            set_default(port, "name", "");
-            set_default(port, "protocol", "TCP");
+        for port in endpoint_slice::PORTS.items_mut(object) {
+            endpoint_port::NAME.set_default(port, "");
+            endpoint_port::PROTOCOL.set_default(port, Protocol::Tcp);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let kind = FieldRef::field(object, "addressType");
+        let kind = FieldRef::of(object, endpoint_slice::ADDRESS_TYPE);
         kind.require_one_of(&["FQDN", "IPv4", "IPv6"], &mut errors);
-        let all = FieldRef::field(object, "endpoints").elements();
-        if all.len() > MAX_ENDPOINTS {
-            let message = format!("Too many: {}: must have at most {MAX_ENDPOINTS} items", all.len());
-            errors.push(FieldError::new("FieldValueTooMany", "endpoints", message));
-        }
-        for endpoint in &all {
+        let endpoints = FieldRef::of(object, endpoint_slice::ENDPOINTS);
+        endpoints.validate_max_items(MAX_ENDPOINTS, &mut errors);
+        for endpoint in &endpoints.elements() {
             validate_addresses(endpoint, kind.text(), &mut errors);
             if !is_apiserver_slice(object) && kind.text() != "FQDN" {
                 reject_special_addresses(endpoint, &mut errors);
@@ -49,8 +45,8 @@ impl Strategy for EndpointSlice {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "addressType")
-            .validate_immutable(&FieldRef::field(old, "addressType"), &mut errors);
+        FieldRef::of(new, endpoint_slice::ADDRESS_TYPE)
+            .validate_immutable(&FieldRef::of(old, endpoint_slice::ADDRESS_TYPE), &mut errors);
         errors
     }
 
@@ -59,26 +55,26 @@ impl Strategy for EndpointSlice {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let ports = list(object, &["ports"]).map(|port| match port.get("port").and_then(Value::as_i64) {
+        let ports = endpoint_slice::PORTS.get(object).map(|port| match endpoint_port::PORT.find(port) {
             Some(number) => number.to_string(),
             None => "*".to_owned(),
         });
-        let addresses = list(object, &["endpoints"])
-            .filter_map(|endpoint| endpoint.get("addresses")?.as_array())
-            .flatten()
-            .filter_map(|address| Some(address.as_str()?.to_owned()));
+        let addresses = endpoint_slice::ENDPOINTS
+            .get(object)
+            .flat_map(|endpoint| endpoint::ADDRESSES.get(endpoint))
+            .map(str::to_owned);
         vec![
-            object.text(&["addressType"]).to_owned(),
+            endpoint_slice::ADDRESS_TYPE.get(object).to_owned(),
             truncated_list(ports, "<unset>"),
             truncated_list(addresses, "<unset>"),
         ]
     }
 }
 
-fn validate_addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<FieldError>) {
-    let all = endpoint.items("addresses");
+fn validate_addresses(endpoint: &FieldRef<'_, Endpoint>, kind: &str, errors: &mut Vec<FieldError>) {
+    let all = endpoint.items(endpoint::ADDRESSES);
     if all.is_empty() {
-        errors.push(endpoint.key("addresses").required("must contain at least 1 address"));
+        errors.push(endpoint.at(endpoint::ADDRESSES).required("must contain at least 1 address"));
     }
     for address in all {
         let (is_valid, why) = match kind {
@@ -95,8 +91,8 @@ fn validate_addresses(endpoint: &FieldRef<'_>, kind: &str, errors: &mut Vec<Fiel
 }
 
 /// A user-defined endpoint must not expose services on a node's loopback.
-fn reject_special_addresses(endpoint: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for address in endpoint.items("addresses") {
+fn reject_special_addresses(endpoint: &FieldRef<'_, Endpoint>, errors: &mut Vec<FieldError>) {
+    for address in endpoint.items(endpoint::ADDRESSES) {
         if address.text().parse::<std::net::IpAddr>().is_ok() {
             address.validate(non_special, errors);
         }
@@ -106,20 +102,20 @@ fn reject_special_addresses(endpoint: &FieldRef<'_>, errors: &mut Vec<FieldError
 /// Whether these are the endpoints of the masters. In a single-process cluster they may listen on
 /// loopback, and the proxy in that process reaches them there.
 fn is_apiserver_slice(slice: &Object) -> bool {
-    slice.namespace() == "default" && slice.text(&["metadata", "labels", SERVICE_NAME]) == "kubernetes"
+    slice.namespace() == "default" && object::metadata::LABELS.get(slice).text(SERVICE_NAME) == "kubernetes"
 }
 
 fn validate_ports(object: &Object, errors: &mut Vec<FieldError>) {
     let mut names = BTreeSet::new();
-    for port in FieldRef::field(object, "ports").elements() {
-        let name_field = port.key("name");
+    for port in FieldRef::of(object, endpoint_slice::PORTS).elements() {
+        let name_field = port.at(endpoint_port::NAME);
         if !name_field.text().is_empty() {
             name_field.validate(name::dns_label, errors);
         }
         if !names.insert(name_field.text()) {
             errors.push(name_field.duplicate());
         }
-        port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
-        port.key("port").validate_port(errors);
+        port.at(endpoint_port::PROTOCOL).require_choice(errors);
+        port.at(endpoint_port::PORT).validate_port(errors);
     }
 }

@@ -1,12 +1,13 @@
 //! Endpoints, the predecessor of EndpointSlices.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{
+    EndpointSubset, Protocol, endpoint_address, endpoint_port, endpoint_subset as subset, endpoints,
+};
 
 use super::cell_format::truncated_list_of;
-use super::defaults::{items_mut, set_default};
 use crate::address;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -16,8 +17,8 @@ pub(crate) struct Endpoints;
 
 impl Strategy for Endpoints {
     fn default_fields(&self, object: &mut Object) {
-        for subset in items_mut(object.as_map_mut(), "subsets") {
-            items_mut(subset, "ports").for_each(|port| set_default(port, "protocol", "TCP"));
+        for port in endpoints::SUBSETS.items_mut(object).flat_map(|subset| subset::PORTS.items_mut(subset)) {
+            endpoint_port::PROTOCOL.set_default(port, Protocol::Tcp);
         }
     }
 
@@ -26,8 +27,8 @@ impl Strategy for Endpoints {
         let is_apiserver = object.namespace() == "default" && object.name() == "kubernetes";
         let rule = if is_apiserver { address::ip_address } else { address::non_special };
         let mut errors = Vec::new();
-        for (index, value) in list(object, &["subsets"]).enumerate() {
-            validate_subset(&<FieldRef>::new(format!("subsets[{index}]"), Some(value)), rule, &mut errors);
+        for subset in FieldRef::of(object, endpoints::SUBSETS).elements() {
+            validate_subset(&subset, rule, &mut errors);
         }
         errors
     }
@@ -37,48 +38,51 @@ impl Strategy for Endpoints {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let subsets = || list(object, &["subsets"]);
-        let count = subsets().map(|it| items(it, "addresses").count() * items(it, "ports").count().max(1));
+        let subsets = || endpoints::SUBSETS.get(object);
+        let count = subsets().map(|it| subset::ADDRESSES.get(it).len() * subset::PORTS.get(it).len().max(1));
         vec![truncated_list_of(count.sum(), subsets().flat_map(socket_addresses), "<none>")]
     }
 }
 
-fn validate_subset(subset: &FieldRef<'_>, rule: fn(&str) -> name::RuleResult, errors: &mut Vec<FieldError>) {
-    let addresses: Vec<FieldRef<'_>> =
-        ["addresses", "notReadyAddresses"].iter().flat_map(|field| subset.items(field)).collect();
+fn validate_subset(
+    subset: &FieldRef<'_, EndpointSubset>,
+    rule: fn(&str) -> name::RuleResult,
+    errors: &mut Vec<FieldError>,
+) {
+    let addresses: Vec<_> = [subset::ADDRESSES, subset::NOT_READY_ADDRESSES]
+        .into_iter()
+        .flat_map(|field| subset.items(field))
+        .collect();
     if addresses.is_empty() {
         errors.push(subset.required("must specify `addresses` or `notReadyAddresses`"));
     }
     for address in &addresses {
-        address.key("ip").require(rule, errors);
-        address.key("hostname").validate_unless_empty(name::dns_label, errors);
+        address.at(endpoint_address::IP).require(rule, errors);
+        address.at(endpoint_address::HOSTNAME).validate_unless_empty(name::dns_label, errors);
     }
-    let ports = subset.items("ports");
+    let ports = subset.items(subset::PORTS);
     for port in &ports {
-        let name_field = port.key("name");
+        let name_field = port.at(endpoint_port::NAME);
         if !name_field.is_empty() {
             name_field.validate(name::dns_label, errors);
         } else if ports.len() > 1 {
             errors.push(name_field.required(""));
         }
-        match port.key("port").int() {
-            None => errors.push(port.key("port").required("")),
-            Some(_) => port.key("port").validate_port(errors),
+        match port.at(endpoint_port::PORT).int() {
+            None => errors.push(port.at(endpoint_port::PORT).required("")),
+            Some(_) => port.at(endpoint_port::PORT).validate_port(errors),
         }
-        port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
+        port.at(endpoint_port::PROTOCOL).require_choice(errors);
     }
 }
 
-fn items<'a>(subset: &'a Value, field: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
-    subset.get(field).and_then(Value::as_array).into_iter().flatten()
-}
-
 /// Every address with every port. There may be far too many to collect.
-fn socket_addresses(subset: &Value) -> impl Iterator<Item = String> {
-    let addresses = items(subset, "addresses").filter_map(|address| address.get("ip")?.as_str());
+fn socket_addresses(subset: &EndpointSubset) -> impl Iterator<Item = String> {
+    let addresses = subset::ADDRESSES.get(subset).filter_map(|address| endpoint_address::IP.find(address));
     addresses.flat_map(move |ip| {
-        let without_port = items(subset, "ports").next().is_none().then(|| ip.to_owned());
-        items(subset, "ports").map(move |port| format!("{ip}:{}", port["port"])).chain(without_port)
+        let ports = subset::PORTS.get(subset);
+        let without_port = ports.is_empty().then(|| ip.to_owned());
+        ports.map(move |port| format!("{ip}:{}", endpoint_port::PORT.untyped().get(port))).chain(without_port)
     })
 }
 

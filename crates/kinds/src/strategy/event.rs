@@ -1,18 +1,33 @@
 //! Events.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_api::time;
+use xebec_api::{name, time};
+use xebec_model::event::involved_object;
+use xebec_model::field::{Field, Text};
+use xebec_model::{event, object};
 
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 /// The maximum length of short fields in an Event with `eventTime`.
 const MAX_BYTES: usize = 128;
 /// The maximum length of its message.
 const MAX_MESSAGE_BYTES: usize = 1024;
+
+const SELECTABLE_FIELDS: [Field<Object, Text>; 10] = [
+    event::REASON,
+    event::TYPE,
+    event::REPORTING_COMPONENT,
+    involved_object::KIND,
+    involved_object::NAMESPACE,
+    involved_object::NAME,
+    involved_object::UID,
+    involved_object::API_VERSION,
+    involved_object::RESOURCE_VERSION,
+    involved_object::FIELD_PATH,
+];
 
 /// The strategy of core Events.
 pub(crate) struct Event;
@@ -23,9 +38,9 @@ impl Strategy for Event {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let involved = FieldRef::field(object, "involvedObject").key("namespace");
+        let involved = FieldRef::of(object, involved_object::NAMESPACE);
         let event_namespace = object.namespace();
-        let has_event_time = !FieldRef::field(object, "eventTime").is_empty();
+        let has_event_time = !FieldRef::of(object, event::EVENT_TIME).is_empty();
         let is_valid = match involved.text() {
             // Events about cluster-scoped objects are in the namespace `default`.
             "" => event_namespace == "default" || (has_event_time && event_namespace == "kube-system"),
@@ -43,17 +58,8 @@ impl Strategy for Event {
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
         match field {
-            "reason" | "type" | "reportingComponent" => Some(object.text(&[field]).to_owned()),
-            "source" => Some(match object.text(&["source", "component"]) {
-                "" => object.text(&["reportingComponent"]).to_owned(),
-                component => component.to_owned(),
-            }),
-            _ => {
-                let name = field.strip_prefix("involvedObject.")?;
-                let known =
-                    ["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"];
-                known.contains(&name).then(|| object.text(&["involvedObject", name]).to_owned())
-            }
+            "source" => Some(component(object).to_owned()),
+            _ => selected_text(object, field, &SELECTABLE_FIELDS),
         }
     }
 
@@ -76,19 +82,16 @@ impl Strategy for Event {
 
     fn cells(&self, event: &Object, now: i64) -> Vec<String> {
         let (first, last) = first_and_last_seen(event);
-        let count = event
-            .get(&["series", "count"])
-            .or_else(|| event.get(&["count"]))
-            .and_then(Value::as_i64)
-            .filter(|count| *count > 0);
+        let count =
+            event::series::COUNT.find(event).or_else(|| event::COUNT.find(event)).filter(|count| *count > 0);
         vec![
             time::age(last, now),
-            event.text(&["type"]).to_owned(),
-            event.text(&["reason"]).to_owned(),
+            event::TYPE.get(event).to_owned(),
+            event::REASON.get(event).to_owned(),
             involved(event),
-            event.text(&["involvedObject", "fieldPath"]).to_owned(),
+            involved_object::FIELD_PATH.get(event).to_owned(),
             source(event),
-            event.text(&["message"]).trim().to_owned(),
+            event::MESSAGE.get(event).trim().to_owned(),
             time::age(first, now),
             count.unwrap_or(1).to_string(),
             event.name().to_owned(),
@@ -98,45 +101,50 @@ impl Strategy for Event {
 
 /// An Event with `eventTime` must name its reporter and the action.
 fn validate_report(event: &Object, errors: &mut Vec<FieldError>) {
-    FieldRef::field(event, "reportingComponent").require(name::qualified, errors);
-    for field in ["reportingInstance", "action", "reason"] {
-        let field = FieldRef::field(event, field);
-        if field.is_empty() {
-            errors.push(field.required(""));
-        }
+    FieldRef::of(event, event::REPORTING_COMPONENT).require(name::qualified, errors);
+    for field in [event::REPORTING_INSTANCE, event::ACTION, event::REASON] {
+        let field = FieldRef::of(event, field);
+        field.require_value(errors);
         validate_length(&field, MAX_BYTES, errors);
     }
-    validate_length(&FieldRef::field(event, "message"), MAX_MESSAGE_BYTES, errors);
+    validate_length(&FieldRef::of(event, event::MESSAGE), MAX_MESSAGE_BYTES, errors);
 }
 
-fn validate_length(field: &FieldRef<'_>, max: usize, errors: &mut Vec<FieldError>) {
+fn validate_length(field: &FieldRef<'_, Text>, max: usize, errors: &mut Vec<FieldError>) {
     if field.text().len() > max {
         errors.push(field.invalid(&format!("can have at most {max} characters")));
     }
 }
 
 /// The times of the first and the last occurrence.
-fn first_and_last_seen(event: &Object) -> (&str, &str) {
-    let pick = |paths: [&[&str]; 3]| {
-        let found = paths.iter().find(|path| !event.text(path).is_empty());
-        found.map(|path| event.text(path)).unwrap_or_default()
-    };
-    let first = pick([&["firstTimestamp"], &["eventTime"], &["metadata", "creationTimestamp"]]);
-    let last = pick([&["series", "lastObservedTime"], &["lastTimestamp"], &["firstTimestamp"]]);
+fn first_and_last_seen<'a>(event: &'a Object) -> (&'a str, &'a str) {
+    let pick = |times: [&'a str; 3]| times.into_iter().find(|time| !time.is_empty()).unwrap_or_default();
+    let first_timestamp = event::FIRST_TIMESTAMP.text(event);
+    let first = pick([
+        first_timestamp,
+        event::EVENT_TIME.text(event),
+        object::metadata::CREATION_TIMESTAMP.text(event),
+    ]);
+    let last = pick([
+        event::series::LAST_OBSERVED_TIME.text(event),
+        event::LAST_TIMESTAMP.text(event),
+        first_timestamp,
+    ]);
     (first, if last.is_empty() { first } else { last })
 }
 
 fn involved(event: &Object) -> String {
-    let kind = event.text(&["involvedObject", "kind"]).to_lowercase();
-    format!("{kind}/{}", event.text(&["involvedObject", "name"]))
+    let kind = involved_object::KIND.get(event).to_lowercase();
+    format!("{kind}/{}", involved_object::NAME.get(event))
+}
+
+fn component(event: &Object) -> &str {
+    event::source::COMPONENT.non_empty(event).unwrap_or_else(|| event::REPORTING_COMPONENT.get(event))
 }
 
 fn source(event: &Object) -> String {
-    let component = match event.text(&["source", "component"]) {
-        "" => event.text(&["reportingComponent"]),
-        component => component,
-    };
-    match event.text(&["source", "host"]) {
+    let component = component(event);
+    match event::source::HOST.get(event) {
         "" => component.to_owned(),
         host => format!("{component}, {host}"),
     }

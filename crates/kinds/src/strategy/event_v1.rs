@@ -1,39 +1,57 @@
 //! Events of `events.k8s.io`, which are stored as core Events. Some fields have other names.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::event_v1::regarding;
+use xebec_model::field::{Field, Json, Text};
+use xebec_model::{event, event_series, event_v1, object};
 
 use super::event::Event;
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, StoredForm, Strategy};
 
+type EventField = Field<Object, Json>;
+
 /// Fields with another name in core Events.
-const RENAMED_FIELDS: [(&str, &str); 7] = [
-    ("regarding", "involvedObject"),
-    ("note", "message"),
-    ("reportingController", "reportingComponent"),
-    ("deprecatedSource", "source"),
-    ("deprecatedFirstTimestamp", "firstTimestamp"),
-    ("deprecatedLastTimestamp", "lastTimestamp"),
-    ("deprecatedCount", "count"),
+const RENAMED_FIELDS: [(EventField, EventField); 7] = [
+    (event_v1::REGARDING.untyped(), event::INVOLVED_OBJECT.untyped()),
+    (event_v1::NOTE.untyped(), event::MESSAGE.untyped()),
+    (event_v1::REPORTING_CONTROLLER.untyped(), event::REPORTING_COMPONENT.untyped()),
+    (event_v1::DEPRECATED_SOURCE.untyped(), event::SOURCE.untyped()),
+    (event_v1::DEPRECATED_FIRST_TIMESTAMP.untyped(), event::FIRST_TIMESTAMP.untyped()),
+    (event_v1::DEPRECATED_LAST_TIMESTAMP.untyped(), event::LAST_TIMESTAMP.untyped()),
+    (event_v1::DEPRECATED_COUNT.untyped(), event::COUNT.untyped()),
 ];
 
 /// Immutable fields. Only `series` counts repetitions.
-const IMMUTABLE_FIELDS: [&str; 13] = [
-    "regarding",
-    "related",
-    "reason",
-    "note",
-    "type",
-    "action",
-    "eventTime",
-    "reportingController",
-    "reportingInstance",
-    "deprecatedSource",
-    "deprecatedFirstTimestamp",
-    "deprecatedLastTimestamp",
-    "deprecatedCount",
+const IMMUTABLE_FIELDS: [EventField; 13] = [
+    event_v1::REGARDING.untyped(),
+    event_v1::RELATED.untyped(),
+    event_v1::REASON.untyped(),
+    event_v1::NOTE.untyped(),
+    event_v1::TYPE.untyped(),
+    event_v1::ACTION.untyped(),
+    event_v1::EVENT_TIME.untyped(),
+    event_v1::REPORTING_CONTROLLER.untyped(),
+    event_v1::REPORTING_INSTANCE.untyped(),
+    event_v1::DEPRECATED_SOURCE.untyped(),
+    event_v1::DEPRECATED_FIRST_TIMESTAMP.untyped(),
+    event_v1::DEPRECATED_LAST_TIMESTAMP.untyped(),
+    event_v1::DEPRECATED_COUNT.untyped(),
+];
+
+const SELECTABLE_FIELDS: [Field<Object, Text>; 10] = [
+    event_v1::REASON,
+    event_v1::TYPE,
+    event_v1::REPORTING_CONTROLLER,
+    regarding::KIND,
+    regarding::NAMESPACE,
+    regarding::NAME,
+    regarding::UID,
+    regarding::API_VERSION,
+    regarding::RESOURCE_VERSION,
+    regarding::FIELD_PATH,
 ];
 
 /// How these Events are stored.
@@ -49,13 +67,11 @@ impl Strategy for EventV1 {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let time = FieldRef::field(object, "eventTime");
-        if time.is_empty() {
-            errors.push(time.required(""));
-        }
-        FieldRef::field(object, "type").require_one_of(&["Normal", "Warning"], &mut errors);
-        for (name, _) in RENAMED_FIELDS.iter().filter(|(name, _)| name.starts_with("deprecated")) {
-            let field = FieldRef::field(object, name);
+        let time = FieldRef::of(object, event_v1::EVENT_TIME);
+        time.require_value(&mut errors);
+        FieldRef::of(object, event_v1::TYPE).require_one_of(&["Normal", "Warning"], &mut errors);
+        for (field, _) in RENAMED_FIELDS.iter().filter(|(field, _)| field.name().starts_with("deprecated")) {
+            let field = FieldRef::of(object, *field);
             if !field.is_empty() && field.int() != Some(0) {
                 errors.push(field.invalid("needs to be unset"));
             }
@@ -66,11 +82,11 @@ impl Strategy for EventV1 {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        if new.get(&["series"]) != old.get(&["series"]) {
+        if event_v1::SERIES.json(new) != event_v1::SERIES.json(old) {
             validate_series(new, &mut errors);
         }
         for field in IMMUTABLE_FIELDS {
-            let (new, old) = (FieldRef::field(new, field), FieldRef::field(old, field));
+            let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
             if !(new.is_empty() && old.is_empty()) {
                 new.validate_immutable(&old, &mut errors);
             }
@@ -79,15 +95,7 @@ impl Strategy for EventV1 {
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        match field {
-            "reason" | "type" | "reportingController" => Some(object.text(&[field]).to_owned()),
-            _ => {
-                let name = field.strip_prefix("regarding.")?;
-                let known =
-                    ["kind", "namespace", "name", "uid", "apiVersion", "resourceVersion", "fieldPath"];
-                known.contains(&name).then(|| object.text(&["regarding", name]).to_owned())
-            }
-        }
+        selected_text(object, field, &SELECTABLE_FIELDS)
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -102,45 +110,43 @@ impl Strategy for EventV1 {
 }
 
 fn validate_series(object: &Object, errors: &mut Vec<FieldError>) {
-    let series = FieldRef::field(object, "series");
+    let series = FieldRef::of(object, event_v1::SERIES);
     if !series.is_set() {
         return;
     }
-    let (count, time) = (series.key("count"), series.key("lastObservedTime"));
+    let (count, time) = (series.at(event_series::COUNT), series.at(event_series::LAST_OBSERVED_TIME));
     if count.int().unwrap_or_default() < 2 {
         errors.push(count.invalid("should be at least 2"));
     }
-    if time.is_empty() {
-        errors.push(time.required(""));
-    }
+    time.require_value(errors);
 }
 
 /// Converts an Event of `events.k8s.io` to a core Event.
 fn encode(object: &mut Object) {
-    object.set(&["apiVersion"], "v1");
-    for (name, core) in RENAMED_FIELDS {
-        rename(object, name, core);
+    object::API_VERSION.set(object, "v1");
+    for (field, core) in RENAMED_FIELDS {
+        rename(object, field, core);
     }
 }
 
 /// Converts a core Event to one of `events.k8s.io`.
 fn decode(object: &mut Object) {
-    object.set(&["apiVersion"], "events.k8s.io/v1");
-    for (name, core) in RENAMED_FIELDS {
-        rename(object, core, name);
+    object::API_VERSION.set(object, "events.k8s.io/v1");
+    for (field, core) in RENAMED_FIELDS {
+        rename(object, core, field);
     }
 }
 
-fn rename(object: &mut Object, from: &str, to: &str) {
-    if let Some(value) = object.remove(&[from]).filter(|value| *value != Value::Null) {
-        object.set(&[to], value);
+fn rename(object: &mut Object, from: EventField, to: EventField) {
+    if let Some(value) = from.remove(object).filter(|value| !value.is_null()) {
+        to.set(object, value);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use expect_test::expect;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::resource_table;

@@ -4,8 +4,11 @@ mod spec_rules;
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::priority_level_configuration::spec as level;
+use xebec_model::priority_level_configuration::spec::limited::limit_response::queuing;
+use xebec_model::{flow_schema, priority_level_configuration};
 
-use super::defaults::{map_mut, set_default, set_default_if_zero, spec};
+use super::defaults::set_default_if_zero;
 use crate::resource::Strategy;
 
 /// The strategy of FlowSchemas.
@@ -17,9 +20,7 @@ impl Strategy for FlowSchema {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object) {
-            set_default_if_zero(spec, "matchingPrecedence", 1000);
-        }
+        set_default_if_zero(object, flow_schema::spec::MATCHING_PRECEDENCE, 1000);
     }
 }
 
@@ -32,16 +33,19 @@ impl Strategy for PriorityLevelConfiguration {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        for (field, shares) in [("limited", 30), ("exempt", 0)] {
-            let Some(level) = map_mut(spec, field) else { continue };
-            set_default(level, "nominalConcurrencyShares", shares);
-            set_default(level, "lendablePercent", 0);
+        priority_level_configuration::SPEC.ensure(object);
+        if level::LIMITED.is_set(object) {
+            level::limited::NOMINAL_CONCURRENCY_SHARES.set_default(object, 30);
+            level::limited::LENDABLE_PERCENT.set_default(object, 0);
         }
-        let response = map_mut(spec, "limited").and_then(|limited| map_mut(limited, "limitResponse"));
-        let Some(queuing) = response.and_then(|response| map_mut(response, "queuing")) else { return };
-        for (field, value) in [("handSize", 8), ("queues", 64), ("queueLengthLimit", 50)] {
-            set_default_if_zero(queuing, field, value);
+        if level::EXEMPT.is_set(object) {
+            level::exempt::NOMINAL_CONCURRENCY_SHARES.set_default(object, 0);
+            level::exempt::LENDABLE_PERCENT.set_default(object, 0);
+        }
+        if level::limited::limit_response::QUEUING.is_set(object) {
+            set_default_if_zero(object, queuing::HAND_SIZE, 8);
+            set_default_if_zero(object, queuing::QUEUES, 64);
+            set_default_if_zero(object, queuing::QUEUE_LENGTH_LIMIT, 50);
         }
     }
 }

@@ -2,12 +2,15 @@
 
 mod scaling_rules;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{
+    HorizontalPodAutoscalerBehavior, MetricSpec, MetricStatus, horizontal_pod_autoscaler as hpa,
+    horizontal_pod_autoscaler_behavior as behavior, horizontal_pod_autoscaler_spec as spec,
+    hpa_scaling_rules, metric_spec, metric_status, metric_target, metric_value_status,
+};
 
-use super::defaults::{ensure_map, map_mut, set_default, set_default_if_empty, spec};
-use super::pod_template::number;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -19,30 +22,28 @@ pub(crate) struct HorizontalPodAutoscaler;
 
 impl Strategy for HorizontalPodAutoscaler {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "minReplicas", 1);
+        let spec = hpa::SPEC.ensure(object);
+        spec::MIN_REPLICAS.set_default(spec, 1);
         let cpu_metric = json!([{"type": "Resource",
             "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 80}}}]);
-        set_default_if_empty(spec, "metrics", cpu_metric);
-        if let Some(behavior) = map_mut(spec, "behavior") {
+        if spec::METRICS.get(spec).is_empty() {
+            spec::METRICS.set(spec, cpu_metric);
+        }
+        if let Some(behavior) = spec::BEHAVIOR.find_mut(spec) {
             default_behavior(behavior);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, hpa::SPEC);
         let mut errors = Vec::new();
-        let target = spec.key("scaleTargetRef");
-        for field in ["kind", "name"] {
-            if target.key(field).is_empty() {
-                errors.push(target.key(field).required(""));
-            }
-        }
+        spec.at(spec::scale_target_ref::KIND).require_value(&mut errors);
+        spec.at(spec::scale_target_ref::NAME).require_value(&mut errors);
         scaling_rules::validate(&spec, &mut errors);
-        let max = spec.key("maxReplicas");
+        let max = spec.at(spec::MAX_REPLICAS);
         if max.int().unwrap_or_default() < 1 {
             errors.push(max.invalid("must be greater than 0"));
-        } else if max.int() < spec.key("minReplicas").int() {
+        } else if max.int() < spec.at(spec::MIN_REPLICAS).int() {
             errors.push(max.invalid("must be greater than or equal to `minReplicas`"));
         }
         errors
@@ -61,37 +62,38 @@ impl Strategy for HorizontalPodAutoscaler {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let target = |field| object.text(&["spec", "scaleTargetRef", field]);
+        let (kind, name) = (hpa::spec::scale_target_ref::KIND, hpa::spec::scale_target_ref::NAME);
         vec![
-            format!("{}/{}", target("kind"), target("name")),
+            format!("{}/{}", kind.get(object), name.get(object)),
             targets(object),
-            number(object, &["spec", "minReplicas"]).to_string(),
-            number(object, &["spec", "maxReplicas"]).to_string(),
-            number(object, &["status", "currentReplicas"]).to_string(),
+            hpa::spec::MIN_REPLICAS.get(object).to_string(),
+            hpa::spec::MAX_REPLICAS.get(object).to_string(),
+            hpa::status::CURRENT_REPLICAS.get(object).to_string(),
         ]
     }
 }
 
 /// If any scaling behavior is set, the missing rules for both directions get defaults.
-fn default_behavior(behavior: &mut Map<String, Value>) {
+fn default_behavior(behavior: &mut HorizontalPodAutoscalerBehavior) {
     let percent = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
     let pods = json!({"type": "Pods", "value": 4, "periodSeconds": 15});
-    for (direction, policies) in [("scaleUp", json!([pods, percent])), ("scaleDown", json!([percent]))] {
-        let Some(rules) = ensure_map(behavior, direction) else { continue };
-        set_default(rules, "selectPolicy", "Max");
-        set_default(rules, "policies", policies);
-        if direction == "scaleUp" {
-            set_default(rules, "stabilizationWindowSeconds", 0);
-        }
+    for (direction, policies) in
+        [(behavior::SCALE_UP, json!([pods, percent])), (behavior::SCALE_DOWN, json!([percent]))]
+    {
+        let rules = direction.ensure(behavior);
+        hpa_scaling_rules::SELECT_POLICY.set_default(rules, "Max");
+        hpa_scaling_rules::POLICIES.set_default(rules, policies);
     }
+    behavior::scale_up::STABILIZATION_WINDOW_SECONDS.set_default(behavior, 0);
 }
 
 /// Prints the first two metrics, such as `cpu: <unknown>/80%`.
 fn targets(autoscaler: &Object) -> String {
-    let current: Vec<&Value> = list(autoscaler, &["status", "currentMetrics"]).collect();
-    let metrics = list(autoscaler, &["spec", "metrics"]).enumerate();
-    let all: Vec<String> =
-        metrics.map(|(index, metric)| format_metric(metric, current.get(index).copied())).collect();
+    let mut current = hpa::status::CURRENT_METRICS.get(autoscaler);
+    let metrics = hpa::spec::METRICS.get(autoscaler);
+    let all: Vec<String> = metrics
+        .map(|metric| format_metric(metric, current.next().unwrap_or(MetricStatus::unset())))
+        .collect();
     match all.len() {
         0 => "<none>".to_owned(),
         count if count > MAX_PRINTED_METRICS => {
@@ -102,34 +104,43 @@ fn targets(autoscaler: &Object) -> String {
 }
 
 /// The current and the target value of a metric.
-fn format_metric(metric: &Value, status: Option<&Value>) -> String {
-    let source = match metric["type"].as_str() {
-        Some("Resource") => "resource",
-        Some("ContainerResource") => "containerResource",
-        Some("Pods") => "pods",
-        Some("Object") => "object",
-        Some("External") => "external",
+fn format_metric(metric: &MetricSpec, status: &MetricStatus) -> String {
+    let kind = metric_spec::TYPE.get(metric);
+    let (resource, target, current) = match kind {
+        "Resource" => (
+            Some(metric_spec::resource::NAME),
+            metric_spec::resource::TARGET,
+            metric_status::resource::CURRENT,
+        ),
+        "ContainerResource" => (
+            Some(metric_spec::container_resource::NAME),
+            metric_spec::container_resource::TARGET,
+            metric_status::container_resource::CURRENT,
+        ),
+        "Pods" => (None, metric_spec::pods::TARGET, metric_status::pods::CURRENT),
+        "Object" => (None, metric_spec::object::TARGET, metric_status::object::CURRENT),
+        "External" => (None, metric_spec::external::TARGET, metric_status::external::CURRENT),
         _ => return "<unknown type>".to_owned(),
     };
-    let metric = &metric[source];
-    let is_resource = source.to_lowercase().ends_with("resource");
-    let (field, unit) = match metric["target"].get("averageValue") {
-        Some(_) => ("averageValue", ""),
-        None if is_resource => ("averageUtilization", "%"),
-        None => ("value", ""),
+    let (target, current) = (target.get(metric), current.get(status));
+    let is_average = metric_target::AVERAGE_VALUE.is_set(target);
+    let (desired, current, unit) = if is_average {
+        (metric_target::AVERAGE_VALUE.json(target), metric_value_status::AVERAGE_VALUE.json(current), "")
+    } else if resource.is_some() {
+        let desired = metric_target::AVERAGE_UTILIZATION.json(target);
+        (desired, metric_value_status::AVERAGE_UTILIZATION.json(current), "%")
+    } else {
+        (metric_target::VALUE.json(target), metric_value_status::VALUE.json(current), "")
     };
-    let format_value = |values: &Value| match &values[field] {
-        Value::Null => None,
-        Value::String(quantity) => Some(quantity.clone()),
-        number => Some(format!("{number}{unit}")),
+    let format_value = |value: Option<&Value>, placeholder: &str| match value {
+        None => placeholder.to_owned(),
+        Some(Value::String(quantity)) => quantity.clone(),
+        Some(number) => format!("{number}{unit}"),
     };
-    let current = status.and_then(|status| format_value(&status[source]["current"]));
-    let current = current.as_deref().unwrap_or("<unknown>");
-    let desired = format_value(&metric["target"]);
-    let desired = desired.as_deref().unwrap_or("<auto>");
-    match source {
-        "object" | "external" if field == "averageValue" => format!("{current}/{desired} (avg)"),
-        _ if is_resource => format!("{}: {current}/{desired}", metric["name"].as_str().unwrap_or_default()),
-        _ => format!("{current}/{desired}"),
+    let (current, desired) = (format_value(current, "<unknown>"), format_value(desired, "<auto>"));
+    match resource {
+        Some(name) => format!("{}: {current}/{desired}", name.get(metric)),
+        None if is_average && kind != "Pods" => format!("{current}/{desired} (avg)"),
+        None => format!("{current}/{desired}"),
     }
 }

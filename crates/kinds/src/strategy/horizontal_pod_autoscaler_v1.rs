@@ -5,10 +5,12 @@
 
 mod metrics;
 
-use serde_json::{Map, Value};
-use xebec_api::object::Object;
+use std::collections::BTreeMap;
 
-use super::defaults::{ensure_map, map_mut, spec};
+use serde_json::Value;
+use xebec_api::object::Object;
+use xebec_model::{horizontal_pod_autoscaler as v2, horizontal_pod_autoscaler_v1 as v1, object};
+
 use super::horizontal_pod_autoscaler::HorizontalPodAutoscaler;
 use crate::resource::{Column, StoredForm, Strategy};
 
@@ -25,8 +27,6 @@ const ANNOTATIONS: [&str; 6] = [
     "autoscaling.alpha.kubernetes.io/scale-down-tolerance",
     "autoscaling.alpha.kubernetes.io/scale-up-tolerance",
 ];
-const TARGET_CPU: &str = "targetCPUUtilizationPercentage";
-const CURRENT_CPU: &str = "currentCPUUtilizationPercentage";
 
 /// How these objects are stored.
 pub(crate) const STORED: StoredForm =
@@ -49,85 +49,66 @@ impl Strategy for HorizontalPodAutoscalerV1 {
 
 /// Converts `autoscaling/v1` to `autoscaling/v2`.
 fn encode(object: &mut Object) {
-    object.set(&["apiVersion"], "autoscaling/v2");
+    object::API_VERSION.set(object, "autoscaling/v2");
     let annotated = take_annotations(object);
     let read = |name: &str| -> Option<Value> { serde_json::from_str(annotated.get(name)?.as_str()?).ok() };
-    if let Some(spec) = spec(object) {
-        let mut all = read(METRICS)
-            .map(|list| metrics::from_v1(&list, metrics::MetricValue::Target))
-            .unwrap_or_default();
-        all.extend(spec.remove(TARGET_CPU).map(metrics::cpu_target_metric));
-        if !all.is_empty() {
-            spec.insert("metrics".to_owned(), all.into());
-        }
-        let behavior = read(BEHAVIOR).map(|value| rename_keys(value, uncapitalized));
-        if let Some(behavior) = behavior.filter(|value| value.as_object().is_some_and(|map| !map.is_empty()))
-        {
-            spec.insert("behavior".to_owned(), behavior);
-        }
+    v2::SPEC.ensure(object);
+    let mut all =
+        read(METRICS).map(|list| metrics::from_v1(&list, metrics::MetricValue::Target)).unwrap_or_default();
+    all.extend(v1::spec::TARGET_CPU_UTILIZATION_PERCENTAGE.remove(object).map(metrics::cpu_target_metric));
+    if !all.is_empty() {
+        v2::spec::METRICS.set(object, all);
+    }
+    let behavior = read(BEHAVIOR).map(|value| rename_keys(value, uncapitalized));
+    if let Some(behavior) = behavior.filter(|value| value.as_object().is_some_and(|map| !map.is_empty())) {
+        v2::spec::BEHAVIOR.set(object, behavior);
     }
     let current = read(CURRENT_METRICS).map(|list| metrics::from_v1(&list, metrics::MetricValue::Current));
-    let conditions = read(CONDITIONS);
-    let has_status = current.is_some() || conditions.is_some();
-    let map = object.as_map_mut();
-    let Some(status) = (if has_status { ensure_map(map, "status") } else { map_mut(map, "status") }) else {
-        return;
-    };
-    let cpu = status.remove(CURRENT_CPU).map(|percent| vec![metrics::cpu_current_metric(percent)]);
-    if let Some(current) = current.or(cpu) {
-        status.insert("currentMetrics".to_owned(), current.into());
+    let cpu = v1::status::CURRENT_CPU_UTILIZATION_PERCENTAGE.remove(object);
+    if let Some(current) = current.or(cpu.map(|percent| vec![metrics::cpu_current_metric(percent)])) {
+        v2::status::CURRENT_METRICS.set(object, current);
     }
-    if let Some(conditions) = conditions {
-        status.insert("conditions".to_owned(), conditions);
+    if let Some(conditions) = read(CONDITIONS) {
+        v2::status::CONDITIONS.set(object, conditions);
     }
 }
 
 /// Converts `autoscaling/v2` to `autoscaling/v1`.
 fn decode(object: &mut Object) {
-    object.set(&["apiVersion"], "autoscaling/v1");
+    object::API_VERSION.set(object, "autoscaling/v1");
     take_annotations(object);
-    let mut annotations = Map::new();
-    let mut annotate = |name: &str, value: &Value| {
+    let targets = v2::spec::METRICS.remove(object).unwrap_or_default();
+    let (cpu, others) = metrics::split_cpu_target(&targets);
+    if let Some(percent) = cpu {
+        v1::spec::TARGET_CPU_UTILIZATION_PERCENTAGE.set(object, percent);
+    }
+    let current = v2::status::CURRENT_METRICS.remove(object).unwrap_or_default();
+    let current = current.as_array().map_or(&[][..], Vec::as_slice);
+    if let Some(percent) = metrics::current_cpu_utilization(current) {
+        v1::status::CURRENT_CPU_UTILIZATION_PERCENTAGE.set(object, percent);
+    }
+    for (name, value) in [
+        (METRICS, metrics::to_v1(&others, metrics::MetricValue::Target)),
+        (BEHAVIOR, rename_keys(v2::spec::BEHAVIOR.remove(object).unwrap_or_default(), capitalized)),
+        (CURRENT_METRICS, metrics::to_v1(current, metrics::MetricValue::Current)),
+        (CONDITIONS, v2::status::CONDITIONS.remove(object).unwrap_or_default()),
+    ] {
         let is_empty = value.is_null() || value.as_array().is_some_and(Vec::is_empty);
         if !is_empty {
-            annotations.insert(name.to_owned(), value.to_string().into());
+            object::metadata::ANNOTATIONS.insert(object, name, value.to_string());
         }
-    };
-    if let Some(spec) = map_mut(object.as_map_mut(), "spec") {
-        let all = spec.remove("metrics").unwrap_or_default();
-        let (cpu, others) = metrics::split_cpu_target(&all);
-        if let Some(percent) = cpu {
-            spec.insert(TARGET_CPU.to_owned(), percent);
-        }
-        annotate(METRICS, &metrics::to_v1(&others, metrics::MetricValue::Target));
-        let behavior = spec.remove("behavior").unwrap_or_default();
-        annotate(BEHAVIOR, &rename_keys(behavior, capitalized));
-    }
-    if let Some(status) = map_mut(object.as_map_mut(), "status") {
-        let current = status.remove("currentMetrics").unwrap_or_default();
-        if let Some(percent) = metrics::current_cpu_utilization(&current) {
-            status.insert(CURRENT_CPU.to_owned(), percent);
-        }
-        let current = current.as_array().cloned().unwrap_or_default();
-        annotate(CURRENT_METRICS, &metrics::to_v1(&current, metrics::MetricValue::Current));
-        annotate(CONDITIONS, &status.remove("conditions").unwrap_or_default());
-    }
-    for (name, value) in annotations {
-        object.set(&["metadata", "annotations", &name], value);
     }
 }
 
 /// Removes the annotations that represent fields, and returns them.
-fn take_annotations(object: &mut Object) -> Map<String, Value> {
-    let mut taken = Map::new();
-    for name in ANNOTATIONS {
-        if let Some(value) = object.remove(&["metadata", "annotations", name]) {
-            taken.insert(name.to_owned(), value);
-        }
-    }
-    let remaining = object.get(&["metadata", "annotations"]).and_then(Value::as_object);
-    if !taken.is_empty() && remaining.is_some_and(Map::is_empty) {
-        object.remove(&["metadata", "annotations"]);
+fn take_annotations(object: &mut Object) -> BTreeMap<&'static str, Value> {
+    let annotations = object::metadata::ANNOTATIONS;
+    let taken: BTreeMap<_, _> = ANNOTATIONS
+        .into_iter()
+        .filter_map(|name| Some((name, annotations.remove_key(object, name)?)))
+        .collect();
+    if !taken.is_empty() && annotations.get(object).is_empty() {
+        annotations.remove(object);
     }
     taken
 }

@@ -2,11 +2,11 @@
 
 mod validate;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{ingress, ingress_load_balancer_ingress as balancer, ingress_rule};
 
-use super::cell_format::truncated_list;
+use super::cell_format::{or_none, truncated_list};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of Ingresses.
@@ -26,24 +26,21 @@ impl Strategy for Ingress {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let class = match object.text(&["spec", "ingressClassName"]) {
-            "" => "<none>",
-            class => class,
-        };
-        let secure = list(object, &["spec", "tls"]).next().is_some();
+        let class = or_none(ingress::spec::INGRESS_CLASS_NAME.get(object));
+        let secure = !ingress::spec::TLS.get(object).is_empty();
         let ports = if secure { "80, 443" } else { "80" };
-        vec![class.to_owned(), hosts(object), addresses(object), ports.to_owned()]
+        vec![class, hosts(object), addresses(object), ports.to_owned()]
     }
 }
 
 /// The hosts of the rules, up to a maximum number.
 fn hosts(ingress: &Object) -> String {
-    let hosts = list(ingress, &["spec", "rules"]).filter_map(|rule| rule.get("host")?.as_str());
-    truncated_list(hosts.filter(|host| !host.is_empty()).map(str::to_owned), "*")
+    let hosts = ingress::spec::RULES.get(ingress).filter_map(|rule| ingress_rule::HOST.non_empty(rule));
+    truncated_list(hosts.map(str::to_owned), "*")
 }
 
 fn addresses(ingress: &Object) -> String {
-    let found = list(ingress, &["status", "loadBalancer", "ingress"]);
-    let texts = found.filter_map(|i| i.get("ip").or_else(|| i.get("hostname")).and_then(Value::as_str));
+    let found = ingress::status::load_balancer::INGRESS.get(ingress);
+    let texts = found.filter_map(|entry| balancer::IP.find(entry).or_else(|| balancer::HOSTNAME.find(entry)));
     texts.collect::<Vec<_>>().join(",")
 }

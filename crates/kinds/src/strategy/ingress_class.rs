@@ -3,8 +3,10 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::field::Text;
+use xebec_model::{ingress_class, ingress_class_spec};
 
-use super::defaults::{map_mut, set_default, spec};
+use super::cell_format::or_none;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -17,8 +19,9 @@ pub(crate) struct IngressClass;
 
 impl Strategy for IngressClass {
     fn default_fields(&self, object: &mut Object) {
-        if let Some(parameters) = spec(object).and_then(|spec| map_mut(spec, "parameters")) {
-            set_default(parameters, "scope", "Cluster");
+        let spec = ingress_class::SPEC.ensure(object);
+        if ingress_class_spec::PARAMETERS.is_set(spec) {
+            ingress_class_spec::parameters::SCOPE.set_default(spec, "Cluster");
         }
     }
 
@@ -39,21 +42,22 @@ impl Strategy for IngressClass {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let paths: [&[&str]; 2] = [&["spec", "controller"], &["spec", "parameters", "name"]];
-        let cell = |path| match object.text(path) {
-            "" => "<none>".to_owned(),
-            text => text.to_owned(),
-        };
-        paths.map(cell).into()
+        [ingress_class::spec::CONTROLLER, ingress_class::spec::parameters::NAME]
+            .map(|field| or_none(field.get(object)))
+            .into()
     }
 }
 
-fn controller(object: &Object) -> FieldRef<'_> {
-    FieldRef::field(object, "spec").key("controller")
+fn controller(object: &Object) -> FieldRef<'_, Text> {
+    FieldRef::of(object, ingress_class::spec::CONTROLLER)
 }
 
 /// Validates a domain with a path, such as `acme.io/foo`.
-pub(super) fn validate_controller(controller: &FieldRef<'_>, max_bytes: usize, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_controller(
+    controller: &FieldRef<'_, Text>,
+    max_bytes: usize,
+    errors: &mut Vec<FieldError>,
+) {
     let text = controller.text();
     if text.is_empty() {
         return errors.push(controller.required(""));

@@ -3,8 +3,9 @@
 use std::net::IpAddr;
 
 use xebec_api::object::Object;
+use xebec_model::ip_address;
 
-use super::cell_format::cell;
+use super::cell_format::or_none;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of IPAddresses.
@@ -24,7 +25,7 @@ impl Strategy for IpAddress {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, &["spec", "parentRef", "name"])]
+        vec![or_none(ip_address::spec::parent_ref::NAME.get(object))]
     }
 }
 

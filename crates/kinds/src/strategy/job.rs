@@ -5,15 +5,14 @@ mod job_status;
 mod outcome_policies;
 mod template_update;
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
-use xebec_api::selector::LabelSelector;
+use xebec_api::object::Object;
 use xebec_api::{name, time};
+use xebec_model::field::{Field, Json, Map, Text};
+use xebec_model::job::{self, spec, status};
+use xebec_model::{CompletionMode, condition, object};
 
-use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
-use super::pod_template::{self, number, wide_cells};
-use crate::batch::has_condition;
+use super::pod_template::{self, wide_cells};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::unsupported::drop_disabled_fields;
@@ -22,8 +21,13 @@ const UID_LABEL: &str = "batch.kubernetes.io/controller-uid";
 const NAME_LABEL: &str = "batch.kubernetes.io/job-name";
 
 /// Immutable fields, in addition to the selector and the template.
-const IMMUTABLE_FIELDS: [&str; 5] =
-    ["completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"];
+const IMMUTABLE_FIELDS: [Field<Object, Json>; 5] = [
+    spec::COMPLETION_MODE.untyped(),
+    spec::POD_FAILURE_POLICY.untyped(),
+    spec::BACKOFF_LIMIT_PER_INDEX.untyped(),
+    spec::MANAGED_BY.untyped(),
+    spec::SUCCESS_POLICY.untyped(),
+];
 
 /// The strategy of Jobs.
 pub(crate) struct Job;
@@ -38,22 +42,20 @@ impl Strategy for Job {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        let (uid, name) = (object.uid().to_owned(), object.name().to_owned());
-        let Some(spec) = spec(object) else { return };
-        default_spec(spec);
-        if !uid.is_empty() && spec.get("manualSelector") != Some(&Value::Bool(true)) {
-            generate_selector(spec, &uid, &name);
+        default_spec(object);
+        if !object.uid().is_empty() && !spec::MANUAL_SELECTOR.get(object) {
+            generate_selector(object);
         }
         pod_template::default_own_labels(object);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
-        let (mut errors, selector) = (job_spec::validate(&spec), spec.key("selector"));
+        let mut errors = job_spec::validate(&FieldRef::of(object, job::SPEC));
+        let selector = FieldRef::of(object, spec::SELECTOR);
         if selector.is_set() {
             pod_template::validate_label_selector(&selector, &mut errors);
-            pod_template::validate_selector_matches(&spec, &mut errors);
-        } else if spec.key("manualSelector").is_true() {
+            pod_template::validate_selector_matches(object, &mut errors);
+        } else if spec::MANUAL_SELECTOR.get(object) {
             errors.push(selector.required("when manualSelector is true"));
         }
         errors.extend(validate_hostnames(object));
@@ -61,17 +63,17 @@ impl Strategy for Job {
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
-        let (selector, generated) = (spec.key("selector"), generated_labels(object.uid(), object.name()));
-        if spec.key("manualSelector").is_true() || !selector.is_set() {
+        let selector = FieldRef::of(object, spec::SELECTOR);
+        let generated = generated_labels(object.uid(), object.name());
+        if spec::MANUAL_SELECTOR.get(object) || !selector.is_set() {
             return Vec::new();
         }
-        let labels = spec.key("template").key("metadata").key("labels");
-        let wrong = generated.iter().filter(|(key, value)| labels.text_of(key) != *value);
+        let labels = FieldRef::of(object, spec::template::metadata::LABELS);
+        let wrong = generated.iter().filter(|(key, value)| labels.key(key).text() != *value);
         let mut errors: Vec<_> = wrong
             .map(|(key, value)| labels.key(key).invalid(&format!("must be '{value}'; remove this label")))
             .collect();
-        if !LabelSelector::from_object(selector.value).matches_labels(generated.into_iter()) {
+        if !selector.part().parse().matches_labels(generated.into_iter()) {
             errors.push(selector.invalid("`selector` not auto-generated; remove it, or set manualSelector"));
         }
         errors
@@ -83,23 +85,21 @@ impl Strategy for Job {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = pod_template::validate_selector_unchanged(new, old);
-        let is_changeable = template_update::is_allowed(old);
-        let (new, old) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
         for field in IMMUTABLE_FIELDS {
-            new.key(field).validate_immutable(&old.key(field), &mut errors);
+            FieldRef::of(new, field).validate_immutable(&FieldRef::of(old, field), &mut errors);
         }
-        template_update::validate(&new.key("template"), &old.key("template"), is_changeable, &mut errors);
-        let completions = new.key("completions");
-        if new.text_of("completionMode") != "Indexed" {
-            completions.validate_immutable(&old.key("completions"), &mut errors);
-        } else if ![old.key("completions").int(), new.key("parallelism").int()].contains(&completions.int()) {
+        errors.extend(template_update::validate(new, old));
+        let completions = FieldRef::of(new, spec::COMPLETIONS);
+        if !is_indexed(new) {
+            completions.validate_immutable(&FieldRef::of(old, spec::COMPLETIONS), &mut errors);
+        } else if ![spec::COMPLETIONS.find(old), spec::PARALLELISM.find(new)].contains(&completions.int()) {
             errors.push(completions.invalid("can only be modified in tandem with spec.parallelism"));
         }
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "status.successful").then(|| number(object, &["status", "succeeded"]).to_string())
+        (field == "status.successful").then(|| status::SUCCEEDED.get(object).to_string())
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -116,10 +116,9 @@ impl Strategy for Job {
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let done = number(object, &["status", "succeeded"]);
-        let completions = object.get(&["spec", "completions"]).and_then(Value::as_i64);
-        let parallelism = number(object, &["spec", "parallelism"]);
-        let completions = match completions {
+        let done = status::SUCCEEDED.get(object);
+        let parallelism = spec::PARALLELISM.get(object);
+        let completions = match spec::COMPLETIONS.find(object) {
             Some(desired) => format!("{done}/{desired}"),
             None if parallelism > 1 => format!("{done}/1 of {parallelism}"),
             None => format!("{done}/1"),
@@ -128,43 +127,37 @@ impl Strategy for Job {
     }
 }
 
-/// Sets the defaults of a Job's spec.
-fn default_spec(spec: &mut Map<String, Value>) {
-    if !spec.contains_key("completions") && !spec.contains_key("parallelism") {
-        set_default(spec, "completions", 1);
-    }
-    set_default(spec, "parallelism", 1);
-    // With a limit per index there is no overall limit.
-    let limit = if spec.contains_key("backoffLimitPerIndex") { i32::MAX } else { 6 };
-    set_default(spec, "backoffLimit", limit);
-    set_default(spec, "completionMode", "NonIndexed");
-    set_default(spec, "suspend", false);
-    set_default(spec, "manualSelector", false);
-    let replacement = if spec.contains_key("podFailurePolicy") { "Failed" } else { "TerminatingOrFailed" };
-    set_default(spec, "podReplacementPolicy", replacement);
-    default_template(spec);
+fn is_indexed(job: &Object) -> bool {
+    spec::COMPLETION_MODE.is(job, CompletionMode::Indexed)
 }
 
-/// Sets the defaults of a CronJob's template. The others are set when a Job is created.
-pub(super) fn default_template(spec: &mut Map<String, Value>) {
-    pod_template::default_fields(spec);
-    let Some(policy) = map_mut(spec, "podFailurePolicy") else { return };
-    for rule in items_mut(policy, "rules") {
-        items_mut(rule, "onPodConditions").for_each(|pattern| set_default(pattern, "status", "True"));
+fn default_spec(job: &mut Object) {
+    if !spec::PARALLELISM.is_set(job) {
+        spec::COMPLETIONS.set_default(job, 1);
     }
+    spec::PARALLELISM.set_default(job, 1);
+    // With a limit per index there is no overall limit.
+    let limit = if spec::BACKOFF_LIMIT_PER_INDEX.is_set(job) { i32::MAX } else { 6 };
+    spec::BACKOFF_LIMIT.set_default(job, limit);
+    spec::COMPLETION_MODE.set_default(job, CompletionMode::NonIndexed);
+    spec::SUSPEND.set_default(job, false);
+    spec::MANUAL_SELECTOR.set_default(job, false);
+    let replacement = if spec::POD_FAILURE_POLICY.is_set(job) { "Failed" } else { "TerminatingOrFailed" };
+    spec::POD_REPLACEMENT_POLICY.set_default(job, replacement);
+    job_spec::default_fields(job::SPEC.ensure(job));
 }
 
 /// Generates the selector and the pod labels from the Job's uid.
-fn generate_selector(spec: &mut Map<String, Value>, uid: &str, name: &str) {
-    if let Some(labels) =
-        ensure_map(spec, "selector").and_then(|selector| ensure_map(selector, "matchLabels"))
-    {
-        set_default(labels, UID_LABEL, uid);
-    }
-    let template = ensure_map(spec, "template").and_then(|template| ensure_map(template, "metadata"));
-    let Some(labels) = template.and_then(|metadata| ensure_map(metadata, "labels")) else { return };
-    for (key, value) in generated_labels(uid, name) {
-        set_default(labels, key, value);
+fn generate_selector(job: &mut Object) {
+    let (uid, name) = (job.uid().to_owned(), job.name().to_owned());
+    let mut default_label = |labels: Field<Object, Map<Text>>, key, value| {
+        if labels.get(job).text(key).is_empty() {
+            labels.insert(job, key, value);
+        }
+    };
+    default_label(spec::selector::MATCH_LABELS, UID_LABEL, uid.as_str());
+    for (key, value) in generated_labels(&uid, &name) {
+        default_label(spec::template::metadata::LABELS, key, value);
     }
 }
 
@@ -174,27 +167,27 @@ fn generated_labels<'a>(uid: &'a str, name: &'a str) -> [(&'a str, &'a str); 4] 
 
 /// The pods of an indexed Job have the host names `NAME-INDEX`.
 fn validate_hostnames(job: &Object) -> Option<FieldError> {
-    let completions = number(job, &["spec", "completions"]);
-    if job.text(&["spec", "completionMode"]) != "Indexed" || completions <= 0 {
+    let completions = spec::COMPLETIONS.get(job);
+    if !is_indexed(job) || completions <= 0 {
         return None;
     }
     let longest = format!("{}-{}", job.name(), completions - 1);
     let why = format!("the pod host name {longest} would be invalid: {}", name::dns_label(&longest).err()?);
-    Some(FieldRef::field(job, "metadata").key("name").invalid(&why))
+    Some(FieldRef::of(job, object::metadata::NAME).invalid(&why))
 }
 
 fn status(job: &Object) -> String {
     let states = ["Complete", "Failed", "Terminating", "Suspended", "FailureTarget", "SuccessCriteriaMet"];
-    let applies =
-        |state: &&str| if *state == "Terminating" { job.is_terminating() } else { has_condition(job, state) };
+    let applies = |state: &&str| {
+        if *state == "Terminating" { job.is_terminating() } else { condition::is_true(job, state) }
+    };
     states.into_iter().find(applies).unwrap_or("Running").to_owned()
 }
 
 fn duration(job: &Object, now: i64) -> String {
-    let Some(started) = time::parse(job.text(&["status", "startTime"])) else { return String::new() };
-    let failed = list(job, &["status", "conditions"]).find(|c| c.get("type") == Some(&"Failed".into()));
-    let failed = failed.and_then(|c| c.get("lastTransitionTime")?.as_str()).unwrap_or_default();
-    let completed = job.text(&["status", "completionTime"]);
+    let Some(started) = status::START_TIME.find(job) else { return String::new() };
+    let failed = condition::LAST_TRANSITION_TIME.text(condition::get(job, "Failed"));
+    let completed = status::COMPLETION_TIME.text(job);
     let end = time::parse(if completed.is_empty() { failed } else { completed });
     let end = end.map_or(now, |end| end.as_second());
     time::human_duration(end - started.as_second())

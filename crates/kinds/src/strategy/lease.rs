@@ -1,8 +1,9 @@
 //! Leases.
 
 use xebec_api::object::Object;
+use xebec_model::lease;
 
-use super::cell_format::cell;
+use super::cell_format::or_none;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of Leases.
@@ -14,6 +15,6 @@ impl Strategy for Lease {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, &["spec", "holderIdentity"])]
+        vec![or_none(lease::spec::HOLDER_IDENTITY.get(object))]
     }
 }

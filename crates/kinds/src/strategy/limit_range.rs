@@ -1,38 +1,41 @@
 //! LimitRanges. [`crate::admission::limit_range`] applies them to pods and claims.
 
-use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+use xebec_model::field::{Field, Map};
+use xebec_model::{LimitRangeItem, limit_range, limit_range_item as item, limit_range_spec, object};
 
-use super::defaults::{ensure_map, items_mut, map_mut, spec};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
+
+type Amounts = Field<LimitRangeItem, Map<Quantity>>;
 
 /// The strategy of LimitRanges.
 pub(crate) struct LimitRange;
 
 impl Strategy for LimitRange {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        for item in items_mut(spec, "limits").filter(|item| item.get("type") == Some(&"Container".into())) {
+        let items = limit_range_spec::LIMITS.items_mut(limit_range::SPEC.ensure(object));
+        for item in items.filter(|item| item::TYPE.get(item) == "Container") {
             // `default` defaults to `max`, and `defaultRequest` to `default` or else to `min`.
-            for (from, to) in [("max", "default"), ("default", "defaultRequest"), ("min", "defaultRequest")] {
-                copy_missing(item, from, to);
-            }
+            copy_missing(item, item::MAX, item::DEFAULT);
+            copy_missing(item, item::DEFAULT, item::DEFAULT_REQUEST);
+            copy_missing(item, item::MIN, item::DEFAULT_REQUEST);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let mut kinds = Vec::new();
-        for item in FieldRef::field(object, "spec").items("limits") {
-            let kind = item.key("type");
+        for item in FieldRef::of(object, limit_range::spec::LIMITS).elements() {
+            let kind = item.at(item::TYPE);
             if kinds.contains(&kind.text()) {
                 errors.push(kind.duplicate());
             }
             kinds.push(kind.text());
             if kind.text() == "Pod" {
-                for field in ["default", "defaultRequest"].map(|field| item.key(field)) {
+                for field in [item::DEFAULT, item::DEFAULT_REQUEST].map(|field| item.at(field)) {
                     if !field.is_empty() {
                         errors.push(field.forbidden("may not be specified when `type` is 'Pod'"));
                     }
@@ -48,27 +51,31 @@ impl Strategy for LimitRange {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![object.name().to_owned(), object.text(&["metadata", "creationTimestamp"]).to_owned()]
+        vec![object.name().to_owned(), object::metadata::CREATION_TIMESTAMP.text(object).to_owned()]
     }
 }
 
-fn copy_missing(item: &mut Map<String, Value>, from: &str, to: &str) {
-    let Some(amounts) = map_mut(item, from).cloned().filter(|it| !it.is_empty()) else { return };
-    let Some(target) = ensure_map(item, to) else { return };
-    for (name, amount) in amounts {
-        target.entry(name).or_insert(amount);
+fn copy_missing(item: &mut LimitRangeItem, from: Amounts, to: Amounts) {
+    let missing = from.get(item).untyped().filter(|(name, _)| !to.get(item).contains_key(name));
+    let missing: Vec<_> = missing.map(|(name, amount)| (name.to_owned(), amount.clone())).collect();
+    for (name, amount) in missing {
+        to.insert(item, &name, amount);
     }
 }
 
 /// The values must be in the order minimum, default request, default limit, maximum.
-fn validate_order(item: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let words =
-        [("min", "min"), ("defaultRequest", "default request"), ("default", "default"), ("max", "max")];
+fn validate_order(item: &FieldRef<'_, LimitRangeItem>, errors: &mut Vec<FieldError>) {
+    let words = [
+        (item::MIN, "min"),
+        (item::DEFAULT_REQUEST, "default request"),
+        (item::DEFAULT, "default"),
+        (item::MAX, "max"),
+    ];
     for (index, (field, word)) in words.iter().enumerate() {
         for (larger, larger_word) in &words[index + 1..] {
-            for (name, amount) in item.key(field).entries() {
-                let max = item.key(larger).key(name);
-                let (Some(one), Some(other)) = (amount.quantity(), max.quantity()) else { continue };
+            for (name, amount) in item.at(*field).entries() {
+                let max = Quantity::parse(item.get(*larger).text(name)).ok();
+                let (Some(one), Some(other)) = (amount.quantity(), max) else { continue };
                 if one > other {
                     let why = format!("{word} value {one} is greater than {larger_word} value {other}");
                     errors.push(amount.invalid(&why));

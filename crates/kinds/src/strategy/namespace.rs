@@ -4,9 +4,11 @@ use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::{NamespacePhase, namespace, object};
 
 use crate::admission::pod_security::{self, Level};
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -20,48 +22,45 @@ impl Strategy for Namespace {
     }
 
     fn prepare_create(&self, object: &mut Object) {
-        object.set(&["spec", "finalizers"], json!(["kubernetes"]));
-        object.set(&["status"], json!({"phase": "Active"}));
+        namespace::spec::FINALIZERS.set(object, ["kubernetes"]);
+        namespace::STATUS.set(object, json!({"phase": NamespacePhase::Active}));
     }
 
     fn prepare_update(&self, new: &mut Object, old: &Object) {
         // Only the subresource `finalize` removes these finalizers.
-        if let Some(finalizers) = old.get(&["spec", "finalizers"]) {
-            let finalizers = finalizers.clone();
-            new.set(&["spec", "finalizers"], finalizers);
+        if namespace::spec::FINALIZERS.is_set(old) {
+            namespace::spec::FINALIZERS.copy(old, new);
         }
     }
 
     fn default_fields(&self, object: &mut Object) {
         if !object.name().is_empty() {
             let name = object.name().to_owned();
-            object.set(&["metadata", "labels", NAME_LABEL], name);
+            object::metadata::LABELS.insert(object, NAME_LABEL, name);
         }
-        if object.text(&["status", "phase"]).is_empty() {
-            object.set(&["status", "phase"], "Active");
-        }
+        namespace::status::PHASE.set_default(object, NamespacePhase::Active);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        for finalizer in FieldRef::field(object, "spec").items("finalizers") {
+        for finalizer in FieldRef::of(object, namespace::spec::FINALIZERS).elements() {
             finalizer.require(name::qualified, &mut errors);
         }
-        let labels = FieldRef::field(object, "metadata").key("labels");
+        let labels = object::metadata::LABELS;
         for label in ["enforce", "audit", "warn"].map(pod_security::label) {
-            if let Some(level) = object.get(&["metadata", "labels", &label]).and_then(Value::as_str)
+            if let Some(level) = labels.get(object).get(&label)
                 && Level::parse(level).is_none()
             {
                 let why =
                     format!("Invalid value: {level:?}: must be one of privileged, baseline, restricted");
-                errors.push(FieldError::invalid(format!("{}[{label}]", labels.path), why));
+                errors.push(FieldError::invalid(format!("{labels}[{label}]"), why));
             }
         }
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "status.phase").then(|| object.text(&["status", "phase"]).to_owned())
+        selected_text(object, field, &[namespace::status::PHASE])
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -69,7 +68,7 @@ impl Strategy for Namespace {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let phase = object.get(&["status", "phase"]).and_then(Value::as_str).unwrap_or("Active");
+        let phase = namespace::status::PHASE.json(object).and_then(Value::as_str).unwrap_or("Active");
         vec![if object.is_terminating() { "Terminating" } else { phase }.to_owned()]
     }
 }

@@ -1,12 +1,14 @@
 //! NetworkPolicies.
 
-use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
+use xebec_model::{
+    NetworkPolicyPeer, NetworkPolicyPort, Protocol, ip_block, network_policy,
+    network_policy_egress_rule as egress_rule, network_policy_ingress_rule as ingress_rule,
+    network_policy_peer as peer, network_policy_port as port, network_policy_spec as spec,
+};
 
 use super::cell_format::or_none;
-use super::defaults::{items_mut, set_default, set_default_if_empty, spec};
 use super::pod_template::validate_label_selector;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -16,33 +18,38 @@ pub(crate) struct NetworkPolicy;
 
 impl Strategy for NetworkPolicy {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        // A policy with egress rules also has the type `Egress`.
-        let has_egress = spec.get("egress").and_then(Value::as_array).is_some_and(|rules| !rules.is_empty());
-        set_default_if_empty(
-            spec,
-            "policyTypes",
-            if has_egress { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) },
-        );
-        for direction in ["ingress", "egress"] {
-            for rule in items_mut(spec, direction) {
-                items_mut(rule, "ports").for_each(|port| set_default(port, "protocol", "TCP"));
-            }
+        let spec = network_policy::SPEC.ensure(object);
+        if spec::POLICY_TYPES.get(spec).is_empty() {
+            // A policy with egress rules also has the type `Egress`.
+            let has_egress = !spec::EGRESS.get(spec).is_empty();
+            spec::POLICY_TYPES
+                .set(spec, if has_egress { vec!["Ingress", "Egress"] } else { vec!["Ingress"] });
         }
+        let default_port = |port: &mut NetworkPolicyPort| port::PROTOCOL.set_default(port, Protocol::Tcp);
+        spec::INGRESS
+            .items_mut(spec)
+            .flat_map(|rule| ingress_rule::PORTS.items_mut(rule))
+            .for_each(default_port);
+        spec::EGRESS
+            .items_mut(spec)
+            .flat_map(|rule| egress_rule::PORTS.items_mut(rule))
+            .for_each(default_port);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, network_policy::SPEC);
         let mut errors = Vec::new();
-        validate_label_selector(&spec.key("podSelector"), &mut errors);
-        for kind in spec.items("policyTypes") {
+        validate_label_selector(&spec.at(spec::POD_SELECTOR), &mut errors);
+        for kind in spec.items(spec::POLICY_TYPES) {
             kind.require_one_of(&["Egress", "Ingress"], &mut errors);
         }
-        for (direction, peers) in [("ingress", "from"), ("egress", "to")] {
-            for rule in spec.items(direction) {
-                validate_ports(&rule, &mut errors);
-                rule.items(peers).iter().for_each(|peer| validate_peer(peer, &mut errors));
-            }
+        for rule in spec.items(spec::INGRESS) {
+            validate_ports(rule.items(ingress_rule::PORTS), &mut errors);
+            rule.items(ingress_rule::FROM).iter().for_each(|peer| validate_peer(peer, &mut errors));
+        }
+        for rule in spec.items(spec::EGRESS) {
+            validate_ports(rule.items(egress_rule::PORTS), &mut errors);
+            rule.items(egress_rule::TO).iter().for_each(|peer| validate_peer(peer, &mut errors));
         }
         errors
     }
@@ -52,20 +59,18 @@ impl Strategy for NetworkPolicy {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let selector = object.get(&["spec", "podSelector"]).map(LabelSelector::from_object);
-        let text = selector.unwrap_or_default().to_string();
-        vec![or_none(&text)]
+        vec![or_none(&network_policy::spec::POD_SELECTOR.get(object).parse().to_string())]
     }
 }
 
-fn validate_ports(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for port in rule.items("ports") {
-        port.key("protocol").validate_one_of(&["SCTP", "TCP", "UDP"], errors);
-        let number = port.key("port");
+fn validate_ports(ports: Vec<FieldRef<'_, NetworkPolicyPort>>, errors: &mut Vec<FieldError>) {
+    for port in ports {
+        port.at(port::PROTOCOL).validate_choice(errors);
+        let number = port.at(port::PORT);
         if number.is_set() {
             number.validate_port_or_name(errors);
         }
-        let end = port.key("endPort");
+        let end = port.at(port::END_PORT);
         end.validate_port(errors);
         if end.int().is_some_and(|end| number.int().is_none_or(|start| end < start)) {
             errors.push(end.invalid("must be greater than or equal to `port`"));
@@ -73,9 +78,9 @@ fn validate_ports(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn validate_peer(peer: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_peer(peer: &FieldRef<'_, NetworkPolicyPeer>, errors: &mut Vec<FieldError>) {
     let (block, pods, namespaces) =
-        (peer.key("ipBlock"), peer.key("podSelector"), peer.key("namespaceSelector"));
+        (peer.at(peer::IP_BLOCK), peer.at(peer::POD_SELECTOR), peer.at(peer::NAMESPACE_SELECTOR));
     if block.is_set() && (pods.is_set() || namespaces.is_set()) {
         errors.push(peer.forbidden("may not specify both ipBlock and another peer"));
     } else if !block.is_set() && !pods.is_set() && !namespaces.is_set() {
@@ -83,7 +88,7 @@ fn validate_peer(peer: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     validate_label_selector(&pods, errors);
     validate_label_selector(&namespaces, errors);
-    if block.is_set() && block.key("cidr").is_empty() {
-        errors.push(block.key("cidr").required(""));
+    if block.is_set() && block.at(ip_block::CIDR).is_empty() {
+        errors.push(block.at(ip_block::CIDR).required(""));
     }
 }

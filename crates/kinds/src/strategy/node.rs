@@ -2,11 +2,12 @@
 
 use std::net::IpAddr;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::condition;
+use xebec_api::object::Object;
+use xebec_model::field::{Field, Text};
+use xebec_model::node::status::node_info as info;
+use xebec_model::{ConditionStatus, condition, node, node_address, node_spec, taint_spec};
 
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -21,30 +22,34 @@ pub(crate) struct Node;
 impl Strategy for Node {
     fn default_fields(&self, object: &mut Object) {
         // `allocatable` defaults to the whole capacity.
-        let capacity = object.get(&["status", "capacity"]).cloned();
-        if let (Some(capacity), None) = (capacity, object.get(&["status", "allocatable"])) {
-            object.set(&["status", "allocatable"], capacity);
+        if !node::status::ALLOCATABLE.is_set(object)
+            && let Some(capacity) = node::status::CAPACITY.json(object).cloned()
+        {
+            node::status::ALLOCATABLE.set(object, capacity);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, node::SPEC);
         let mut errors = Vec::new();
         let mut seen = Vec::new();
-        for taint in spec.items("taints") {
-            taint.key("key").require(name::qualified, &mut errors);
-            taint.key("value").validate(name::label_value, &mut errors);
+        for taint in spec.items(node_spec::TAINTS) {
+            taint.at(taint_spec::KEY).require(name::qualified, &mut errors);
+            taint.at(taint_spec::VALUE).validate(name::label_value, &mut errors);
             let effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
-            taint.key("effect").require_one_of(&effects, &mut errors);
-            let identity = (taint.text_of("key"), taint.text_of("effect"));
+            taint.at(taint_spec::EFFECT).require_one_of(&effects, &mut errors);
+            let identity = (taint.get(taint_spec::KEY), taint.text_of(taint_spec::EFFECT));
             if seen.contains(&identity) {
                 errors.push(taint.duplicate());
             }
             seen.push(identity);
         }
         // All agents create routes to these ranges.
-        for range in
-            spec.items("podCIDRs").iter().chain([&spec.key("podCIDR")]).filter(|range| !range.is_empty())
+        for range in spec
+            .items(node_spec::POD_CIDRS)
+            .iter()
+            .chain([&spec.at(node_spec::POD_CIDR)])
+            .filter(|range| !range.is_empty())
         {
             range.validate(canonical_cidr, &mut errors);
         }
@@ -53,19 +58,22 @@ impl Strategy for Node {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let (new, old) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
-        for field in ["podCIDR", "podCIDRs", "providerID"] {
-            if !old.key(field).is_empty() && new.key(field).value != old.key(field).value {
+        for field in [
+            node::spec::POD_CIDR.untyped(),
+            node::spec::POD_CIDRS.untyped(),
+            node::spec::PROVIDER_ID.untyped(),
+        ] {
+            let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
+            if !old.is_empty() && new.value != old.value {
                 let why = "node updates may not change it except from \"\" to valid";
-                errors.push(new.key(field).forbidden(why));
+                errors.push(new.forbidden(why));
             }
         }
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        let unschedulable = object.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true));
-        (field == "spec.unschedulable").then(|| unschedulable.to_string())
+        (field == "spec.unschedulable").then(|| node::spec::UNSCHEDULABLE.get(object).to_string())
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -86,21 +94,18 @@ impl Strategy for Node {
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let info = |field| match object.text(&["status", "nodeInfo", field]) {
-            "" => "<unknown>".to_owned(),
-            text => text.to_owned(),
-        };
+        let info = |field: Field<Object, Text>| field.non_empty(object).unwrap_or("<unknown>").to_owned();
         vec![
             object.name().to_owned(),
             status(object),
             roles(object),
             age(object, now),
-            object.text(&["status", "nodeInfo", "kubeletVersion"]).to_owned(),
+            info::KUBELET_VERSION.get(object).to_owned(),
             address(object, "InternalIP"),
             address(object, "ExternalIP"),
-            info("osImage"),
-            info("kernelVersion"),
-            info("containerRuntimeVersion"),
+            info(info::OS_IMAGE),
+            info(info::KERNEL_VERSION),
+            info(info::CONTAINER_RUNTIME_VERSION),
         ]
     }
 }
@@ -124,14 +129,14 @@ fn canonical_cidr(text: &str) -> name::RuleResult {
 }
 
 fn status(node: &Object) -> String {
-    let ready = condition(node, "Ready").and_then(|c| c.get("status")).and_then(Value::as_str);
-    let mut status = match ready {
-        Some("True") => "Ready",
-        Some(_) => "NotReady",
-        None => "Unknown",
+    let ready = condition::get(node, "Ready");
+    let mut status = match condition::STATUS.find(ready) {
+        Some(ConditionStatus::True) => "Ready",
+        _ if condition::STATUS.is_set(ready) => "NotReady",
+        _ => "Unknown",
     }
     .to_owned();
-    if node.get(&["spec", "unschedulable"]) == Some(&Value::Bool(true)) {
+    if node::spec::UNSCHEDULABLE.get(node) {
         status.push_str(",SchedulingDisabled");
     }
     status
@@ -152,7 +157,7 @@ fn roles(node: &Object) -> String {
 }
 
 fn address(node: &Object, kind: &str) -> String {
-    let found = list(node, &["status", "addresses"]).find(|a| a.get("type") == Some(&kind.into()));
-    let text = found.and_then(|address| address.get("address")?.as_str());
+    let found = node::status::ADDRESSES.get(node).find(|address| node_address::TYPE.get(address) == kind);
+    let text = found.and_then(|address| node_address::ADDRESS.find(address));
     text.unwrap_or("<none>").to_owned()
 }

@@ -1,64 +1,83 @@
 //! PersistentVolumes.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::storage::{VOLUME_PROTECTION, class_name};
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+use xebec_model::field::{Field, Map, Parent};
+use xebec_model::persistent_volume::{self, spec, status};
+use xebec_model::storage::{VOLUME_PROTECTION, class_name};
+use xebec_model::{
+    PersistentVolumeSpec, ReclaimPolicy, SecretReference, VolumeMode, VolumePhase, node_selector_term,
+    object, persistent_volume_spec, secret_reference, volume_node_affinity,
+};
 
-use super::cell_format::cell;
+use super::cell_format::or_none;
 use super::csi::driver_name;
-use super::defaults::{set_default, spec};
-use super::persistent_volume_claim::validate_access_modes;
+use super::persistent_volume_claim::{short_mode, validate_access_modes};
 use super::pod_spec::validate_node_requirement;
 use super::volume_source;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
 /// The fields of the spec that are maps, but not a volume source.
-const OTHER_MAPS: [&str; 3] = ["capacity", "claimRef", "nodeAffinity"];
+const OTHER_MAPS: [&str; 3] = [spec::CAPACITY.name(), spec::CLAIM_REF.name(), spec::NODE_AFFINITY.name()];
+const CSI_SECRETS: [Field<PersistentVolumeSpec, SecretReference>; 5] = [
+    persistent_volume_spec::csi::CONTROLLER_EXPAND_SECRET_REF,
+    persistent_volume_spec::csi::CONTROLLER_PUBLISH_SECRET_REF,
+    persistent_volume_spec::csi::NODE_EXPAND_SECRET_REF,
+    persistent_volume_spec::csi::NODE_PUBLISH_SECRET_REF,
+    persistent_volume_spec::csi::NODE_STAGE_SECRET_REF,
+];
 
 /// The strategy of PersistentVolumes.
 pub(crate) struct PersistentVolume;
 
 impl Strategy for PersistentVolume {
     fn prepare_create(&self, object: &mut Object) {
-        object.set(&["status"], json!({"phase": "Pending"}));
+        persistent_volume::STATUS.set(object, json!({"phase": VolumePhase::Pending}));
         add_finalizer(object, VOLUME_PROTECTION);
     }
 
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object) {
-            set_default(spec, "persistentVolumeReclaimPolicy", "Retain");
-            set_default(spec, "volumeMode", "Filesystem");
-            volume_source::default_fields(spec);
-        }
-        if object.text(&["status", "phase"]).is_empty() {
-            object.set(&["status", "phase"], "Pending");
-        }
+        spec::PERSISTENT_VOLUME_RECLAIM_POLICY.set_default(object, ReclaimPolicy::Retain);
+        spec::VOLUME_MODE.set_default(object, VolumeMode::Filesystem);
+        volume_source::default_persistent(object, persistent_volume::SPEC);
+        status::PHASE.set_default(object, VolumePhase::Pending);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::field(object, "spec"), Vec::new());
-        validate_access_modes(&spec, &mut errors);
-        validate_capacity(&spec.key("capacity"), &mut errors);
-        validate_reclaim_policy(&spec.key("persistentVolumeReclaimPolicy"), &mut errors);
-        spec.key("volumeMode").validate_one_of(&["Block", "Filesystem"], &mut errors);
-        spec.key("storageClassName").validate_unless_empty(name::dns_subdomain, &mut errors);
+        let (spec, mut errors) = (FieldRef::of(object, persistent_volume::SPEC), Vec::new());
+        validate_access_modes(&spec.at(persistent_volume_spec::ACCESS_MODES), &mut errors);
+        validate_capacity(&spec.at(persistent_volume_spec::CAPACITY), &mut errors);
+        validate_reclaim_policy(
+            &spec.at(persistent_volume_spec::PERSISTENT_VOLUME_RECLAIM_POLICY),
+            &mut errors,
+        );
+        spec.at(persistent_volume_spec::VOLUME_MODE).validate_choice(&mut errors);
+        spec.at(persistent_volume_spec::STORAGE_CLASS_NAME)
+            .validate_unless_empty(name::dns_subdomain, &mut errors);
         validate_node_affinity(&spec, &mut errors);
         validate_source(&spec, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let (new, old, mut errors) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"), Vec::new());
-        if immutable_source(&new, &old) != immutable_source(&old, &old) {
-            let why = "spec.persistentvolumesource is immutable after creation";
-            errors.push(new.key("persistentvolumesource").forbidden(why));
+        let (new, old, mut errors) = (
+            FieldRef::of(new, persistent_volume::SPEC),
+            FieldRef::of(old, persistent_volume::SPEC),
+            Vec::new(),
+        );
+        if immutable_source(new.part(), old.part()) != immutable_source(old.part(), old.part()) {
+            let why = "Forbidden: spec.persistentvolumesource is immutable after creation";
+            errors.push(FieldError::forbidden("spec.persistentvolumesource", why));
         }
-        new.key("volumeMode").validate_immutable(&old.key("volumeMode"), &mut errors);
-        if old.key("nodeAffinity").is_set() {
-            new.key("nodeAffinity").validate_immutable(&old.key("nodeAffinity"), &mut errors);
+        new.at(persistent_volume_spec::VOLUME_MODE)
+            .validate_immutable(&old.at(persistent_volume_spec::VOLUME_MODE), &mut errors);
+        if old.has(persistent_volume_spec::NODE_AFFINITY) {
+            new.at(persistent_volume_spec::NODE_AFFINITY)
+                .validate_immutable(&old.at(persistent_volume_spec::NODE_AFFINITY), &mut errors);
         }
         errors
     }
@@ -79,35 +98,30 @@ impl Strategy for PersistentVolume {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let claim = ["namespace", "name"].map(|key| object.text(&["spec", "claimRef", key]));
-        let attributes = object.text(&["spec", "volumeAttributesClassName"]);
+        let claim = [spec::claim_ref::NAMESPACE.get(object), spec::claim_ref::NAME.get(object)];
+        let modes =
+            spec::ACCESS_MODES.find(object).map(|modes| modes.texts().map(short_mode).collect::<Vec<_>>());
         vec![
-            cell(object, &["spec", "capacity", "storage"]),
-            cell(object, &["spec", "accessModes"]),
-            cell(object, &["spec", "persistentVolumeReclaimPolicy"]),
-            if object.is_terminating() {
-                "Terminating".to_owned()
-            } else {
-                cell(object, &["status", "phase"])
-            },
+            or_none(spec::CAPACITY.get(object).text("storage")),
+            modes.map_or_else(|| "<none>".to_owned(), |modes| modes.join(",")),
+            or_none(spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(object)),
+            or_none(if object.is_terminating() { "Terminating" } else { status::PHASE.text(object) }),
             if claim[1].is_empty() { String::new() } else { claim.join("/") },
             class_name(object).unwrap_or_default().to_owned(),
-            if attributes.is_empty() { "<unset>" } else { attributes }.to_owned(),
-            object.text(&["status", "reason"]).to_owned(),
+            spec::VOLUME_ATTRIBUTES_CLASS_NAME.non_empty(object).unwrap_or("<unset>").to_owned(),
+            status::REASON.get(object).to_owned(),
         ]
     }
 }
 
 /// Gives a new object the finalizer that keeps it while it is in use.
 pub(super) fn add_finalizer(object: &mut Object, finalizer: &str) {
-    let mut finalizers: Vec<Value> = list(object, &["metadata", "finalizers"]).cloned().collect();
-    if !finalizers.iter().any(|other| other == finalizer) {
-        finalizers.push(finalizer.into());
-        object.set(&["metadata", "finalizers"], finalizers);
+    if !object::metadata::FINALIZERS.get(object).contains(finalizer) {
+        object::metadata::FINALIZERS.push(object, finalizer);
     }
 }
 
-fn validate_capacity(capacity: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_capacity(capacity: &FieldRef<'_, Map<Quantity>>, errors: &mut Vec<FieldError>) {
     if capacity.is_empty() {
         errors.push(capacity.required(""));
     }
@@ -120,8 +134,8 @@ fn validate_capacity(capacity: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn validate_reclaim_policy(policy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    if policy.text() == "Recycle" {
+fn validate_reclaim_policy(policy: &FieldRef<'_, ReclaimPolicy>, errors: &mut Vec<FieldError>) {
+    if policy.is(ReclaimPolicy::Recycle) {
         errors
             .push(policy.forbidden("Recycle is deprecated and not supported: use Retain, or a StorageClass"));
     } else {
@@ -129,46 +143,43 @@ fn validate_reclaim_policy(policy: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
     }
 }
 
-fn validate_node_affinity(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let affinity = spec.key("nodeAffinity");
-    let terms = affinity.key("required").key("nodeSelectorTerms");
+fn validate_node_affinity(spec: &FieldRef<'_, PersistentVolumeSpec>, errors: &mut Vec<FieldError>) {
+    let affinity = spec.at(persistent_volume_spec::NODE_AFFINITY);
+    let terms = affinity.at(volume_node_affinity::required::NODE_SELECTOR_TERMS);
     if affinity.is_set() && terms.is_empty() {
         errors.push(terms.required("must have at least one node selector term"));
-    } else if spec.key("local").is_set() && !affinity.is_set() {
+    } else if spec.has(persistent_volume_spec::LOCAL) && !affinity.is_set() {
         errors.push(affinity.required("Local volume requires node affinity"));
     }
-    for expression in terms.elements().iter().flat_map(|term| term.items("matchExpressions")) {
+    for expression in
+        terms.elements().iter().flat_map(|term| term.items(node_selector_term::MATCH_EXPRESSIONS))
+    {
         validate_node_requirement(&expression, errors);
     }
 }
 
-fn sources<'a>(spec: &FieldRef<'a>) -> impl Iterator<Item = (&'a String, &'a Value)> + use<'a> {
-    spec.map()
-        .into_iter()
-        .flatten()
-        .filter(|(key, value)| value.is_object() && !OTHER_MAPS.contains(&key.as_str()))
+fn sources(spec: &PersistentVolumeSpec) -> impl Iterator<Item = (&str, &Value)> {
+    let fields = spec.entries().into_iter().flatten().map(|(name, value)| (name.as_str(), value));
+    fields.filter(|(name, value)| value.is_object() && !OTHER_MAPS.contains(name))
 }
 
-fn validate_source(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let mut kinds = sources(spec).map(|(kind, _)| kind.as_str());
-    let Some(kind) = kinds.next() else { return errors.push(spec.required("must specify a volume type")) };
-    errors.extend(kinds.map(|extra| spec.key(extra).forbidden("may not specify more than 1 volume type")));
-    let source = spec.key(kind);
-    match kind {
-        "hostPath" | "local" => source.key("path").require(without_parent_steps, errors),
-        "nfs" => {
-            source.key("server").require(|_| Ok(()), errors);
-            source.key("path").require(absolute_path, errors);
+fn validate_source(spec: &FieldRef<'_, PersistentVolumeSpec>, errors: &mut Vec<FieldError>) {
+    let names = sources(spec.part()).map(|(name, _)| name);
+    let Some(kind) = volume_source::require_one(spec, names, errors) else { return };
+    if kind == spec::HOST_PATH.name() {
+        spec.at(persistent_volume_spec::host_path::PATH).require(without_parent_steps, errors);
+    } else if kind == spec::LOCAL.name() {
+        spec.at(persistent_volume_spec::local::PATH).require(without_parent_steps, errors);
+    } else if kind == spec::NFS.name() {
+        spec.at(persistent_volume_spec::nfs::SERVER).require_value(errors);
+        spec.at(persistent_volume_spec::nfs::PATH).require(absolute_path, errors);
+    } else if kind == spec::CSI.name() {
+        spec.at(persistent_volume_spec::csi::DRIVER).require(driver_name, errors);
+        spec.at(persistent_volume_spec::csi::VOLUME_HANDLE).require_value(errors);
+        for secret in CSI_SECRETS.into_iter().filter_map(|field| spec.find(field)) {
+            secret.at(secret_reference::NAME).require(name::dns_subdomain, errors);
+            secret.at(secret_reference::NAMESPACE).require(name::dns_label, errors);
         }
-        "csi" => {
-            source.key("driver").require(driver_name, errors);
-            source.key("volumeHandle").require(|_| Ok(()), errors);
-            for (field, _) in source.entries().iter().filter(|(field, _)| field.ends_with("SecretRef")) {
-                source.key(field).key("name").require(name::dns_subdomain, errors);
-                source.key(field).key("namespace").require(name::dns_label, errors);
-            }
-        }
-        _ => {}
     }
 }
 
@@ -181,14 +192,11 @@ fn absolute_path(path: &str) -> RuleResult {
 }
 
 /// The volume source without the one field that may be added later.
-fn immutable_source(spec: &FieldRef<'_>, old: &FieldRef<'_>) -> Map<String, Value> {
-    const LATE_FIELD: &str = "controllerExpandSecretRef";
-    let mut source: Map<String, Value> =
-        sources(spec).map(|(key, value)| (key.clone(), value.clone())).collect();
-    if let Some(Value::Object(csi)) = source.get_mut("csi")
-        && !old.key("csi").key(LATE_FIELD).is_set()
-    {
-        csi.remove(LATE_FIELD);
+fn immutable_source(spec: &PersistentVolumeSpec, old: &PersistentVolumeSpec) -> PersistentVolumeSpec {
+    let late_field = persistent_volume_spec::csi::CONTROLLER_EXPAND_SECRET_REF;
+    let mut source = sources(spec).map(|(name, value)| (name, value.clone())).collect::<Value>().into();
+    if !late_field.is_set(old) {
+        late_field.remove(&mut source);
     }
     source
 }

@@ -5,14 +5,15 @@ mod update;
 
 use std::collections::BTreeSet;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
-use xebec_model::untyped::pod::{Resources, container_requests, qos_class, sum_containers};
+use xebec_model::pod::{self, spec, status};
+use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
 use xebec_model::well_known::MIRROR_POD;
+use xebec_model::{ConditionStatus, PodPhase, object, owner_reference, stateful_set};
 
-use super::defaults::{ensure_map, map_mut, set_default, spec};
 use super::pod_spec::{self, PodOwner};
 use crate::admission::pod_security::APP_ARMOR_PREFIX;
 use crate::field_ref::FieldRef;
@@ -27,16 +28,14 @@ impl Strategy for Pod {
     fn prepare_create(&self, object: &mut Object) {
         drop_disabled_fields("core.v1.PodSpec", object, None);
         // The QoS class treats limits as requests, so it does not depend on the defaults.
-        object.set(&["status"], json!({"phase": "Pending", "qosClass": qos_class(object)}));
-        if list(object, &["spec", "schedulingGates"]).next().is_some() {
+        pod::STATUS.set(object, json!({"phase": PodPhase::Pending, "qosClass": qos_class(object)}));
+        if !spec::SCHEDULING_GATES.get(object).is_empty() {
             // Nothing else sets a condition while the pod has scheduling gates.
-            object.set(
-                &["status", "conditions"],
-                json!([{
-                    "type": "PodScheduled", "status": "False", "reason": "SchedulingGated",
-                    "message": "Scheduling is blocked due to non-empty scheduling gates",
-                }]),
-            );
+            let gated = json!({
+                "type": "PodScheduled", "status": ConditionStatus::False, "reason": "SchedulingGated",
+                "message": "Scheduling is blocked due to non-empty scheduling gates",
+            });
+            status::CONDITIONS.push(object, gated);
         }
     }
 
@@ -46,26 +45,23 @@ impl Strategy for Pod {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "enableServiceLinks", true);
-        pod_spec::default_host_ports(spec);
-        pod_spec::requests_from_limits(spec);
+        let spec = pod::SPEC.ensure(object);
+        pod_spec::default_pod_fields(spec);
         pod_spec::default_fields(spec);
         default_pod_level_requests(object);
-        if object.get(&["status", "phase"]).is_none() {
-            object.set(&["status", "phase"], "Pending");
+        if !status::PHASE.is_set(object) {
+            status::PHASE.set(object, PodPhase::Pending);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        pod_spec::validate(&FieldRef::field(object, "spec"), PodOwner::Pod)
+        pod_spec::validate(&FieldRef::of(object, pod::SPEC), PodOwner::Pod)
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
-        let node = spec.key("nodeName");
+        let node = FieldRef::of(object, spec::NODE_NAME);
         let mut errors = pod_spec::pod_resources::validate(object);
-        if !node.is_empty() && !spec.key("schedulingGates").is_empty() {
+        if !node.is_empty() && !spec::SCHEDULING_GATES.get(object).is_empty() {
             errors.push(node.forbidden("cannot be set until all schedulingGates have been cleared"));
         }
         errors
@@ -83,7 +79,7 @@ impl Strategy for Pod {
 
     fn validate_part_update(&self, part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
         let is_mirror = old.annotation(MIRROR_POD).is_some();
-        let forbidden = |detail: &str| vec![FieldRef::field(new, "spec").forbidden(detail)];
+        let forbidden = |detail: &str| vec![FieldRef::of(new, pod::SPEC).forbidden(detail)];
         match part {
             ObjectPart::EphemeralContainers if is_mirror => {
                 forbidden("static pods do not support ephemeral containers")
@@ -98,11 +94,11 @@ impl Strategy for Pod {
     }
 
     fn default_grace_seconds(&self, object: &Object) -> Option<u32> {
-        let seconds = object.get(&["spec", "terminationGracePeriodSeconds"])?.as_i64()?;
+        let seconds = spec::TERMINATION_GRACE_PERIOD_SECONDS.find(object)?;
         // Without a grace period the name is free at once, and a StatefulSet would start a second pod of this
         // identity while the first still runs.
-        let mut owners = list(object, &["metadata", "ownerReferences"]);
-        if seconds == 0 && owners.any(|owner| owner["kind"] == "StatefulSet") {
+        let mut owners = object::metadata::OWNER_REFERENCES.get(object);
+        if seconds == 0 && owners.any(|owner| owner_reference::KIND.get(owner) == stateful_set::KIND.name) {
             return Some(1);
         }
         // A negative grace period is treated as 1 second, as in Kubernetes.
@@ -110,20 +106,18 @@ impl Strategy for Pod {
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        match field {
-            "spec.hostNetwork" => Some(xebec_model::untyped::pod::is_host_network(object).to_string()),
-            "spec.nodeName"
-            | "spec.restartPolicy"
-            | "spec.schedulerName"
-            | "spec.serviceAccountName"
-            | "status.phase"
-            | "status.podIP"
-            | "status.nominatedNodeName" => {
-                let (part, name) = field.split_once('.')?;
-                Some(object.text(&[part, name]).to_owned())
-            }
-            _ => None,
-        }
+        let text = match field {
+            "spec.hostNetwork" => return Some(pod::is_host_network(object).to_string()),
+            "spec.nodeName" => spec::NODE_NAME.get(object),
+            "spec.restartPolicy" => spec::RESTART_POLICY.text(object),
+            "spec.schedulerName" => spec::SCHEDULER_NAME.get(object),
+            "spec.serviceAccountName" => spec::SERVICE_ACCOUNT_NAME.get(object),
+            "status.phase" => status::PHASE.text(object),
+            "status.podIP" => status::POD_IP.get(object),
+            "status.nominatedNodeName" => status::NOMINATED_NODE_NAME.get(object),
+            _ => return None,
+        };
+        Some(text.to_owned())
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -141,7 +135,7 @@ fn validate_fixed_annotations(new: &Object, old: &Object) -> Vec<FieldError> {
     let keys = new.annotations().chain(old.annotations()).map(|(key, _)| key);
     let fixed: BTreeSet<&str> =
         keys.filter(|key| *key == MIRROR_POD || key.starts_with(APP_ARMOR_PREFIX)).collect();
-    let annotations = FieldRef::field(new, "metadata").key("annotations");
+    let annotations = FieldRef::of(new, object::metadata::ANNOTATIONS);
     let changed = fixed.into_iter().filter(|key| new.annotation(key) != old.annotation(key));
     changed
         .map(|key| {
@@ -153,18 +147,19 @@ fn validate_fixed_annotations(new: &Object, old: &Object) -> Vec<FieldError> {
 
 /// Defaults pod-level requests to the containers' total, or else to the pod-level limits.
 fn default_pod_level_requests(pod: &mut Object) {
-    let limits = pod.get(&["spec", "resources", "limits"]).and_then(Value::as_object).cloned();
-    let Some(limits) = limits.filter(|limits| !limits.is_empty()) else { return };
+    if spec::resources::LIMITS.get(pod).is_empty() {
+        return;
+    }
     let requested = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
     let amount = |amount: i128| i64::try_from(amount).unwrap_or(i64::MAX);
     let requested = [
         ("cpu", Quantity::from_millis(amount(requested.cpu_millis))),
         ("memory", Quantity::from_bytes(amount(requested.memory_bytes))),
     ];
-    let resources = spec(pod).and_then(|spec| map_mut(spec, "resources"));
-    let Some(requests) = resources.and_then(|resources| ensure_map(resources, "requests")) else { return };
-    for (name, quantity) in requested.iter().filter(|(_, quantity)| !quantity.is_zero()) {
-        set_default(requests, name, quantity.to_string());
+    for (name, quantity) in requested.into_iter().filter(|(_, quantity)| !quantity.is_zero()) {
+        if spec::resources::REQUESTS.get(pod).json(name).is_none_or(|request| request == "") {
+            spec::resources::REQUESTS.insert(pod, name, quantity);
+        }
     }
-    limits.into_iter().for_each(|(name, limit)| set_default(requests, &name, limit));
+    pod_spec::requests_from_limits(spec::RESOURCES.ensure(pod));
 }

@@ -5,11 +5,14 @@ use std::ops::RangeInclusive;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::field::{Map, Text};
+use xebec_model::{pod_certificate_request as request, pod_certificate_request_spec as spec};
 
-use super::cell_format::cell;
+use super::cell_format::or_none;
 use super::cluster_trust_bundle::qualified_signer;
-use super::defaults::{set_default, set_empty_status, spec};
+use super::defaults::set_empty_status;
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 const DAY_SECONDS: i64 = 24 * 3600;
@@ -23,23 +26,27 @@ impl Strategy for PodCertificateRequest {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object) {
-            set_default(spec, "maxExpirationSeconds", DAY_SECONDS);
-        }
+        request::spec::MAX_EXPIRATION_SECONDS.set_default(object, DAY_SECONDS);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
-        let required = ["signerName", "podUID", "serviceAccountUID", "nodeUID", "stubPKCS10Request"];
-        let missing = required.into_iter().map(|field| spec.key(field)).filter(FieldRef::is_empty);
+        let spec = FieldRef::of(object, request::SPEC);
+        let required = [
+            spec::SIGNER_NAME.untyped(),
+            spec::POD_UID.untyped(),
+            spec::SERVICE_ACCOUNT_UID.untyped(),
+            spec::NODE_UID.untyped(),
+            spec::STUB_PKCS10_REQUEST.untyped(),
+        ];
+        let missing = required.into_iter().map(|field| spec.at(field)).filter(FieldRef::is_empty);
         let mut errors: Vec<FieldError> = missing.map(|field| field.required("")).collect();
-        for field in ["podName", "serviceAccountName", "nodeName"] {
-            spec.key(field).require(name::dns_subdomain, &mut errors);
+        for field in [spec::POD_NAME, spec::SERVICE_ACCOUNT_NAME, spec::NODE_NAME] {
+            spec.at(field).require(name::dns_subdomain, &mut errors);
         }
-        spec.key("signerName").validate_unless_empty(qualified_signer, &mut errors);
-        validate_user_annotations(&spec.key("unverifiedUserAnnotations"), &mut errors);
+        spec.at(spec::SIGNER_NAME).validate_unless_empty(qualified_signer, &mut errors);
+        validate_user_annotations(&spec.at(spec::UNVERIFIED_USER_ANNOTATIONS), &mut errors);
         let (expiration, range) =
-            (spec.key("maxExpirationSeconds"), expiration_range(spec.text_of("signerName")));
+            (spec.at(spec::MAX_EXPIRATION_SECONDS), expiration_range(spec.get(spec::SIGNER_NAME)));
         if expiration.int().is_some_and(|seconds| !range.contains(&seconds)) {
             let (min, max) = range.into_inner();
             errors.push(expiration.invalid(&format!("must be in the range [{min}, {max}]")));
@@ -49,14 +56,16 @@ impl Strategy for PodCertificateRequest {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "spec").validate_immutable(&FieldRef::field(old, "spec"), &mut errors);
+        FieldRef::of(new, request::SPEC).validate_immutable(&FieldRef::of(old, request::SPEC), &mut errors);
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        let field = field.strip_prefix("spec.")?;
-        matches!(field, "signerName" | "podName" | "nodeName")
-            .then(|| object.text(&["spec", field]).to_owned())
+        selected_text(
+            object,
+            field,
+            &[request::spec::SIGNER_NAME, request::spec::POD_NAME, request::spec::NODE_NAME],
+        )
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -71,8 +80,8 @@ impl Strategy for PodCertificateRequest {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        ["podName", "serviceAccountName", "nodeName", "signerName"]
-            .map(|field| cell(object, &["spec", field]))
+        [spec::POD_NAME, spec::SERVICE_ACCOUNT_NAME, spec::NODE_NAME, spec::SIGNER_NAME]
+            .map(|field| or_none(field.get(request::SPEC.get(object))))
             .into()
     }
 }
@@ -85,7 +94,7 @@ pub(super) fn expiration_range(signer: &str) -> RangeInclusive<i64> {
 }
 
 /// Validates what a pod tells its signer. Each key has a prefix.
-pub(super) fn validate_user_annotations(annotations: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_user_annotations(annotations: &FieldRef<'_, Map<Text>>, errors: &mut Vec<FieldError>) {
     for (key, value) in annotations.entries() {
         if !key.contains('/') || name::qualified(&key.to_lowercase()).is_err() {
             errors.push(

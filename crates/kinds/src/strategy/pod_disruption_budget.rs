@@ -1,32 +1,35 @@
 //! PodDisruptionBudgets.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, IntOrText};
+use xebec_model::{
+    PodDisruptionBudgetSpec, pod_disruption_budget as budget, pod_disruption_budget_spec as spec,
+};
 
-use super::pod_template::{number, validate_at_most_all, validate_count_or_percent, validate_label_selector};
+use super::pod_template::{validate_at_most_all, validate_count_or_percent, validate_label_selector};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
-const AMOUNTS: [&str; 2] = ["minAvailable", "maxUnavailable"];
+const AMOUNTS: [Field<PodDisruptionBudgetSpec, IntOrText>; 2] = [spec::MIN_AVAILABLE, spec::MAX_UNAVAILABLE];
 
 /// The strategy of PodDisruptionBudgets.
 pub(crate) struct PodDisruptionBudget;
 
 impl Strategy for PodDisruptionBudget {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, budget::SPEC);
         let mut errors = Vec::new();
-        if AMOUNTS.iter().all(|field| spec.key(field).is_set()) {
+        if AMOUNTS.iter().all(|field| field.is_set(spec.part())) {
             errors.push(spec.invalid("minAvailable and maxUnavailable cannot be both set"));
         }
         for field in AMOUNTS {
-            let amount = spec.key(field);
+            let amount = spec.at(field);
             validate_count_or_percent(&amount, &mut errors);
             validate_at_most_all(&amount, &mut errors);
         }
-        validate_label_selector(&spec.key("selector"), &mut errors);
-        spec.key("unhealthyPodEvictionPolicy")
+        validate_label_selector(&spec.at(spec::SELECTOR), &mut errors);
+        spec.at(spec::UNHEALTHY_POD_EVICTION_POLICY)
             .validate_one_of(&["AlwaysAllow", "IfHealthyBudget"], &mut errors);
         errors
     }
@@ -42,12 +45,10 @@ impl Strategy for PodDisruptionBudget {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let amounts = AMOUNTS.map(|field| match object.get(&["spec", field]) {
-            None | Some(Value::Null) => "N/A".to_owned(),
-            Some(Value::String(text)) => text.clone(),
-            Some(number) => number.to_string(),
-        });
-        let allowed = number(object, &["status", "disruptionsAllowed"]).to_string();
+        let spec = budget::SPEC.get(object);
+        let amounts = AMOUNTS
+            .map(|field| field.find(spec).map_or_else(|| "N/A".to_owned(), |amount| amount.to_string()));
+        let allowed = budget::status::DISRUPTIONS_ALLOWED.get(object).to_string();
         amounts.into_iter().chain([allowed]).collect()
     }
 }

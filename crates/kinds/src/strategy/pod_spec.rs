@@ -17,159 +17,175 @@ mod sysctls;
 mod validate;
 mod volumes;
 
-use serde_json::{Map, Value, json};
+use xebec_model::field::Field;
+use xebec_model::{
+    Container, ContainerPort, DnsPolicy, DownwardApiVolumeFile, HttpGetAction, LifecycleHandler,
+    ObjectFieldSelector, PodSpec, Probe, Protocol, PullPolicy, ResourceRequirements, RestartPolicy, Volume,
+    VolumeMode, container, container_port, downward_api_volume_file, env_var, file_key_selector,
+    http_get_action, lifecycle_handler, object_field_selector, persistent_volume_claim_spec, pod_spec, probe,
+    resource_requirements, volume, volume_projection,
+};
 
-use super::defaults::{ensure_map, items_mut, map_mut, set_default, set_default_if_zero};
+use super::defaults::set_default_if_zero;
 use super::volume_source;
+use crate::admission::pod_resize::CONTAINER_LISTS;
 pub(super) use scheduling::validate_node_requirement;
 pub(super) use validate::{PodOwner, validate};
 
-type JsonMap = Map<String, Value>;
+const PROBES: [Field<Container, Probe>; 3] =
+    [container::LIVENESS_PROBE, container::READINESS_PROBE, container::STARTUP_PROBE];
+const HOOKS: [Field<Container, LifecycleHandler>; 2] =
+    [container::lifecycle::POST_START, container::lifecycle::PRE_STOP];
 
 /// Sets the defaults of the Kubernetes API reference.
-pub(super) fn default_fields(spec: &mut JsonMap) {
-    set_default(spec, "restartPolicy", "Always");
-    set_default(spec, "dnsPolicy", "ClusterFirst");
-    set_default(spec, "terminationGracePeriodSeconds", 30);
-    set_default(spec, "schedulerName", "default-scheduler");
-    set_default(spec, "securityContext", Map::new());
+pub(super) fn default_fields(spec: &mut PodSpec) {
+    pod_spec::RESTART_POLICY.set_default(spec, RestartPolicy::Always);
+    pod_spec::DNS_POLICY.set_default(spec, DnsPolicy::ClusterFirst);
+    pod_spec::TERMINATION_GRACE_PERIOD_SECONDS.set_default(spec, 30);
+    pod_spec::SCHEDULER_NAME.set_default(spec, "default-scheduler");
+    pod_spec::SECURITY_CONTEXT.ensure(spec);
     sync_service_account(spec);
-    for list in ["initContainers", "containers", "ephemeralContainers"] {
-        items_mut(spec, list).for_each(default_container);
+    for list in [pod_spec::INIT_CONTAINERS, pod_spec::CONTAINERS, pod_spec::EPHEMERAL_CONTAINERS] {
+        list.items_mut(spec).for_each(default_container);
     }
-    items_mut(spec, "volumes").for_each(default_volume);
+    pod_spec::VOLUMES.items_mut(spec).for_each(default_volume);
 }
 
 /// Keeps `serviceAccount`, the deprecated name of `serviceAccountName`, equal to it.
-fn sync_service_account(spec: &mut JsonMap) {
-    let given = |field: &str| spec.get(field).filter(|name| **name != "").cloned();
-    if let Some(name) = given("serviceAccountName").or_else(|| given("serviceAccount")) {
-        spec.insert("serviceAccountName".to_owned(), name.clone());
-        spec.insert("serviceAccount".to_owned(), name);
+fn sync_service_account(spec: &mut PodSpec) {
+    let fields = [pod_spec::SERVICE_ACCOUNT_NAME, pod_spec::SERVICE_ACCOUNT];
+    if let Some(name) = fields.iter().find_map(|field| field.non_empty(spec)).map(str::to_owned) {
+        fields.iter().for_each(|field| field.set(spec, &name));
     }
 }
 
-fn default_container(container: &mut JsonMap) {
-    let image = container.get("image").and_then(Value::as_str).unwrap_or_default();
-    let policy = pull_policy(image);
-    set_default(container, "imagePullPolicy", policy);
-    set_default(container, "terminationMessagePath", "/dev/termination-log");
-    set_default(container, "terminationMessagePolicy", "File");
-    set_default(container, "resources", Map::new());
-    items_mut(container, "ports").for_each(|port| set_default(port, "protocol", "TCP"));
-    for name in ["livenessProbe", "readinessProbe", "startupProbe"] {
-        if let Some(probe) = map_mut(container, name) {
-            default_probe(probe);
-        }
+fn default_container(container: &mut Container) {
+    let policy = pull_policy(container::IMAGE.get(container));
+    container::IMAGE_PULL_POLICY.set_default(container, policy);
+    container::TERMINATION_MESSAGE_PATH.set_default(container, "/dev/termination-log");
+    container::TERMINATION_MESSAGE_POLICY.set_default(container, "File");
+    container::RESOURCES.ensure(container);
+    for port in container::PORTS.items_mut(container) {
+        container_port::PROTOCOL.set_default(port, Protocol::Tcp);
     }
-    for name in ["postStart", "preStop"] {
-        if let Some(handler) = map_mut(container, "lifecycle").and_then(|lifecycle| map_mut(lifecycle, name))
-        {
-            default_handler(handler);
-        }
+    for field in PROBES {
+        field.find_mut(container).into_iter().for_each(default_probe);
     }
-    for from in items_mut(container, "env").filter_map(|variable| map_mut(variable, "valueFrom")) {
-        if let Some(field) = map_mut(from, "fieldRef") {
-            set_default(field, "apiVersion", "v1");
-        }
-        if let Some(key) = map_mut(from, "fileKeyRef") {
-            set_default(key, "optional", false);
+    for field in HOOKS {
+        default_http_get(
+            field.find_mut(container).and_then(|hook| lifecycle_handler::HTTP_GET.find_mut(hook)),
+        );
+    }
+    for variable in container::ENV.items_mut(container) {
+        default_field_ref(env_var::value_from::FIELD_REF.find_mut(variable));
+        if let Some(key) = env_var::value_from::FILE_KEY_REF.find_mut(variable) {
+            file_key_selector::OPTIONAL.set_default(key, false);
         }
     }
 }
 
 /// The default pull policy. Images with the tag `:latest`, explicit or implied, are always pulled.
-fn pull_policy(image: &str) -> &'static str {
+fn pull_policy(image: &str) -> PullPolicy {
     let (name, digest) = image.split_once('@').map_or((image, None), |(name, digest)| (name, Some(digest)));
     let tag = name.rsplit('/').next().and_then(|name| name.split_once(':')).map(|(_, tag)| tag);
     let is_latest = tag.map_or(digest.is_none() && !name.is_empty(), |tag| tag == "latest");
-    if is_latest { "Always" } else { "IfNotPresent" }
+    if is_latest { PullPolicy::Always } else { PullPolicy::IfNotPresent }
 }
 
-fn default_probe(probe: &mut JsonMap) {
-    for (field, value) in
-        [("timeoutSeconds", 1), ("periodSeconds", 10), ("successThreshold", 1), ("failureThreshold", 3)]
-    {
+fn default_probe(probe: &mut Probe) {
+    for (field, value) in [
+        (probe::TIMEOUT_SECONDS, 1),
+        (probe::PERIOD_SECONDS, 10),
+        (probe::SUCCESS_THRESHOLD, 1),
+        (probe::FAILURE_THRESHOLD, 3),
+    ] {
         set_default_if_zero(probe, field, value);
     }
-    default_handler(probe);
-}
-
-fn default_handler(handler: &mut JsonMap) {
-    if let Some(http) = map_mut(handler, "httpGet") {
-        set_default(http, "path", "/");
-        set_default(http, "scheme", "HTTP");
-    }
-    if let Some(grpc) = map_mut(handler, "grpc") {
-        set_default(grpc, "service", "");
+    default_http_get(probe::HTTP_GET.find_mut(probe));
+    if probe::GRPC.is_set(probe) {
+        probe::grpc::SERVICE.set_default(probe, "");
     }
 }
 
-fn default_volume(volume: &mut JsonMap) {
-    if volume.keys().all(|key| key == "name") {
-        volume.insert("emptyDir".to_owned(), json!({}));
+fn default_http_get(action: Option<&mut HttpGetAction>) {
+    if let Some(action) = action {
+        http_get_action::PATH.set_default(action, "/");
+        http_get_action::SCHEME.set_default(action, "HTTP");
     }
-    for source in ["secret", "configMap", "downwardAPI", "projected"] {
-        if let Some(source) = map_mut(volume, source) {
-            set_default(source, "defaultMode", 0o644);
+}
+
+fn default_volume(volume: &mut Volume) {
+    if volumes::source_names(volume).next().is_none() {
+        volume::EMPTY_DIR.ensure(volume);
+    }
+    for (source, mode) in [
+        (volume::SECRET.untyped(), volume::secret::DEFAULT_MODE),
+        (volume::CONFIG_MAP.untyped(), volume::config_map::DEFAULT_MODE),
+        (volume::DOWNWARD_API.untyped(), volume::downward_api::DEFAULT_MODE),
+        (volume::PROJECTED.untyped(), volume::projected::DEFAULT_MODE),
+    ] {
+        if source.is_set(volume) {
+            mode.set_default(volume, 0o644);
         }
     }
     volume_source::default_fields(volume);
-    if let Some(image) = map_mut(volume, "image") {
-        let policy = pull_policy(image.get("reference").and_then(Value::as_str).unwrap_or_default());
-        set_default(image, "pullPolicy", policy);
+    if volume::IMAGE.is_set(volume) {
+        let policy = pull_policy(volume::image::REFERENCE.get(volume));
+        volume::image::PULL_POLICY.set_default(volume, policy);
     }
-    let claim = map_mut(volume, "ephemeral").and_then(|source| map_mut(source, "volumeClaimTemplate"));
-    if let Some(spec) = claim.and_then(|claim| map_mut(claim, "spec")) {
-        set_default(spec, "volumeMode", "Filesystem");
+    if let Some(claim) = volume::ephemeral::volume_claim_template::SPEC.find_mut(volume) {
+        persistent_volume_claim_spec::VOLUME_MODE.set_default(claim, VolumeMode::Filesystem);
     }
-    default_field_refs(map_mut(volume, "downwardAPI"));
-    let Some(projected) = map_mut(volume, "projected") else { return };
-    for source in items_mut(projected, "sources") {
-        if let Some(token) = map_mut(source, "serviceAccountToken") {
-            set_default(token, "expirationSeconds", 3600);
+    volume::downward_api::ITEMS.items_mut(volume).for_each(default_downward_file);
+    for source in volume::projected::SOURCES.items_mut(volume) {
+        if volume_projection::SERVICE_ACCOUNT_TOKEN.is_set(source) {
+            volume_projection::service_account_token::EXPIRATION_SECONDS.set_default(source, 3600);
         }
-        default_field_refs(map_mut(source, "downwardAPI"));
+        volume_projection::downward_api::ITEMS.items_mut(source).for_each(default_downward_file);
     }
 }
 
-fn default_field_refs(downward: Option<&mut JsonMap>) {
-    for item in downward.into_iter().flat_map(|source| items_mut(source, "items")) {
-        if let Some(field) = map_mut(item, "fieldRef") {
-            set_default(field, "apiVersion", "v1");
-        }
+fn default_downward_file(file: &mut DownwardApiVolumeFile) {
+    default_field_ref(downward_api_volume_file::FIELD_REF.find_mut(file));
+}
+
+fn default_field_ref(reference: Option<&mut ObjectFieldSelector>) {
+    if let Some(reference) = reference {
+        object_field_selector::API_VERSION.set_default(reference, "v1");
     }
 }
 
-/// Sets missing requests to the limits. Only for pods: templates are not changed.
-pub(super) fn requests_from_limits(spec: &mut JsonMap) {
-    for list in ["initContainers", "containers"] {
-        for container in items_mut(spec, list) {
-            let Some(resources) = map_mut(container, "resources") else { continue };
-            let limits = resources.get("limits").and_then(Value::as_object).cloned();
-            let Some(limits) = limits.filter(|limits| !limits.is_empty()) else { continue };
-            let Some(requests) = ensure_map(resources, "requests") else { continue };
-            for (name, limit) in limits {
-                set_default(requests, &name, limit);
+/// Sets the defaults that pods get and templates do not.
+pub(super) fn default_pod_fields(spec: &mut PodSpec) {
+    pod_spec::ENABLE_SERVICE_LINKS.set_default(spec, true);
+    let is_host_network = pod_spec::HOST_NETWORK.get(spec);
+    for list in CONTAINER_LISTS {
+        for container in list.items_mut(spec) {
+            container::RESOURCES.find_mut(container).into_iter().for_each(requests_from_limits);
+            if is_host_network {
+                container::PORTS.items_mut(container).for_each(default_host_port);
             }
         }
     }
 }
 
-/// On the host network, a container port is a port of the host. Only for pods.
-pub(super) fn default_host_ports(spec: &mut JsonMap) {
-    if spec.get("hostNetwork") != Some(&Value::Bool(true)) {
-        return;
+/// Sets missing requests to the limits.
+pub(super) fn requests_from_limits(resources: &mut ResourceRequirements) {
+    let requests = resource_requirements::REQUESTS.get(resources);
+    let limits = resource_requirements::LIMITS.get(resources).untyped();
+    let missing = limits.filter(|(name, _)| requests.json(name).is_none_or(|request| request == ""));
+    let missing: Vec<_> = missing.map(|(name, limit)| (name.to_owned(), limit.clone())).collect();
+    for (name, limit) in missing {
+        resource_requirements::REQUESTS.insert(resources, &name, limit);
     }
-    for list in ["initContainers", "containers"] {
-        for container in items_mut(spec, list) {
-            for port in items_mut(container, "ports") {
-                // Here zero means that the field is missing, as in Kubernetes.
-                let given = port.get("hostPort").and_then(Value::as_i64).unwrap_or_default() != 0;
-                if let Some(number) = port.get("containerPort").filter(|_| !given).cloned() {
-                    port.insert("hostPort".to_owned(), number);
-                }
-            }
-        }
+}
+
+/// On the host network, a container port is a port of the host.
+fn default_host_port(port: &mut ContainerPort) {
+    // Here zero means that the field is missing, as in Kubernetes.
+    if let (0, Some(number)) =
+        (container_port::HOST_PORT.get(port), container_port::CONTAINER_PORT.find(port))
+    {
+        container_port::HOST_PORT.set(port, number);
     }
 }

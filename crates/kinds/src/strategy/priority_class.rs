@@ -1,12 +1,10 @@
 //! PriorityClasses.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::SYSTEM_PRIORITIES;
+use xebec_model::pod::SYSTEM_PRIORITIES;
+use xebec_model::{object, priority_class};
 
-use super::defaults::set_default;
-use super::pod_template::number;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
@@ -20,40 +18,40 @@ pub(crate) struct PriorityClass;
 
 impl Strategy for PriorityClass {
     fn default_fields(&self, object: &mut Object) {
-        let map = object.as_map_mut();
         // A missing value is zero.
-        set_default(map, "value", 0);
-        set_default(map, "preemptionPolicy", "PreemptLowerPriority");
+        priority_class::VALUE.set_default(object, 0);
+        priority_class::PREEMPTION_POLICY.set_default(object, "PreemptLowerPriority");
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        if SYSTEM_PRIORITIES.contains(&(object.name(), number(object, &["value"]))) {
+        if SYSTEM_PRIORITIES.contains(&(object.name(), priority_class::VALUE.get(object))) {
             return errors;
         }
         if object.name().starts_with(SYSTEM_PREFIX) {
-            let name = FieldRef::field(object, "metadata").key("name");
+            let name = FieldRef::of(object, object::metadata::NAME);
             errors.push(name.forbidden(&format!(
                 "priority class names with '{SYSTEM_PREFIX}' prefix are reserved for system use only"
             )));
         }
-        let value = FieldRef::field(object, "value");
+        let value = FieldRef::of(object, priority_class::VALUE);
         if value.int().is_some_and(|value| value > MAX_VALUE) {
             let why = format!("maximum allowed value of a user defined priority is {MAX_VALUE}");
             errors.push(value.forbidden(&why));
         }
-        FieldRef::field(object, "preemptionPolicy")
+        FieldRef::of(object, priority_class::PREEMPTION_POLICY)
             .validate_one_of(&["Never", "PreemptLowerPriority"], &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let (value, policy) = (FieldRef::field(new, "value"), FieldRef::field(new, "preemptionPolicy"));
-        if value.value != FieldRef::field(old, "value").value {
+        let (value, policy) =
+            (FieldRef::of(new, priority_class::VALUE), FieldRef::of(new, priority_class::PREEMPTION_POLICY));
+        if value.value != FieldRef::of(old, priority_class::VALUE).value {
             errors.push(value.forbidden("may not be changed in an update."));
         }
-        policy.validate_immutable(&FieldRef::field(old, "preemptionPolicy"), &mut errors);
+        policy.validate_immutable(&FieldRef::of(old, priority_class::PREEMPTION_POLICY), &mut errors);
         errors
     }
 
@@ -70,13 +68,12 @@ impl Strategy for PriorityClass {
     }
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let is_default = object.get(&["globalDefault"]) == Some(&Value::Bool(true));
         vec![
             object.name().to_owned(),
-            number(object, &["value"]).to_string(),
-            is_default.to_string(),
+            priority_class::VALUE.get(object).to_string(),
+            priority_class::GLOBAL_DEFAULT.get(object).to_string(),
             age(object, now),
-            object.text(&["preemptionPolicy"]).to_owned(),
+            priority_class::PREEMPTION_POLICY.get(object).to_owned(),
         ]
     }
 }

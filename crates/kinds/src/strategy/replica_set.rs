@@ -2,9 +2,9 @@
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::replica_set::{spec, status};
 
-use super::defaults::{set_default, spec};
-use super::pod_template::{self, number, wide_cells};
+use super::pod_template::{self, wide_cells};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -13,17 +13,15 @@ pub(crate) struct ReplicaSet;
 
 impl Strategy for ReplicaSet {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "replicas", 1);
-        pod_template::default_fields(spec);
+        spec::REPLICAS.set_default(object, 1);
+        pod_template::default_fields(object, spec::TEMPLATE);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("replicas").validate_not_negative(&mut errors);
-        spec.key("minReadySeconds").validate_not_negative(&mut errors);
-        errors.extend(pod_template::validate_workload(&spec));
+        FieldRef::of(object, spec::REPLICAS).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        errors.extend(pod_template::validate_workload(object));
         errors
     }
 
@@ -32,7 +30,7 @@ impl Strategy for ReplicaSet {
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "status.replicas").then(|| number(object, &["status", "replicas"]).to_string())
+        (field == "status.replicas").then(|| status::REPLICAS.get(object).to_string())
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -49,8 +47,8 @@ impl Strategy for ReplicaSet {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let counts = [["spec", "replicas"], ["status", "replicas"], ["status", "readyReplicas"]];
-        let counts = counts.map(|path| number(object, &path).to_string());
+        let counts = [spec::REPLICAS, status::REPLICAS, status::READY_REPLICAS];
+        let counts = counts.map(|field| field.get(object).to_string());
         counts.into_iter().chain(wide_cells(object)).collect()
     }
 }

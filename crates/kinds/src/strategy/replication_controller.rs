@@ -1,13 +1,12 @@
 //! ReplicationControllers, the predecessor of ReplicaSets.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::replication_controller::{spec, status};
 
-use super::defaults::{map_mut, set_default, set_default_if_empty, spec};
 use super::pod_spec::PodOwner;
-use super::pod_template::{self, number, wide_cells};
+use super::pod_template::{self, wide_cells};
 use super::replica_set::ReplicaSet;
 use crate::field_ref::FieldRef;
 use crate::metadata;
@@ -18,33 +17,28 @@ pub(crate) struct ReplicationController;
 
 impl Strategy for ReplicationController {
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "replicas", 1);
-        let template = map_mut(spec, "template").and_then(|template| map_mut(template, "metadata"));
-        let labels = template.and_then(|metadata| metadata.get("labels").cloned());
-        if let Some(labels) = labels.filter(Value::is_object) {
-            set_default_if_empty(spec, "selector", labels);
+        spec::REPLICAS.set_default(object, 1);
+        if spec::SELECTOR.get(object).is_empty()
+            && let Some(labels) = spec::template::metadata::LABELS.json(object).cloned()
+        {
+            spec::SELECTOR.set(object, labels);
         }
-        pod_template::default_fields(spec);
+        pod_template::default_fields(object, spec::TEMPLATE);
         pod_template::default_own_labels(object);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("replicas").validate_not_negative(&mut errors);
-        spec.key("minReadySeconds").validate_not_negative(&mut errors);
-        if spec.key("selector").is_empty() {
-            errors.push(spec.key("selector").required(""));
+        FieldRef::of(object, spec::REPLICAS).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        let selector = FieldRef::of(object, spec::SELECTOR);
+        selector.require_value(&mut errors);
+        metadata::validate_labels(&selector, &mut errors);
+        let labels = spec::template::metadata::LABELS;
+        if !LabelSelector::from_pairs(spec::SELECTOR.get(object)).matches_labels(labels.get(object)) {
+            errors.push(FieldRef::of(object, labels).invalid("`selector` does not match template `labels`"));
         }
-        metadata::validate_labels(&spec.key("selector"), &mut errors);
-        let labels = spec.key("template").key("metadata").key("labels");
-        let selector = LabelSelector::from_pairs(object.text_map(&["spec", "selector"]));
-        let pairs = object.text_map(&["spec", "template", "metadata", "labels"]);
-        if !selector.matches_labels(pairs) {
-            errors.push(labels.invalid("`selector` does not match template `labels`"));
-        }
-        errors.extend(pod_template::validate(&spec.key("template"), PodOwner::LongRunning));
+        errors.extend(pod_template::validate(&FieldRef::of(object, spec::TEMPLATE), PodOwner::LongRunning));
         errors
     }
 
@@ -57,10 +51,10 @@ impl Strategy for ReplicationController {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let counts = [["spec", "replicas"], ["status", "replicas"], ["status", "readyReplicas"]];
-        let counts = counts.map(|path| number(object, &path).to_string());
+        let counts = [spec::REPLICAS, status::REPLICAS, status::READY_REPLICAS];
+        let counts = counts.map(|field| field.get(object).to_string());
         let [names, images, _] = wide_cells(object);
-        let selector = LabelSelector::from_pairs(object.text_map(&["spec", "selector"])).to_string();
+        let selector = LabelSelector::from_pairs(spec::SELECTOR.get(object)).to_string();
         counts.into_iter().chain([names, images, selector]).collect()
     }
 }

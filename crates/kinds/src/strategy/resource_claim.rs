@@ -2,13 +2,21 @@
 
 mod device_requests;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Part, Text};
+use xebec_model::resource_slice::spec as slice;
+use xebec_model::{
+    DeviceToleration, ExactDeviceRequest, ResourceClaimSpec, device_class, device_request,
+    device_request_allocation_result, device_toleration, exact_device_request, object, resource_claim,
+    resource_claim_spec, resource_claim_template, resource_claim_template_spec,
+};
 
-use super::cell_format::cell;
-use super::defaults::{items_mut, map_mut, set_default, set_empty_status, spec};
+use super::cell_format::or_none;
+use super::defaults::set_empty_status;
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of ResourceClaims.
@@ -20,19 +28,14 @@ impl Strategy for ResourceClaim {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object) {
-            default_spec(spec);
-        }
-        let status = map_mut(object.as_map_mut(), "status");
-        let devices =
-            status.and_then(|status| map_mut(status, "allocation")).and_then(|it| map_mut(it, "devices"));
-        if let Some(devices) = devices {
-            items_mut(devices, "results").for_each(default_tolerations);
+        default_spec(resource_claim::SPEC.ensure(object));
+        for result in resource_claim::status::allocation::devices::RESULTS.items_mut(object) {
+            device_request_allocation_result::TOLERATIONS.items_mut(result).for_each(default_toleration);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        device_requests::validate(&FieldRef::field(object, "spec").key("devices"))
+        device_requests::validate(&FieldRef::of(object, resource_claim::spec::DEVICES))
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -44,11 +47,10 @@ impl Strategy for ResourceClaim {
     }
 
     fn cells(&self, claim: &Object, _now: i64) -> Vec<String> {
-        let has = |field| claim.get(&["status", field]).is_some();
         let states = [
             ("deleted", claim.is_terminating()),
-            ("allocated", has("allocation")),
-            ("reserved", has("reservedFor")),
+            ("allocated", resource_claim::status::ALLOCATION.is_set(claim)),
+            ("reserved", resource_claim::status::RESERVED_FOR.is_set(claim)),
         ];
         let states: Vec<&str> =
             states.into_iter().filter_map(|(state, holds)| holds.then_some(state)).collect();
@@ -61,13 +63,15 @@ pub(crate) struct ResourceClaimTemplate;
 
 impl Strategy for ResourceClaimTemplate {
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object).and_then(|spec| map_mut(spec, "spec")) {
+        if let Some(spec) =
+            resource_claim_template_spec::SPEC.find_mut(resource_claim_template::SPEC.ensure(object))
+        {
             default_spec(spec);
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        device_requests::validate(&FieldRef::field(object, "spec").key("spec").key("devices"))
+        device_requests::validate(&FieldRef::of(object, resource_claim_template::spec::spec::DEVICES))
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -81,19 +85,23 @@ pub(crate) struct DeviceClass;
 impl Strategy for DeviceClass {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        device_requests::validate_selectors(&FieldRef::field(object, "spec"), &mut errors);
+        device_requests::validate_selectors(
+            &FieldRef::of(object, device_class::spec::SELECTORS),
+            &mut errors,
+        );
         errors
     }
 }
+
+/// The fields of a ResourceSlice that are columns, and that selectors may use.
+const SLICE_FIELDS: [Field<Object, Text>; 3] = [slice::NODE_NAME, slice::DRIVER, slice::pool::NAME];
 
 /// The strategy of ResourceSlices.
 pub(crate) struct ResourceSlice;
 
 impl Strategy for ResourceSlice {
     fn selectable_field(&self, slice: &Object, field: &str) -> Option<String> {
-        let path: Vec<&str> = field.split('.').collect();
-        matches!(field, "spec.nodeName" | "spec.driver" | "spec.pool.name")
-            .then(|| slice.text(&path).to_owned())
+        selected_text(slice, field, &SLICE_FIELDS)
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -101,39 +109,41 @@ impl Strategy for ResourceSlice {
     }
 
     fn cells(&self, slice: &Object, _now: i64) -> Vec<String> {
-        vec![
-            cell(slice, &["spec", "nodeName"]),
-            cell(slice, &["spec", "driver"]),
-            cell(slice, &["spec", "pool", "name"]),
-        ]
+        SLICE_FIELDS.map(|field| or_none(field.get(slice))).into()
     }
 }
 
 fn validate_fixed_spec(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    FieldRef::field(new, "spec").validate_immutable(&FieldRef::field(old, "spec"), &mut errors);
+    FieldRef::of(new, object::SPEC).validate_immutable(&FieldRef::of(old, object::SPEC), &mut errors);
     errors
 }
 
-fn default_spec(spec: &mut Map<String, Value>) {
-    let Some(devices) = map_mut(spec, "devices") else { return };
-    for request in items_mut(devices, "requests") {
-        if let Some(exactly) = map_mut(request, "exactly") {
+fn default_spec(spec: &mut ResourceClaimSpec) {
+    for request in resource_claim_spec::devices::REQUESTS.items_mut(spec) {
+        if let Some(exactly) = device_request::EXACTLY.find_mut(request) {
             default_request(exactly);
         }
-        items_mut(request, "firstAvailable").for_each(default_request);
+        // A subrequest has the same defaults as an exact request.
+        let ranked = device_request::FIRST_AVAILABLE.json_mut(request).and_then(Value::as_array_mut);
+        ranked
+            .into_iter()
+            .flatten()
+            .filter(|item| item.is_object())
+            .map(Part::from_json_mut)
+            .for_each(default_request);
     }
 }
 
-fn default_request(request: &mut Map<String, Value>) {
-    set_default(request, "allocationMode", "ExactCount");
-    let is_counted = request.get("allocationMode") == Some(&Value::from("ExactCount"));
-    if is_counted && request.get("count").and_then(Value::as_i64).unwrap_or_default() == 0 {
-        request.insert("count".to_owned(), 1.into());
+fn default_request(request: &mut ExactDeviceRequest) {
+    exact_device_request::ALLOCATION_MODE.set_default(request, "ExactCount");
+    let is_counted = exact_device_request::ALLOCATION_MODE.get(request) == "ExactCount";
+    if is_counted && exact_device_request::COUNT.get(request) == 0 {
+        exact_device_request::COUNT.set(request, 1);
     }
-    default_tolerations(request);
+    exact_device_request::TOLERATIONS.items_mut(request).for_each(default_toleration);
 }
 
-fn default_tolerations(parent: &mut Map<String, Value>) {
-    items_mut(parent, "tolerations").for_each(|toleration| set_default(toleration, "operator", "Equal"));
+fn default_toleration(toleration: &mut DeviceToleration) {
+    device_toleration::OPERATOR.set_default(toleration, "Equal");
 }

@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_api::quantity::Quantity;
+use xebec_model::field::Entries;
+use xebec_model::{resource_quota, resource_quota_spec, scoped_resource_selector_requirement as requirement};
 
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -25,9 +28,9 @@ pub(crate) struct ResourceQuota;
 
 impl Strategy for ResourceQuota {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
+        let spec = FieldRef::of(object, resource_quota::SPEC);
         let mut errors = Vec::new();
-        for (resource, amount) in spec.key("hard").entries() {
+        for (resource, amount) in spec.at(resource_quota_spec::HARD).entries() {
             if let Err(why) = name::qualified(resource) {
                 errors.push(amount.invalid(&why));
             }
@@ -35,23 +38,21 @@ impl Strategy for ResourceQuota {
                 errors.push(amount.invalid("must be greater than or equal to 0"));
             }
         }
-        for scope in spec.items("scopes") {
+        for scope in spec.items(resource_quota_spec::SCOPES) {
             scope.require_one_of(&SCOPES, &mut errors);
         }
-        for expression in spec.key("scopeSelector").items("matchExpressions") {
-            expression.key("scopeName").require_one_of(&SCOPES, &mut errors);
+        for expression in spec.items(resource_quota_spec::scope_selector::MATCH_EXPRESSIONS) {
+            expression.at(requirement::SCOPE_NAME).require_one_of(&SCOPES, &mut errors);
             let operators = ["DoesNotExist", "Exists", "In", "NotIn"];
-            expression.key("operator").require_one_of(&operators, &mut errors);
+            expression.at(requirement::OPERATOR).require_one_of(&operators, &mut errors);
         }
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let scopes = |object| -> BTreeSet<&str> {
-            list(object, &["spec", "scopes"]).filter_map(Value::as_str).collect()
-        };
+        let scopes = |object| -> BTreeSet<&str> { resource_quota::spec::SCOPES.get(object).collect() };
         let changed = scopes(new) != scopes(old);
-        let error = || FieldRef::field(new, "spec").key("scopes").invalid("field is immutable");
+        let error = || FieldRef::of(new, resource_quota::spec::SCOPES).invalid("field is immutable");
         changed.then(error).into_iter().collect()
     }
 
@@ -60,13 +61,14 @@ impl Strategy for ResourceQuota {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let part = |field| object.get(&["status", field]).and_then(Value::as_object);
-        let amount = |list: Option<&Map<String, Value>>, name: &str| {
-            list.and_then(|list| list.get(name)?.as_str()).unwrap_or("0").to_owned()
+        let (hard, used) =
+            (resource_quota::status::HARD.get(object), resource_quota::status::USED.get(object));
+        let amount = |list: &Entries<'_, Quantity>, name: &str| {
+            list.json(name).and_then(Value::as_str).unwrap_or("0").to_owned()
         };
         let (mut requests, mut limits) = (Vec::new(), Vec::new());
-        for name in part("hard").into_iter().flat_map(|hard| hard.keys()) {
-            let text = format!("{name}: {}/{}", amount(part("used"), name), amount(part("hard"), name));
+        for name in hard.keys() {
+            let text = format!("{name}: {}/{}", amount(&used, name), amount(&hard, name));
             if name.starts_with("limits") { limits.push(text) } else { requests.push(text) }
         }
         vec![requests.join(", "), limits.join(", ")]

@@ -2,7 +2,8 @@
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{object, policy_rule, role};
 
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -52,23 +53,23 @@ impl Strategy for ClusterRole {
 }
 
 fn cells(role: &Object) -> Vec<String> {
-    vec![role.name().to_owned(), role.text(&["metadata", "creationTimestamp"]).to_owned()]
+    vec![role.name().to_owned(), object::metadata::CREATION_TIMESTAMP.text(role).to_owned()]
 }
 
 fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    for (index, value) in list(role, &["rules"]).enumerate() {
-        let rule = <FieldRef>::new(format!("rules[{index}]"), Some(value));
-        if rule.key("verbs").is_empty() {
-            errors.push(rule.key("verbs").required("verbs must contain at least one value"));
+    for rule in FieldRef::of(role, role::RULES).elements() {
+        if rule.at(policy_rule::VERBS).is_empty() {
+            errors.push(rule.at(policy_rule::VERBS).required("verbs must contain at least one value"));
         }
-        let (groups, resources) = (rule.key("apiGroups"), rule.key("resources"));
-        let urls = rule.key("nonResourceURLs");
+        let (groups, resources) = (rule.at(policy_rule::API_GROUPS), rule.at(policy_rule::RESOURCES));
+        let urls = rule.at(policy_rule::NON_RESOURCE_URLS);
         if !urls.is_empty() {
             if namespaced {
                 errors.push(urls.invalid("namespaced rules cannot apply to non-resource URLs"));
             }
-            if !groups.is_empty() || !resources.is_empty() || !rule.key("resourceNames").is_empty() {
+            if !groups.is_empty() || !resources.is_empty() || !rule.at(policy_rule::RESOURCE_NAMES).is_empty()
+            {
                 errors
                     .push(urls.invalid("rules cannot apply to both regular resources and non-resource URLs"));
             }

@@ -1,11 +1,11 @@
 //! RoleBindings and ClusterRoleBindings.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::role_binding::{ROLE_REF, SUBJECTS};
+use xebec_model::{role_ref, subject};
 
-use super::defaults::{items_mut, map_mut, set_default};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -36,7 +36,7 @@ macro_rules! binding {
             }
 
             fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-                let (new, old) = (FieldRef::field(new, "roleRef"), FieldRef::field(old, "roleRef"));
+                let (new, old) = (FieldRef::of(new, ROLE_REF), FieldRef::of(old, ROLE_REF));
                 let changed = new.value != old.value;
                 changed.then(|| new.invalid("cannot change roleRef")).into_iter().collect()
             }
@@ -63,35 +63,31 @@ enum Scope {
 }
 
 fn default_groups(binding: &mut Object) {
-    let map = binding.as_map_mut();
-    if let Some(role) = map_mut(map, "roleRef") {
-        set_default(role, "apiGroup", GROUP);
+    if let Some(role) = ROLE_REF.find_mut(binding) {
+        role_ref::API_GROUP.set_default(role, GROUP);
     }
-    for subject in items_mut(map, "subjects") {
-        if matches!(subject.get("kind").and_then(Value::as_str), Some("User" | "Group")) {
-            set_default(subject, "apiGroup", GROUP);
+    for subject in SUBJECTS.items_mut(binding) {
+        if matches!(subject::KIND.get(subject), "User" | "Group") {
+            subject::API_GROUP.set_default(subject, GROUP);
         }
     }
 }
 
 fn validate(binding: &Object, roles: &[&str], scope: Scope) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let role = FieldRef::field(binding, "roleRef");
-    role.key("apiGroup").require_one_of(&[GROUP], &mut errors);
-    role.key("kind").require_one_of(roles, &mut errors);
-    role.key("name").require(name::path_segment, &mut errors);
-    for (index, value) in list(binding, &["subjects"]).enumerate() {
-        let subject = <FieldRef>::new(format!("subjects[{index}]"), Some(value));
-        if subject.key("name").is_empty() {
-            errors.push(subject.key("name").required(""));
-        }
-        subject.key("kind").require_one_of(&["ServiceAccount", "User", "Group"], &mut errors);
-        let group = subject.key("apiGroup");
-        if subject.text_of("kind") == "ServiceAccount" {
-            subject.key("name").validate_unless_empty(name::dns_subdomain, &mut errors);
+    let role = FieldRef::of(binding, ROLE_REF);
+    role.at(role_ref::API_GROUP).require_one_of(&[GROUP], &mut errors);
+    role.at(role_ref::KIND).require_one_of(roles, &mut errors);
+    role.at(role_ref::NAME).require(name::path_segment, &mut errors);
+    for subject in FieldRef::of(binding, SUBJECTS).elements() {
+        subject.at(subject::NAME).require_value(&mut errors);
+        subject.at(subject::KIND).require_one_of(&["ServiceAccount", "User", "Group"], &mut errors);
+        let group = subject.at(subject::API_GROUP);
+        if subject.get(subject::KIND) == "ServiceAccount" {
+            subject.at(subject::NAME).validate_unless_empty(name::dns_subdomain, &mut errors);
             group.validate_one_of(&[""], &mut errors);
-            if scope == Scope::Cluster && subject.key("namespace").is_empty() {
-                errors.push(subject.key("namespace").required("the namespace of the ServiceAccount"));
+            if scope == Scope::Cluster && subject.at(subject::NAMESPACE).is_empty() {
+                errors.push(subject.at(subject::NAMESPACE).required("the namespace of the ServiceAccount"));
             }
         } else {
             group.validate_one_of(&[GROUP], &mut errors);
@@ -102,17 +98,14 @@ fn validate(binding: &Object, roles: &[&str], scope: Scope) -> Vec<FieldError> {
 
 fn cells(binding: &Object) -> Vec<String> {
     let subjects = |kind: &str| {
-        let subjects = list(binding, &["subjects"]).filter(|s| s.get("kind") == Some(&kind.into()));
-        let names = subjects.map(|subject| {
-            let text = |field: &str| subject.get(field).and_then(Value::as_str).unwrap_or_default();
-            if kind == "ServiceAccount" {
-                format!("{}/{}", text("namespace"), text("name"))
-            } else {
-                text("name").to_owned()
-            }
+        let subjects = SUBJECTS.get(binding).filter(|subject| subject::KIND.get(subject) == kind);
+        let names = subjects.map(|subject| match kind {
+            "ServiceAccount" => format!("{}/{}", subject::NAMESPACE.get(subject), subject::NAME.get(subject)),
+            _ => subject::NAME.get(subject).to_owned(),
         });
         names.collect::<Vec<_>>().join(", ")
     };
-    let role = format!("{}/{}", binding.text(&["roleRef", "kind"]), binding.text(&["roleRef", "name"]));
+    let role = ROLE_REF.get(binding);
+    let role = format!("{}/{}", role_ref::KIND.get(role), role_ref::NAME.get(role));
     vec![role, subjects("User"), subjects("Group"), subjects("ServiceAccount")]
 }

@@ -3,8 +3,9 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::runtime_class;
 
-use super::cell_format::cell;
+use super::cell_format::or_none;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -14,13 +15,14 @@ pub(crate) struct RuntimeClass;
 impl Strategy for RuntimeClass {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(object, "handler").require(name::dns_label, &mut errors);
+        FieldRef::of(object, runtime_class::HANDLER).require(name::dns_label, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "handler").validate_immutable(&FieldRef::field(old, "handler"), &mut errors);
+        FieldRef::of(new, runtime_class::HANDLER)
+            .validate_immutable(&FieldRef::of(old, runtime_class::HANDLER), &mut errors);
         errors
     }
 
@@ -29,6 +31,6 @@ impl Strategy for RuntimeClass {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, &["handler"])]
+        vec![or_none(runtime_class::HANDLER.get(object))]
     }
 }

@@ -1,15 +1,14 @@
 //! Secrets. Columns show only the number of keys, never the data.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::secret;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::config_data::{count, decoded_len, validate, validate_update};
-use super::defaults::{ensure_map, set_default};
 use crate::field_ref::FieldRef;
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of Secrets.
@@ -17,31 +16,31 @@ pub(crate) struct Secret;
 
 impl Strategy for Secret {
     fn default_fields(&self, object: &mut Object) {
-        let map = object.as_map_mut();
-        set_default(map, "type", "Opaque");
+        secret::TYPE.set_default(object, "Opaque");
         // `stringData` is write-only: it is merged into `data` and takes precedence.
-        let Some(Value::Object(texts)) = map.remove("stringData") else { return };
-        if let Some(data) = ensure_map(map, "data") {
-            data.extend(texts.into_iter().map(encoded).collect::<Map<_, _>>());
+        let Some(Value::Object(texts)) = secret::STRING_DATA.remove(object) else { return };
+        secret::DATA.set_default(object, json!({}));
+        for (key, text) in texts {
+            secret::DATA.insert(object, &key, text.as_str().unwrap_or_default().as_bytes());
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = validate(object, &["data"], |_, value| decoded_len(value));
-        let data = FieldRef::field(object, "data");
-        validate_required_keys(object, &data, &mut errors);
+        let mut errors = validate(object, &[secret::DATA.untyped()], |_, value| decoded_len(value));
+
+        validate_required_keys(object, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "type").validate_immutable(&FieldRef::field(old, "type"), &mut errors);
-        errors.extend(validate_update(new, old, &["data"]));
+        FieldRef::of(new, secret::TYPE).validate_immutable(&FieldRef::of(old, secret::TYPE), &mut errors);
+        errors.extend(validate_update(new, old, &[secret::DATA.untyped()]));
         errors
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        (field == "type").then(|| object.text(&["type"]).to_owned())
+        selected_text(object, field, &[secret::TYPE])
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -49,18 +48,13 @@ impl Strategy for Secret {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![object.text(&["type"]).to_owned(), count(object, &["data"])]
+        vec![secret::TYPE.get(object).to_owned(), count(object, &[secret::DATA.untyped()])]
     }
 }
 
-fn encoded((key, value): (String, Value)) -> (String, Value) {
-    let text = value.as_str().unwrap_or_default();
-    (key, Value::String(STANDARD.encode(text)))
-}
-
 /// Checks the keys that the Secret's type requires.
-fn validate_required_keys(object: &Object, data: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let needed: &[&str] = match object.text(&["type"]) {
+fn validate_required_keys(object: &Object, errors: &mut Vec<FieldError>) {
+    let needed: &[&str] = match secret::TYPE.get(object) {
         TLS_SECRET_TYPE => &["tls.crt", "tls.key"],
         "kubernetes.io/dockerconfigjson" => &[".dockerconfigjson"],
         "kubernetes.io/dockercfg" => &[".dockercfg"],
@@ -68,12 +62,11 @@ fn validate_required_keys(object: &Object, data: &FieldRef<'_>, errors: &mut Vec
         _ => &[],
     };
     for key in needed {
-        let present = data.map().is_some_and(|map| map.contains_key(*key));
-        if !present {
+        if !secret::DATA.get(object).contains_key(key) {
             errors.push(FieldError::required(format!("data[{key}]"), "Required value"));
         }
     }
-    if object.text(&["type"]) == "kubernetes.io/service-account-token" {
+    if secret::TYPE.get(object) == "kubernetes.io/service-account-token" {
         let account = "kubernetes.io/service-account.name";
         if object.annotation(account).unwrap_or_default().is_empty() {
             errors.push(FieldError::required(format!("metadata.annotations[{account}]"), "Required value"));

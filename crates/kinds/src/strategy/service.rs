@@ -4,12 +4,13 @@ mod columns;
 mod update;
 mod validate;
 
-use serde_json::{Map, Value, json};
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::service::{spec, status};
+use xebec_model::{Protocol, ServicePort, ServiceType, TrafficPolicy, load_balancer_ingress, service_port};
 
-use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
+use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of Services.
@@ -25,18 +26,14 @@ impl Strategy for Service {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        if let Some(spec) = spec(object) {
-            set_default(spec, "type", "ClusterIP");
-            set_default(spec, "sessionAffinity", "None");
-            items_mut(spec, "ports").for_each(default_port);
-            default_affinity(spec);
-            default_policies(spec);
-            default_addresses(spec);
-        }
-        if object.get(&["status", "loadBalancer"]).is_none() {
-            object.set(&["status", "loadBalancer"], Map::new());
-        }
-        if object.text(&["spec", "type"]) == "LoadBalancer" {
+        spec::TYPE.set_default(object, ServiceType::ClusterIp);
+        spec::SESSION_AFFINITY.set_default(object, "None");
+        spec::PORTS.items_mut(object).for_each(default_port);
+        default_affinity(object);
+        default_policies(object);
+        default_addresses(object);
+        status::LOAD_BALANCER.ensure(object);
+        if spec::TYPE.is(object, ServiceType::LoadBalancer) {
             default_address_modes(object);
         }
     }
@@ -50,11 +47,7 @@ impl Strategy for Service {
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {
-        match field {
-            "spec.clusterIP" => Some(object.text(&["spec", "clusterIP"]).to_owned()),
-            "spec.type" => Some(object.text(&["spec", "type"]).to_owned()),
-            _ => None,
-        }
+        selected_text(object, field, &[spec::CLUSTER_IP.untyped(), spec::TYPE.untyped()])
     }
 
     fn columns(&self) -> &'static [Column] {
@@ -68,71 +61,61 @@ impl Strategy for Service {
 
 /// The default `ipMode` of load balancer addresses is `VIP`.
 fn default_address_modes(service: &mut Object) {
-    let status = map_mut(service.as_map_mut(), "status");
-    let Some(balancer) = status.and_then(|status| map_mut(status, "loadBalancer")) else { return };
-    for ingress in
-        items_mut(balancer, "ingress").filter(|ingress| ingress.get("ip").is_some_and(|ip| ip != ""))
-    {
-        set_default(ingress, "ipMode", "VIP");
-    }
-}
-
-fn default_port(port: &mut Map<String, Value>) {
-    set_default(port, "protocol", "TCP");
-    let unset = port.get("targetPort").is_none_or(|target| target == 0 || target == "");
-    if let (true, Some(number)) = (unset, port.get("port").cloned()) {
-        port.insert("targetPort".to_owned(), number);
-    }
-}
-
-fn default_affinity(spec: &mut Map<String, Value>) {
-    if spec.get("sessionAffinity") == Some(&json!("ClientIP")) {
-        let config =
-            ensure_map(spec, "sessionAffinityConfig").and_then(|config| ensure_map(config, "clientIP"));
-        if let Some(client) = config {
-            set_default(client, "timeoutSeconds", 10_800);
+    for ingress in status::load_balancer::INGRESS.items_mut(service) {
+        if load_balancer_ingress::IP.non_empty(ingress).is_some() {
+            load_balancer_ingress::IP_MODE.set_default(ingress, "VIP");
         }
-    } else {
-        spec.remove("sessionAffinityConfig");
     }
 }
 
-fn default_policies(spec: &mut Map<String, Value>) {
-    if is_externally_accessible(spec) {
-        set_default(spec, "externalTrafficPolicy", "Cluster");
+fn default_port(port: &mut ServicePort) {
+    service_port::PROTOCOL.set_default(port, Protocol::Tcp);
+    let unset = service_port::TARGET_PORT.json(port).is_none_or(|target| target == 0 || target == "");
+    if unset && let Some(number) = service_port::PORT.find(port) {
+        service_port::TARGET_PORT.set(port, number);
     }
-    let kind = spec.get("type").and_then(Value::as_str).unwrap_or_default().to_owned();
-    if kind != "ExternalName" {
-        set_default(spec, "internalTrafficPolicy", "Cluster");
+}
+
+fn default_affinity(service: &mut Object) {
+    if spec::SESSION_AFFINITY.get(service) == "ClientIP" {
+        spec::session_affinity_config::client_ip::TIMEOUT_SECONDS.set_default(service, 10_800);
+    } else {
+        spec::SESSION_AFFINITY_CONFIG.remove(service);
     }
-    if kind == "LoadBalancer" {
-        set_default(spec, "allocateLoadBalancerNodePorts", true);
+}
+
+fn default_policies(service: &mut Object) {
+    if is_externally_accessible(service) {
+        spec::EXTERNAL_TRAFFIC_POLICY.set_default(service, TrafficPolicy::Cluster);
     }
+    if !spec::TYPE.is(service, ServiceType::ExternalName) {
+        spec::INTERNAL_TRAFFIC_POLICY.set_default(service, TrafficPolicy::Cluster);
+    }
+    if spec::TYPE.is(service, ServiceType::LoadBalancer) {
+        spec::ALLOCATE_LOAD_BALANCER_NODE_PORTS.set_default(service, true);
+    }
+}
+
+fn has_node_ports(service: &Object) -> bool {
+    matches!(spec::TYPE.find(service), Some(ServiceType::NodePort | ServiceType::LoadBalancer))
 }
 
 /// Whether a Service has external addresses or ports. `externalTrafficPolicy` applies to these.
-fn is_externally_accessible(spec: &Map<String, Value>) -> bool {
-    let external_ips = spec.get("externalIPs").and_then(Value::as_array);
-    match spec.get("type").and_then(Value::as_str).unwrap_or_default() {
-        "NodePort" | "LoadBalancer" => true,
-        "" | "ClusterIP" => external_ips.is_some_and(|addresses| !addresses.is_empty()),
-        _ => false,
-    }
+fn is_externally_accessible(service: &Object) -> bool {
+    let is_cluster_ip = spec::TYPE.text(service).is_empty() || spec::TYPE.is(service, ServiceType::ClusterIp);
+    has_node_ports(service) || is_cluster_ip && !spec::EXTERNAL_IPS.get(service).is_empty()
 }
 
 /// Keeps `clusterIP` equal to the first of `clusterIPs`.
-fn default_addresses(spec: &mut Map<String, Value>) {
-    if spec.get("type") == Some(&json!("ExternalName")) {
+fn default_addresses(service: &mut Object) {
+    if spec::TYPE.is(service, ServiceType::ExternalName) {
         return;
     }
-    set_default(spec, "ipFamilyPolicy", "SingleStack");
-    set_default(spec, "ipFamilies", json!(["IPv4"]));
-    let first = spec.get("clusterIPs").and_then(|ips| ips.get(0)).and_then(Value::as_str).map(str::to_owned);
-    let cluster_ip =
-        spec.get("clusterIP").and_then(Value::as_str).filter(|ip| !ip.is_empty()).map(str::to_owned);
-    match (cluster_ip, first) {
-        (None, Some(first)) => drop(spec.insert("clusterIP".to_owned(), first.into())),
-        (Some(cluster_ip), None) => drop(spec.insert("clusterIPs".to_owned(), json!([cluster_ip]))),
+    spec::IP_FAMILY_POLICY.set_default(service, "SingleStack");
+    spec::IP_FAMILIES.set_default(service, ["IPv4"]);
+    match (spec::CLUSTER_IP.non_empty(service), spec::CLUSTER_IPS.get(service).next()) {
+        (None, Some(first)) => spec::CLUSTER_IP.set(service, first.to_owned()),
+        (Some(cluster_ip), None) => spec::CLUSTER_IPS.set(service, [cluster_ip.to_owned()]),
         _ => {}
     }
 }

@@ -1,6 +1,7 @@
 //! ServiceAccounts.
 
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::service_account;
 
 use crate::resource::{Column, Strategy};
 
@@ -13,6 +14,6 @@ impl Strategy for ServiceAccount {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![list(object, &["secrets"]).count().to_string()]
+        vec![service_account::SECRETS.get(object).len().to_string()]
     }
 }

@@ -4,6 +4,7 @@ use ipnet::IpNet;
 use xebec_api::error::FieldError;
 use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
+use xebec_model::service_cidr;
 
 use super::cell_format::cell;
 use crate::field_ref::FieldRef;
@@ -14,7 +15,7 @@ pub(crate) struct ServiceCidr;
 
 impl Strategy for ServiceCidr {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let field = FieldRef::field(object, "spec").key("cidrs");
+        let field = FieldRef::of(object, service_cidr::spec::CIDRS);
         let (ranges, mut errors) = (field.elements(), Vec::new());
         ranges.iter().for_each(|range| range.validate(network, &mut errors));
         match ranges.as_slice() {
@@ -27,7 +28,7 @@ impl Strategy for ServiceCidr {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let [new, old] = [new, old].map(|object| FieldRef::field(object, "spec").key("cidrs"));
+        let [new, old] = [new, old].map(|object| FieldRef::of(object, service_cidr::spec::CIDRS));
         let (now, before) = (new.elements(), old.elements());
         let is_kept =
             before.len() <= now.len() && before.iter().zip(&now).all(|(old, new)| old.text() == new.text());
@@ -39,7 +40,7 @@ impl Strategy for ServiceCidr {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, &["spec", "cidrs"])]
+        vec![cell(object, service_cidr::spec::CIDRS)]
     }
 }
 

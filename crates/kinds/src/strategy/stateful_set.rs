@@ -2,28 +2,37 @@
 
 use std::collections::HashMap;
 
-use serde_json::{Map, Value, json};
+use serde_json::json;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Json};
+use xebec_model::persistent_volume_claim_template as claim_template;
+use xebec_model::stateful_set::spec::{
+    persistent_volume_claim_retention_policy as retention_policy, update_strategy,
+};
+use xebec_model::stateful_set::{self, spec, status};
+use xebec_model::{
+    ClaimPhase, PersistentVolumeClaimTemplate, PodManagementPolicy, StatefulSetUpdateType, Volume,
+    VolumeMode, pod_spec, volume,
+};
 use xebec_schema::equality::without_zeros;
 
-use super::defaults::{ensure_map, items_mut, map_mut, set_default, spec};
 use super::persistent_volume_claim;
-use super::pod_template::{self, number, wide_cells};
+use super::pod_template::{self, wide_cells};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
 /// Mutable fields. Changes of the selector have their own error.
-const MUTABLE: [&str; 8] = [
-    "minReadySeconds",
-    "ordinals",
-    "persistentVolumeClaimRetentionPolicy",
-    "replicas",
-    "revisionHistoryLimit",
-    "selector",
-    "template",
-    "updateStrategy",
+const MUTABLE: [Field<Object, Json>; 8] = [
+    spec::MIN_READY_SECONDS.untyped(),
+    spec::ORDINALS.untyped(),
+    spec::PERSISTENT_VOLUME_CLAIM_RETENTION_POLICY.untyped(),
+    spec::REPLICAS.untyped(),
+    spec::REVISION_HISTORY_LIMIT.untyped(),
+    spec::SELECTOR.untyped(),
+    spec::TEMPLATE.untyped(),
+    spec::UPDATE_STRATEGY.untyped(),
 ];
 
 /// The strategy of StatefulSets.
@@ -36,52 +45,43 @@ impl Strategy for StatefulSet {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        let Some(spec) = spec(object) else { return };
-        set_default(spec, "replicas", 1);
-        set_default(spec, "podManagementPolicy", "OrderedReady");
-        set_default(spec, "revisionHistoryLimit", 10);
-        set_default(spec, "serviceName", "");
-        if let Some(policy) = ensure_map(spec, "persistentVolumeClaimRetentionPolicy") {
-            set_default(policy, "whenDeleted", "Retain");
-            set_default(policy, "whenScaled", "Retain");
-        }
-        default_update(spec);
-        pod_template::default_fields(spec);
-        items_mut(spec, "volumeClaimTemplates").for_each(default_claim);
+        spec::REPLICAS.set_default(object, 1);
+        spec::POD_MANAGEMENT_POLICY.set_default(object, PodManagementPolicy::OrderedReady);
+        spec::REVISION_HISTORY_LIMIT.set_default(object, 10);
+        spec::SERVICE_NAME.set_default(object, "");
+        retention_policy::WHEN_DELETED.set_default(object, "Retain");
+        retention_policy::WHEN_SCALED.set_default(object, "Retain");
+        default_update(object);
+        pod_template::default_fields(object, spec::TEMPLATE);
+        spec::VOLUME_CLAIM_TEMPLATES.items_mut(object).for_each(default_claim);
     }
 
     fn ruled_out_field(&self, object: &Object) -> Option<&'static [&'static str]> {
-        (object.text(&["spec", "updateStrategy", "type"]) == "OnDelete").then_some(&[
-            "spec",
-            "updateStrategy",
-            "rollingUpdate",
-        ])
+        let is_manual = update_strategy::TYPE.is(object, StatefulSetUpdateType::OnDelete);
+        is_manual.then_some(update_strategy::ROLLING_UPDATE.path())
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::field(object, "spec");
         let mut errors = Vec::new();
-        spec.key("replicas").validate_not_negative(&mut errors);
-        spec.key("minReadySeconds").validate_not_negative(&mut errors);
-        spec.key("podManagementPolicy").require_one_of(&["OrderedReady", "Parallel"], &mut errors);
-        spec.key("ordinals").key("start").validate_not_negative(&mut errors);
-        spec.key("serviceName").validate_unless_empty(name::dns_label, &mut errors);
-        validate_update_strategy(&spec.key("updateStrategy"), &mut errors);
-        for event in ["whenDeleted", "whenScaled"] {
-            let policy = spec.key("persistentVolumeClaimRetentionPolicy").key(event);
-            policy.validate_one_of(&["Retain", "Delete"], &mut errors);
+        FieldRef::of(object, spec::REPLICAS).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::POD_MANAGEMENT_POLICY).require_choice(&mut errors);
+        FieldRef::of(object, spec::ordinals::START).validate_not_negative(&mut errors);
+        FieldRef::of(object, spec::SERVICE_NAME).validate_unless_empty(name::dns_label, &mut errors);
+        validate_update_strategy(object, &mut errors);
+        for event in [retention_policy::WHEN_DELETED, retention_policy::WHEN_SCALED] {
+            FieldRef::of(object, event).validate_one_of(&["Retain", "Delete"], &mut errors);
         }
-        let value = spec_of_pods(spec.value);
-        errors.extend(pod_template::validate_workload(&<FieldRef>::new(spec.path, Some(&value))));
+        errors.extend(pod_template::validate_workload(&with_spec_of_pods(object)));
         errors
     }
 
     /// Claim templates are immutable, so they are checked only once.
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        for claim in FieldRef::field(object, "spec").items("volumeClaimTemplates") {
-            claim.key("metadata").key("name").require(name::dns_label, &mut errors);
-            errors.extend(persistent_volume_claim::validate_spec(&claim.key("spec")));
+        for claim in FieldRef::of(object, spec::VOLUME_CLAIM_TEMPLATES).elements() {
+            claim.at(claim_template::metadata::NAME).require(name::dns_label, &mut errors);
+            errors.extend(persistent_volume_claim::validate_spec(&claim.at(claim_template::SPEC)));
         }
         errors
     }
@@ -89,14 +89,14 @@ impl Strategy for StatefulSet {
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = pod_template::validate_selector_unchanged(new, old);
         let immutable_part = |object: &Object| {
-            let mut spec = object.get(&["spec"]).and_then(Value::as_object).cloned().unwrap_or_default();
-            MUTABLE.iter().for_each(|field| drop(spec.remove(*field)));
+            let mut set = copy_of_spec(object);
+            MUTABLE.iter().for_each(|field| drop(field.remove(&mut set)));
             // Earlier versions stored the templates without defaults.
-            items_mut(&mut spec, "volumeClaimTemplates").for_each(default_claim);
-            without_zeros("api.apps.v1.StatefulSetSpec", &Value::Object(spec))
+            spec::VOLUME_CLAIM_TEMPLATES.items_mut(&mut set).for_each(default_claim);
+            without_zeros("api.apps.v1.StatefulSetSpec", stateful_set::SPEC.get(&set).json())
         };
         if immutable_part(new) != immutable_part(old) {
-            errors.push(FieldRef::field(new, "spec").forbidden("updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"));
+            errors.push(FieldRef::of(new, stateful_set::SPEC).forbidden("updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"));
         }
         errors
     }
@@ -106,20 +106,21 @@ impl Strategy for StatefulSet {
     }
 
     fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let (ready, desired) = (["status", "readyReplicas"], ["spec", "replicas"]);
+        let (ready, desired) = (status::READY_REPLICAS.get(object), spec::REPLICAS.get(object));
         let [names, images, _] = wide_cells(object);
-        vec![format!("{}/{}", number(object, &ready), number(object, &desired)), names, images]
+        vec![format!("{ready}/{desired}"), names, images]
     }
 }
 
-fn validate_update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    strategy.key("type").require_one_of(&["OnDelete", "RollingUpdate"], errors);
-    let rolling = strategy.key("rollingUpdate");
-    if strategy.text_of("type") == "OnDelete" && rolling.is_set() {
+fn validate_update_strategy(set: &Object, errors: &mut Vec<FieldError>) {
+    let (kind, rolling) =
+        (FieldRef::of(set, update_strategy::TYPE), FieldRef::of(set, update_strategy::ROLLING_UPDATE));
+    kind.require_one_of(&["OnDelete", "RollingUpdate"], errors);
+    if kind.is(StatefulSetUpdateType::OnDelete) && rolling.is_set() {
         return errors.push(rolling.invalid("only allowed for updateStrategy 'RollingUpdate'"));
     }
-    rolling.key("partition").validate_not_negative(errors);
-    let unavailable = rolling.key("maxUnavailable");
+    FieldRef::of(set, update_strategy::rolling_update::PARTITION).validate_not_negative(errors);
+    let unavailable = FieldRef::of(set, update_strategy::rolling_update::MAX_UNAVAILABLE);
     pod_template::validate_count_or_percent(&unavailable, errors);
     pod_template::validate_at_most_all(&unavailable, errors);
     if pod_template::is_zero(&unavailable) {
@@ -128,58 +129,54 @@ fn validate_update_strategy(strategy: &FieldRef<'_>, errors: &mut Vec<FieldError
 }
 
 /// Sets the defaults of a claim template, as for a PersistentVolumeClaim.
-fn default_claim(claim: &mut Map<String, Value>) {
-    set_default(claim, "apiVersion", "v1");
-    set_default(claim, "kind", "PersistentVolumeClaim");
-    if let Some(spec) = ensure_map(claim, "spec") {
-        set_default(spec, "volumeMode", "Filesystem");
-    }
-    if let Some(status) = ensure_map(claim, "status") {
-        set_default(status, "phase", "Pending");
-    }
+fn default_claim(claim: &mut PersistentVolumeClaimTemplate) {
+    claim_template::API_VERSION.set_default(claim, "v1");
+    claim_template::KIND.set_default(claim, "PersistentVolumeClaim");
+    claim_template::spec::VOLUME_MODE.set_default(claim, VolumeMode::Filesystem);
+    claim_template::status::PHASE.set_default(claim, ClaimPhase::Pending);
 }
 
-/// The spec of the set's pods: with a volume for each claim template, which replaces one of the same
-/// name, and the hostname and subdomain that the controller sets.
-fn spec_of_pods(spec: &Value) -> Value {
-    let mut spec = spec.clone();
-    let names: Vec<Value> = spec["volumeClaimTemplates"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|claim| claim.pointer("/metadata/name").cloned())
-        .collect();
-    let Some(pod) = spec.pointer_mut("/template/spec").and_then(Value::as_object_mut) else { return spec };
-    pod.remove("hostname");
-    pod.remove("subdomain");
-    let volumes = pod.entry("volumes").or_insert_with(|| json!([]));
-    let Some(volumes) = volumes.as_array_mut() else { return spec };
-    let positions =
-        volumes.iter().enumerate().rev().map(|(position, volume)| (volume["name"].clone(), position));
-    let mut positions: HashMap<Value, usize> = positions.collect();
-    for name in names {
-        let volume = json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
-        let position = *positions.entry(name).or_insert(volumes.len());
+fn copy_of_spec(set: &Object) -> Object {
+    let mut copy = Object::default();
+    stateful_set::SPEC.copy(set, &mut copy);
+    copy
+}
+
+/// The set with its template as the controller completes it. Each claim template adds a volume or replaces
+/// one of the same name. The hostname and the subdomain are left out, since the controller sets them.
+fn with_spec_of_pods(set: &Object) -> Object {
+    let mut copy = copy_of_spec(set);
+    let Some(pod) = spec::template::SPEC.find_mut(&mut copy) else { return copy };
+    pod_spec::HOSTNAME.remove(pod);
+    pod_spec::SUBDOMAIN.remove(pod);
+    let mut volumes: Vec<Volume> = pod_spec::VOLUMES.items_mut(pod).map(std::mem::take).collect();
+    let mut positions = HashMap::new();
+    for (position, volume) in spec::template::spec::VOLUMES.get(set).enumerate() {
+        positions.entry(volume::NAME.find(volume)).or_insert(position);
+    }
+    let claims = spec::VOLUME_CLAIM_TEMPLATES.get(set);
+    for name in claims.filter_map(|claim| claim_template::metadata::NAME.find(claim)) {
+        let volume = json!({"name": name, "persistentVolumeClaim": {"claimName": name}}).into();
+        let position = *positions.entry(Some(name)).or_insert(volumes.len());
         match volumes.get_mut(position) {
             Some(slot) => *slot = volume,
             None => volumes.push(volume),
         }
     }
-    spec
+    pod_spec::VOLUMES.set(pod, volumes);
+    copy
 }
 
 /// Sets the default update strategy. A strategy that is set without parameters gets none.
-fn default_update(spec: &mut Map<String, Value>) {
-    let Some(strategy) = ensure_map(spec, "updateStrategy") else { return };
-    if strategy.get("type").is_none_or(|kind| kind == "") {
-        ensure_map(strategy, "rollingUpdate");
+fn default_update(set: &mut Object) {
+    if update_strategy::TYPE.text(set).is_empty() {
+        update_strategy::TYPE.set(set, StatefulSetUpdateType::RollingUpdate);
+        update_strategy::ROLLING_UPDATE.ensure(set);
     }
-    set_default(strategy, "type", "RollingUpdate");
-    if strategy.get("type") != Some(&Value::from("RollingUpdate")) {
-        return;
-    }
-    if let Some(rolling) = map_mut(strategy, "rollingUpdate") {
-        set_default(rolling, "partition", 0);
-        set_default(rolling, "maxUnavailable", 1);
+    if update_strategy::TYPE.is(set, StatefulSetUpdateType::RollingUpdate)
+        && update_strategy::ROLLING_UPDATE.is_set(set)
+    {
+        update_strategy::rolling_update::PARTITION.set_default(set, 0);
+        update_strategy::rolling_update::MAX_UNAVAILABLE.set_default(set, 1);
     }
 }

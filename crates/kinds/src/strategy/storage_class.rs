@@ -1,11 +1,10 @@
 //! StorageClasses.
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_model::untyped::storage::is_default_class;
+use xebec_model::storage::is_default_class;
+use xebec_model::{ReclaimPolicy, VolumeBindingMode, storage_class};
 
-use super::defaults::set_default;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
@@ -15,33 +14,34 @@ pub(crate) struct StorageClass;
 
 impl Strategy for StorageClass {
     fn default_fields(&self, object: &mut Object) {
-        let map = object.as_map_mut();
-        set_default(map, "reclaimPolicy", "Delete");
-        set_default(map, "volumeBindingMode", "Immediate");
+        storage_class::RECLAIM_POLICY.set_default(object, ReclaimPolicy::Delete);
+        storage_class::VOLUME_BINDING_MODE.set_default(object, VolumeBindingMode::Immediate);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let provisioner = FieldRef::field(object, "provisioner");
-        if provisioner.is_empty() {
-            errors.push(provisioner.required(""));
-        }
-        FieldRef::field(object, "reclaimPolicy").validate_one_of(&["Delete", "Retain"], &mut errors);
-        FieldRef::field(object, "volumeBindingMode")
-            .validate_one_of(&["Immediate", "WaitForFirstConsumer"], &mut errors);
+        let provisioner = FieldRef::of(object, storage_class::PROVISIONER);
+        provisioner.require_value(&mut errors);
+        FieldRef::of(object, storage_class::RECLAIM_POLICY)
+            .validate_one_of(&["Delete", "Retain"], &mut errors);
+        FieldRef::of(object, storage_class::VOLUME_BINDING_MODE).validate_choice(&mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        for field in ["parameters", "provisioner", "reclaimPolicy"] {
-            let (new, old) = (FieldRef::field(new, field), FieldRef::field(old, field));
+        for field in [
+            storage_class::PARAMETERS.untyped(),
+            storage_class::PROVISIONER.untyped(),
+            storage_class::RECLAIM_POLICY.untyped(),
+        ] {
+            let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
             if new.value != old.value && !(new.is_empty() && old.is_empty()) {
                 errors.push(new.forbidden(&format!("updates to {field} are forbidden.")));
             }
         }
-        FieldRef::field(new, "volumeBindingMode")
-            .validate_immutable(&FieldRef::field(old, "volumeBindingMode"), &mut errors);
+        FieldRef::of(new, storage_class::VOLUME_BINDING_MODE)
+            .validate_immutable(&FieldRef::of(old, storage_class::VOLUME_BINDING_MODE), &mut errors);
         errors
     }
 
@@ -60,14 +60,13 @@ impl Strategy for StorageClass {
 
     fn cells(&self, object: &Object, now: i64) -> Vec<String> {
         let mark = if is_default_class(object) { " (default)" } else { "" };
-        let allows_expansion = object.get(&["allowVolumeExpansion"]) == Some(&Value::Bool(true));
-        let text = |field: &str| object.text(&[field]).to_owned();
+
         vec![
             format!("{}{mark}", object.name()),
-            text("provisioner"),
-            text("reclaimPolicy"),
-            text("volumeBindingMode"),
-            allows_expansion.to_string(),
+            storage_class::PROVISIONER.get(object).to_owned(),
+            storage_class::RECLAIM_POLICY.text(object).to_owned(),
+            storage_class::VOLUME_BINDING_MODE.text(object).to_owned(),
+            storage_class::ALLOW_VOLUME_EXPANSION.get(object).to_string(),
             age(object, now),
         ]
     }

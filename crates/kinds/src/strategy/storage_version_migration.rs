@@ -3,8 +3,9 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::{group_resource, storage_version_migration as migration, storage_version_migration_spec};
 
-use super::defaults::{map_mut, set_default, set_empty_status, spec};
+use super::defaults::set_empty_status;
 use crate::field_ref::FieldRef;
 use crate::resource::Strategy;
 
@@ -17,22 +18,24 @@ impl Strategy for StorageVersionMigration {
     }
 
     fn default_fields(&self, object: &mut Object) {
-        if let Some(resource) = spec(object).and_then(|spec| map_mut(spec, "resource")) {
-            set_default(resource, "group", "");
+        let spec = migration::SPEC.ensure(object);
+        if let Some(resource) = storage_version_migration_spec::RESOURCE.find_mut(spec) {
+            group_resource::GROUP.set_default(resource, "");
         }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let resource = FieldRef::field(object, "spec").key("resource");
+        let resource = FieldRef::of(object, migration::spec::RESOURCE);
         let mut errors = Vec::new();
-        resource.key("resource").require(name::dns1035_label, &mut errors);
-        resource.key("group").validate_unless_empty(name::dns_subdomain, &mut errors);
+        resource.at(group_resource::RESOURCE).require(name::dns1035_label, &mut errors);
+        resource.at(group_resource::GROUP).validate_unless_empty(name::dns_subdomain, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::field(new, "spec").validate_immutable(&FieldRef::field(old, "spec"), &mut errors);
+        FieldRef::of(new, migration::SPEC)
+            .validate_immutable(&FieldRef::of(old, migration::SPEC), &mut errors);
         errors
     }
 }

@@ -1,35 +1,64 @@
-//! Defaults of volume sources, which pods, PersistentVolumes and VolumeAttachments share.
+//! Volume sources, which pods, PersistentVolumes and VolumeAttachments share.
 
-use serde_json::{Map, Value, json};
+use xebec_api::error::FieldError;
+use xebec_api::object::Object;
+use xebec_model::field::{Field, Json, Map};
+use xebec_model::{PersistentVolumeSpec, Volume, volume};
 
-use super::defaults::{map_mut, set_default};
+use crate::field_ref::FieldRef;
 
-/// The volume sources and the defaults of their fields.
-const DEFAULTS: [(&str, &[(&str, &str)]); 4] = [
-    ("azureDisk", &[("cachingMode", "ReadWrite"), ("fsType", "ext4"), ("kind", "Shared")]),
-    ("iscsi", &[("iscsiInterface", "default")]),
-    ("rbd", &[("pool", "rbd"), ("user", "admin"), ("keyring", "/etc/ceph/keyring")]),
-    ("scaleIO", &[("storageMode", "ThinProvisioned"), ("fsType", "xfs")]),
-];
-
-/// Sets the defaults of the volume source in a map.
-pub(super) fn default_fields(volume: &mut Map<String, Value>) {
-    for (source, fields) in DEFAULTS {
-        let Some(source) = map_mut(volume, source) else { continue };
-        for (field, value) in fields {
-            set_default(source, field, *value);
-        }
+/// Sets the defaults of the source of a pod's volume.
+pub(super) fn default_fields(volume: &mut Volume) {
+    if volume::AZURE_DISK.is_set(volume) {
+        volume::azure_disk::CACHING_MODE.set_default(volume, "ReadWrite");
+        volume::azure_disk::FS_TYPE.set_default(volume, "ext4");
+        volume::azure_disk::KIND.set_default(volume, "Shared");
+        volume::azure_disk::READ_ONLY.set_default(volume, false);
     }
-    if let Some(disk) = map_mut(volume, "azureDisk") {
-        set_default(disk, "readOnly", json!(false));
+    if volume::HOST_PATH.is_set(volume) {
+        volume::host_path::TYPE.set_default(volume, "");
     }
-    if let Some(path) = map_mut(volume, "hostPath") {
-        set_default(path, "type", "");
+    if volume::ISCSI.is_set(volume) {
+        volume::iscsi::ISCSI_INTERFACE.set_default(volume, "default");
     }
+    if volume::RBD.is_set(volume) {
+        volume::rbd::POOL.set_default(volume, "rbd");
+        volume::rbd::USER.set_default(volume, "admin");
+        volume::rbd::KEYRING.set_default(volume, "/etc/ceph/keyring");
+    }
+    if volume::SCALE_IO.is_set(volume) {
+        volume::scale_io::STORAGE_MODE.set_default(volume, "ThinProvisioned");
+        volume::scale_io::FS_TYPE.set_default(volume, "xfs");
+    }
+}
+
+/// Sets the defaults of the source in the `spec` of a PersistentVolume. They are those of a pod's volume.
+pub(super) fn default_persistent(object: &mut Object, spec: Field<Object, PersistentVolumeSpec>) {
+    if let Some(spec) = spec.json_mut(object) {
+        default_fields(Volume::from_json_mut(spec));
+    }
+}
+
+/// Requires exactly one source, given the names of those that are set. Returns the first name.
+pub(super) fn require_one<'a, T>(
+    volume: &FieldRef<'_, T>,
+    mut sources: impl Iterator<Item = &'a str>,
+    errors: &mut Vec<FieldError>,
+) -> Option<&'a str> {
+    let first = sources.next();
+    if first.is_none() {
+        errors.push(volume.required("must specify a volume type"));
+    }
+    for extra in sources {
+        errors
+            .push(volume.cast::<Map<Json>>().key(extra).forbidden("may not specify more than 1 volume type"));
+    }
+    first
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
     use xebec_schema::schema_table;
 
     use super::*;
@@ -42,9 +71,8 @@ mod tests {
             let volume = schema_table::get(&format!("api.core.v1.{type_name}")).expect("a schema");
             for source in &volume.fields {
                 let Some(schema) = source.shape.reference().and_then(schema_table::get) else { continue };
-                let mut defaulted = Map::new();
-                defaulted.insert(source.name.to_owned(), json!({}));
-                default_fields(&mut defaulted);
+                let mut defaulted = json!({source.name: {}});
+                default_fields(Volume::from_json_mut(&mut defaulted));
                 for field in &schema.fields {
                     let Some(expected) = field.default else { continue };
                     let expected: Value = serde_json::from_str(expected).expect("JSON");

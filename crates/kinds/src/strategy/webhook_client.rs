@@ -4,24 +4,26 @@ use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
+use xebec_model::field::{List, Text};
+use xebec_model::{WebhookClientConfig, service_reference, webhook_client_config};
 
 use crate::field_ref::FieldRef;
 
-pub(super) fn validate_config(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (url, service) = (config.key("url"), config.key("service"));
+pub(super) fn validate_config(config: &FieldRef<'_, WebhookClientConfig>, errors: &mut Vec<FieldError>) {
+    let (url, service) = (config.at(webhook_client_config::URL), config.at(webhook_client_config::SERVICE));
     if url.is_set() == service.is_set() {
         errors.push(config.required("exactly one of url or service is required"));
     } else if url.is_set() {
         url.validate(https_url, errors);
     } else {
-        let names = ["name", "namespace"].map(|field| service.key(field));
-        errors.extend(names.iter().filter(|name| name.is_empty()).map(|name| name.required("")));
-        service.key("port").validate_port(errors);
-        service.key("path").validate_unless_empty(service_path, errors);
+        service.at(service_reference::NAME).require_value(errors);
+        service.at(service_reference::NAMESPACE).require_value(errors);
+        service.at(service_reference::PORT).validate_port(errors);
+        service.at(service_reference::PATH).validate_unless_empty(service_path, errors);
     }
 }
 
-pub(super) fn validate_review_versions(versions: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_review_versions(versions: &FieldRef<'_, List<Text>>, errors: &mut Vec<FieldError>) {
     let mut seen = BTreeSet::new();
     for version in versions.elements() {
         version.validate(name::dns1035_label, errors);

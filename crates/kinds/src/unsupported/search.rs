@@ -19,6 +19,7 @@ impl UnsupportedFieldSearch {
     }
 
     /// Visits the fields of a value. Fields with the same value in `old` are skipped.
+    #[allow(clippy::disallowed_methods, reason = "walks all fields, whatever their names")]
     pub(super) fn visit_fields(
         &mut self,
         schema: &TypeSchema,
@@ -35,7 +36,7 @@ impl UnsupportedFieldSearch {
             let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
             match row.field_support(name) {
                 Some(FieldSupport::Unsupported(entry)) if entry.values.include(value) => {
-                    self.warnings.push(format!("{path} {}: {}", entry.outcome, entry.reason));
+                    self.warnings.push(format!("{path} {}: {}", entry.outcome.verb(), entry.reason));
                 }
                 Some(FieldSupport::Partial) => {
                     let Some(field) = schema.field(name) else { continue };

@@ -3,10 +3,12 @@
 
 use std::net::IpAddr;
 
+use xebec_model::field::Text;
+
 use crate::field_ref::FieldRef;
 
 /// Warns about an address that is not in canonical form.
-pub(super) fn check_address(field: &FieldRef<'_>, warnings: &mut Vec<String>) {
+pub(super) fn check_address(field: &FieldRef<'_, Text>, warnings: &mut Vec<String>) {
     let text = field.text();
     if let Some(canonical) = canonical_address(text).filter(|canonical| canonical != text) {
         warnings.push(format!("{}: {text:?} is usually written {canonical:?}", field.path));
@@ -14,7 +16,7 @@ pub(super) fn check_address(field: &FieldRef<'_>, warnings: &mut Vec<String>) {
 }
 
 /// Warns about a range that is not in canonical form, or that has bits after its prefix.
-pub(super) fn check_range(field: &FieldRef<'_>, warnings: &mut Vec<String>) {
+pub(super) fn check_range(field: &FieldRef<'_, Text>, warnings: &mut Vec<String>) {
     let text = field.text();
     let Some((address, length)) = parse_cidr(text) else { return };
     let first = first_address(address, length);

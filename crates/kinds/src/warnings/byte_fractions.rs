@@ -2,6 +2,8 @@
 //! is an eighth of a byte.
 
 use xebec_api::quantity::Quantity;
+use xebec_model::field::Map;
+use xebec_model::{ResourceRequirements, resource_requirements};
 
 use crate::field_ref::FieldRef;
 
@@ -10,22 +12,22 @@ const BYTE_RESOURCES: [&str; 3] = ["memory", "ephemeral-storage", "storage"];
 const MEBIBYTE: i128 = 1 << 20;
 
 /// Checks the `resources` of a container, a pod or a claim.
-pub(super) fn check_resources(resources: &FieldRef<'_>, warnings: &mut Vec<String>) {
-    let limits = resources.key("limits");
+pub(super) fn check_resources(resources: &FieldRef<'_, ResourceRequirements>, warnings: &mut Vec<String>) {
+    let limits = resources.at(resource_requirements::LIMITS);
     check_amounts(&limits, None, warnings);
     // A missing request is defaulted from the limit, which is already reported.
-    check_amounts(&resources.key("requests"), Some(&limits), warnings);
+    check_amounts(&resources.at(resource_requirements::REQUESTS), Some(&limits), warnings);
 }
 
 /// Checks a map of quantities, except for values that `reported` also has.
 pub(super) fn check_amounts(
-    amounts: &FieldRef<'_>,
-    reported: Option<&FieldRef<'_>>,
+    amounts: &FieldRef<'_, Map<Quantity>>,
+    reported: Option<&FieldRef<'_, Map<Quantity>>>,
     warnings: &mut Vec<String>,
 ) {
     for (name, amount) in amounts.entries() {
-        let is_reported = reported.is_some_and(|reported| reported.value.get(name) == Some(amount.value));
-        if !BYTE_RESOURCES.contains(&name) || is_reported {
+        let is_reported = |reported: &FieldRef<'_, Map<Quantity>>| reported.key(name).value == amount.value;
+        if !BYTE_RESOURCES.contains(&name) || reported.is_some_and(is_reported) {
             continue;
         }
         let text = amount.value.as_str().map_or_else(|| amount.value.to_string(), str::to_owned);

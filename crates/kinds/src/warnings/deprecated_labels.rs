@@ -1,5 +1,8 @@
 //! Warns about deprecated node labels.
 
+use xebec_model::field::{Map, Text};
+use xebec_model::{NodeSelectorTerm, node_selector_requirement, node_selector_term};
+
 use crate::field_ref::FieldRef;
 
 const LABELS: [(&str, &str); 8] = [
@@ -14,7 +17,7 @@ const LABELS: [(&str, &str); 8] = [
 ];
 
 /// Warns about a deprecated label at a path.
-pub(super) fn check_label(path: &str, label: &str, warnings: &mut Vec<String>) {
+fn check_label(path: &str, label: &str, warnings: &mut Vec<String>) {
     if let Some((_, successor)) = LABELS.iter().find(|(old, _)| *old == label) {
         let advice = if successor.is_empty() { String::new() } else { format!(": use {successor:?}") };
         warnings.push(format!("{path}: the node label {label:?} is deprecated{advice}"));
@@ -22,16 +25,20 @@ pub(super) fn check_label(path: &str, label: &str, warnings: &mut Vec<String>) {
 }
 
 /// Checks a map that selects nodes by label.
-pub(super) fn check_selector(selector: &FieldRef<'_>, warnings: &mut Vec<String>) {
+pub(super) fn check_selector(selector: &FieldRef<'_, Map<Text>>, warnings: &mut Vec<String>) {
     for (label, _) in selector.entries() {
         check_label(&selector.path, label, warnings);
     }
 }
 
-/// Checks the keys of the expressions in the field `name`.
-pub(super) fn check_expressions(term: &FieldRef<'_>, name: &str, warnings: &mut Vec<String>) {
-    for expression in term.items(name) {
-        let key = expression.key("key");
-        check_label(&key.path, key.text(), warnings);
+/// Checks a field that names a label.
+pub(super) fn check_key(key: &FieldRef<'_, Text>, warnings: &mut Vec<String>) {
+    check_label(&key.path, key.text(), warnings);
+}
+
+/// Checks the keys of a term's expressions.
+pub(super) fn check_term(term: &FieldRef<'_, NodeSelectorTerm>, warnings: &mut Vec<String>) {
+    for expression in term.items(node_selector_term::MATCH_EXPRESSIONS) {
+        check_key(&expression.at(node_selector_requirement::KEY), warnings);
     }
 }

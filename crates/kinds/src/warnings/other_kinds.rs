@@ -1,9 +1,15 @@
 //! Warnings for kinds with only one or two rules.
 
 use xebec_api::object::Object;
-use xebec_api::quantity::Quantity;
 use xebec_model::tls_secret;
 use xebec_model::well_known::INGRESS_CLASS;
+use xebec_model::{
+    ReclaimPolicy, api_service, endpoint, endpoint_address, endpoint_slice, endpoint_subset, endpoints,
+    ingress, network_policy, network_policy_egress_rule, network_policy_ingress_rule, network_policy_peer,
+    node, persistent_volume, persistent_volume_claim, persistent_volume_claim_template, resource_quota,
+    runtime_class, secret, stateful_set, storage_class, topology_selector_label_requirement,
+    topology_selector_term,
+};
 
 use super::{address_form, byte_fractions, deprecated_labels};
 use crate::field_ref::FieldRef;
@@ -14,12 +20,11 @@ const MOUNT_OPTIONS: &str = "volume.beta.kubernetes.io/mount-options";
 const MOUNTABLE_SECRETS: &str = "kubernetes.io/enforce-mountable-secrets";
 
 pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Vec<String>) {
-    let spec = FieldRef::field(object, "spec");
     match kind {
-        "Ingress" if is_new && !spec.key("ingressClassName").is_set() => {
+        "Ingress" if is_new && !ingress::spec::INGRESS_CLASS_NAME.is_set(object) => {
             check_annotation(object, INGRESS_CLASS, "use spec.ingressClassName", warnings);
         }
-        "Secret" if object.text(&["type"]) == tls_secret::TLS_SECRET_TYPE => {
+        "Secret" if secret::TYPE.get(object) == tls_secret::TLS_SECRET_TYPE => {
             warnings.extend(tls_secret::read(object).err().map(|error| format!("data: {error}")));
         }
         "ServiceAccount" => {
@@ -31,48 +36,61 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
             );
         }
         "APIService"
-            if spec.key("service").is_set()
-                && is_reserved_version(spec.text_of("group"), spec.text_of("version")) =>
+            if api_service::spec::SERVICE.is_set(object)
+                && is_reserved_version(
+                    api_service::spec::GROUP.get(object),
+                    api_service::spec::VERSION.get(object),
+                ) =>
         {
             warnings.push("spec.service: has no effect: the masters serve this API themselves".to_owned());
         }
-        "ResourceQuota" => check_quota(&spec.key("hard"), warnings),
+        "ResourceQuota" => check_quota(object, warnings),
         "PersistentVolumeClaim" => {
             check_annotation(object, STORAGE_CLASS, "use spec.storageClassName", warnings);
-            byte_fractions::check_resources(&spec.key("resources"), warnings);
+            let resources = FieldRef::of(object, persistent_volume_claim::spec::RESOURCES);
+            byte_fractions::check_resources(&resources.cast(), warnings);
         }
         "StatefulSet" => {
-            for claim in spec.items("volumeClaimTemplates") {
-                byte_fractions::check_resources(&claim.key("spec").key("resources"), warnings);
+            for claim in FieldRef::of(object, stateful_set::spec::VOLUME_CLAIM_TEMPLATES).elements() {
+                let resources = claim.at(persistent_volume_claim_template::spec::RESOURCES);
+                byte_fractions::check_resources(&resources.cast(), warnings);
             }
         }
-        "PersistentVolume" => check_volume(object, &spec, warnings),
+        "PersistentVolume" => check_volume(object, warnings),
         "RuntimeClass" => {
-            let selector = FieldRef::field(object, "scheduling").key("nodeSelector");
+            let selector = FieldRef::of(object, runtime_class::scheduling::NODE_SELECTOR);
             deprecated_labels::check_selector(&selector, warnings);
         }
         "StorageClass" => {
-            for topology in FieldRef::field(object, "allowedTopologies").elements() {
-                deprecated_labels::check_expressions(&topology, "matchLabelExpressions", warnings);
+            for topology in FieldRef::of(object, storage_class::ALLOWED_TOPOLOGIES).elements() {
+                for expression in topology.items(topology_selector_term::MATCH_LABEL_EXPRESSIONS) {
+                    deprecated_labels::check_key(
+                        &expression.at(topology_selector_label_requirement::KEY),
+                        warnings,
+                    );
+                }
             }
         }
         "Node" => {
-            for range in spec.items("podCIDRs") {
+            for range in FieldRef::of(object, node::spec::POD_CIDRS).elements() {
                 address_form::check_range(&range, warnings);
             }
         }
-        "NetworkPolicy" => check_peers(&spec, warnings),
+        "NetworkPolicy" => check_peers(object, warnings),
         "EndpointSlice" => {
-            if is_new && object.text(&["addressType"]) == "FQDN" {
+            if is_new && endpoint_slice::ADDRESS_TYPE.get(object) == "FQDN" {
                 warnings.push("addressType: FQDN is deprecated, and such endpoints are ignored".to_owned());
             }
-            check_addresses(&FieldRef::field(object, "endpoints").elements(), warnings);
+            let endpoints = FieldRef::of(object, endpoint_slice::ENDPOINTS).elements();
+            for address in endpoints.iter().flat_map(|endpoint| endpoint.items(endpoint::ADDRESSES)) {
+                address_form::check_address(&address, warnings);
+            }
         }
         "Endpoints" => {
-            for subset in FieldRef::field(object, "subsets").elements() {
-                for list in ["addresses", "notReadyAddresses"] {
+            for subset in FieldRef::of(object, endpoints::SUBSETS).elements() {
+                for list in [endpoint_subset::ADDRESSES, endpoint_subset::NOT_READY_ADDRESSES] {
                     for address in subset.items(list) {
-                        address_form::check_address(&address.key("ip"), warnings);
+                        address_form::check_address(&address.at(endpoint_address::IP), warnings);
                     }
                 }
             }
@@ -87,26 +105,27 @@ fn check_annotation(object: &Object, name: &str, advice: &str, warnings: &mut Ve
     }
 }
 
-fn check_volume(volume: &Object, spec: &FieldRef<'_>, warnings: &mut Vec<String>) {
+fn check_volume(volume: &Object, warnings: &mut Vec<String>) {
     check_annotation(volume, STORAGE_CLASS, "use spec.storageClassName", warnings);
     check_annotation(volume, MOUNT_OPTIONS, "use spec.mountOptions", warnings);
-    if spec.text_of("persistentVolumeReclaimPolicy") == "Recycle" {
+    if persistent_volume::spec::PERSISTENT_VOLUME_RECLAIM_POLICY.is(volume, ReclaimPolicy::Recycle) {
         warnings.push(
             "spec.persistentVolumeReclaimPolicy: Recycle is deprecated: use Delete or Retain".to_owned(),
         );
     }
-    for term in spec.key("nodeAffinity").key("required").items("nodeSelectorTerms") {
-        deprecated_labels::check_expressions(&term, "matchExpressions", warnings);
+    let terms = FieldRef::of(volume, persistent_volume::spec::node_affinity::required::NODE_SELECTOR_TERMS);
+    for term in terms.elements() {
+        deprecated_labels::check_term(&term, warnings);
     }
 }
 
 /// Warns if a quota allows higher requests than limits.
-fn check_quota(hard: &FieldRef<'_>, warnings: &mut Vec<String>) {
-    let amount = |name: &str| hard.value.get(name).and_then(Quantity::from_json);
+fn check_quota(quota: &Object, warnings: &mut Vec<String>) {
+    let hard = resource_quota::spec::HARD.get(quota);
     for resource in ["cpu", "memory", "ephemeral-storage"] {
         let (requests, limits) = (format!("requests.{resource}"), format!("limits.{resource}"));
-        let requested = amount(&requests).or_else(|| amount(resource));
-        if let (Some(requested), Some(limit)) = (requested, amount(&limits))
+        let requested = hard.get(&requests).or_else(|| hard.get(resource));
+        if let (Some(requested), Some(limit)) = (requested, hard.get(&limits))
             && requested > limit
         {
             warnings.push(format!("spec.hard[{limits}] is less than the quota for requests"));
@@ -114,18 +133,15 @@ fn check_quota(hard: &FieldRef<'_>, warnings: &mut Vec<String>) {
     }
 }
 
-fn check_peers(spec: &FieldRef<'_>, warnings: &mut Vec<String>) {
-    for (rules, peers) in [("ingress", "from"), ("egress", "to")] {
-        for peer in spec.items(rules).iter().flat_map(|rule| rule.items(peers)) {
-            let block = peer.key("ipBlock");
-            address_form::check_range(&block.key("cidr"), warnings);
-            block.items("except").iter().for_each(|range| address_form::check_range(range, warnings));
+fn check_peers(policy: &Object, warnings: &mut Vec<String>) {
+    let ingress = FieldRef::of(policy, network_policy::spec::INGRESS).elements();
+    let egress = FieldRef::of(policy, network_policy::spec::EGRESS).elements();
+    let sources = ingress.iter().flat_map(|rule| rule.items(network_policy_ingress_rule::FROM));
+    let targets = egress.iter().flat_map(|rule| rule.items(network_policy_egress_rule::TO));
+    for peer in sources.chain(targets) {
+        address_form::check_range(&peer.at(network_policy_peer::ip_block::CIDR), warnings);
+        for range in peer.items(network_policy_peer::ip_block::EXCEPT) {
+            address_form::check_range(&range, warnings);
         }
-    }
-}
-
-fn check_addresses(endpoints: &[FieldRef<'_>], warnings: &mut Vec<String>) {
-    for address in endpoints.iter().flat_map(|endpoint| endpoint.items("addresses")) {
-        address_form::check_address(&address, warnings);
     }
 }

@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use xebec_model::{Container, ContainerPort, Protocol, container, container_port};
+
 use crate::field_ref::FieldRef;
 
 /// Where a port is reachable, to detect conflicts with other ports.
@@ -17,15 +19,15 @@ enum PortBinding<'a> {
     NodeAddress(i64),
 }
 
-pub(super) fn check(containers: &[FieldRef<'_>], warnings: &mut Vec<String>) {
-    let ports: Vec<FieldRef<'_>> = containers.iter().flat_map(|container| container.items("ports")).collect();
-    let mut bindings: BTreeMap<(i64, &str, PortBinding<'_>), &FieldRef<'_>> = BTreeMap::new();
-    let mut names: BTreeMap<&str, &FieldRef<'_>> = BTreeMap::new();
+pub(super) fn check(containers: &[FieldRef<'_, Container>], warnings: &mut Vec<String>) {
+    let ports: Vec<_> = containers.iter().flat_map(|container| container.items(container::PORTS)).collect();
+    let mut bindings: BTreeMap<_, &FieldRef<'_, ContainerPort>> = BTreeMap::new();
+    let mut names: BTreeMap<_, &FieldRef<'_, ContainerPort>> = BTreeMap::new();
     for port in &ports {
-        if !port.text_of("hostIP").is_empty() && host_port(port) == 0 {
+        if !port.get(container_port::HOST_IP).is_empty() && port.get(container_port::HOST_PORT) == 0 {
             warnings.push(format!("{}.hostIP is ignored without hostPort", port.path));
         }
-        let number = port.key("containerPort").int().unwrap_or_default();
+        let number = port.get(container_port::CONTAINER_PORT);
         let key = |binding| (number, protocol(port), binding);
         let overlap = overlaps(port)
             .into_iter()
@@ -36,7 +38,7 @@ pub(super) fn check(containers: &[FieldRef<'_>], warnings: &mut Vec<String>) {
         for binding in port_bindings(port) {
             bindings.entry(key(binding)).or_insert(port);
         }
-        let name = port.text_of("name");
+        let name = port.get(container_port::NAME);
         if name.is_empty() {
             continue;
         }
@@ -51,8 +53,8 @@ pub(super) fn check(containers: &[FieldRef<'_>], warnings: &mut Vec<String>) {
 }
 
 /// The bindings by which later ports find this one.
-fn port_bindings<'a>(port: &FieldRef<'a>) -> Vec<PortBinding<'a>> {
-    let (number, address) = (host_port(port), port.text_of("hostIP"));
+fn port_bindings<'a>(port: &FieldRef<'a, ContainerPort>) -> Vec<PortBinding<'a>> {
+    let (number, address) = (port.get(container_port::HOST_PORT), port.get(container_port::HOST_IP));
     let extra = match (number, address) {
         (0, _) => Some(PortBinding::Pod),
         (_, "") => None,
@@ -62,8 +64,8 @@ fn port_bindings<'a>(port: &FieldRef<'a>) -> Vec<PortBinding<'a>> {
 }
 
 /// The bindings that conflict with this port, with the kind of conflict; the worst first.
-fn overlaps<'a>(port: &FieldRef<'a>) -> [(PortBinding<'a>, &'static str); 3] {
-    let (number, address) = (host_port(port), port.text_of("hostIP"));
+fn overlaps<'a>(port: &FieldRef<'a, ContainerPort>) -> [(PortBinding<'a>, &'static str); 3] {
+    let (number, address) = (port.get(container_port::HOST_PORT), port.get(container_port::HOST_IP));
     // One port is on a specific address of the node, the other on all addresses.
     let ambiguous =
         if address.is_empty() { PortBinding::NodeAddress(number) } else { PortBinding::Node(number, "") };
@@ -77,13 +79,9 @@ fn overlaps<'a>(port: &FieldRef<'a>) -> [(PortBinding<'a>, &'static str); 3] {
     ]
 }
 
-fn host_port(port: &FieldRef<'_>) -> i64 {
-    port.key("hostPort").int().unwrap_or_default()
-}
-
-fn protocol<'a>(port: &FieldRef<'a>) -> &'a str {
-    match port.text_of("protocol") {
-        "" => "TCP",
+fn protocol<'a>(port: &FieldRef<'a, ContainerPort>) -> &'a str {
+    match port.text_of(container_port::PROTOCOL) {
+        "" => Protocol::Tcp.as_str(),
         protocol => protocol,
     }
 }

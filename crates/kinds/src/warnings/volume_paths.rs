@@ -1,33 +1,50 @@
 //! Warns about files of a volume with the same path, or with a path inside another file.
 
+use xebec_model::field::{Field, Items, Text};
+use xebec_model::{
+    DownwardApiVolumeFile, KeyToPath, Volume, VolumeProjection, downward_api_volume_file, key_to_path,
+    projected_volume_source, volume, volume_projection,
+};
+
 use crate::field_ref::FieldRef;
 
-pub(super) fn check(volume: &FieldRef<'_>, warnings: &mut Vec<String>) {
-    for source in ["configMap", "secret", "downwardAPI"] {
-        let source = volume.key(source);
-        check_paths(&source.path, &item_paths(&source), warnings);
+/// The paths of the projected files that are not items of a list.
+const SINGLE_FILES: [Field<VolumeProjection, Text>; 5] = [
+    volume_projection::service_account_token::PATH,
+    volume_projection::cluster_trust_bundle::PATH,
+    volume_projection::pod_certificate::CERTIFICATE_CHAIN_PATH,
+    volume_projection::pod_certificate::KEY_PATH,
+    volume_projection::pod_certificate::CREDENTIAL_BUNDLE_PATH,
+];
+
+pub(super) fn check(volume: &FieldRef<'_, Volume>, warnings: &mut Vec<String>) {
+    for (source, paths) in [
+        (volume::CONFIG_MAP.untyped(), key_paths(volume.get(volume::config_map::ITEMS))),
+        (volume::SECRET.untyped(), key_paths(volume.get(volume::secret::ITEMS))),
+        (volume::DOWNWARD_API.untyped(), downward_paths(volume.get(volume::downward_api::ITEMS))),
+    ] {
+        check_paths(&volume.at(source).path, &paths, warnings);
     }
-    let projected = volume.key("projected");
+    let projected = volume.at(volume::PROJECTED);
     let mut paths = Vec::new();
-    for source in projected.items("sources") {
+    for source in projected.items(projected_volume_source::SOURCES) {
         if source.map().is_some_and(|source| source.values().all(serde_json::Value::is_null)) {
             warnings.push(format!("{} does not specify a source", source.path));
         }
-        for kind in ["configMap", "secret", "downwardAPI"] {
-            paths.extend(item_paths(&source.key(kind)));
-        }
-        for kind in ["serviceAccountToken", "clusterTrustBundle"] {
-            paths.push(source.key(kind).text_of("path"));
-        }
-        for file in ["certificateChainPath", "keyPath", "credentialBundlePath"] {
-            paths.push(source.key("podCertificate").text_of(file));
-        }
+        paths.extend(key_paths(source.get(volume_projection::config_map::ITEMS)));
+        paths.extend(key_paths(source.get(volume_projection::secret::ITEMS)));
+        paths.extend(downward_paths(source.get(volume_projection::downward_api::ITEMS)));
+        paths.extend(SINGLE_FILES.map(|field| source.get(field)));
     }
     check_paths(&projected.path, &paths, warnings);
 }
 
-fn item_paths<'a>(source: &FieldRef<'a>) -> Vec<&'a str> {
-    source.items("items").iter().map(|item| item.text_of("path")).collect()
+fn key_paths(items: Items<'_, KeyToPath>) -> Vec<&str> {
+    items.map(|item| key_to_path::PATH.get(item)).collect()
+}
+
+fn downward_paths(items: Items<'_, DownwardApiVolumeFile>) -> Vec<&str> {
+    items.map(|item| downward_api_volume_file::PATH.get(item)).collect()
 }
 
 fn check_paths(field_path: &str, paths: &[&str], warnings: &mut Vec<String>) {

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use xebec_model::field::Field;
+use xebec_model::{
+    Container, ProfileType, SecurityContext, container, container_port, lifecycle_handler, pod_spec, probe,
+    security_context as context, sysctl, volume,
+};
 
-use super::{PodSpec, Violation, context, name, quoted, quoted_with_noun, strings_at};
+use super::{Level, PodSpec, Violation, quoted, quoted_with_noun};
 
 const ALLOWED_CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
@@ -22,7 +26,7 @@ const ALLOWED_CAPABILITIES: [&str; 13] = [
     "SYS_CHROOT",
 ];
 /// The types of AppArmor and seccomp profiles that confine a container.
-const CONFINING_PROFILES: [&str; 2] = ["Localhost", "RuntimeDefault"];
+const CONFINING_PROFILES: [&str; 2] = [ProfileType::Localhost.as_str(), ProfileType::RuntimeDefault.as_str()];
 const SE_LINUX_TYPES: [&str; 5] =
     ["", "container_engine_t", "container_init_t", "container_kvm_t", "container_t"];
 const SAFE_SYSCTLS: [&str; 14] = [
@@ -42,9 +46,9 @@ const SAFE_SYSCTLS: [&str; 14] = [
     "net.ipv4.tcp_wmem",
 ];
 
-/// All violations. `for_restricted` skips the rules that the level `restricted` replaces.
-pub(super) fn check(pod: &PodSpec<'_>, for_restricted: bool) -> Vec<Violation> {
-    let baseline_only = |violation: Option<Violation>| violation.filter(|_| !for_restricted);
+/// All violations, without the rules that `level` replaces by stricter ones.
+pub(super) fn check(pod: &PodSpec<'_>, level: Level) -> Vec<Violation> {
+    let baseline_only = |violation: Option<Violation>| violation.filter(|_| level == Level::Baseline);
     let found = [
         app_armor(pod),
         baseline_only(capabilities(pod)),
@@ -62,20 +66,17 @@ pub(super) fn check(pod: &PodSpec<'_>, for_restricted: bool) -> Vec<Violation> {
     found.into_iter().flatten().collect()
 }
 
-fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
-    value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
-}
-
 /// The pod and the containers that set a field of their security context to a value other than the allowed
 /// ones, with these values.
-fn forbidden_values<'a>(
+fn forbidden_values<'a, T>(
     pod: &PodSpec<'a>,
-    pointer: &str,
+    field: Field<SecurityContext, T>,
     allowed: &[&str],
 ) -> Option<(String, Vec<&'a str>)> {
     let is_forbidden = |value: &str| !value.is_empty() && !allowed.contains(&value);
-    let contexts = pod.contexts_where(|context| is_forbidden(text(context, pointer)))?;
-    let values = pod.containers().chain([pod.spec]).map(|owner| text(context(owner), pointer));
+    let contexts = pod.contexts_where(|context| is_forbidden(field.text(context)))?;
+    let all = pod.containers().map(|container| container::SECURITY_CONTEXT.get(container));
+    let values = all.chain([pod.context()]).map(|context| field.text(context));
     let values: BTreeSet<&str> = values.filter(|value| is_forbidden(value)).collect();
     Some((contexts, values.into_iter().collect()))
 }
@@ -85,7 +86,8 @@ fn app_armor(pod: &PodSpec<'_>) -> Option<Violation> {
         |value: &str| matches!(value, "" | "runtime/default") || value.starts_with("localhost/");
     let annotations = pod.app_armor_annotations.iter().filter(|(_, value)| !is_confining(value));
     let annotations: Vec<String> = annotations.map(|(key, value)| format!("{key}={value:?}")).collect();
-    let (contexts, types) = forbidden_values(pod, "/appArmorProfile/type", &CONFINING_PROFILES).unzip();
+    let (contexts, types) =
+        forbidden_values(pod, context::app_armor_profile::TYPE, &CONFINING_PROFILES).unzip();
     let noun = if annotations.len() == 1 { "annotation" } else { "annotations" };
     let setters: Vec<&str> =
         contexts.as_deref().into_iter().chain(annotations.first().map(|_| noun)).collect();
@@ -103,8 +105,8 @@ fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
 
 /// The containers that add capabilities other than the allowed ones, with these capabilities.
 pub(super) fn forbidden_capabilities(pod: &PodSpec<'_>, allowed: &[&str]) -> Option<String> {
-    let forbidden = |container: &'_ Value| -> Vec<String> {
-        let added = strings_at(container, "/securityContext/capabilities/add");
+    let forbidden = |container: &'_ Container| -> Vec<String> {
+        let added = container::security_context::capabilities::ADD.get(container);
         added.filter(|capability| !allowed.contains(capability)).map(str::to_owned).collect()
     };
     let containers = pod.containers_where(|container| !forbidden(container).is_empty())?;
@@ -116,43 +118,47 @@ pub(super) fn forbidden_capabilities(pod: &PodSpec<'_>, allowed: &[&str]) -> Opt
 }
 
 fn host_namespaces(pod: &PodSpec<'_>) -> Option<Violation> {
-    let fields = ["hostNetwork", "hostPID", "hostIPC"];
-    let shared = fields.iter().filter(|field| pod.spec.get(**field) == Some(&Value::Bool(true)));
+    let fields = [pod_spec::HOST_NETWORK, pod_spec::HOST_PID, pod_spec::HOST_IPC];
+    let shared = fields.iter().filter(|field| field.get(pod.spec));
     let shared: Vec<String> = shared.map(|field| format!("{field}=true")).collect();
     (!shared.is_empty()).then(|| ("host namespaces", shared.join(", ")))
 }
 
 fn host_paths(pod: &PodSpec<'_>) -> Option<Violation> {
-    let volumes: Vec<&str> =
-        pod.items("volumes").filter(|volume| volume.get("hostPath").is_some()).map(name).collect();
+    let volumes = pod_spec::VOLUMES.get(pod.spec).filter(|volume| volume::HOST_PATH.is_set(volume));
+    let volumes: Vec<&str> = volumes.map(|volume| volume::NAME.get(volume)).collect();
     quoted_with_noun("volume", &volumes).map(|detail| ("hostPath volumes", detail))
 }
 
 fn host_ports(pod: &PodSpec<'_>) -> Option<Violation> {
-    let ports = |container: &Value| -> Vec<u64> {
-        let ports = container.get("ports").and_then(Value::as_array).into_iter().flatten();
-        ports.filter_map(|port| port.get("hostPort")?.as_u64()).filter(|port| *port != 0).collect()
+    let ports = |container: &Container| -> Vec<i64> {
+        let ports = container::PORTS.get(container).map(|port| container_port::HOST_PORT.get(port));
+        ports.filter(|port| *port > 0).collect()
     };
     let containers = pod.containers_where(|container| !ports(container).is_empty())?;
-    let mut all: Vec<u64> = pod.containers().flat_map(ports).collect();
+    let mut all: Vec<i64> = pod.containers().flat_map(ports).collect();
     all.sort_unstable();
     all.dedup();
     let verb = if containers.starts_with("containers") { "use" } else { "uses" };
     let plural = if all.len() == 1 { "" } else { "s" };
-    let all = all.iter().map(u64::to_string).collect::<Vec<_>>().join(", ");
+    let all = all.iter().map(i64::to_string).collect::<Vec<_>>().join(", ");
     Some(("hostPort", format!("{containers} {verb} hostPort{plural} {all}")))
 }
 
 /// With a custom host, a probe or lifecycle hook would make the node connect to hosts that the pod
 /// cannot reach.
 fn probe_hosts(pod: &PodSpec<'_>) -> Option<Violation> {
-    const HANDLERS: [&str; 5] =
-        ["/livenessProbe", "/readinessProbe", "/startupProbe", "/lifecycle/postStart", "/lifecycle/preStop"];
-    let hosts = |container: &Value| -> Vec<String> {
-        let pointers = HANDLERS
-            .iter()
-            .flat_map(|pointer| ["httpGet", "tcpSocket"].map(|kind| format!("{pointer}/{kind}/host")));
-        pointers.map(|pointer| text(container, &pointer).to_owned()).filter(|host| !host.is_empty()).collect()
+    let hosts = |container: &Container| -> Vec<String> {
+        let probes = [container::LIVENESS_PROBE, container::READINESS_PROBE, container::STARTUP_PROBE];
+        let probes = probes
+            .map(|field| field.get(container))
+            .map(|probe| [probe::http_get::HOST.get(probe), probe::tcp_socket::HOST.get(probe)]);
+        let hooks = [container::lifecycle::POST_START, container::lifecycle::PRE_STOP]
+            .map(|field| field.get(container))
+            .map(|hook| {
+                [lifecycle_handler::http_get::HOST.get(hook), lifecycle_handler::tcp_socket::HOST.get(hook)]
+            });
+        probes.into_iter().chain(hooks).flatten().filter(|host| !host.is_empty()).map(str::to_owned).collect()
     };
     let containers = pod.containers_where(|container| !hosts(container).is_empty())?;
     let mut all: Vec<String> = pod.containers().flat_map(hosts).collect();
@@ -164,39 +170,38 @@ fn probe_hosts(pod: &PodSpec<'_>) -> Option<Violation> {
 }
 
 fn privileged(pod: &PodSpec<'_>) -> Option<Violation> {
-    let is_privileged =
-        |container: &Value| container.pointer("/securityContext/privileged") == Some(&Value::Bool(true));
-    let containers = pod.containers_where(is_privileged)?;
+    let containers =
+        pod.containers_where(|container| container::security_context::PRIVILEGED.get(container))?;
     Some(("privileged", format!("{containers} must not set securityContext.privileged=true")))
 }
 
 fn proc_mount(pod: &PodSpec<'_>) -> Option<Violation> {
-    let (containers, values) = forbidden_values(pod, "/procMount", &["Default"])?;
+    let (containers, values) = forbidden_values(pod, context::PROC_MOUNT, &["Default"])?;
     Some(("procMount", format!("{containers} must not set securityContext.procMount to {}", quoted(&values))))
 }
 
 fn se_linux(pod: &PodSpec<'_>) -> Option<Violation> {
     let contexts = pod.contexts_where(|context| {
-        let part = |field: &str| text(context, &format!("/seLinuxOptions/{field}"));
-        !SE_LINUX_TYPES.contains(&part("type")) || !part("user").is_empty() || !part("role").is_empty()
+        !SE_LINUX_TYPES.contains(&context::se_linux_options::TYPE.get(context))
+            || !context::se_linux_options::USER.get(context).is_empty()
+            || !context::se_linux_options::ROLE.get(context).is_empty()
     })?;
     Some(("seLinuxOptions", format!("{contexts} set forbidden securityContext.seLinuxOptions")))
 }
 
 pub(super) fn seccomp(pod: &PodSpec<'_>) -> Option<Violation> {
-    let (contexts, types) = forbidden_values(pod, "/seccompProfile/type", &CONFINING_PROFILES)?;
+    let (contexts, types) = forbidden_values(pod, context::seccomp_profile::TYPE, &CONFINING_PROFILES)?;
     let detail = format!("{contexts} must not set securityContext.seccompProfile.type to {}", quoted(&types));
     Some(("seccompProfile", detail))
 }
 
 fn sysctls(pod: &PodSpec<'_>) -> Option<Violation> {
-    let set = pod.spec.pointer("/securityContext/sysctls").and_then(Value::as_array).into_iter().flatten();
-    let forbidden: Vec<&str> = set.map(name).filter(|name| !SAFE_SYSCTLS.contains(name)).collect();
+    let set = pod_spec::security_context::SYSCTLS.get(pod.spec).map(|sysctl| sysctl::NAME.get(sysctl));
+    let forbidden: Vec<&str> = set.filter(|name| !SAFE_SYSCTLS.contains(name)).collect();
     (!forbidden.is_empty()).then(|| ("forbidden sysctls", forbidden.join(", ")))
 }
 
 fn host_process(pod: &PodSpec<'_>) -> Option<Violation> {
-    let is_set = |context: &Value| context.pointer("/windowsOptions/hostProcess") == Some(&Value::Bool(true));
-    let contexts = pod.contexts_where(is_set)?;
+    let contexts = pod.contexts_where(|context| context::windows_options::HOST_PROCESS.get(context))?;
     Some(("hostProcess", format!("{contexts} must not set securityContext.windowsOptions.hostProcess=true")))
 }

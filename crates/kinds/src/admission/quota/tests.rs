@@ -1,5 +1,7 @@
 //! Usage by resource name and scope, and the errors for exceeded quotas.
 
+use serde_json::{Map, Value};
+
 use super::*;
 use crate::resource_table;
 

@@ -4,6 +4,11 @@ use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_model::field::{List, Text};
+use xebec_model::{
+    MatchCondition, MatchResources, RuleWithOperations, match_condition, match_resources,
+    rule_with_operations as rule,
+};
 
 use crate::field_ref::FieldRef;
 use crate::strategy::pod_template::validate_label_selector;
@@ -16,14 +21,17 @@ const MAX_MATCH_CONDITIONS: usize = 64;
 
 /// Validates the `matchConstraints` of a policy or the `matchResources` of a binding.
 pub(super) fn validate_match_resources(
-    resources: &FieldRef<'_>,
+    resources: &FieldRef<'_, MatchResources>,
     operations: &[&str],
     errors: &mut Vec<FieldError>,
 ) {
     validate_selectors(resources, errors);
-    for (field, operations) in [("resourceRules", operations), ("excludeResourceRules", ALL_OPERATIONS)] {
+    for (field, operations) in [
+        (match_resources::RESOURCE_RULES, operations),
+        (match_resources::EXCLUDE_RESOURCE_RULES, ALL_OPERATIONS),
+    ] {
         for rule in resources.items(field) {
-            let names = rule.items("resourceNames");
+            let names = rule.items(rule::RESOURCE_NAMES);
             names.iter().for_each(|name| name.validate(name::path_segment, errors));
             validate_unique(names, errors);
             validate_rule(&rule, operations, errors);
@@ -31,35 +39,39 @@ pub(super) fn validate_match_resources(
     }
 }
 
-pub(super) fn validate_selectors(parent: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    parent.key("matchPolicy").validate_one_of(&["Equivalent", "Exact"], errors);
-    validate_label_selector(&parent.key("namespaceSelector"), errors);
-    validate_label_selector(&parent.key("objectSelector"), errors);
+pub(super) fn validate_selectors(parent: &FieldRef<'_, MatchResources>, errors: &mut Vec<FieldError>) {
+    parent.at(match_resources::MATCH_POLICY).validate_one_of(&["Equivalent", "Exact"], errors);
+    validate_label_selector(&parent.at(match_resources::NAMESPACE_SELECTOR), errors);
+    validate_label_selector(&parent.at(match_resources::OBJECT_SELECTOR), errors);
 }
 
-pub(super) fn validate_rule(rule: &FieldRef<'_>, operations: &[&str], errors: &mut Vec<FieldError>) {
+pub(super) fn validate_rule(
+    rule: &FieldRef<'_, RuleWithOperations>,
+    operations: &[&str],
+    errors: &mut Vec<FieldError>,
+) {
     for (field, wildcard, noun) in [
-        ("operations", "*", "operations"),
-        ("apiGroups", "*", "API groups"),
-        ("apiVersions", "*", "API versions"),
-        ("resources", "*/*", "resources"),
+        (rule::OPERATIONS, "*", "operations"),
+        (rule::API_GROUPS, "*", "API groups"),
+        (rule::API_VERSIONS, "*", "API versions"),
+        (rule::RESOURCES, "*/*", "resources"),
     ] {
-        let (list, items) = (rule.key(field), rule.items(field));
+        let (list, items) = (rule.at(field), rule.items(field));
         if items.is_empty() {
             errors.push(list.required(""));
         } else if items.len() > 1 && items.iter().any(|item| item.text() == wildcard) {
             errors.push(list.invalid(&format!("if '{wildcard}' is present, must not specify other {noun}")));
         }
     }
-    rule.items("operations").iter().for_each(|operation| operation.require_one_of(operations, errors));
-    let names = rule.items("apiVersions").into_iter().chain(rule.items("resources"));
+    rule.items(rule::OPERATIONS).iter().for_each(|operation| operation.require_one_of(operations, errors));
+    let names = rule.items(rule::API_VERSIONS).into_iter().chain(rule.items(rule::RESOURCES));
     errors.extend(names.filter(FieldRef::is_empty).map(|name| name.required("")));
-    validate_overlaps(&rule.key("resources"), errors);
-    rule.key("scope").validate_one_of(&["*", "Cluster", "Namespaced"], errors);
+    validate_overlaps(&rule.at(rule::RESOURCES), errors);
+    rule.at(rule::SCOPE).validate_one_of(&["*", "Cluster", "Namespaced"], errors);
 }
 
 /// Rejects a resource that an earlier wildcard covers.
-fn validate_overlaps(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_overlaps(resources: &FieldRef<'_, List<Text>>, errors: &mut Vec<FieldError>) {
     let mut earlier = BTreeSet::new();
     for item in resources.elements() {
         let text = item.text();
@@ -75,15 +87,20 @@ fn validate_overlaps(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-pub(super) fn validate_match_conditions(parent: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    parent.key("matchConditions").validate_max_items(MAX_MATCH_CONDITIONS, errors);
-    let conditions = parent.items("matchConditions");
-    conditions.iter().for_each(|condition| condition.key("name").require(name::qualified, errors));
-    validate_unique(conditions.iter().map(|condition| condition.key("name")), errors);
+pub(super) fn validate_match_conditions(
+    list: &FieldRef<'_, List<MatchCondition>>,
+    errors: &mut Vec<FieldError>,
+) {
+    list.validate_max_items(MAX_MATCH_CONDITIONS, errors);
+    let conditions = list.elements();
+    conditions
+        .iter()
+        .for_each(|condition| condition.at(match_condition::NAME).require(name::qualified, errors));
+    validate_unique(conditions.iter().map(|condition| condition.at(match_condition::NAME)), errors);
 }
 
 pub(super) fn validate_unique<'a>(
-    names: impl IntoIterator<Item = FieldRef<'a>>,
+    names: impl IntoIterator<Item = FieldRef<'a, Text>>,
     errors: &mut Vec<FieldError>,
 ) {
     let mut seen = BTreeSet::new();

@@ -3,11 +3,18 @@
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_model::field::List;
+use xebec_model::mutating_admission_policy::spec as mutating;
+use xebec_model::validating_admission_policy::spec as validating;
+use xebec_model::{
+    AuditAnnotation, Mutation, admission_policy, admission_policy_spec as spec, audit_annotation,
+    match_resources, mutation, param_kind, validation, variable,
+};
 
+use super::REINVOCATION_POLICIES;
 use super::match_rules::{
     ALL_OPERATIONS, MUTATING_OPERATIONS, validate_match_conditions, validate_match_resources, validate_unique,
 };
-use super::{FAILURE_POLICIES, REINVOCATION_POLICIES};
 use crate::field_ref::FieldRef;
 
 const MAX_AUDIT_ANNOTATIONS: usize = 20;
@@ -16,74 +23,78 @@ const RESERVED_WORDS: &str = "true false null in as break const continue else fo
     loop package namespace return var void while";
 
 pub(super) fn validate_validating(policy: &Object) -> Vec<FieldError> {
-    let spec = FieldRef::field(policy, "spec");
-    let mut errors = validate_shared_fields(&spec, ALL_OPERATIONS);
-    let (validations, annotations) = (spec.key("validations"), spec.key("auditAnnotations"));
+    let mut errors = validate_shared_fields(policy, ALL_OPERATIONS);
+    let validations = FieldRef::of(policy, validating::VALIDATIONS);
+    let annotations = FieldRef::of(policy, validating::AUDIT_ANNOTATIONS);
     if validations.is_empty() && annotations.is_empty() {
         errors.push(validations.required("validations or auditAnnotations must contain at least one item"));
     }
     for validation in validations.elements() {
-        validation.key("message").validate_unless_empty(single_line, &mut errors);
+        validation.at(validation::MESSAGE).validate_unless_empty(single_line, &mut errors);
         let reasons = ["Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized"];
-        validation.key("reason").validate_one_of(&reasons, &mut errors);
+        validation.at(validation::REASON).validate_one_of(&reasons, &mut errors);
     }
     validate_audit_annotations(policy.name(), &annotations, &mut errors);
     errors
 }
 
 pub(super) fn validate_mutating(policy: &Object) -> Vec<FieldError> {
-    let spec = FieldRef::field(policy, "spec");
-    let mut errors = validate_shared_fields(&spec, MUTATING_OPERATIONS);
-    let mutations = spec.key("mutations");
+    let mut errors = validate_shared_fields(policy, MUTATING_OPERATIONS);
+    let mutations = FieldRef::of(policy, mutating::MUTATIONS);
     if mutations.is_empty() {
         errors.push(mutations.required("mutations must contain at least one item"));
     }
     mutations.elements().iter().for_each(|mutation| validate_mutation(mutation, &mut errors));
-    spec.key("reinvocationPolicy").require_one_of(REINVOCATION_POLICIES, &mut errors);
+    FieldRef::of(policy, mutating::REINVOCATION_POLICY).require_one_of(REINVOCATION_POLICIES, &mut errors);
     errors
 }
 
-fn validate_shared_fields(spec: &FieldRef<'_>, operations: &[&str]) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    spec.key("failurePolicy").validate_one_of(FAILURE_POLICIES, &mut errors);
-    let param_kind = spec.key("paramKind");
+fn validate_shared_fields(policy: &Object, operations: &[&str]) -> Vec<FieldError> {
+    let (spec, mut errors) = (FieldRef::of(policy, admission_policy::SPEC), Vec::new());
+    spec.at(spec::FAILURE_POLICY).validate_choice(&mut errors);
+    let param_kind = spec.at(spec::PARAM_KIND);
     if param_kind.is_set() {
-        param_kind.key("apiVersion").require(api_version, &mut errors);
-        param_kind.key("kind").require(kind_name, &mut errors);
+        param_kind.at(param_kind::API_VERSION).require(api_version, &mut errors);
+        param_kind.at(param_kind::KIND).require(kind_name, &mut errors);
     }
-    let constraints = spec.key("matchConstraints");
-    if constraints.key("resourceRules").is_empty() {
-        errors.push(constraints.key("resourceRules").required(""));
-    }
+    let constraints = spec.at(spec::MATCH_CONSTRAINTS);
+    constraints.at(match_resources::RESOURCE_RULES).require_value(&mut errors);
     validate_match_resources(&constraints, operations, &mut errors);
-    validate_match_conditions(spec, &mut errors);
-    let variables = spec.items("variables");
-    variables.iter().for_each(|variable| variable.key("name").require(identifier, &mut errors));
+    validate_match_conditions(&spec.at(spec::MATCH_CONDITIONS), &mut errors);
+    let variables = spec.items(spec::VARIABLES);
+    variables.iter().for_each(|variable| variable.at(variable::NAME).require(identifier, &mut errors));
     errors
 }
 
-fn validate_audit_annotations(policy: &str, list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_audit_annotations(
+    policy: &str,
+    list: &FieldRef<'_, List<AuditAnnotation>>,
+    errors: &mut Vec<FieldError>,
+) {
     list.validate_max_items(MAX_AUDIT_ANNOTATIONS, errors);
     let annotations = list.elements();
     for annotation in &annotations {
-        let (key, value) = (annotation.key("key"), annotation.key("valueExpression"));
+        let (key, value) =
+            (annotation.at(audit_annotation::KEY), annotation.at(audit_annotation::VALUE_EXPRESSION));
         let problem = name::qualified(&format!("{policy}/{}", key.text())).err();
         errors.extend(problem.map(|detail| key.invalid(&detail)));
         if value.text().trim().len() > MAX_VALUE_EXPRESSION_BYTES {
             errors.push(value.too_long(MAX_VALUE_EXPRESSION_BYTES));
         }
     }
-    validate_unique(annotations.iter().map(|annotation| annotation.key("key")), errors);
+    validate_unique(annotations.iter().map(|annotation| annotation.at(audit_annotation::KEY)), errors);
 }
 
-fn validate_mutation(mutation: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let patch_type = mutation.text_of("patchType");
+fn validate_mutation(mutation: &FieldRef<'_, Mutation>, errors: &mut Vec<FieldError>) {
+    let patch_type = mutation.get(mutation::PATCH_TYPE);
+    let apply = mutation.at(mutation::APPLY_CONFIGURATION.untyped());
+    let patch = mutation.at(mutation::JSON_PATCH.untyped());
     let (own, other) = match patch_type {
-        "ApplyConfiguration" => (mutation.key("applyConfiguration"), mutation.key("jsonPatch")),
-        "JSONPatch" => (mutation.key("jsonPatch"), mutation.key("applyConfiguration")),
+        "ApplyConfiguration" => (apply, patch),
+        "JSONPatch" => (patch, apply),
         _ => {
             return errors
-                .push(mutation.key("patchType").not_supported(&["ApplyConfiguration", "JSONPatch"]));
+                .push(mutation.at(mutation::PATCH_TYPE).not_supported(&["ApplyConfiguration", "JSONPatch"]));
         }
     };
     if !own.is_set() {

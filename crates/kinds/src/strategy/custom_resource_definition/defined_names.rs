@@ -3,6 +3,10 @@
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
+use xebec_model::{
+    CustomResourceDefinitionNames, custom_resource_definition as crd,
+    custom_resource_definition_names as names, custom_resource_definition_spec as spec, object,
+};
 
 use crate::field_ref::FieldRef;
 
@@ -12,32 +16,35 @@ const APPROVAL: &str = "api-approved.kubernetes.io";
 const MAX_SHORT_NAMES: usize = 256;
 
 pub(super) fn validate(object: &Object, errors: &mut Vec<FieldError>) {
-    let spec = FieldRef::field(object, "spec");
-    spec.key("group").require(group_name, errors);
-    let names = spec.key("names");
-    let required = [names.key("plural"), names.key("kind")];
-    errors.extend(required.iter().filter(|name| name.is_empty()).map(|name| name.required("")));
+    let spec = FieldRef::of(object, crd::SPEC);
+    spec.at(spec::GROUP).require(group_name, errors);
+    let names = spec.at(spec::NAMES);
+    names.at(names::PLURAL).require_value(errors);
+    names.at(names::KIND).require_value(errors);
     validate_spelling(&names, errors);
-    let expected_name = format!("{}.{}", names.text_of("plural"), spec.text_of("group"));
+    let expected_name = format!("{}.{}", names.get(names::PLURAL), spec.get(spec::GROUP));
     if object.name() != expected_name {
-        let name = FieldRef::field(object, "metadata").key("name");
+        let name = FieldRef::of(object, object::metadata::NAME);
         errors.push(name.invalid(&format!("must be spec.names.plural+\".\"+spec.group: {expected_name}")));
     }
     errors.extend(missing_approval(object));
 }
 
 /// Validates the names that are set, in the spec or in the status.
-pub(super) fn validate_spelling(names: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    names.key("plural").validate_unless_empty(name::dns1035_label, errors);
-    names.key("singular").validate_unless_empty(name::dns1035_label, errors);
-    let (kind, list_kind) = (names.key("kind"), names.key("listKind"));
+pub(super) fn validate_spelling(
+    names: &FieldRef<'_, CustomResourceDefinitionNames>,
+    errors: &mut Vec<FieldError>,
+) {
+    names.at(names::PLURAL).validate_unless_empty(name::dns1035_label, errors);
+    names.at(names::SINGULAR).validate_unless_empty(name::dns1035_label, errors);
+    let (kind, list_kind) = (names.at(names::KIND), names.at(names::LIST_KIND));
     kind.validate_unless_empty(kind_name, errors);
     list_kind.validate_unless_empty(kind_name, errors);
     if !kind.is_empty() && kind.value == list_kind.value {
         errors.push(list_kind.invalid("kind and listKind may not be the same"));
     }
-    super::validate_count(&names.key("shortNames"), MAX_SHORT_NAMES, errors);
-    for word in names.items("shortNames").iter().chain(&names.items("categories")) {
+    names.at(names::SHORT_NAMES).validate_max_items(MAX_SHORT_NAMES, errors);
+    for word in names.items(names::SHORT_NAMES).iter().chain(&names.items(names::CATEGORIES)) {
         word.validate(name::dns1035_label, errors);
     }
 }
@@ -54,11 +61,11 @@ fn kind_name(kind: &str) -> RuleResult {
 
 /// The groups of the Kubernetes project need a link to their API review.
 fn missing_approval(object: &Object) -> Option<FieldError> {
-    let group = format!(".{}", object.text(&["spec", "group"]));
+    let group = format!(".{}", crd::spec::GROUP.get(object));
     let is_protected = group.ends_with(".k8s.io") || group.ends_with(".kubernetes.io");
-    let annotations = FieldRef::field(object, "metadata").key("annotations");
+    let annotations = object::metadata::ANNOTATIONS;
     let approval =
-        <FieldRef>::new(format!("{}[{APPROVAL}]", annotations.path), Some(annotations.key(APPROVAL).value));
+        <FieldRef>::new(format!("{annotations}[{APPROVAL}]"), annotations.get(object).json(APPROVAL));
     if !is_protected || approval.text().starts_with("unapproved") || approval.text().contains("://") {
         return None;
     }

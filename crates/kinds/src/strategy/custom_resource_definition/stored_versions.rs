@@ -3,29 +3,25 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::{custom_resource_definition as crd, custom_resource_definition_version as version};
 
 use crate::field_ref::FieldRef;
 
-const STORED_VERSIONS: &[&str] = &["status", "storedVersions"];
-
 /// Adds the present storage version.
 pub(super) fn record(definition: &mut Object) {
-    let storage = list(definition, &["spec", "versions"]).find(|version| version["storage"] == true);
-    let Some(name) = storage.and_then(|version| version.get("name")) else { return };
-    let mut stored: Vec<Value> = list(definition, STORED_VERSIONS).cloned().collect();
-    if !stored.contains(name) {
-        stored.push(name.clone());
-        definition.set(STORED_VERSIONS, stored);
+    let storage = crd::spec::VERSIONS.get(definition).find(|version| version::STORAGE.get(version));
+    let Some(name) = storage.and_then(|version| version::NAME.find(version)) else { return };
+    if !crd::status::STORED_VERSIONS.get(definition).contains(name) {
+        crd::status::STORED_VERSIONS.push(definition, name.to_owned());
     }
 }
 
 pub(super) fn validate(definition: &Object, errors: &mut Vec<FieldError>) {
-    let versions = list(definition, &["spec", "versions"]);
-    let defined: BTreeSet<&str> = versions.filter_map(|version| version["name"].as_str()).collect();
-    for stored in FieldRef::field(definition, "status").items("storedVersions") {
+    let versions = crd::spec::VERSIONS.get(definition);
+    let defined: BTreeSet<&str> = versions.filter_map(|version| version::NAME.find(version)).collect();
+    for stored in FieldRef::of(definition, crd::status::STORED_VERSIONS).elements() {
         let name = stored.text();
         if !defined.contains(name) {
             errors.push(stored.invalid(&format!(

@@ -3,6 +3,14 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Integer, List, Part, Text};
+use xebec_model::{
+    FlowSubject, PolicyRulesWithSubjects, flow_schema, flow_schema_spec as schema, flow_subject,
+    group_subject, limit_response, limited_priority_level_configuration as limited,
+    non_resource_policy_rule as url_rule, policy_rules_with_subjects as rule, priority_level_configuration,
+    priority_level_configuration_spec as level, queuing_configuration as queuing,
+    resource_policy_rule as resource_rule, service_account_subject, user_subject,
+};
 
 use crate::field_ref::FieldRef;
 
@@ -12,87 +20,99 @@ const MAX_PRECEDENCE: i64 = 10_000;
 const MAX_QUEUES: i64 = 10_000_000;
 
 pub(super) fn validate_schema(object: &Object) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::field(object, "spec"), Vec::new());
-    let precedence = spec.key("matchingPrecedence");
+    let (spec, mut errors) = (FieldRef::of(object, flow_schema::SPEC), Vec::new());
+    let precedence = spec.at(schema::MATCHING_PRECEDENCE);
     validate_range(&precedence, 1, MAX_PRECEDENCE, &mut errors);
     if precedence.int() == Some(1) && object.name() != "exempt" {
         errors.push(precedence.invalid("only the schema named 'exempt' may have matchingPrecedence 1"));
     }
-    if spec.key("distinguisherMethod").is_set() {
-        spec.key("distinguisherMethod").key("type").require_one_of(&["ByNamespace", "ByUser"], &mut errors);
+    if spec.has(schema::DISTINGUISHER_METHOD) {
+        spec.at(schema::distinguisher_method::TYPE).require_one_of(&["ByNamespace", "ByUser"], &mut errors);
     }
-    spec.key("priorityLevelConfiguration").key("name").require(name::dns_subdomain, &mut errors);
-    spec.items("rules").iter().for_each(|rule| validate_rule(rule, &mut errors));
+    spec.at(schema::priority_level_configuration::NAME).require(name::dns_subdomain, &mut errors);
+    spec.items(schema::RULES).iter().for_each(|rule| validate_rule(rule, &mut errors));
     errors
 }
 
-fn validate_rule(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    require_lists(rule, &["subjects"], errors);
-    rule.items("subjects").iter().for_each(|subject| validate_subject(subject, errors));
-    if rule.key("resourceRules").is_empty() && rule.key("nonResourceRules").is_empty() {
+fn validate_rule(rule: &FieldRef<'_, PolicyRulesWithSubjects>, errors: &mut Vec<FieldError>) {
+    require_lists(rule, &[rule::SUBJECTS], errors);
+    rule.items(rule::SUBJECTS).iter().for_each(|subject| validate_subject(subject, errors));
+    if rule.at(rule::RESOURCE_RULES).is_empty() && rule.at(rule::NON_RESOURCE_RULES).is_empty() {
         errors.push(rule.required("at least one of resourceRules and nonResourceRules has to be non-empty"));
     }
-    for target in rule.items("resourceRules") {
-        require_lists(&target, &["verbs", "apiGroups", "resources"], errors);
-        target.items("verbs").iter().for_each(|verb| verb.require_one_of(VERBS, errors));
-        if target.key("namespaces").is_empty() && !target.key("clusterScope").is_true() {
+    for target in rule.items(rule::RESOURCE_RULES) {
+        let lists = [resource_rule::VERBS, resource_rule::API_GROUPS, resource_rule::RESOURCES];
+        require_lists(&target, &lists, errors);
+        target.items(resource_rule::VERBS).iter().for_each(|verb| verb.require_one_of(VERBS, errors));
+        if target.at(resource_rule::NAMESPACES).is_empty() && !target.get(resource_rule::CLUSTER_SCOPE) {
             let detail = "resource rules that are not cluster scoped must supply at least one namespace";
-            errors.push(target.key("namespaces").required(detail));
+            errors.push(target.at(resource_rule::NAMESPACES).required(detail));
         }
     }
-    for target in rule.items("nonResourceRules") {
-        require_lists(&target, &["verbs", "nonResourceURLs"], errors);
+    for target in rule.items(rule::NON_RESOURCE_RULES) {
+        require_lists(&target, &[url_rule::VERBS, url_rule::NON_RESOURCE_URLS], errors);
         let is_url =
             |url: &str| url == "*" || url.starts_with('/') && !url.trim_end_matches("/*").contains('*');
-        let wrong = target.items("nonResourceURLs").into_iter().filter(|url| !is_url(url.text()));
+        let wrong = target.items(url_rule::NON_RESOURCE_URLS).into_iter().filter(|url| !is_url(url.text()));
         errors.extend(wrong.map(|url| url.invalid("must start with '/', and only its end may be '/*'")));
     }
 }
 
-fn validate_subject(subject: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let members = [("Group", "group"), ("ServiceAccount", "serviceAccount"), ("User", "user")];
-    subject.key("kind").require_one_of(&members.map(|(kind, _)| kind), errors);
-    for (kind, field) in members {
-        let Some(member) = union_member(subject, "kind", kind, field, errors) else { continue };
-        member.key("name").require(|_| Ok(()), errors);
-        if kind == "ServiceAccount" {
-            member.key("namespace").require(name::dns_label, errors);
-        }
+fn validate_subject(subject: &FieldRef<'_, FlowSubject>, errors: &mut Vec<FieldError>) {
+    let kind = flow_subject::KIND;
+    subject.at(kind).require_one_of(&["Group", "ServiceAccount", "User"], errors);
+    if let Some(group) = union_member(subject, kind, "Group", flow_subject::GROUP, errors) {
+        group.at(group_subject::NAME).require(|_| Ok(()), errors);
+    }
+    if let Some(account) =
+        union_member(subject, kind, "ServiceAccount", flow_subject::SERVICE_ACCOUNT, errors)
+    {
+        account.at(service_account_subject::NAME).require(|_| Ok(()), errors);
+        account.at(service_account_subject::NAMESPACE).require(name::dns_label, errors);
+    }
+    if let Some(user) = union_member(subject, kind, "User", flow_subject::USER, errors) {
+        user.at(user_subject::NAME).require(|_| Ok(()), errors);
     }
 }
 
 pub(super) fn validate_level(object: &Object) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::field(object, "spec"), Vec::new());
-    spec.key("type").require_one_of(&["Exempt", "Limited"], &mut errors);
-    if (spec.text_of("type") == "Exempt") != (object.name() == "exempt") {
-        errors.push(spec.key("type").invalid("must be 'Exempt' if and only if `name` is 'exempt'"));
+    let (spec, mut errors) = (FieldRef::of(object, priority_level_configuration::SPEC), Vec::new());
+    spec.at(level::TYPE).require_one_of(&["Exempt", "Limited"], &mut errors);
+    if (spec.get(level::TYPE) == "Exempt") != (object.name() == "exempt") {
+        errors.push(spec.at(level::TYPE).invalid("must be 'Exempt' if and only if `name` is 'exempt'"));
     }
-    for limits in [spec.key("limited"), spec.key("exempt")] {
-        limits.key("nominalConcurrencyShares").validate_not_negative(&mut errors);
-        limits.key("borrowingLimitPercent").validate_not_negative(&mut errors);
-        validate_range(&limits.key("lendablePercent"), 0, 100, &mut errors);
+    // The limits of an exempt level are a subset of those of a limited one.
+    for limits in [spec.at(level::LIMITED), spec.at(level::EXEMPT).cast()] {
+        limits.at(limited::NOMINAL_CONCURRENCY_SHARES).validate_not_negative(&mut errors);
+        limits.at(limited::BORROWING_LIMIT_PERCENT).validate_not_negative(&mut errors);
+        validate_range(&limits.at(limited::LENDABLE_PERCENT), 0, 100, &mut errors);
     }
-    let Some(limited) = union_member(&spec, "type", "Limited", "limited", &mut errors) else { return errors };
-    let response = limited.key("limitResponse");
-    response.key("type").require_one_of(&["Queue", "Reject"], &mut errors);
-    if let Some(queuing) = union_member(&response, "type", "Queue", "queuing", &mut errors) {
-        validate_range(&queuing.key("queues"), 1, MAX_QUEUES, &mut errors);
-        validate_range(&queuing.key("handSize"), 1, queuing.key("queues").int().unwrap_or(1), &mut errors);
-        queuing.key("queueLengthLimit").validate_at_least(1, &mut errors);
+    let Some(limited) = union_member(&spec, level::TYPE, "Limited", level::LIMITED, &mut errors) else {
+        return errors;
+    };
+    let response = limited.at(limited::LIMIT_RESPONSE);
+    response.at(limit_response::TYPE).require_one_of(&["Queue", "Reject"], &mut errors);
+    if let Some(queuing) =
+        union_member(&response, limit_response::TYPE, "Queue", limit_response::QUEUING, &mut errors)
+    {
+        let queues = queuing.at(queuing::QUEUES);
+        validate_range(&queues, 1, MAX_QUEUES, &mut errors);
+        validate_range(&queuing.at(queuing::HAND_SIZE), 1, queues.int().unwrap_or(1), &mut errors);
+        queuing.at(queuing::QUEUE_LENGTH_LIMIT).validate_at_least(1, &mut errors);
     }
     errors
 }
 
 /// The field that must be set exactly if the field `tag` has this value.
-fn union_member<'a>(
-    union: &FieldRef<'a>,
-    tag: &str,
+fn union_member<'a, S: 'static, T>(
+    union: &FieldRef<'a, Part<S>>,
+    tag: Field<Part<S>, Text>,
     value: &str,
-    field: &str,
+    field: Field<Part<S>, T>,
     errors: &mut Vec<FieldError>,
-) -> Option<FieldRef<'a>> {
-    let member = union.key(field);
-    match (union.text_of(tag) == value, member.is_set()) {
+) -> Option<FieldRef<'a, T>> {
+    let member = union.at(field);
+    match (union.get(tag) == value, member.is_set()) {
         (true, true) => return Some(member),
         (true, false) => errors.push(member.required(&format!("must be set if {tag} is {value}"))),
         (false, true) => errors.push(member.forbidden(&format!("must not be set unless {tag} is {value}"))),
@@ -101,12 +121,16 @@ fn union_member<'a>(
     None
 }
 
-fn require_lists(parent: &FieldRef<'_>, fields: &[&str], errors: &mut Vec<FieldError>) {
-    let empty = fields.iter().map(|field| parent.key(field)).filter(FieldRef::is_empty);
+fn require_lists<S: 'static, T>(
+    parent: &FieldRef<'_, Part<S>>,
+    fields: &[Field<Part<S>, List<T>>],
+    errors: &mut Vec<FieldError>,
+) {
+    let empty = fields.iter().map(|field| parent.at(*field)).filter(FieldRef::is_empty);
     errors.extend(empty.map(|list| list.required("must contain at least one value")));
 }
 
-fn validate_range(field: &FieldRef<'_>, min: i64, max: i64, errors: &mut Vec<FieldError>) {
+fn validate_range(field: &FieldRef<'_, Integer>, min: i64, max: i64, errors: &mut Vec<FieldError>) {
     if field.int().is_some_and(|number| !(min..=max).contains(&number)) {
         errors.push(field.invalid(&format!("must be between {min} and {max}, inclusive")));
     }

@@ -2,6 +2,8 @@
 //! different names.
 
 use serde_json::{Value, json};
+use xebec_model::field::{Field, Integer, Json};
+use xebec_model::{MetricSpec, metric_spec as spec, metric_status as status, metric_target};
 
 /// Which value of a metric to convert.
 #[derive(Clone, Copy)]
@@ -12,105 +14,68 @@ pub(super) enum MetricValue {
     Current,
 }
 
-/// A metric source, and for each field its name in `autoscaling/v1` and its path in `autoscaling/v2`.
-type MetricSourceFields = (&'static str, &'static [(&'static str, &'static str)]);
+/// A field of a metric source: its name in `autoscaling/v1`, and where `autoscaling/v2` has it.
+type RenamedField = (&'static str, Field<Value, Json>);
 
-const TARGETS: [MetricSourceFields; 5] = [
-    (
-        "resource",
-        &[
-            ("name", "/name"),
-            ("targetAverageUtilization", "/target/averageUtilization"),
-            ("targetAverageValue", "/target/averageValue"),
-        ],
-    ),
-    (
-        "containerResource",
-        &[
-            ("name", "/name"),
-            ("container", "/container"),
-            ("targetAverageUtilization", "/target/averageUtilization"),
-            ("targetAverageValue", "/target/averageValue"),
-        ],
-    ),
-    (
-        "pods",
-        &[
-            ("metricName", "/metric/name"),
-            ("selector", "/metric/selector"),
-            ("targetAverageValue", "/target/averageValue"),
-        ],
-    ),
-    (
-        "object",
-        &[
-            ("target", "/describedObject"),
-            ("metricName", "/metric/name"),
-            ("selector", "/metric/selector"),
-            ("targetValue", "/target/value"),
-            ("averageValue", "/target/averageValue"),
-        ],
-    ),
-    (
-        "external",
-        &[
-            ("metricName", "/metric/name"),
-            ("metricSelector", "/metric/selector"),
-            ("targetValue", "/target/value"),
-            ("targetAverageValue", "/target/averageValue"),
-        ],
-    ),
+const fn renamed<P, T>(v1_name: &'static str, v2: Field<P, T>) -> RenamedField {
+    (v1_name, v2.untyped().in_json())
+}
+
+const TARGETS: [RenamedField; 19] = [
+    renamed("name", spec::resource::NAME),
+    renamed("targetAverageUtilization", spec::resource::target::AVERAGE_UTILIZATION),
+    renamed("targetAverageValue", spec::resource::target::AVERAGE_VALUE),
+    renamed("name", spec::container_resource::NAME),
+    renamed("container", spec::container_resource::CONTAINER),
+    renamed("targetAverageUtilization", spec::container_resource::target::AVERAGE_UTILIZATION),
+    renamed("targetAverageValue", spec::container_resource::target::AVERAGE_VALUE),
+    renamed("metricName", spec::pods::metric::NAME),
+    renamed("selector", spec::pods::metric::SELECTOR),
+    renamed("targetAverageValue", spec::pods::target::AVERAGE_VALUE),
+    renamed("target", spec::object::DESCRIBED_OBJECT),
+    renamed("metricName", spec::object::metric::NAME),
+    renamed("selector", spec::object::metric::SELECTOR),
+    renamed("targetValue", spec::object::target::VALUE),
+    renamed("averageValue", spec::object::target::AVERAGE_VALUE),
+    renamed("metricName", spec::external::metric::NAME),
+    renamed("metricSelector", spec::external::metric::SELECTOR),
+    renamed("targetValue", spec::external::target::VALUE),
+    renamed("targetAverageValue", spec::external::target::AVERAGE_VALUE),
 ];
 
-const CURRENT: [MetricSourceFields; 5] = [
-    (
-        "resource",
-        &[
-            ("name", "/name"),
-            ("currentAverageUtilization", "/current/averageUtilization"),
-            ("currentAverageValue", "/current/averageValue"),
-        ],
-    ),
-    (
-        "containerResource",
-        &[
-            ("name", "/name"),
-            ("container", "/container"),
-            ("currentAverageUtilization", "/current/averageUtilization"),
-            ("currentAverageValue", "/current/averageValue"),
-        ],
-    ),
-    (
-        "pods",
-        &[
-            ("metricName", "/metric/name"),
-            ("selector", "/metric/selector"),
-            ("currentAverageValue", "/current/averageValue"),
-        ],
-    ),
-    (
-        "object",
-        &[
-            ("target", "/describedObject"),
-            ("metricName", "/metric/name"),
-            ("selector", "/metric/selector"),
-            ("currentValue", "/current/value"),
-            ("averageValue", "/current/averageValue"),
-        ],
-    ),
-    (
-        "external",
-        &[
-            ("metricName", "/metric/name"),
-            ("metricSelector", "/metric/selector"),
-            ("currentValue", "/current/value"),
-            ("currentAverageValue", "/current/averageValue"),
-        ],
-    ),
+const CURRENT: [RenamedField; 19] = [
+    renamed("name", status::resource::NAME),
+    renamed("currentAverageUtilization", status::resource::current::AVERAGE_UTILIZATION),
+    renamed("currentAverageValue", status::resource::current::AVERAGE_VALUE),
+    renamed("name", status::container_resource::NAME),
+    renamed("container", status::container_resource::CONTAINER),
+    renamed("currentAverageUtilization", status::container_resource::current::AVERAGE_UTILIZATION),
+    renamed("currentAverageValue", status::container_resource::current::AVERAGE_VALUE),
+    renamed("metricName", status::pods::metric::NAME),
+    renamed("selector", status::pods::metric::SELECTOR),
+    renamed("currentAverageValue", status::pods::current::AVERAGE_VALUE),
+    renamed("target", status::object::DESCRIBED_OBJECT),
+    renamed("metricName", status::object::metric::NAME),
+    renamed("selector", status::object::metric::SELECTOR),
+    renamed("currentValue", status::object::current::VALUE),
+    renamed("averageValue", status::object::current::AVERAGE_VALUE),
+    renamed("metricName", status::external::metric::NAME),
+    renamed("metricSelector", status::external::metric::SELECTOR),
+    renamed("currentValue", status::external::current::VALUE),
+    renamed("currentAverageValue", status::external::current::AVERAGE_VALUE),
+];
+
+/// The sources of a metric. They have the same names in both versions, in the spec and in the status.
+const SOURCES: [Field<MetricSpec, Json>; 5] = [
+    spec::RESOURCE.untyped(),
+    spec::CONTAINER_RESOURCE.untyped(),
+    spec::PODS.untyped(),
+    spec::OBJECT.untyped(),
+    spec::EXTERNAL.untyped(),
 ];
 
 impl MetricValue {
-    fn sources(self) -> &'static [MetricSourceFields] {
+    fn fields(self) -> &'static [RenamedField] {
         match self {
             Self::Target => &TARGETS,
             Self::Current => &CURRENT,
@@ -118,16 +83,24 @@ impl MetricValue {
     }
 }
 
+/// The part of a metric that both versions share: its type, and an empty map for each of its sources.
+fn outline(metric: &Value) -> Value {
+    let mut outline = json!({"type": spec::TYPE.in_json().json(metric)});
+    let keys = metric.as_object().into_iter().flat_map(serde_json::Map::keys);
+    for source in keys.filter_map(|key| SOURCES.into_iter().find(|source| source.name() == key)) {
+        source.in_json().set(&mut outline, json!({}));
+    }
+    outline
+}
+
 /// Converts a list from `autoscaling/v2` to `autoscaling/v1`.
 pub(super) fn to_v1(list: &[Value], part: MetricValue) -> Value {
     let converted = list.iter().map(|metric| {
-        let mut v1 = json!({"type": metric["type"]});
-        for (source, fields) in part.sources() {
-            let Some(v2) = metric.get(source) else { continue };
-            let found = fields
-                .iter()
-                .filter_map(|(name, path)| Some(((*name).to_owned(), v2.pointer(path)?.clone())));
-            v1[source] = Value::Object(found.collect());
+        let mut v1 = outline(metric);
+        for (name, field) in part.fields() {
+            if let Some(value) = field.json(metric) {
+                v1[field.path()[0]][name] = value.clone();
+            }
         }
         v1
     });
@@ -136,41 +109,39 @@ pub(super) fn to_v1(list: &[Value], part: MetricValue) -> Value {
 
 /// Converts a list from `autoscaling/v1` to `autoscaling/v2`.
 pub(super) fn from_v1(list: &Value, part: MetricValue) -> Vec<Value> {
-    let list = list.as_array().into_iter().flatten();
-    list.map(|metric| {
-        let mut v2 = json!({"type": metric.get("type")});
-        for (source, fields) in part.sources() {
-            let Some(v1) = metric.get(source) else { continue };
-            let mut map = json!({});
-            for (name, path) in *fields {
-                // The older version has a value of zero next to a target average.
-                let is_filler = |value: &Value| matches!(part, MetricValue::Target) && value == "0";
-                let value = v1.get(name).filter(|value| !value.is_null() && !is_filler(value));
-                if let Some(value) = value {
-                    put(&mut map, path, value.clone());
-                }
+    // The older version has a value of zero next to a target average.
+    let is_filler = |value: &Value| matches!(part, MetricValue::Target) && value == "0";
+    let converted = list.as_array().into_iter().flatten().map(|metric| {
+        let mut v2 = outline(metric);
+        for (name, field) in part.fields() {
+            let value = &metric[field.path()[0]][name];
+            if !value.is_null() && !is_filler(value) {
+                field.set(&mut v2, value.clone());
             }
-            if let Some(target) = map.get_mut("target") {
-                let kind = target_type(target);
-                target["type"] = kind.into();
-            }
-            v2[source] = map;
         }
+        set_target_types(MetricSpec::from_json_mut(&mut v2));
         v2
-    })
-    .collect()
+    });
+    converted.collect()
 }
 
-fn target_type(target: &Value) -> &'static str {
-    let types = [("averageUtilization", "Utilization"), ("averageValue", "AverageValue")];
-    types.iter().find(|(field, _)| target.get(field).is_some()).map_or("Value", |(_, kind)| *kind)
-}
-
-/// Sets a value at a path of one or two names.
-fn put(map: &mut Value, path: &str, value: Value) {
-    match path.trim_start_matches('/').split_once('/') {
-        Some((parent, name)) => map[parent][name] = value,
-        None => map[path.trim_start_matches('/')] = value,
+fn set_target_types(metric: &mut MetricSpec) {
+    for field in [
+        spec::resource::TARGET,
+        spec::container_resource::TARGET,
+        spec::pods::TARGET,
+        spec::object::TARGET,
+        spec::external::TARGET,
+    ] {
+        let Some(target) = field.find_mut(metric) else { continue };
+        let kind = if metric_target::AVERAGE_UTILIZATION.is_set(target) {
+            "Utilization"
+        } else if metric_target::AVERAGE_VALUE.is_set(target) {
+            "AverageValue"
+        } else {
+            "Value"
+        };
+        metric_target::TYPE.set(target, kind);
     }
 }
 
@@ -187,21 +158,21 @@ pub(super) fn cpu_current_metric(percent: Value) -> Value {
 
 /// The target CPU utilization, and all other metrics.
 pub(super) fn split_cpu_target(metrics: &Value) -> (Option<Value>, Vec<Value>) {
-    let all = metrics.as_array().cloned().unwrap_or_default();
-    let (cpu, others): (Vec<Value>, Vec<Value>) = all
-        .into_iter()
-        .partition(|metric| cpu_utilization(metric, "/resource/target/averageUtilization").is_some());
-    let first = cpu.first();
-    (first.and_then(|metric| cpu_utilization(metric, "/resource/target/averageUtilization")), others)
+    let utilization = |metric: &Value| cpu_utilization(metric, spec::resource::target::AVERAGE_UTILIZATION);
+    let all = metrics.as_array().into_iter().flatten();
+    (all.clone().find_map(utilization), all.filter(|metric| utilization(metric).is_none()).cloned().collect())
 }
 
 /// The current CPU utilization.
-pub(super) fn current_cpu_utilization(metrics: &Value) -> Option<Value> {
-    let all = metrics.as_array()?;
-    all.iter().rev().find_map(|metric| cpu_utilization(metric, "/resource/current/averageUtilization"))
+pub(super) fn current_cpu_utilization(metrics: &[Value]) -> Option<Value> {
+    metrics
+        .iter()
+        .rev()
+        .find_map(|metric| cpu_utilization(metric, status::resource::current::AVERAGE_UTILIZATION))
 }
 
-fn cpu_utilization(metric: &Value, path: &str) -> Option<Value> {
-    let is_cpu = metric["type"] == "Resource" && metric["resource"]["name"] == "cpu";
-    metric.pointer(path).filter(|_| is_cpu).cloned()
+fn cpu_utilization<P>(metric: &Value, field: Field<P, Integer>) -> Option<Value> {
+    let is_cpu =
+        spec::TYPE.in_json().get(metric) == "Resource" && spec::resource::NAME.in_json().get(metric) == "cpu";
+    field.in_json().json(metric).filter(|_| is_cpu).cloned()
 }

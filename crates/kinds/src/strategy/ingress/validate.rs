@@ -5,7 +5,13 @@ use std::net::IpAddr;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
+use xebec_model::field::Text;
 use xebec_model::well_known::INGRESS_CLASS;
+use xebec_model::{
+    HttpIngressPath, IngressBackend, ServiceBackendPort, http_ingress_path, http_ingress_rule_value, ingress,
+    ingress_backend, ingress_rule, ingress_service_backend, ingress_spec, ingress_tls, object,
+    service_backend_port, typed_local_object_reference,
+};
 
 use crate::field_ref::FieldRef;
 
@@ -15,11 +21,11 @@ const INVALID_SUFFIXES: [&str; 2] = ["/..", "/."];
 
 /// All violations of an Ingress.
 pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
-    let spec = FieldRef::field(object, "spec");
+    let spec = FieldRef::of(object, ingress::SPEC);
     let mut errors = Vec::new();
-    spec.key("ingressClassName").validate(name::dns_subdomain, &mut errors);
-    let rules = spec.items("rules");
-    let default = spec.key("defaultBackend");
+    spec.at(ingress_spec::INGRESS_CLASS_NAME).validate(name::dns_subdomain, &mut errors);
+    let rules = spec.items(ingress_spec::RULES);
+    let default = spec.at(ingress_spec::DEFAULT_BACKEND);
     if rules.is_empty() && !default.is_set() {
         errors.push(spec.invalid("either `defaultBackend` or `rules` must be specified"));
     }
@@ -27,32 +33,32 @@ pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
         validate_backend(&default, &mut errors);
     }
     for rule in &rules {
-        validate_rule_host(&rule.key("host"), &mut errors);
-        let http = rule.key("http");
-        let paths = http.items("paths");
+        validate_rule_host(&rule.at(ingress_rule::HOST), &mut errors);
+        let http = rule.at(ingress_rule::HTTP);
+        let paths = http.items(http_ingress_rule_value::PATHS);
         if http.is_set() && paths.is_empty() {
-            errors.push(http.key("paths").required(""));
+            errors.push(http.at(http_ingress_rule_value::PATHS).required(""));
         }
         paths.iter().for_each(|path| validate_path(path, &mut errors));
     }
-    for tls in spec.items("tls") {
-        tls.items("hosts").iter().for_each(|host| validate_host(host, &mut errors));
-        tls.key("secretName").validate_unless_empty(name::dns_subdomain, &mut errors);
+    for tls in spec.items(ingress_spec::TLS) {
+        tls.items(ingress_tls::HOSTS).iter().for_each(|host| validate_host(host, &mut errors));
+        tls.at(ingress_tls::SECRET_NAME).validate_unless_empty(name::dns_subdomain, &mut errors);
     }
     errors
 }
 
 /// The deprecated annotation for the class. An existing Ingress may keep it when the field changes.
 pub(super) fn class_annotation(object: &Object) -> Vec<FieldError> {
-    let class = FieldRef::field(object, "spec").key("ingressClassName");
-    let annotation = FieldRef::field(object, "metadata").key("annotations").key(INGRESS_CLASS);
+    let class = FieldRef::of(object, ingress::spec::INGRESS_CLASS_NAME);
+    let annotation = FieldRef::of(object, object::metadata::ANNOTATIONS).key(INGRESS_CLASS);
     if !class.is_set() || !annotation.is_set() || annotation.text() == class.text() {
         return Vec::new();
     }
     vec![annotation.invalid("must match `ingressClassName` when both are specified")]
 }
 
-fn validate_rule_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_rule_host(host: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     if host.is_empty() {
         return;
     }
@@ -62,7 +68,7 @@ fn validate_rule_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     validate_host(host, errors);
 }
 
-fn validate_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_host(host: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     if host.text().contains('*') {
         host.validate(name::wildcard_dns_subdomain, errors);
     } else {
@@ -70,9 +76,9 @@ fn validate_host(host: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn validate_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let kind = path.key("pathType");
-    let path_field = path.key("path");
+fn validate_path(path: &FieldRef<'_, HttpIngressPath>, errors: &mut Vec<FieldError>) {
+    let kind = path.at(http_ingress_path::PATH_TYPE);
+    let path_field = path.at(http_ingress_path::PATH);
     match kind.text() {
         "" => return errors.push(kind.required("pathType must be specified")),
         "Exact" | "Prefix" => validate_exact_or_prefix(&path_field, errors),
@@ -80,10 +86,10 @@ fn validate_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
         "ImplementationSpecific" => require_absolute(&path_field, errors),
         _ => kind.validate_one_of(&["Exact", "ImplementationSpecific", "Prefix"], errors),
     }
-    validate_backend(&path.key("backend"), errors);
+    validate_backend(&path.at(http_ingress_path::BACKEND), errors);
 }
 
-fn validate_exact_or_prefix(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_exact_or_prefix(path: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     require_absolute(path, errors);
     let found = INVALID_SEQUENCES.iter().filter(|bad| path.text().contains(*bad));
     errors.extend(found.map(|bad| path.invalid(&format!("must not contain '{bad}'"))));
@@ -91,32 +97,39 @@ fn validate_exact_or_prefix(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     errors.extend(found.map(|bad| path.invalid(&format!("cannot end with '{bad}'"))));
 }
 
-fn require_absolute(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn require_absolute(path: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     if !path.text().starts_with('/') {
         errors.push(path.invalid("must be an absolute path"));
     }
 }
 
-fn validate_backend(backend: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (service, resource) = (backend.key("service"), backend.key("resource"));
+fn validate_backend(backend: &FieldRef<'_, IngressBackend>, errors: &mut Vec<FieldError>) {
+    let (service, resource) = (backend.at(ingress_backend::SERVICE), backend.at(ingress_backend::RESOURCE));
     match (service.is_set(), resource.is_set()) {
         (true, true) => errors.push(backend.invalid("cannot set both resource and service backends")),
         (false, false) => errors.push(backend.invalid("resource or service backend is required")),
         (false, true) => {
-            for (field, why) in [("kind", "kind is required"), ("name", "name is required")] {
-                let field = resource.key(field);
+            for (field, why) in [
+                (typed_local_object_reference::KIND, "kind is required"),
+                (typed_local_object_reference::NAME, "name is required"),
+            ] {
+                let field = resource.at(field);
                 errors.extend(field.is_empty().then(|| field.required(why)));
             }
         }
         (true, false) => {
-            service.key("name").require(name::dns1035_label, errors);
-            validate_port(backend, &service.key("port"), errors);
+            service.at(ingress_service_backend::NAME).require(name::dns1035_label, errors);
+            validate_port(backend, &service.at(ingress_service_backend::PORT), errors);
         }
     }
 }
 
-fn validate_port(backend: &FieldRef<'_>, port: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (number, name) = (port.key("number"), port.key("name"));
+fn validate_port(
+    backend: &FieldRef<'_, IngressBackend>,
+    port: &FieldRef<'_, ServiceBackendPort>,
+    errors: &mut Vec<FieldError>,
+) {
+    let (number, name) = (port.at(service_backend_port::NUMBER), port.at(service_backend_port::NAME));
     match (number.int().is_some_and(|number| number != 0), !name.is_empty()) {
         (true, false) => number.validate_port(errors),
         (false, true) => name.validate(name::port_name, errors),

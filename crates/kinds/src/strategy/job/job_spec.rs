@@ -1,6 +1,9 @@
-//! Validates the spec of a Job or of a CronJob's template, except for the selector.
+//! The defaults and rules that the spec of a Job and that of a CronJob's template share.
 
 use xebec_api::error::FieldError;
+use xebec_model::{
+    CompletionMode, JobSpec, job_spec, pod_failure_policy_on_pod_conditions_pattern, pod_failure_policy_rule,
+};
 
 use super::outcome_policies;
 use crate::field_ref::FieldRef;
@@ -14,49 +17,63 @@ const MAX_INDEXES: i64 = 100_000;
 /// For Jobs with more completions than [`MAX_INDEXES`] whose indexes can fail.
 const MAX_INDEXES_OF_LARGE_JOB: i64 = 10_000;
 
-pub(in crate::strategy) fn validate(spec: &FieldRef<'_>) -> Vec<FieldError> {
+/// A CronJob's template gets only these defaults. The others are set when a Job is created.
+pub(in crate::strategy) fn default_fields(spec: &mut JobSpec) {
+    pod_template::default_fields(spec, job_spec::TEMPLATE);
+    for rule in job_spec::pod_failure_policy::RULES.items_mut(spec) {
+        for pattern in pod_failure_policy_rule::ON_POD_CONDITIONS.items_mut(rule) {
+            pod_failure_policy_on_pod_conditions_pattern::STATUS.set_default(pattern, "True");
+        }
+    }
+}
+
+/// Validates all fields except the selector.
+pub(in crate::strategy) fn validate(spec: &FieldRef<'_, JobSpec>) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for field in [
-        "parallelism",
-        "completions",
-        "activeDeadlineSeconds",
-        "backoffLimit",
-        "ttlSecondsAfterFinished",
-        "backoffLimitPerIndex",
-        "maxFailedIndexes",
+        job_spec::PARALLELISM,
+        job_spec::COMPLETIONS,
+        job_spec::ACTIVE_DEADLINE_SECONDS,
+        job_spec::BACKOFF_LIMIT,
+        job_spec::TTL_SECONDS_AFTER_FINISHED,
+        job_spec::BACKOFF_LIMIT_PER_INDEX,
+        job_spec::MAX_FAILED_INDEXES,
     ] {
-        spec.key(field).validate_not_negative(&mut errors);
+        spec.at(field).validate_not_negative(&mut errors);
     }
-    if spec.key("managedBy").is_set() {
-        validate_controller(&spec.key("managedBy"), MAX_MANAGED_BY_BYTES, &mut errors);
+    if let Some(controller) = spec.find(job_spec::MANAGED_BY) {
+        validate_controller(&controller, MAX_MANAGED_BY_BYTES, &mut errors);
     }
-    spec.key("completionMode").validate_one_of(&["NonIndexed", "Indexed"], &mut errors);
-    if spec.text_of("completionMode") == "Indexed" {
+    spec.at(job_spec::COMPLETION_MODE).validate_one_of(&["NonIndexed", "Indexed"], &mut errors);
+    if job_spec::COMPLETION_MODE.is(spec.part(), CompletionMode::Indexed) {
         validate_indexed(spec, &mut errors);
         outcome_policies::validate_success_policy(spec, &mut errors);
     } else {
-        let fields = ["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"].map(|name| spec.key(name));
-        errors.extend(
-            fields
-                .iter()
-                .filter(|field| field.is_set())
-                .map(|field| field.invalid("requires indexed completion mode")),
-        );
+        let fields = [
+            job_spec::BACKOFF_LIMIT_PER_INDEX.untyped(),
+            job_spec::MAX_FAILED_INDEXES.untyped(),
+            job_spec::SUCCESS_POLICY.untyped(),
+        ];
+        for field in fields.into_iter().filter_map(|field| spec.find(field)) {
+            errors.push(field.invalid("requires indexed completion mode"));
+        }
     }
-    if spec.key("podFailurePolicy").is_set() {
+    if spec.has(job_spec::POD_FAILURE_POLICY) {
         outcome_policies::validate_failure_policy(spec, &mut errors);
     } else {
-        spec.key("podReplacementPolicy").validate_one_of(&["Failed", "TerminatingOrFailed"], &mut errors);
+        spec.at(job_spec::POD_REPLACEMENT_POLICY)
+            .validate_one_of(&["Failed", "TerminatingOrFailed"], &mut errors);
     }
-    errors.extend(pod_template::validate(&spec.key("template"), PodOwner::Job));
+    errors.extend(pod_template::validate(&spec.at(job_spec::TEMPLATE), PodOwner::Job));
     errors
 }
 
-fn validate_indexed(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let Some(completions) = spec.key("completions").int() else {
-        return errors.push(spec.key("completions").required("when completion mode is Indexed"));
+fn validate_indexed(spec: &FieldRef<'_, JobSpec>, errors: &mut Vec<FieldError>) {
+    let Some(completions) = spec.at(job_spec::COMPLETIONS).int() else {
+        return errors.push(spec.at(job_spec::COMPLETIONS).required("when completion mode is Indexed"));
     };
-    let (per_index, max_failed) = (spec.key("backoffLimitPerIndex"), spec.key("maxFailedIndexes"));
+    let per_index = spec.at(job_spec::BACKOFF_LIMIT_PER_INDEX);
+    let max_failed = spec.at(job_spec::MAX_FAILED_INDEXES);
     if max_failed.is_set() && !per_index.is_set() {
         errors.push(per_index.required("when maxFailedIndexes is specified"));
     }
@@ -76,7 +93,7 @@ fn validate_indexed(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     } else {
         (MAX_INDEXES, "completion mode is Indexed".to_owned())
     };
-    for field in [spec.key("parallelism"), max_failed].iter().filter(|field| field.int() > Some(max)) {
+    for field in [spec.at(job_spec::PARALLELISM), max_failed].iter().filter(|field| field.int() > Some(max)) {
         errors.push(field.invalid(&format!("must be less than or equal to {max} when {case}")));
     }
 }

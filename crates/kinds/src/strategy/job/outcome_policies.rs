@@ -4,6 +4,16 @@ use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_model::field::List;
+use xebec_model::{
+    JobSpec, PodFailureAction, PodFailurePolicyOnExitCodesRequirement,
+    PodFailurePolicyOnPodConditionsPattern, PodSpec, RestartPolicy, SuccessPolicyRule, container, job_spec,
+    pod_failure_policy_rule, pod_spec, success_policy, success_policy_rule,
+};
+use xebec_model::{
+    pod_failure_policy_on_exit_codes_requirement as exit_codes,
+    pod_failure_policy_on_pod_conditions_pattern as condition_pattern,
+};
 
 use crate::batch::IndexSet;
 use crate::field_ref::FieldRef;
@@ -13,16 +23,17 @@ const MAX_CONDITION_PATTERNS: usize = 20;
 const MAX_EXIT_CODES: usize = 255;
 const MAX_INDEX_LIST_BYTES: usize = 64 * 1024;
 
-pub(super) fn validate_failure_policy(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (rules, pod) = (spec.key("podFailurePolicy").key("rules"), spec.key("template").key("spec"));
+pub(super) fn validate_failure_policy(spec: &FieldRef<'_, JobSpec>, errors: &mut Vec<FieldError>) {
+    let (rules, pod) = (spec.at(job_spec::pod_failure_policy::RULES), spec.at(job_spec::template::SPEC));
     rules.validate_max_items(MAX_RULES, errors);
     for rule in rules.elements().iter().take(MAX_RULES) {
-        let action = rule.key("action");
-        action.require_one_of(&["Count", "FailIndex", "FailJob", "Ignore"], errors);
-        if action.text() == "FailIndex" && !spec.key("backoffLimitPerIndex").is_set() {
+        let action = rule.at(pod_failure_policy_rule::ACTION);
+        action.require_choice(errors);
+        if action.is(PodFailureAction::FailIndex) && !spec.has(job_spec::BACKOFF_LIMIT_PER_INDEX) {
             errors.push(action.invalid("requires the backoffLimitPerIndex to be set"));
         }
-        let (codes, patterns) = (rule.key("onExitCodes"), rule.key("onPodConditions"));
+        let codes = rule.at(pod_failure_policy_rule::ON_EXIT_CODES);
+        let patterns = rule.at(pod_failure_policy_rule::ON_POD_CONDITIONS);
         match (codes.is_set(), !patterns.is_empty()) {
             (true, false) => validate_exit_codes(&codes, &pod, errors),
             (false, true) => validate_patterns(&patterns, errors),
@@ -34,26 +45,33 @@ pub(super) fn validate_failure_policy(spec: &FieldRef<'_>, errors: &mut Vec<Fiel
             }
         }
     }
-    spec.key("podReplacementPolicy").validate_one_of(&["Failed"], errors);
-    if pod.text_of("restartPolicy") == "OnFailure" {
+    spec.at(job_spec::POD_REPLACEMENT_POLICY).validate_one_of(&["Failed"], errors);
+    if pod_spec::RESTART_POLICY.is(pod.part(), RestartPolicy::OnFailure) {
         let why = "only \"Never\" is supported when podFailurePolicy is specified";
-        errors.push(pod.key("restartPolicy").invalid(why));
+        errors.push(pod.at(pod_spec::RESTART_POLICY).invalid(why));
     }
 }
 
-fn validate_patterns(patterns: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_patterns(
+    patterns: &FieldRef<'_, List<PodFailurePolicyOnPodConditionsPattern>>,
+    errors: &mut Vec<FieldError>,
+) {
     patterns.validate_max_items(MAX_CONDITION_PATTERNS, errors);
     for pattern in patterns.elements() {
-        pattern.key("type").require(name::qualified, errors);
-        pattern.key("status").require_one_of(&["False", "True", "Unknown"], errors);
+        pattern.at(condition_pattern::TYPE).require(name::qualified, errors);
+        pattern.at(condition_pattern::STATUS).require_one_of(&["False", "True", "Unknown"], errors);
     }
 }
 
-fn validate_exit_codes(requirement: &FieldRef<'_>, pod: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    requirement.key("operator").require_one_of(&["In", "NotIn"], errors);
-    let (name, values) = (requirement.key("containerName"), requirement.key("values"));
-    let mut containers = pod.items("containers").into_iter().chain(pod.items("initContainers"));
-    if name.is_set() && !containers.any(|container| container.text_of("name") == name.text()) {
+fn validate_exit_codes(
+    requirement: &FieldRef<'_, PodFailurePolicyOnExitCodesRequirement>,
+    pod: &FieldRef<'_, PodSpec>,
+    errors: &mut Vec<FieldError>,
+) {
+    requirement.at(exit_codes::OPERATOR).require_one_of(&["In", "NotIn"], errors);
+    let (name, values) = (requirement.at(exit_codes::CONTAINER_NAME), requirement.at(exit_codes::VALUES));
+    let mut containers = pod.get(pod_spec::CONTAINERS).chain(pod.get(pod_spec::INIT_CONTAINERS));
+    if name.is_set() && !containers.any(|container| container::NAME.get(container) == name.text()) {
         errors.push(name.invalid("must be one of the container or initContainer names in the pod template"));
     }
     if values.is_empty() {
@@ -62,7 +80,7 @@ fn validate_exit_codes(requirement: &FieldRef<'_>, pod: &FieldRef<'_>, errors: &
     values.validate_max_items(MAX_EXIT_CODES, errors);
     let (codes, mut seen) = (values.elements(), BTreeSet::new());
     for code in codes.iter().take(MAX_EXIT_CODES) {
-        if code.int() == Some(0) && requirement.text_of("operator") == "In" {
+        if code.int() == Some(0) && requirement.get(exit_codes::OPERATOR) == "In" {
             errors.push(code.invalid("must not be 0 for the In operator"));
         }
         if !seen.insert(code.int()) {
@@ -74,23 +92,24 @@ fn validate_exit_codes(requirement: &FieldRef<'_>, pod: &FieldRef<'_>, errors: &
     }
 }
 
-pub(super) fn validate_success_policy(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let policy = spec.key("successPolicy");
-    let Some(completions) = spec.key("completions").int().filter(|_| policy.is_set()) else { return };
-    let rules = policy.key("rules");
+pub(super) fn validate_success_policy(spec: &FieldRef<'_, JobSpec>, errors: &mut Vec<FieldError>) {
+    let policy = spec.at(job_spec::SUCCESS_POLICY);
+    let Some(completions) = spec.at(job_spec::COMPLETIONS).int().filter(|_| policy.is_set()) else { return };
+    let rules = policy.at(success_policy::RULES);
     if rules.is_empty() {
         errors
             .push(rules.required("at least one rule must be specified when the successPolicy is specified"));
     }
     rules.validate_max_items(MAX_RULES, errors);
     for rule in rules.elements().iter().take(MAX_RULES) {
-        rule.key("succeededCount").validate_not_negative(errors);
+        rule.at(success_policy_rule::SUCCEEDED_COUNT).validate_not_negative(errors);
         errors.extend(check_success_rule(rule, completions).err());
     }
 }
 
-fn check_success_rule(rule: &FieldRef<'_>, completions: i64) -> Result<(), FieldError> {
-    let (indexes, count) = (rule.key("succeededIndexes"), rule.key("succeededCount"));
+fn check_success_rule(rule: &FieldRef<'_, SuccessPolicyRule>, completions: i64) -> Result<(), FieldError> {
+    let indexes = rule.at(success_policy_rule::SUCCEEDED_INDEXES);
+    let count = rule.at(success_policy_rule::SUCCEEDED_COUNT);
     if indexes.text().len() > MAX_INDEX_LIST_BYTES {
         return Err(indexes.too_long(MAX_INDEX_LIST_BYTES));
     }

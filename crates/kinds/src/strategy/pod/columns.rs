@@ -1,10 +1,10 @@
 //! The columns of `kubectl get pods`. STATUS follows printPod in Kubernetes'
 //! pkg/printers/internalversion, since scripts read it.
 
-use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::time;
-use xebec_model::untyped::pod::{condition, is_sidecar};
+use xebec_model::container_status::{self, state};
+use xebec_model::{ContainerStatus, condition, container, pod, pod_readiness_gate};
 
 use crate::resource::Column;
 use crate::strategy::cell_format::or_none;
@@ -25,9 +25,9 @@ pub(super) fn cells(pod: &Object, now: i64) -> Vec<String> {
         format!("{}/{}", summary.ready, summary.total),
         summary.reason,
         summary.restarts.to_cell(now),
-        or_none(pod.text(&["status", "podIP"])),
-        or_none(pod.text(&["spec", "nodeName"])),
-        or_none(pod.text(&["status", "nominatedNodeName"])),
+        or_none(pod::status::POD_IP.get(pod)),
+        or_none(pod::spec::NODE_NAME.get(pod)),
+        or_none(pod::status::NOMINATED_NODE_NAME.get(pod)),
         readiness_gates(pod),
     ]
 }
@@ -39,11 +39,11 @@ struct RestartSummary {
 }
 
 impl RestartSummary {
-    fn add(&mut self, status: &Value) {
-        self.count += status.get("restartCount").and_then(Value::as_i64).unwrap_or_default();
-        let finished = status.pointer("/lastState/terminated/finishedAt").and_then(Value::as_str);
+    fn add(&mut self, status: &ContainerStatus) {
+        self.count += container_status::RESTART_COUNT.get(status);
+        let finished = container_status::last_state::terminated::FINISHED_AT.text(status);
         // RFC 3339 timestamps in UTC with whole seconds sort as strings.
-        if let Some(finished) = finished.filter(|finished| *finished > self.last.as_str()) {
+        if finished > self.last.as_str() {
             finished.clone_into(&mut self.last);
         }
     }
@@ -65,16 +65,15 @@ struct StatusSummary {
 
 impl StatusSummary {
     fn from_pod(pod: &Object) -> Self {
-        let sidecars = list(pod, &["spec", "initContainers"]).filter(|c| is_sidecar(c)).count();
+        let sidecars = pod::spec::INIT_CONTAINERS.get(pod).filter(|c| container::is_sidecar(c)).count();
         let mut summary = Self {
             ready: 0,
-            total: list(pod, &["spec", "containers"]).count() + sidecars,
+            total: pod::spec::CONTAINERS.get(pod).len() + sidecars,
             reason: pod_reason(pod),
             restarts: RestartSummary::default(),
         };
         let initializing = summary.add_init_containers(pod);
-        let initialized = condition(pod, "Initialized").is_some_and(is_true);
-        if !initializing || initialized {
+        if !initializing || condition::is_true(pod, "Initialized") {
             summary.restarts = sidecar_restarts(pod);
             summary.add_containers(pod);
         }
@@ -84,15 +83,15 @@ impl StatusSummary {
 
     /// Evaluates the init containers and returns whether one is not finished.
     fn add_init_containers(&mut self, pod: &Object) -> bool {
-        let total = list(pod, &["spec", "initContainers"]).count();
-        for (index, status) in list(pod, &["status", "initContainerStatuses"]).enumerate() {
+        let total = pod::spec::INIT_CONTAINERS.get(pod).len();
+        for (index, status) in pod::status::INIT_CONTAINER_STATUSES.get(pod).enumerate() {
             self.restarts.add(status);
             let sidecar = is_sidecar_status(pod, status);
-            if status.pointer("/state/terminated").is_some_and(|t| exit_code(t) == 0) {
+            if state::TERMINATED.is_set(status) && state::terminated::EXIT_CODE.get(status) == 0 {
                 continue;
             }
-            if sidecar && status.get("started") == Some(&Value::Bool(true)) {
-                self.ready += usize::from(status.get("ready") == Some(&Value::Bool(true)));
+            if sidecar && container_status::STARTED.get(status) {
+                self.ready += usize::from(container_status::READY.get(status));
                 continue;
             }
             self.reason = init_reason(status).unwrap_or_else(|| format!("Init:{index}/{total}"));
@@ -103,25 +102,20 @@ impl StatusSummary {
 
     fn add_containers(&mut self, pod: &Object) {
         let mut running = false;
-        let statuses: Vec<&Value> = list(pod, &["status", "containerStatuses"]).collect();
-        for status in statuses.into_iter().rev() {
+        for status in pod::status::CONTAINER_STATUSES.get(pod).rev() {
             self.restarts.add(status);
-            let waiting = status.pointer("/state/waiting").map(reason).filter(|reason| !reason.is_empty());
-            if let Some(waiting) = waiting {
+            if let Some(waiting) = state::waiting::REASON.non_empty(status) {
                 waiting.clone_into(&mut self.reason);
-            } else if let Some(terminated) = status.pointer("/state/terminated") {
-                self.reason = termination_reason("", terminated);
-            } else if status.get("ready") == Some(&Value::Bool(true))
-                && status.pointer("/state/running").is_some()
-            {
+            } else if state::TERMINATED.is_set(status) {
+                self.reason = termination_reason("", status);
+            } else if container_status::READY.get(status) && state::RUNNING.is_set(status) {
                 running = true;
                 self.ready += 1;
             }
         }
         // Some containers have finished, but others are running, so the pod is running.
         if self.reason == "Completed" && running {
-            let ready = condition(pod, "Ready").is_some_and(is_true);
-            self.reason = if ready { "Running" } else { "NotReady" }.to_owned();
+            self.reason = if pod::is_ready(pod) { "Running" } else { "NotReady" }.to_owned();
         }
     }
 
@@ -129,73 +123,57 @@ impl StatusSummary {
         if !pod.is_terminating() {
             return;
         }
-        if pod.text(&["status", "reason"]) == "NodeLost" {
+        if pod::status::REASON.get(pod) == "NodeLost" {
             "Unknown".clone_into(&mut self.reason);
-        } else if !xebec_model::untyped::pod::is_terminal(pod) {
+        } else if !pod::is_terminal(pod) {
             "Terminating".clone_into(&mut self.reason);
         }
     }
 }
 
 fn pod_reason(pod: &Object) -> String {
-    let gated = condition(pod, "PodScheduled").is_some_and(|c| reason(c) == "SchedulingGated");
-    let status_reason = pod.text(&["status", "reason"]);
-    let phase = xebec_model::untyped::pod::phase(pod);
-    match (gated, status_reason) {
-        (true, _) => "SchedulingGated",
-        (false, "") => phase,
-        (false, status_reason) => status_reason,
+    if condition::REASON.get(condition::get(pod, "PodScheduled")) == "SchedulingGated" {
+        return "SchedulingGated".to_owned();
     }
-    .to_owned()
+    pod::status::REASON.non_empty(pod).unwrap_or(pod::phase(pod).as_str()).to_owned()
 }
 
-fn init_reason(status: &Value) -> Option<String> {
-    if let Some(terminated) = status.pointer("/state/terminated") {
-        return Some(termination_reason("Init:", terminated));
+fn init_reason(status: &ContainerStatus) -> Option<String> {
+    if state::TERMINATED.is_set(status) {
+        return Some(termination_reason("Init:", status));
     }
-    let waiting = status.pointer("/state/waiting").map(reason)?;
-    (!waiting.is_empty() && waiting != "PodInitializing").then(|| format!("Init:{waiting}"))
+    let waiting = state::waiting::REASON.non_empty(status)?;
+    (waiting != "PodInitializing").then(|| format!("Init:{waiting}"))
 }
 
-fn termination_reason(prefix: &str, terminated: &Value) -> String {
-    let signal = terminated.get("signal").and_then(Value::as_i64).unwrap_or_default();
-    match reason(terminated) {
+fn termination_reason(prefix: &str, status: &ContainerStatus) -> String {
+    let signal = state::terminated::SIGNAL.get(status);
+    match state::terminated::REASON.get(status) {
         "" if signal != 0 => format!("{prefix}Signal:{signal}"),
-        "" => format!("{prefix}ExitCode:{}", exit_code(terminated)),
+        "" => format!("{prefix}ExitCode:{}", state::terminated::EXIT_CODE.get(status)),
         reason => format!("{prefix}{reason}"),
     }
 }
 
 fn sidecar_restarts(pod: &Object) -> RestartSummary {
     let mut restarts = RestartSummary::default();
-    let statuses = list(pod, &["status", "initContainerStatuses"]);
+    let statuses = pod::status::INIT_CONTAINER_STATUSES.get(pod);
     statuses.filter(|status| is_sidecar_status(pod, status)).for_each(|status| restarts.add(status));
     restarts
 }
 
-fn is_sidecar_status(pod: &Object, status: &Value) -> bool {
-    let mut containers = list(pod, &["spec", "initContainers"]);
-    containers.any(|container| container.get("name") == status.get("name") && is_sidecar(container))
+fn is_sidecar_status(pod: &Object, status: &ContainerStatus) -> bool {
+    let name = container_status::NAME.find(status);
+    let mut containers = pod::spec::INIT_CONTAINERS.get(pod);
+    containers.any(|it| container::NAME.find(it) == name && container::is_sidecar(it))
 }
 
 fn readiness_gates(pod: &Object) -> String {
-    let gates: Vec<&Value> = list(pod, &["spec", "readinessGates"]).collect();
+    let gates = pod::spec::READINESS_GATES.get(pod);
     if gates.is_empty() {
         return "<none>".to_owned();
     }
-    let kinds = gates.iter().filter_map(|gate| gate.get("conditionType")?.as_str());
-    let passed = kinds.filter(|kind| condition(pod, kind).is_some_and(is_true)).count();
+    let kinds = gates.clone().filter_map(|gate| pod_readiness_gate::CONDITION_TYPE.find(gate));
+    let passed = kinds.filter(|kind| condition::is_true(pod, kind)).count();
     format!("{passed}/{}", gates.len())
-}
-
-fn reason(value: &Value) -> &str {
-    value.get("reason").and_then(Value::as_str).unwrap_or_default()
-}
-
-fn exit_code(terminated: &Value) -> i64 {
-    terminated.get("exitCode").and_then(Value::as_i64).unwrap_or_default()
-}
-
-fn is_true(condition: &Value) -> bool {
-    condition.get("status").and_then(Value::as_str) == Some("True")
 }

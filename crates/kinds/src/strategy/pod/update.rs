@@ -9,8 +9,10 @@ use std::collections::HashSet;
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::{PodSpec, TolerationSpec, container, pod, pod_scheduling_gate, pod_spec, toleration_spec};
 use xebec_schema::equality::without_zeros;
 
+use crate::admission::pod_resize::CONTAINER_LISTS;
 use crate::field_ref::FieldRef;
 
 const FORBIDDEN: &str = "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
@@ -18,17 +20,15 @@ const FORBIDDEN: &str = "pod updates may not change fields other than `spec.cont
 /// Restores fields that the server set after creation and that a manifest does not contain.
 pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
     for field in [
-        "nodeName",
-        "serviceAccountName",
-        "serviceAccount",
-        "priority",
-        "priorityClassName",
-        "preemptionPolicy",
+        pod::spec::NODE_NAME.untyped(),
+        pod::spec::SERVICE_ACCOUNT_NAME.untyped(),
+        pod::spec::SERVICE_ACCOUNT.untyped(),
+        pod::spec::PRIORITY.untyped(),
+        pod::spec::PRIORITY_CLASS_NAME.untyped(),
+        pod::spec::PREEMPTION_POLICY.untyped(),
     ] {
-        let is_given = new.get(&["spec", field]).is_some_and(|value| *value != "");
-        if let (false, Some(value)) = (is_given, old.get(&["spec", field])) {
-            let value = value.clone();
-            new.set(&["spec", field], value);
+        if let Some(value) = field.json(old) {
+            field.set_default(new, value.clone());
         }
     }
 }
@@ -36,9 +36,9 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
 /// All violations of an update.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new, old) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
-    for field in ["containers", "initContainers"] {
-        if new.items(field).len() != old.items(field).len() {
+    let (new, old) = (FieldRef::of(new, pod::SPEC), FieldRef::of(old, pod::SPEC));
+    for field in CONTAINER_LISTS {
+        if new.get(field).len() != old.get(field).len() {
             errors.push(new.forbidden(&format!("pod updates may not add or remove {field}")));
             return errors;
         }
@@ -46,31 +46,31 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     validate_deadline(&new, &old, &mut errors);
     validate_tolerations(&new, &old, &mut errors);
     validate_gates(&new, &old, &mut errors);
-    let is_gated = !old.key("schedulingGates").is_empty();
+    let is_gated = !old.get(pod_spec::SCHEDULING_GATES).is_empty();
     if is_gated {
         gated::validate(&new, &old, &mut errors);
     }
-    let fixes_negative_grace = old.key("terminationGracePeriodSeconds").int().is_some_and(|grace| grace < 0)
-        && new.key("terminationGracePeriodSeconds").int() == Some(1);
-    let immutable_part = |spec: &FieldRef<'_>| {
+    let fixes_negative_grace = old.get(pod_spec::TERMINATION_GRACE_PERIOD_SECONDS) < 0
+        && new.get(pod_spec::TERMINATION_GRACE_PERIOD_SECONDS) == 1;
+    let immutable_part = |spec: &PodSpec| {
         let mut spec = immutable_part(spec);
         if is_gated {
             gated::remove(&mut spec);
         }
         if fixes_negative_grace {
-            spec.remove("terminationGracePeriodSeconds");
+            pod_spec::TERMINATION_GRACE_PERIOD_SECONDS.remove(&mut spec);
         }
-        without_zeros("api.core.v1.PodSpec", &Value::Object(spec))
+        without_zeros("api.core.v1.PodSpec", spec.json())
     };
-    let changed = changed_fields(&immutable_part(&new), &immutable_part(&old));
+    let changed = changed_fields(&immutable_part(new.part()), &immutable_part(old.part()));
     if !changed.is_empty() {
         errors.push(new.forbidden(&format!("{FORBIDDEN}; changed: {}", changed.join(", "))));
     }
     errors
 }
 
-fn validate_deadline(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (new, old) = (new.key("activeDeadlineSeconds"), old.key("activeDeadlineSeconds"));
+fn validate_deadline(new: &FieldRef<'_, PodSpec>, old: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
+    let (new, old) = (new.at(pod_spec::ACTIVE_DEADLINE_SECONDS), old.at(pod_spec::ACTIVE_DEADLINE_SECONDS));
     let Some(before) = old.int() else { return };
     if new.int().is_none_or(|after| after > before) {
         errors.push(new.invalid(&format!("must be less than or equal to previous value {before}")));
@@ -78,29 +78,29 @@ fn validate_deadline(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<Fi
 }
 
 /// Existing tolerations must stay; only their duration may change.
-fn validate_tolerations(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let without_seconds = |spec: &FieldRef<'_>| -> Vec<Value> {
-        let all = spec.items("tolerations");
-        let mut all: Vec<Value> =
-            all.iter().map(|it| without_zeros("api.core.v1.Toleration", it.value)).collect();
-        for toleration in all.iter_mut().filter_map(Value::as_object_mut) {
-            toleration.remove("tolerationSeconds");
-        }
-        all
+fn validate_tolerations(
+    new: &FieldRef<'_, PodSpec>,
+    old: &FieldRef<'_, PodSpec>,
+    errors: &mut Vec<FieldError>,
+) {
+    let without_seconds = |toleration: &TolerationSpec| {
+        let mut toleration = without_zeros("api.core.v1.Toleration", toleration.json()).into();
+        toleration_spec::TOLERATION_SECONDS.remove(&mut toleration);
+        Value::from(toleration)
     };
-    let kept: HashSet<Value> = without_seconds(new).into_iter().collect();
-    if without_seconds(old).iter().any(|toleration| !kept.contains(toleration)) {
+    let kept: HashSet<Value> = new.get(pod_spec::TOLERATIONS).map(without_seconds).collect();
+    if old.get(pod_spec::TOLERATIONS).any(|toleration| !kept.contains(&without_seconds(toleration))) {
         let why = "existing toleration can not be modified except its tolerationSeconds";
-        errors.push(new.key("tolerations").forbidden(why));
+        errors.push(new.at(pod_spec::TOLERATIONS).forbidden(why));
     }
 }
 
 /// Gates can only be removed.
-fn validate_gates(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_gates(new: &FieldRef<'_, PodSpec>, old: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
     let before: HashSet<&str> =
-        old.items("schedulingGates").iter().map(|gate| gate.text_of("name")).collect();
-    for gate in new.items("schedulingGates") {
-        let name = gate.key("name");
+        old.get(pod_spec::SCHEDULING_GATES).map(|gate| pod_scheduling_gate::NAME.get(gate)).collect();
+    for gate in new.items(pod_spec::SCHEDULING_GATES) {
+        let name = gate.at(pod_scheduling_gate::NAME);
         if !before.contains(name.text()) {
             let why = format!("only deletion is allowed, but found new scheduling gate '{}'", name.text());
             errors.push(name.forbidden(&why));
@@ -109,22 +109,22 @@ fn validate_gates(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<Field
 }
 
 /// The immutable part of the spec.
-fn immutable_part(spec: &FieldRef<'_>) -> Map<String, Value> {
-    let mut spec = spec.map().cloned().unwrap_or_default();
-    for field in ["activeDeadlineSeconds", "schedulingGates", "tolerations"] {
-        spec.remove(field);
-    }
-    for field in ["containers", "initContainers"] {
-        let list = spec.get_mut(field).and_then(Value::as_array_mut);
-        for container in list.into_iter().flatten().filter_map(Value::as_object_mut) {
-            container.remove("image");
+fn immutable_part(spec: &PodSpec) -> PodSpec {
+    let mut spec = spec.clone();
+    pod_spec::ACTIVE_DEADLINE_SECONDS.remove(&mut spec);
+    pod_spec::SCHEDULING_GATES.remove(&mut spec);
+    pod_spec::TOLERATIONS.remove(&mut spec);
+    for list in CONTAINER_LISTS {
+        for container in list.items_mut(&mut spec) {
+            container::IMAGE.remove(container);
             // The pull policy defaults from the image's tag.
-            container.remove("imagePullPolicy");
+            container::IMAGE_PULL_POLICY.remove(container);
         }
     }
     spec
 }
 
+#[allow(clippy::disallowed_methods, reason = "compares all fields, whatever their names")]
 fn changed_fields(new: &Value, old: &Value) -> Vec<String> {
     let mut names: Vec<&String> =
         [new, old].into_iter().filter_map(Value::as_object).flat_map(Map::keys).collect();

@@ -4,12 +4,24 @@ use std::collections::BTreeMap;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_model::field::{Field, Json};
+use xebec_model::{
+    ConfigMapKeySelector, Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector,
+    ObjectFieldSelector, ResourceFieldSelector, Volume, config_map_key_selector, container, env_from_source,
+    env_var, env_var_source, file_key_selector, object_field_selector, resource_field_selector, volume,
+};
 
 use super::containers::validate_sub_path;
 use super::volumes::not_found;
 use crate::field_ref::FieldRef;
 
-const SOURCES: [&str; 5] = ["fieldRef", "resourceFieldRef", "configMapKeyRef", "secretKeyRef", "fileKeyRef"];
+const SOURCES: [Field<EnvVarSource, Json>; 5] = [
+    env_var_source::FIELD_REF.untyped(),
+    env_var_source::RESOURCE_FIELD_REF.untyped(),
+    env_var_source::CONFIG_MAP_KEY_REF.untyped(),
+    env_var_source::SECRET_KEY_REF.untyped(),
+    env_var_source::FILE_KEY_REF.untyped(),
+];
 const FIELDS: [&str; 9] = [
     "metadata.name",
     "metadata.namespace",
@@ -31,71 +43,78 @@ const RESOURCES: [&str; 6] = [
 ];
 
 /// Validates `env` and `envFrom` of a container.
-pub(super) fn validate(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for variable in container.items("env") {
-        variable.key("name").require(name::env_name, errors);
-        let from = variable.key("valueFrom");
-        if from.is_set() {
+pub(super) fn validate(container: &FieldRef<'_, Container>, errors: &mut Vec<FieldError>) {
+    for variable in container.items(container::ENV) {
+        variable.at(env_var::NAME).require(name::env_name, errors);
+        if let Some(from) = variable.find(env_var::VALUE_FROM) {
             validate_value_from(&variable, &from, errors);
         }
     }
-    for source in container.items("envFrom") {
+    for source in container.items(container::ENV_FROM) {
         validate_env_from(&source, errors);
     }
 }
 
-fn validate_value_from(variable: &FieldRef<'_>, from: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let given: Vec<&str> = SOURCES.into_iter().filter(|source| from.key(source).is_set()).collect();
-    match given.as_slice() {
-        [] => errors.push(from.invalid(
+fn validate_value_from(
+    variable: &FieldRef<'_, EnvVar>,
+    from: &FieldRef<'_, EnvVarSource>,
+    errors: &mut Vec<FieldError>,
+) {
+    match SOURCES.into_iter().filter(|source| from.has(*source)).count() {
+        0 => errors.push(from.invalid(
             "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or `fileKeyRef`",
         )),
-        [_] if !variable.text_of("value").is_empty() => {
+        1 if !variable.get(env_var::VALUE).is_empty() => {
             errors.push(from.invalid("may not be specified when `value` is not empty"));
         }
-        [_] => {}
+        1 => {}
         _ => errors.push(from.invalid("may not have more than one field specified at a time")),
     }
-    for source in given {
-        let reference = from.key(source);
-        match source {
-            "fieldRef" => validate_field_ref(&reference, errors),
-            "resourceFieldRef" => validate_resource_ref(&reference, errors),
-            "configMapKeyRef" | "secretKeyRef" => validate_key_ref(&reference, errors),
-            _ => validate_file_ref(&reference, errors),
-        }
+    if let Some(reference) = from.find(env_var_source::FIELD_REF) {
+        validate_field_ref(&reference, errors);
+    }
+    if let Some(reference) = from.find(env_var_source::RESOURCE_FIELD_REF) {
+        validate_resource_ref(&reference, errors);
+    }
+    if let Some(reference) = from.find(env_var_source::CONFIG_MAP_KEY_REF) {
+        validate_key_ref(&reference, errors);
+    }
+    if let Some(reference) = from.find(env_var_source::SECRET_KEY_REF) {
+        validate_key_ref(&reference.cast(), errors);
+    }
+    if let Some(reference) = from.find(env_var_source::FILE_KEY_REF) {
+        validate_file_ref(&reference, errors);
     }
 }
 
-fn validate_file_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    reference.key("key").require(name::env_name, errors);
-    reference.key("volumeName").require(name::dns_label, errors);
-    let path = reference.key("path");
-    if path.is_empty() {
-        errors.push(path.required(""));
-    }
+fn validate_file_ref(reference: &FieldRef<'_, FileKeySelector>, errors: &mut Vec<FieldError>) {
+    reference.at(file_key_selector::KEY).require(name::env_name, errors);
+    reference.at(file_key_selector::VOLUME_NAME).require(name::dns_label, errors);
+    let path = reference.at(file_key_selector::PATH);
+    path.require_value(errors);
     validate_sub_path(&path, errors);
 }
 
 /// Validates that each `fileKeyRef` of a container names an `emptyDir` of the pod.
 pub(super) fn validate_file_volumes(
-    volumes: &BTreeMap<&str, FieldRef<'_>>,
-    container: &FieldRef<'_>,
+    volumes: &BTreeMap<&str, &Volume>,
+    container: &FieldRef<'_, Container>,
     errors: &mut Vec<FieldError>,
 ) {
-    let references = container.items("env").into_iter().map(|variable| variable.key("valueFrom"));
-    let names = references.filter(FieldRef::is_set).map(|from| from.key("fileKeyRef").key("volumeName"));
+    let variables = container.items(container::ENV);
+    let names =
+        variables.iter().filter_map(|variable| variable.find(env_var::value_from::file_key_ref::VOLUME_NAME));
     for name in names.filter(|name| !name.is_empty()) {
         match volumes.get(name.text()) {
             None => errors.push(not_found(&name)),
-            Some(volume) if volume.key("emptyDir").is_set() => {}
+            Some(volume) if volume::EMPTY_DIR.is_set(volume) => {}
             Some(_) => errors.push(name.invalid("referenced volume must be of type emptyDir")),
         }
     }
 }
 
-fn validate_field_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let path = reference.key("fieldPath");
+fn validate_field_ref(reference: &FieldRef<'_, ObjectFieldSelector>, errors: &mut Vec<FieldError>) {
+    let path = reference.at(object_field_selector::FIELD_PATH);
     let subscripted = ["metadata.labels['", "metadata.annotations['"]
         .iter()
         .any(|prefix| path.text().starts_with(prefix) && path.text().ends_with("']"));
@@ -106,8 +125,8 @@ fn validate_field_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn validate_resource_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let resource = reference.key("resource");
+fn validate_resource_ref(reference: &FieldRef<'_, ResourceFieldSelector>, errors: &mut Vec<FieldError>) {
+    let resource = reference.at(resource_field_selector::RESOURCE);
     let is_huge_pages = resource.text().contains(".hugepages-");
     if resource.is_empty() {
         errors.push(resource.required(""));
@@ -116,24 +135,19 @@ fn validate_resource_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>)
     }
 }
 
-fn validate_key_ref(reference: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    reference.key("name").require(name::dns_subdomain, errors);
-    reference.key("key").require(name::config_key, errors);
+fn validate_key_ref(reference: &FieldRef<'_, ConfigMapKeySelector>, errors: &mut Vec<FieldError>) {
+    reference.at(config_map_key_selector::NAME).require(name::dns_subdomain, errors);
+    reference.at(config_map_key_selector::KEY).require(name::config_key, errors);
 }
 
-fn validate_env_from(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let prefix = source.key("prefix");
-    if !prefix.is_empty() {
-        prefix.validate(name::env_name, errors);
-    }
-    let given: Vec<FieldRef<'_>> = ["configMapRef", "secretRef"]
-        .map(|kind| source.key(kind))
-        .into_iter()
-        .filter(FieldRef::is_set)
-        .collect();
-    match given.as_slice() {
-        [] => errors.push(source.invalid("must specify one of: `configMapRef` or `secretRef`")),
-        [one] => one.key("name").require(name::dns_subdomain, errors),
-        _ => errors.push(source.invalid("may not have more than one field specified at a time")),
+fn validate_env_from(source: &FieldRef<'_, EnvFromSource>, errors: &mut Vec<FieldError>) {
+    source.at(env_from_source::PREFIX).validate_unless_empty(name::env_name, errors);
+    match (source.has(env_from_source::CONFIG_MAP_REF), source.has(env_from_source::SECRET_REF)) {
+        (false, false) => errors.push(source.invalid("must specify one of: `configMapRef` or `secretRef`")),
+        (true, false) => {
+            source.at(env_from_source::config_map_ref::NAME).require(name::dns_subdomain, errors)
+        }
+        (false, true) => source.at(env_from_source::secret_ref::NAME).require(name::dns_subdomain, errors),
+        (true, true) => errors.push(source.invalid("may not have more than one field specified at a time")),
     }
 }

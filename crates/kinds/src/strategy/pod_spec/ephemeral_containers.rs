@@ -5,31 +5,33 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::field::{Field, Json};
+use xebec_model::{Container, container, pod, volume, volume_mount};
 use xebec_schema::equality::without_zeros;
 
 use super::containers::validate_container;
 use super::volumes::not_found;
 use crate::field_ref::FieldRef;
 
-const FORBIDDEN_FIELDS: [&str; 9] = [
-    "ports",
-    "resources",
-    "resizePolicy",
-    "restartPolicy",
-    "restartPolicyRules",
-    "livenessProbe",
-    "readinessProbe",
-    "startupProbe",
-    "lifecycle",
+const FORBIDDEN_FIELDS: [Field<Container, Json>; 9] = [
+    container::PORTS.untyped(),
+    container::RESOURCES.untyped(),
+    container::RESIZE_POLICY.untyped(),
+    container::RESTART_POLICY.untyped(),
+    container::RESTART_POLICY_RULES.untyped(),
+    container::LIVENESS_PROBE.untyped(),
+    container::READINESS_PROBE.untyped(),
+    container::STARTUP_PROBE.untyped(),
+    container::LIFECYCLE.untyped(),
 ];
 
 /// All violations of a write.
 pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let (spec, old) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
-    let list = spec.key("ephemeralContainers");
-    let mut existing: BTreeMap<_, _> =
-        old.items("ephemeralContainers").iter().map(|it| (it.text_of("name"), it.value)).collect();
-    let (volumes, targets) = (names(&spec, &["volumes"]), names(&spec, &["initContainers", "containers"]));
+    let list = FieldRef::of(new, pod::spec::EPHEMERAL_CONTAINERS);
+    let stored = pod::spec::EPHEMERAL_CONTAINERS.get(old);
+    let mut existing: BTreeMap<_, _> = stored.map(|it| (container::NAME.get(it), it.json())).collect();
+    let volumes = pod::spec::VOLUMES.get(new).map(|it| volume::NAME.get(it)).collect();
+    let targets: BTreeSet<_> = pod::regular_containers(new).map(|it| container::NAME.get(it)).collect();
     let mut taken = targets.iter().chain(existing.keys()).copied().collect();
     let forbidden = |name: &str, change: &str| {
         list.forbidden(&format!("existing ephemeral containers {name:?} may not be {change}"))
@@ -37,7 +39,7 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
     let normalized = |container| without_zeros("api.core.v1.EphemeralContainer", container);
     let mut errors = Vec::new();
     for container in list.elements() {
-        let name = container.text_of("name");
+        let name = container.get(container::NAME);
         match existing.remove(name) {
             Some(before) if normalized(before) == normalized(container.value) => {}
             Some(_) => errors.push(forbidden(name, "changed")),
@@ -51,19 +53,20 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
     errors
 }
 
-fn validate_ephemeral(container: &FieldRef<'_>, targets: &BTreeSet<&str>, errors: &mut Vec<FieldError>) {
-    let target = container.key("targetContainerName");
+fn validate_ephemeral(
+    container: &FieldRef<'_, Container>,
+    targets: &BTreeSet<&str>,
+    errors: &mut Vec<FieldError>,
+) {
+    let target = container.at(container::TARGET_CONTAINER_NAME);
     if !target.is_empty() && !targets.contains(target.text()) {
         errors.push(not_found(&target));
     }
-    let mounts = container.items("volumeMounts");
-    let sub_paths = mounts.iter().flat_map(|mount| [mount.key("subPath"), mount.key("subPathExpr")]);
-    let fields = FORBIDDEN_FIELDS.iter().map(|field| container.key(field)).chain(sub_paths);
+    let mounts = container.items(container::VOLUME_MOUNTS);
+    let sub_path_fields = [volume_mount::SUB_PATH.untyped(), volume_mount::SUB_PATH_EXPR.untyped()];
+    let sub_paths = mounts.iter().flat_map(|mount| sub_path_fields.map(|field| mount.at(field)));
+    let fields = FORBIDDEN_FIELDS.into_iter().map(|field| container.at(field)).chain(sub_paths);
     for field in fields.filter(|field| !field.is_empty()) {
         errors.push(field.forbidden("cannot be set for an Ephemeral Container"));
     }
-}
-
-fn names<'a>(spec: &FieldRef<'a>, lists: &[&str]) -> BTreeSet<&'a str> {
-    lists.iter().flat_map(|list| spec.items(list)).map(|item| item.text_of("name")).collect()
 }

@@ -2,6 +2,11 @@
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_model::field::Text;
+use xebec_model::{
+    DnsPolicy, PodDnsConfig, PodSpec, container, container_port, host_alias, pod_dns_config,
+    pod_dns_config_option, pod_spec,
+};
 
 use super::PodOwner;
 use crate::address;
@@ -14,16 +19,20 @@ const MAX_SEARCHES: usize = 32;
 const MAX_SEARCH_CHARACTERS: usize = 2048;
 
 /// On the host network, container ports must equal host ports. A template may leave this to its pods.
-pub(super) fn validate_host_network(spec: &FieldRef<'_>, owner: PodOwner, errors: &mut Vec<FieldError>) {
-    if !spec.key("hostNetwork").is_true() {
+pub(super) fn validate_host_network(
+    spec: &FieldRef<'_, PodSpec>,
+    owner: PodOwner,
+    errors: &mut Vec<FieldError>,
+) {
+    if !spec.get(pod_spec::HOST_NETWORK) {
         return;
     }
-    for container in spec.items("containers") {
-        for port in container.items("ports") {
-            let host = port.key("hostPort");
+    for container in spec.items(pod_spec::CONTAINERS) {
+        for port in container.items(container::PORTS) {
+            let host = port.at(container_port::HOST_PORT);
             let number = host.int().unwrap_or_default();
             let must_match = number != 0 || matches!(owner, PodOwner::Pod);
-            if must_match && number != port.key("containerPort").int().unwrap_or_default() {
+            if must_match && number != port.get(container_port::CONTAINER_PORT) {
                 errors.push(host.invalid("must match `containerPort` when `hostNetwork` is true"));
             }
         }
@@ -31,10 +40,10 @@ pub(super) fn validate_host_network(spec: &FieldRef<'_>, owner: PodOwner, errors
 }
 
 /// Validates `dnsConfig`. It must have a nameserver if the DNS policy is `None`.
-pub(super) fn validate_dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let config = spec.key("dnsConfig");
-    let servers = config.key("nameservers");
-    if spec.text_of("dnsPolicy") == "None" {
+pub(super) fn validate_dns_config(spec: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
+    let config = spec.at(pod_spec::DNS_CONFIG);
+    let servers = config.at(pod_dns_config::NAMESERVERS);
+    if pod_spec::DNS_POLICY.is(spec.part(), DnsPolicy::None) {
         if !config.is_set() {
             return errors.push(config.required("must provide `dnsConfig` when `dnsPolicy` is None"));
         }
@@ -43,22 +52,22 @@ pub(super) fn validate_dns_config(spec: &FieldRef<'_>, errors: &mut Vec<FieldErr
             return errors.push(servers.required(why));
         }
     }
-    let given = config.items("nameservers");
+    let given = config.items(pod_dns_config::NAMESERVERS);
     if given.len() > MAX_NAMESERVERS {
         errors.push(servers.invalid(&format!("must not have more than {MAX_NAMESERVERS} nameservers")));
     }
     given.iter().for_each(|server| validate_ip(server, errors));
     validate_searches(&config, errors);
-    for option in config.items("options") {
-        if option.key("name").is_empty() {
+    for option in config.items(pod_dns_config::OPTIONS) {
+        if option.get(pod_dns_config_option::NAME).is_empty() {
             errors.push(option.required("must not be empty"));
         }
     }
 }
 
-fn validate_searches(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let all = config.key("searches");
-    let given = config.items("searches");
+fn validate_searches(config: &FieldRef<'_, PodDnsConfig>, errors: &mut Vec<FieldError>) {
+    let all = config.at(pod_dns_config::SEARCHES);
+    let given = config.items(pod_dns_config::SEARCHES);
     if given.len() > MAX_SEARCHES {
         errors.push(all.invalid(&format!("must not have more than {MAX_SEARCHES} search paths")));
     }
@@ -78,15 +87,15 @@ fn validate_searches(config: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// Validates the additional entries of /etc/hosts.
-pub(super) fn validate_host_aliases(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for alias in spec.items("hostAliases") {
-        validate_ip(&alias.key("ip"), errors);
-        for host in alias.items("hostnames") {
+pub(super) fn validate_host_aliases(spec: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
+    for alias in spec.items(pod_spec::HOST_ALIASES) {
+        validate_ip(&alias.at(host_alias::IP), errors);
+        for host in alias.items(host_alias::HOSTNAMES) {
             host.validate(name::dns_subdomain, errors);
         }
     }
 }
 
-fn validate_ip(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_ip(field: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     errors.extend(address::ip_address(field.text()).err().map(|why| field.invalid(&why)));
 }

@@ -4,6 +4,8 @@
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
+use xebec_model::field::Map;
+use xebec_model::{ResourceRequirements, container, pod, pod_spec, resource_requirements};
 
 use super::{resize, resources};
 use crate::admission::pod_resize::CONTAINER_LISTS;
@@ -13,35 +15,48 @@ const HUGE_PAGES_PREFIX: &str = "hugepages-";
 
 /// All violations of a new pod.
 pub(in crate::strategy) fn validate(pod: &Object) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::field(pod, "spec"), Vec::new());
-    let own = spec.key("resources");
-    if own.is_set() {
+    let (spec, mut errors) = (FieldRef::of(pod, pod::SPEC), Vec::new());
+    if let Some(own) = spec.find(pod_spec::RESOURCES) {
         resources::validate(&own, &mut errors);
         validate_names(&own, &mut errors);
         validate_huge_pages(&own, &mut errors);
         resize::validate_pod_requests(pod, &mut errors);
-        for container in spec.items("containers") {
-            validate_within_pod(&container.key("resources").key("limits"), &own.key("limits"), &mut errors);
+        for container in spec.items(pod_spec::CONTAINERS) {
+            validate_within_pod(
+                &container.at(container::resources::LIMITS),
+                &own.at(resource_requirements::LIMITS),
+                &mut errors,
+            );
         }
     }
     for container in CONTAINER_LISTS.into_iter().flat_map(|list| spec.items(list)) {
-        validate_huge_pages(&container.key("resources"), &mut errors);
+        validate_huge_pages(&container.at(container::RESOURCES), &mut errors);
     }
     errors
 }
 
-fn validate_names(own: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    if !own.key("claims").is_empty() {
-        errors.push(own.key("claims").forbidden("claims may not be set for Resources at pod-level"));
+fn validate_names(own: &FieldRef<'_, ResourceRequirements>, errors: &mut Vec<FieldError>) {
+    if !own.get(resource_requirements::CLAIMS).is_empty() {
+        errors.push(
+            own.at(resource_requirements::CLAIMS)
+                .forbidden("claims may not be set for Resources at pod-level"),
+        );
     }
-    for (name, amount) in ["limits", "requests"].into_iter().flat_map(|list| own.key(list).entries()) {
+    for (name, amount) in [own.at(resource_requirements::LIMITS), own.at(resource_requirements::REQUESTS)]
+        .iter()
+        .flat_map(|list| list.entries())
+    {
         if !matches!(name, "cpu" | "memory") && !name.starts_with(HUGE_PAGES_PREFIX) {
             errors.push(FieldError::not_supported(amount.path, name, &["cpu", HUGE_PAGES_PREFIX, "memory"]));
         }
     }
 }
 
-fn validate_within_pod(limits: &FieldRef<'_>, pod_limits: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_within_pod(
+    limits: &FieldRef<'_, Map<Quantity>>,
+    pod_limits: &FieldRef<'_, Map<Quantity>>,
+    errors: &mut Vec<FieldError>,
+) {
     for (name, limit) in limits.entries() {
         if let Some(max) = pod_limits.key(name).quantity()
             && limit.quantity().is_some_and(|amount| amount > max)
@@ -52,10 +67,10 @@ fn validate_within_pod(limits: &FieldRef<'_>, pod_limits: &FieldRef<'_>, errors:
 }
 
 /// Huge pages come whole and are never overcommitted. Requests default to the limits, so they name all sizes.
-fn validate_huge_pages(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for (name, request) in resources.key("requests").entries() {
+fn validate_huge_pages(resources: &FieldRef<'_, ResourceRequirements>, errors: &mut Vec<FieldError>) {
+    for (name, request) in resources.at(resource_requirements::REQUESTS).entries() {
         let Some(size) = name.strip_prefix(HUGE_PAGES_PREFIX) else { continue };
-        let limit = resources.key("limits").key(name);
+        let limit = resources.at(resource_requirements::LIMITS).key(name);
         if !limit.is_set() {
             errors.push(limit.required("Limit must be set for non overcommitable resources"));
         }

@@ -1,30 +1,40 @@
 //! Validates probes and lifecycle handlers.
 
 use xebec_api::error::FieldError;
+use xebec_model::field::{Field, Json, Part};
+use xebec_model::{
+    Container, HttpGetAction, LifecycleHandler, Probe, container, http_get_action, http_header,
+    lifecycle_handler, probe,
+};
 
+use super::{HOOKS, PROBES};
 use crate::field_ref::FieldRef;
 
-const HANDLER_TYPES: [&str; 5] = ["exec", "httpGet", "tcpSocket", "grpc", "sleep"];
+const PROBE_TYPES: [Field<Probe, Json>; 4] =
+    [probe::EXEC.untyped(), probe::HTTP_GET.untyped(), probe::TCP_SOCKET.untyped(), probe::GRPC.untyped()];
+const HOOK_TYPES: [Field<LifecycleHandler, Json>; 4] = [
+    lifecycle_handler::EXEC.untyped(),
+    lifecycle_handler::HTTP_GET.untyped(),
+    lifecycle_handler::TCP_SOCKET.untyped(),
+    lifecycle_handler::SLEEP.untyped(),
+];
 /// The names of signals, without `SIG`.
 const SIGNALS: &str = "\
     ABRT ALRM BUS CHLD CLD CONT FPE HUP ILL INT IO IOT KILL PIPE POLL PROF PWR QUIT RTMAX RTMIN SEGV STKFLT \
     STOP SYS TERM TRAP TSTP TTIN TTOU URG USR1 USR2 VTALRM WINCH XCPU XFSZ";
 
 /// Validates the probes and handlers of a regular container or sidecar.
-pub(super) fn validate_container(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for name in ["livenessProbe", "readinessProbe", "startupProbe"] {
-        let probe = container.key(name);
-        if probe.is_set() {
-            validate_probe(&probe, name, errors);
+pub(super) fn validate_container(container: &FieldRef<'_, Container>, errors: &mut Vec<FieldError>) {
+    for field in PROBES {
+        if let Some(probe) = container.find(field) {
+            validate_probe(&probe, field, errors);
         }
     }
-    for name in ["postStart", "preStop"] {
-        let handler = container.key("lifecycle").key(name);
-        if handler.is_set() {
-            validate_handler(&handler, errors);
-        }
+    for hook in HOOKS.into_iter().filter_map(|field| container.find(field)) {
+        require_one_type(&hook, HOOK_TYPES, errors);
+        validate_action(&hook.cast(), errors);
     }
-    let signal = container.key("lifecycle").key("stopSignal");
+    let signal = container.at(container::lifecycle::STOP_SIGNAL);
     if signal.is_set() && !is_linux_signal(signal.text()) {
         errors.push(signal.invalid("must be a signal of Linux, such as SIGQUIT or SIGRTMIN+3"));
     }
@@ -36,63 +46,68 @@ fn is_linux_signal(text: &str) -> bool {
     SIGNALS.split(' ').any(|signal| signal == name) || has_offset("RTMIN+", 15) || has_offset("RTMAX-", 14)
 }
 
-fn validate_probe(probe: &FieldRef<'_>, name: &str, errors: &mut Vec<FieldError>) {
-    validate_handler(probe, errors);
-    for field in
-        ["initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold"]
-    {
-        probe.key(field).validate_not_negative(errors);
+fn validate_probe(probe: &FieldRef<'_, Probe>, field: Field<Container, Probe>, errors: &mut Vec<FieldError>) {
+    require_one_type(probe, PROBE_TYPES, errors);
+    validate_action(probe, errors);
+    for number in [
+        probe::INITIAL_DELAY_SECONDS,
+        probe::TIMEOUT_SECONDS,
+        probe::PERIOD_SECONDS,
+        probe::SUCCESS_THRESHOLD,
+        probe::FAILURE_THRESHOLD,
+    ] {
+        probe.at(number).validate_not_negative(errors);
     }
-    let threshold = probe.key("successThreshold");
-    if name != "readinessProbe" && threshold.int().is_some_and(|n| n != 1) {
+    let threshold = probe.at(probe::SUCCESS_THRESHOLD);
+    if field != container::READINESS_PROBE && threshold.int().is_some_and(|n| n != 1) {
         errors.push(threshold.invalid("must be 1"));
     }
-    let grace = probe.key("terminationGracePeriodSeconds");
-    if name == "readinessProbe" && grace.is_set() {
+    let grace = probe.at(probe::TERMINATION_GRACE_PERIOD_SECONDS);
+    if field == container::READINESS_PROBE && grace.is_set() {
         errors.push(grace.invalid("must not be set for readinessProbes"));
     } else {
         grace.validate_at_least(1, errors);
     }
 }
 
-fn validate_handler(handler: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let given: Vec<&str> = HANDLER_TYPES.into_iter().filter(|kind| handler.key(kind).is_set()).collect();
-    if given.is_empty() {
+fn require_one_type<S: 'static>(
+    handler: &FieldRef<'_, Part<S>>,
+    types: [Field<Part<S>, Json>; 4],
+    errors: &mut Vec<FieldError>,
+) {
+    let mut given = types.into_iter().filter(|kind| handler.has(*kind));
+    if given.next().is_none() {
         errors.push(handler.required("must specify a handler type"));
     }
-    for extra in given.iter().skip(1) {
-        errors.push(handler.key(extra).forbidden("may not specify more than 1 handler type"));
-    }
-    let Some(kind) = given.first() else { return };
-    let action = handler.key(kind);
-    match *kind {
-        "exec" if action.items("command").is_empty() => errors.push(action.key("command").required("")),
-        "httpGet" => validate_http_get(&action, errors),
-        "tcpSocket" => action.key("port").validate_port_or_name(errors),
-        "grpc" => {
-            action.key("port").validate_port(errors);
-            action.key("mode").validate_one_of(&["Plaintext", "TLS"], errors);
-        }
-        _ => {}
+    errors.extend(given.map(|extra| handler.at(extra).forbidden("may not specify more than 1 handler type")));
+}
+
+/// Validates the first action of a probe, or of a hook, whose actions have the same form.
+fn validate_action(handler: &FieldRef<'_, Probe>, errors: &mut Vec<FieldError>) {
+    if handler.has(probe::EXEC) {
+        handler.at(probe::exec::COMMAND).require_value(errors);
+    } else if let Some(action) = handler.find(probe::HTTP_GET) {
+        validate_http_get(&action, errors);
+    } else if handler.has(probe::TCP_SOCKET) {
+        handler.at(probe::tcp_socket::PORT).validate_port_or_name(errors);
+    } else if handler.has(probe::GRPC) {
+        handler.at(probe::grpc::PORT).validate_port(errors);
+        handler.at(probe::grpc::MODE).validate_one_of(&["Plaintext", "TLS"], errors);
     }
 }
 
-fn validate_http_get(action: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    if action.key("path").is_empty() {
-        errors.push(action.key("path").required(""));
-    }
-    action.key("port").validate_port_or_name(errors);
-    action.key("scheme").require_one_of(&["HTTP", "HTTPS"], errors);
-    let protocol = action.key("protocol");
+fn validate_http_get(action: &FieldRef<'_, HttpGetAction>, errors: &mut Vec<FieldError>) {
+    action.at(http_get_action::PATH).require_value(errors);
+    action.at(http_get_action::PORT).validate_port_or_name(errors);
+    action.at(http_get_action::SCHEME).require_one_of(&["HTTP", "HTTPS"], errors);
+    let protocol = action.at(http_get_action::PROTOCOL);
     protocol.validate_one_of(&["HTTP1", "HTTP2"], errors);
-    if protocol.text() == "HTTP2" && action.text_of("scheme") != "HTTP" {
+    if protocol.text() == "HTTP2" && action.get(http_get_action::SCHEME) != "HTTP" {
         errors.push(protocol.invalid("is only supported with HTTP (H2C)"));
-    } else if protocol.text() == "HTTP2" && !action.key("host").is_empty() {
-        errors.push(action.key("host").invalid("must be empty when `protocol` is \"HTTP2\""));
+    } else if protocol.text() == "HTTP2" && !action.get(http_get_action::HOST).is_empty() {
+        errors.push(action.at(http_get_action::HOST).invalid("must be empty when `protocol` is \"HTTP2\""));
     }
-    for header in action.items("httpHeaders") {
-        if header.key("name").is_empty() {
-            errors.push(header.key("name").required(""));
-        }
+    for header in action.items(http_get_action::HTTP_HEADERS) {
+        header.at(http_header::NAME).require_value(errors);
     }
 }

@@ -4,7 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
-use xebec_model::untyped::pod::{Resources, container_requests, is_sidecar, qos_class, sum_containers};
+use xebec_api::quantity::Quantity;
+use xebec_model::field::{Field, List, Map};
+use xebec_model::resources::{Resources, container_requests, qos_class, sum_containers};
+use xebec_model::{
+    Container, ContainerResizePolicy, PodSpec, ResourceRequirements, RestartPolicy, container,
+    container_resize_policy as resize_policy, pod, pod_spec, resource_requirements,
+};
 
 use super::resources;
 use crate::admission::pod_resize::{CONTAINER_LISTS, RESIZABLE};
@@ -12,18 +18,19 @@ use crate::field_ref::FieldRef;
 
 /// All violations of a write.
 pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let (spec, old_spec) = (FieldRef::field(new, "spec"), FieldRef::field(old, "spec"));
-    if old_spec.key("os").text_of("name") == "windows" {
+    let (spec, old_spec) = (FieldRef::of(new, pod::SPEC), FieldRef::of(old, pod::SPEC));
+    if old_spec.get(pod_spec::os::NAME) == "windows" {
         return vec![spec.forbidden("windows pods cannot be resized")];
     }
     let mut errors = Vec::new();
     if qos_class(new) != qos_class(old) {
-        let why = "Pod QOS Class may not change as a result of resizing";
-        errors.push(FieldError::invalid("spec", format!("Invalid value: {:?}: {why}", qos_class(old))));
+        let (class, why) = (qos_class(old).as_str(), "Pod QOS Class may not change as a result of resizing");
+        errors.push(FieldError::invalid("spec", format!("Invalid value: {class:?}: {why}")));
     }
-    if spec.key("resources").value != old_spec.key("resources").value {
-        resources::validate(&spec.key("resources"), &mut errors);
-        validate_change(&spec.key("resources"), &old_spec.key("resources"), &mut errors);
+    let (own, old_own) = (spec.at(pod_spec::RESOURCES), old_spec.at(pod_spec::RESOURCES));
+    if own.value != old_own.value {
+        resources::validate(&own, &mut errors);
+        validate_change(&own, &old_own, &mut errors);
     }
     validate_pod_requests(new, &mut errors);
     for list in CONTAINER_LISTS {
@@ -34,8 +41,8 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
 
 /// A pod's own requests are counted instead of those of its containers, so they must cover them.
 pub(super) fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
-    let requests = FieldRef::field(pod, "spec").key("resources").key("requests");
-    let own = Resources::from_untyped(Some(requests.value));
+    let requests = FieldRef::of(pod, pod::spec::resources::REQUESTS);
+    let own = Resources::from_quantities(pod::spec::resources::REQUESTS.get(pod));
     let sum = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
     for (name, is_short) in
         [("cpu", own.cpu_millis < sum.cpu_millis), ("memory", own.memory_bytes < sum.memory_bytes)]
@@ -48,28 +55,28 @@ pub(super) fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) 
 }
 
 fn validate_containers(
-    list: &str,
-    spec: &FieldRef<'_>,
-    old_spec: &FieldRef<'_>,
+    list: Field<PodSpec, List<Container>>,
+    spec: &FieldRef<'_, PodSpec>,
+    old_spec: &FieldRef<'_, PodSpec>,
     errors: &mut Vec<FieldError>,
 ) {
     let (new, old) = (spec.items(list), old_spec.items(list));
     if new.len() != old.len() {
-        return errors
-            .push(spec.key(list).forbidden(&format!("{list} may not be added or removed on resize")));
+        let why = format!("{list} may not be added or removed on resize");
+        return errors.push(spec.at(list).forbidden(&why));
     }
     for (new, old) in new.iter().zip(&old).filter(|(new, old)| new.value != old.value) {
-        if new.text_of("name") != old.text_of("name") {
-            errors.push(
-                new.key("name").forbidden(&format!("{list} may not be renamed or reordered on resize")),
-            );
+        if new.get(container::NAME) != old.get(container::NAME) {
+            let why = format!("{list} may not be renamed or reordered on resize");
+            errors.push(new.at(container::NAME).forbidden(&why));
             continue;
         }
-        validate_change(&new.key("resources"), &old.key("resources"), errors);
-        let policies = new.items("resizePolicy");
-        validate_policies(&policies, spec.text_of("restartPolicy"), errors);
-        let restarts = policies.iter().any(|policy| policy.text_of("restartPolicy") == "RestartContainer");
-        if restarts && list == "initContainers" && !is_sidecar(new.value) {
+        validate_change(&new.at(container::RESOURCES), &old.at(container::RESOURCES), errors);
+        let policies = new.items(container::RESIZE_POLICY);
+        validate_policies(&policies, pod_spec::RESTART_POLICY.find(spec.part()), errors);
+        let restarts =
+            policies.iter().any(|policy| policy.get(resize_policy::RESTART_POLICY) == "RestartContainer");
+        if restarts && list == pod_spec::INIT_CONTAINERS && !container::is_sidecar(new.part()) {
             let why =
                 "non-sidecar init containers with a resize policy of RestartContainer cannot be resized";
             errors.push(new.forbidden(why));
@@ -78,36 +85,45 @@ fn validate_containers(
 }
 
 /// Compares the `resources` of a container or a pod with those before.
-fn validate_change(new: &FieldRef<'_>, old: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let immutable = |field: &FieldRef<'_>| field.forbidden("only cpu and memory resources are mutable");
-    for field in ["requests", "limits"] {
-        let (new, old) = (new.key(field), old.key(field));
+fn validate_change(
+    new: &FieldRef<'_, ResourceRequirements>,
+    old: &FieldRef<'_, ResourceRequirements>,
+    errors: &mut Vec<FieldError>,
+) {
+    let immutable = "only cpu and memory resources are mutable";
+    for field in [resource_requirements::REQUESTS, resource_requirements::LIMITS] {
+        let (new, old) = (new.at(field), old.at(field));
         if old.entries().iter().any(|(name, _)| !new.key(name).is_set()) {
             errors.push(new.forbidden(&format!("resource {field} cannot be removed")));
         } else if fixed_amounts(&new) != fixed_amounts(&old) {
-            errors.push(immutable(&new));
+            errors.push(new.forbidden(immutable));
         }
     }
-    if new.key("claims").value != old.key("claims").value {
-        errors.push(immutable(&new.key("claims")));
+    if new.at(resource_requirements::CLAIMS).value != old.at(resource_requirements::CLAIMS).value {
+        errors.push(new.at(resource_requirements::CLAIMS).forbidden(immutable));
     }
 }
 
-fn fixed_amounts<'a>(amounts: &FieldRef<'a>) -> BTreeMap<&'a str, Option<i128>> {
+fn fixed_amounts<'a>(amounts: &FieldRef<'a, Map<Quantity>>) -> BTreeMap<&'a str, Option<i128>> {
     let fixed = amounts.entries().into_iter().filter(|(name, _)| !RESIZABLE.contains(name));
     fixed.map(|(name, amount)| (name, amount.quantity().map(|amount| amount.millis()))).collect()
 }
 
-fn validate_policies(policies: &[FieldRef<'_>], pod_policy: &str, errors: &mut Vec<FieldError>) {
+fn validate_policies(
+    policies: &[FieldRef<'_, ContainerResizePolicy>],
+    pod_policy: Option<RestartPolicy>,
+    errors: &mut Vec<FieldError>,
+) {
     let mut seen = BTreeSet::new();
     for policy in policies {
-        let (resource, restart) = (policy.key("resourceName"), policy.key("restartPolicy"));
+        let resource = policy.at(resize_policy::RESOURCE_NAME);
+        let restart = policy.at(resize_policy::RESTART_POLICY);
         resource.require_one_of(&RESIZABLE, errors);
         if !seen.insert(resource.text()) {
             errors.push(resource.duplicate());
         }
         restart.require_one_of(&["NotRequired", "RestartContainer"], errors);
-        if pod_policy == "Never" && restart.text() == "RestartContainer" {
+        if pod_policy == Some(RestartPolicy::Never) && restart.text() == "RestartContainer" {
             errors.push(restart.invalid("must be 'NotRequired' when pod `restartPolicy` is 'Never'"));
         }
     }

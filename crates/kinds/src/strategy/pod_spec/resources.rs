@@ -4,12 +4,16 @@ use std::cmp::Ordering;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_api::quantity::Quantity;
+use xebec_model::field::Map;
+use xebec_model::{ResourceRequirements, resource_requirements};
 
 use crate::field_ref::FieldRef;
 
 /// Validates the `resources` of a container.
-pub(super) fn validate(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let (requests, limits) = (resources.key("requests"), resources.key("limits"));
+pub(super) fn validate(resources: &FieldRef<'_, ResourceRequirements>, errors: &mut Vec<FieldError>) {
+    let requests = resources.at(resource_requirements::REQUESTS);
+    let limits = resources.at(resource_requirements::LIMITS);
     for list in [&limits, &requests] {
         validate_amounts(list, errors);
     }
@@ -34,7 +38,7 @@ pub(super) fn validate(resources: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
 }
 
-fn validate_amounts(list: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_amounts(list: &FieldRef<'_, Map<Quantity>>, errors: &mut Vec<FieldError>) {
     for (resource, amount) in list.entries() {
         if let Err(why) = name::qualified(resource) {
             errors.push(amount.invalid(&why));

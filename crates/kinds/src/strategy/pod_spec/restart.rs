@@ -1,45 +1,36 @@
 //! Validates the restart policy and restart rules of containers.
 
 use xebec_api::error::FieldError;
+use xebec_model::{
+    Container, ContainerRestartRule, container, container_restart_rule, container_restart_rule_on_exit_codes,
+};
 
 use crate::field_ref::FieldRef;
 
-const POLICIES: [&str; 3] = ["Always", "Never", "OnFailure"];
 const MAX_RULES: usize = 20;
 const MAX_EXIT_CODES: usize = 255;
 
 /// Validates the `restartPolicy` of a container and its rules for exit codes.
-pub(super) fn validate(container: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let policy = container.key("restartPolicy");
-    policy.validate_one_of(&POLICIES, errors);
-    let rules = container.key("restartPolicyRules");
+pub(super) fn validate(container: &FieldRef<'_, Container>, errors: &mut Vec<FieldError>) {
+    let policy = container.at(container::RESTART_POLICY);
+    policy.validate_choice(errors);
+    let rules = container.at(container::RESTART_POLICY_RULES);
     if rules.is_empty() {
         return;
     }
     if policy.is_empty() {
         errors.push(policy.required("must specify restartPolicy when restart rules are used"));
     }
-    let all = container.items("restartPolicyRules");
-    if all.len() > MAX_RULES {
-        errors.push(too_many(&rules, all.len(), MAX_RULES));
-    }
-    all.iter().for_each(|rule| validate_rule(rule, errors));
+    rules.validate_max_items(MAX_RULES, errors);
+    rules.elements().iter().for_each(|rule| validate_rule(rule, errors));
 }
 
-fn validate_rule(rule: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    rule.key("action").require_one_of(&["Restart", "RestartAllContainers"], errors);
-    let codes = rule.key("exitCodes");
+fn validate_rule(rule: &FieldRef<'_, ContainerRestartRule>, errors: &mut Vec<FieldError>) {
+    rule.at(container_restart_rule::ACTION).require_one_of(&["Restart", "RestartAllContainers"], errors);
+    let codes = rule.at(container_restart_rule::EXIT_CODES);
     if !codes.is_set() {
         return errors.push(codes.required("must be specified"));
     }
-    codes.key("operator").require_one_of(&["In", "NotIn"], errors);
-    let count = codes.items("values").len();
-    if count > MAX_EXIT_CODES {
-        errors.push(too_many(&codes.key("values"), count, MAX_EXIT_CODES));
-    }
-}
-
-fn too_many(list: &FieldRef<'_>, count: usize, max: usize) -> FieldError {
-    let message = format!("Too many: {count}: must have at most {max} items");
-    FieldError::new("FieldValueTooMany", list.path.clone(), message)
+    codes.at(container_restart_rule_on_exit_codes::OPERATOR).require_one_of(&["In", "NotIn"], errors);
+    codes.at(container_restart_rule_on_exit_codes::VALUES).validate_max_items(MAX_EXIT_CODES, errors);
 }

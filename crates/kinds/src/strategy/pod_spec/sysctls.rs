@@ -3,15 +3,16 @@
 use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
+use xebec_model::{PodSpec, pod_spec, sysctl};
 
 use crate::field_ref::FieldRef;
 
 const MAX_NAME_BYTES: usize = 253;
 
-pub(super) fn validate(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate(spec: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError>) {
     let mut seen = BTreeSet::new();
-    for sysctl in spec.key("securityContext").items("sysctls") {
-        let name = sysctl.key("name");
+    for sysctl in spec.items(pod_spec::security_context::SYSCTLS) {
+        let name = sysctl.at(sysctl::NAME);
         name.require(validate_name, errors);
         if !seen.insert(name.text()) {
             errors.push(name.duplicate());

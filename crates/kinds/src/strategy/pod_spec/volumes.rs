@@ -4,21 +4,35 @@ use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_model::field::{Field, Integer, Json, Parent, Part, Text};
+use xebec_model::{
+    ConfigMapVolumeSource, DownwardApiVolumeFile, DownwardApiVolumeSource, HostPathVolumeSource, PodSpec,
+    ProjectedVolumeSource, Volume, VolumeProjection, config_map_projection, config_map_volume_source,
+    downward_api_volume_file, downward_api_volume_source, host_path_volume_source, key_to_path, pod_spec,
+    projected_volume_source, secret_projection, secret_volume_source, service_account_token_projection,
+    volume, volume_projection,
+};
 
 use super::certificate_projections::{validate_pod_certificate, validate_trust_bundle};
 use super::containers::validate_sub_path;
 use crate::field_ref::FieldRef;
-use crate::strategy::persistent_volume_claim;
+use crate::strategy::{persistent_volume_claim, volume_source};
 
 /// The sources that a projected volume may have.
-const PROJECTED: [&str; 6] =
-    ["secret", "configMap", "downwardAPI", "serviceAccountToken", "clusterTrustBundle", "podCertificate"];
+const PROJECTED: [Field<VolumeProjection, Json>; 6] = [
+    volume_projection::SECRET.untyped(),
+    volume_projection::CONFIG_MAP.untyped(),
+    volume_projection::DOWNWARD_API.untyped(),
+    volume_projection::SERVICE_ACCOUNT_TOKEN.untyped(),
+    volume_projection::CLUSTER_TRUST_BUNDLE.untyped(),
+    volume_projection::POD_CERTIFICATE.untyped(),
+];
 
 /// Validates the volumes and returns their names, for the validation of mounts.
-pub(super) fn validate<'a>(spec: &FieldRef<'a>, errors: &mut Vec<FieldError>) -> BTreeSet<&'a str> {
+pub(super) fn validate<'a>(spec: &FieldRef<'a, PodSpec>, errors: &mut Vec<FieldError>) -> BTreeSet<&'a str> {
     let mut names = BTreeSet::new();
-    for volume in spec.items("volumes") {
-        let name_field = volume.key("name");
+    for volume in spec.items(pod_spec::VOLUMES) {
+        let name_field = volume.at(volume::NAME);
         name_field.require(name::dns_label, errors);
         if !name_field.text().is_empty() && !names.insert(name_field.text()) {
             errors.push(name_field.duplicate());
@@ -28,52 +42,47 @@ pub(super) fn validate<'a>(spec: &FieldRef<'a>, errors: &mut Vec<FieldError>) ->
     names
 }
 
-fn validate_source(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let sources: Vec<(&str, FieldRef<'_>)> = volume
-        .map()
-        .into_iter()
-        .flat_map(|map| map.keys())
-        .filter(|key| *key != "name")
-        .map(|key| (key.as_str(), volume.key(key)))
-        .collect();
-    if sources.is_empty() {
-        errors.push(volume.required("must specify a volume type"));
-    }
-    for (_, extra) in sources.iter().skip(1) {
-        errors.push(extra.forbidden("may not specify more than 1 volume type"));
-    }
-    let Some((kind, source)) = sources.first() else { return };
-    match *kind {
-        "hostPath" => validate_host_path(source, errors),
-        "configMap" => validate_key_items(source, "name", errors),
-        "secret" => validate_key_items(source, "secretName", errors),
-        "persistentVolumeClaim" => require_non_empty(&source.key("claimName"), errors),
-        "ephemeral" => persistent_volume_claim::validate_template(&source.key("volumeClaimTemplate"), errors),
-        "downwardAPI" => {
-            validate_default_access(source, errors);
-            validate_downward_items(source, errors);
-        }
-        "projected" => validate_projected(source, errors),
-        "emptyDir" => validate_medium(&source.key("medium"), errors),
-        _ => {}
-    }
+/// The names of the fields that give a volume a source.
+pub(super) fn source_names(volume: &Volume) -> impl Iterator<Item = &str> {
+    let names = volume.entries().into_iter().flat_map(|fields| fields.keys().map(String::as_str));
+    names.filter(|name| *name != volume::NAME.name())
 }
 
-pub(super) fn require_non_empty(field: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    if field.is_empty() {
-        errors.push(field.required(""));
+fn validate_source(volume: &FieldRef<'_, Volume>, errors: &mut Vec<FieldError>) {
+    let Some(kind) = volume_source::require_one(volume, source_names(volume.part()), errors) else { return };
+    if kind == volume::HOST_PATH.name() {
+        validate_host_path(&volume.at(volume::HOST_PATH), errors);
+    } else if kind == volume::CONFIG_MAP.name() {
+        validate_key_items(&volume.at(volume::CONFIG_MAP), config_map_volume_source::NAME, errors);
+    } else if kind == volume::SECRET.name() {
+        validate_key_items(&volume.at(volume::SECRET), secret_volume_source::SECRET_NAME, errors);
+    } else if kind == volume::PERSISTENT_VOLUME_CLAIM.name() {
+        volume.at(volume::persistent_volume_claim::CLAIM_NAME).require_value(errors);
+    } else if kind == volume::EPHEMERAL.name() {
+        persistent_volume_claim::validate_template(
+            &volume.at(volume::ephemeral::VOLUME_CLAIM_TEMPLATE),
+            errors,
+        );
+    } else if kind == volume::DOWNWARD_API.name() {
+        let source = volume.at(volume::DOWNWARD_API);
+        validate_default_access(&source.cast(), errors);
+        validate_downward_items(&source, errors);
+    } else if kind == volume::PROJECTED.name() {
+        validate_projected(&volume.at(volume::PROJECTED), errors);
+    } else if kind == volume::EMPTY_DIR.name() {
+        validate_medium(&volume.at(volume::empty_dir::MEDIUM), errors);
     }
 }
 
 /// Huge pages may have a size, as in `HugePages-2Mi`.
-fn validate_medium(medium: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_medium(medium: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     if !medium.text().starts_with("HugePages-") {
         medium.validate_one_of(&["HugePages", "Memory"], errors);
     }
 }
 
-fn validate_host_path(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let path = source.key("path");
+fn validate_host_path(source: &FieldRef<'_, HostPathVolumeSource>, errors: &mut Vec<FieldError>) {
+    let path = source.at(host_path_volume_source::PATH);
     if path.is_empty() {
         errors.push(path.required(""));
     } else if path.text().split('/').any(|part| part == "..") {
@@ -81,29 +90,38 @@ fn validate_host_path(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     let kinds =
         ["BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket"];
-    source.key("type").validate_one_of(&kinds, errors);
+    source.at(host_path_volume_source::TYPE).validate_one_of(&kinds, errors);
 }
 
-fn validate_key_items(source: &FieldRef<'_>, name_field: &str, errors: &mut Vec<FieldError>) {
-    require_non_empty(&source.key(name_field), errors);
-    validate_default_access(source, errors);
-    for item in source.items("items") {
-        require_non_empty(&item.key("key"), errors);
-        require_non_empty(&item.key("path"), errors);
-        validate_local_path(&item.key("path"), errors);
-        validate_mode(&item.key("mode"), errors);
-        validate_user(&item.key("user"), errors);
+/// Validates a ConfigMap or a Secret as a source. They differ only in the field that has the `name`.
+fn validate_key_items<S: 'static>(
+    source: &FieldRef<'_, Part<S>>,
+    name: Field<Part<S>, Text>,
+    errors: &mut Vec<FieldError>,
+) {
+    source.at(name).require_value(errors);
+    let source = source.cast::<ConfigMapVolumeSource>();
+    validate_default_access(&source, errors);
+    for item in source.items(config_map_volume_source::ITEMS) {
+        item.at(key_to_path::KEY).require_value(errors);
+        item.at(key_to_path::PATH).require_value(errors);
+        validate_local_path(&item.at(key_to_path::PATH), errors);
+        validate_mode(&item.at(key_to_path::MODE), errors);
+        validate_user(&item.at(key_to_path::USER), errors);
     }
 }
 
 /// As in Kubernetes, errors about an item name the source.
-fn validate_downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    for item in source.items("items") {
-        let item = <FieldRef>::new(source.path.clone(), Some(item.value));
-        let path = item.key("path");
-        require_non_empty(&path, errors);
+fn validate_downward_items(source: &FieldRef<'_, DownwardApiVolumeSource>, errors: &mut Vec<FieldError>) {
+    for item in source.items(downward_api_volume_source::ITEMS) {
+        let item = FieldRef::<DownwardApiVolumeFile>::new(source.path.clone(), Some(item.value));
+        let path = item.at(downward_api_volume_file::PATH);
+        path.require_value(errors);
         validate_local_path(&path, errors);
-        match (item.key("fieldRef").is_set(), item.key("resourceFieldRef").is_set()) {
+        match (
+            item.has(downward_api_volume_file::FIELD_REF),
+            item.has(downward_api_volume_file::RESOURCE_FIELD_REF),
+        ) {
             (true, true) => {
                 // Kubernetes shows this word instead of the value.
                 let why = "fieldRef and resourceFieldRef can not be specified simultaneously";
@@ -113,43 +131,47 @@ fn validate_downward_items(source: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
             (false, false) => errors.push(item.required("one of fieldRef and resourceFieldRef is required")),
             _ => {}
         }
-        validate_mode(&item.key("mode"), errors);
-        validate_user(&item.key("user"), errors);
+        validate_mode(&item.at(downward_api_volume_file::MODE), errors);
+        validate_user(&item.at(downward_api_volume_file::USER), errors);
     }
 }
 
-fn validate_projected(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_default_access(volume, errors);
-    for source in volume.items("sources") {
-        for kind in ["secret", "configMap"] {
-            let projection = source.key(kind);
-            if projection.is_set() {
-                validate_key_items(&projection, "name", errors);
-            }
+fn validate_projected(volume: &FieldRef<'_, ProjectedVolumeSource>, errors: &mut Vec<FieldError>) {
+    validate_default_access(&volume.cast(), errors);
+    for source in volume.items(projected_volume_source::SOURCES) {
+        if let Some(secret) = source.find(volume_projection::SECRET) {
+            validate_key_items(&secret, secret_projection::NAME, errors);
         }
-        validate_downward_items(&source.key("downwardAPI"), errors);
-        let token = source.key("serviceAccountToken");
-        if token.is_set() {
+        if let Some(config_map) = source.find(volume_projection::CONFIG_MAP) {
+            validate_key_items(&config_map, config_map_projection::NAME, errors);
+        }
+        if let Some(downward) = source.find(volume_projection::DOWNWARD_API) {
+            validate_downward_items(&downward.cast(), errors);
+        }
+        if let Some(token) = source.find(volume_projection::SERVICE_ACCOUNT_TOKEN) {
             // As in Kubernetes, the error names the volume and not the source.
-            let path = <FieldRef>::new(volume.key("path").path, Some(token.key("path").value));
-            require_non_empty(&path, errors);
+            let path = FieldRef::new(
+                format!("{}.path", volume.path),
+                service_account_token_projection::PATH.json(token.part()),
+            );
+            path.require_value(errors);
             validate_local_path(&path, errors);
-            validate_user(&token.key("user"), errors);
+            validate_user(&token.at(service_account_token_projection::USER), errors);
         }
-        if source.key("clusterTrustBundle").is_set() {
-            validate_trust_bundle(&source.key("clusterTrustBundle"), errors);
+        if let Some(bundle) = source.find(volume_projection::CLUSTER_TRUST_BUNDLE) {
+            validate_trust_bundle(&bundle, errors);
         }
-        if source.key("podCertificate").is_set() {
-            validate_pod_certificate(&source.key("podCertificate"), errors);
+        if let Some(certificate) = source.find(volume_projection::POD_CERTIFICATE) {
+            validate_pod_certificate(&certificate, errors);
         }
-        if PROJECTED.into_iter().filter(|kind| source.key(kind).is_set()).count() > 1 {
+        if PROJECTED.into_iter().filter(|kind| source.has(*kind)).count() > 1 {
             errors.push(source.forbidden("may not specify more than 1 volume type per source"));
         }
     }
 }
 
 /// Validates the path of a file in a volume. It must not collide with the agent's own files.
-pub(super) fn validate_local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+pub(super) fn validate_local_path(path: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
     validate_sub_path(path, errors);
     // The other rule has already reported a `..` segment.
     if path.text().starts_with("..") && !path.text().starts_with("../") {
@@ -157,19 +179,20 @@ pub(super) fn validate_local_path(path: &FieldRef<'_>, errors: &mut Vec<FieldErr
     }
 }
 
-fn validate_default_access(volume: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    validate_mode(&volume.key("defaultMode"), errors);
-    validate_user(&volume.key("defaultUser"), errors);
+/// These fields are the same in all sources that write files.
+fn validate_default_access(volume: &FieldRef<'_, ConfigMapVolumeSource>, errors: &mut Vec<FieldError>) {
+    validate_mode(&volume.at(config_map_volume_source::DEFAULT_MODE), errors);
+    validate_user(&volume.at(config_map_volume_source::DEFAULT_USER), errors);
 }
 
-/// Validates the owner of a file.
-pub(super) fn validate_user(user: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+/// Validates the ID of a user or a group.
+pub(super) fn validate_user(user: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>) {
     if user.int().is_some_and(|id| id < 0 || id > i32::MAX.into()) {
         errors.push(user.invalid("must be between 0 and 2147483647, inclusive"));
     }
 }
 
-fn validate_mode(mode: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
+fn validate_mode(mode: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>) {
     if mode.int().is_some_and(|bits| !(0..=0o777).contains(&bits)) {
         let why = "must be a number between 0 and 0777 (octal), both inclusive";
         errors.push(mode.invalid(why));
@@ -177,6 +200,6 @@ fn validate_mode(mode: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 /// The error for a reference to something that does not exist.
-pub(super) fn not_found(field: &FieldRef<'_>) -> FieldError {
+pub(super) fn not_found(field: &FieldRef<'_, Text>) -> FieldError {
     FieldError::new("FieldValueNotFound", field.path.clone(), format!("Not found: {}", field.value))
 }

@@ -3,6 +3,12 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_cel::{Environment, Type};
+use xebec_model::field::{List, Text};
+use xebec_model::{
+    DeviceClaim, DeviceConstraint, DeviceSelector, ExactDeviceRequest, device_claim,
+    device_claim_configuration, device_constraint, device_request, device_selector, device_sub_request,
+    exact_device_request as exact,
+};
 
 use crate::field_ref::FieldRef;
 
@@ -12,28 +18,33 @@ const MAX_SUBREQUESTS: usize = 8;
 const MAX_EXPRESSION_BYTES: usize = 10 * 1024;
 
 /// Validates the field `devices` of a claim's spec.
-pub(super) fn validate(devices: &FieldRef<'_>) -> Vec<FieldError> {
+pub(super) fn validate(devices: &FieldRef<'_, DeviceClaim>) -> Vec<FieldError> {
     let (mut errors, mut names) = (Vec::new(), Vec::new());
-    for field in ["requests", "constraints", "config"] {
-        devices.key(field).validate_max_items(MAX_ITEMS, &mut errors);
-    }
-    for request in devices.items("requests").into_iter().take(MAX_ITEMS) {
-        add_name("", &request, &mut names, &mut errors);
-        let (exact, ranked) = (request.key("exactly"), request.items("firstAvailable"));
-        request.key("firstAvailable").validate_max_items(MAX_SUBREQUESTS, &mut errors);
+    devices.at(device_claim::REQUESTS).validate_max_items(MAX_ITEMS, &mut errors);
+    devices.at(device_claim::CONSTRAINTS).validate_max_items(MAX_ITEMS, &mut errors);
+    devices.at(device_claim::CONFIG).validate_max_items(MAX_ITEMS, &mut errors);
+    for request in devices.items(device_claim::REQUESTS).into_iter().take(MAX_ITEMS) {
+        add_name("", &request.at(device_request::NAME), &mut names, &mut errors);
+        let (exact, ranked) =
+            (request.at(device_request::EXACTLY), request.items(device_request::FIRST_AVAILABLE));
+        request.at(device_request::FIRST_AVAILABLE).validate_max_items(MAX_SUBREQUESTS, &mut errors);
         match (exact.is_set(), ranked.is_empty()) {
             (true, true) => validate_request(&exact, &mut errors),
             (false, false) => {}
             _ => errors.push(request.required("exactly one of `exactly` or `firstAvailable` is required")),
         }
         for subrequest in ranked.into_iter().take(MAX_SUBREQUESTS) {
-            add_name(&format!("{}/", request.text_of("name")), &subrequest, &mut names, &mut errors);
-            validate_request(&subrequest, &mut errors);
+            let prefix = format!("{}/", request.get(device_request::NAME));
+            add_name(&prefix, &subrequest.at(device_sub_request::NAME), &mut names, &mut errors);
+            validate_request(&subrequest.cast(), &mut errors);
         }
     }
-    devices.items("constraints").iter().for_each(|constraint| validate_constraint(constraint, &mut errors));
-    let rules = devices.items("constraints").into_iter().chain(devices.items("config"));
-    for reference in rules.flat_map(|rule| rule.items("requests")) {
+    let (constraints, config) =
+        (devices.items(device_claim::CONSTRAINTS), devices.items(device_claim::CONFIG));
+    constraints.iter().for_each(|constraint| validate_constraint(constraint, &mut errors));
+    let constrained = constraints.iter().flat_map(|rule| rule.items(device_constraint::REQUESTS));
+    let configured = config.iter().flat_map(|rule| rule.items(device_claim_configuration::REQUESTS));
+    for reference in constrained.chain(configured) {
         if !names.iter().any(|name| name == reference.text()) {
             errors
                 .push(reference.invalid("must be the name of a request in the claim, or REQUEST/SUBREQUEST"));
@@ -42,35 +53,34 @@ pub(super) fn validate(devices: &FieldRef<'_>) -> Vec<FieldError> {
     errors
 }
 
-fn add_name(prefix: &str, request: &FieldRef<'_>, names: &mut Vec<String>, errors: &mut Vec<FieldError>) {
-    let field = request.key("name");
+fn add_name(prefix: &str, field: &FieldRef<'_, Text>, names: &mut Vec<String>, errors: &mut Vec<FieldError>) {
     field.require(name::dns_label, errors);
     let name = format!("{prefix}{}", field.text());
     if names.contains(&name) { errors.push(field.duplicate()) } else { names.push(name) }
 }
 
-fn validate_request(request: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    request.key("deviceClassName").require(name::dns_subdomain, errors);
-    request.key("allocationMode").validate_one_of(&["All", "ExactCount"], errors);
-    request.key("count").validate_not_negative(errors);
-    validate_selectors(request, errors);
-    if request.key("adminAccess").is_true() {
-        errors.push(request.key("adminAccess").forbidden("not supported: each device belongs to one claim"));
+fn validate_request(request: &FieldRef<'_, ExactDeviceRequest>, errors: &mut Vec<FieldError>) {
+    request.at(exact::DEVICE_CLASS_NAME).require(name::dns_subdomain, errors);
+    request.at(exact::ALLOCATION_MODE).validate_one_of(&["All", "ExactCount"], errors);
+    request.at(exact::COUNT).validate_not_negative(errors);
+    validate_selectors(&request.at(exact::SELECTORS), errors);
+    if request.get(exact::ADMIN_ACCESS) {
+        let why = "not supported: each device belongs to one claim";
+        errors.push(request.at(exact::ADMIN_ACCESS).forbidden(why));
     }
-    if request.key("capacity").key("requests").is_set() {
-        errors
-            .push(request.key("capacity").forbidden("not supported: compare device.capacity in a selector"));
+    if request.has(exact::capacity::REQUESTS) {
+        let why = "not supported: compare device.capacity in a selector";
+        errors.push(request.at(exact::CAPACITY).forbidden(why));
     }
-    if !request.items("derivedAttributes").is_empty() {
-        errors.push(
-            request.key("derivedAttributes").forbidden("not supported: use the attributes of the driver"),
-        );
+    if !request.get(exact::DERIVED_ATTRIBUTES).is_empty() {
+        let why = "not supported: use the attributes of the driver";
+        errors.push(request.at(exact::DERIVED_ATTRIBUTES).forbidden(why));
     }
 }
 
-fn validate_constraint(constraint: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let fields = ["matchAttribute", "distinctAttribute"].map(|field| constraint.key(field));
-    match fields.iter().filter(|field| field.is_set()).collect::<Vec<_>>().as_slice() {
+fn validate_constraint(constraint: &FieldRef<'_, DeviceConstraint>, errors: &mut Vec<FieldError>) {
+    let fields = [device_constraint::MATCH_ATTRIBUTE, device_constraint::DISTINCT_ATTRIBUTE];
+    match fields.into_iter().filter_map(|field| constraint.find(field)).collect::<Vec<_>>().as_slice() {
         [attribute] if attribute.text().contains('/') => {}
         [attribute] => errors.push(attribute.invalid("must include a domain, such as example.com/numa")),
         _ => errors
@@ -79,11 +89,14 @@ fn validate_constraint(constraint: &FieldRef<'_>, errors: &mut Vec<FieldError>) 
 }
 
 /// Validates the field `selectors` of a request or of a class's spec.
-pub(super) fn validate_selectors(parent: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    parent.key("selectors").validate_max_items(MAX_ITEMS, errors);
+pub(super) fn validate_selectors(
+    selectors: &FieldRef<'_, List<DeviceSelector>>,
+    errors: &mut Vec<FieldError>,
+) {
+    selectors.validate_max_items(MAX_ITEMS, errors);
     let environment = Environment::default().with("device", Type::declared_device());
-    for selector in parent.items("selectors").iter().take(MAX_ITEMS) {
-        let expression = selector.key("cel").key("expression");
+    for selector in selectors.elements().iter().take(MAX_ITEMS) {
+        let expression = selector.at(device_selector::cel::EXPRESSION);
         if expression.text().len() > MAX_EXPRESSION_BYTES {
             errors.push(expression.too_long(MAX_EXPRESSION_BYTES));
             continue;

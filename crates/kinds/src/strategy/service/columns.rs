@@ -1,8 +1,11 @@
 //! The columns of `kubectl get services`.
 
 use serde_json::Value;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::field::{Field, Integer};
+use xebec_model::service::{spec, status};
+use xebec_model::{ServicePort, ServiceType, load_balancer_ingress, service_port};
 
 use crate::resource::Column;
 use crate::strategy::cell_format::or_none;
@@ -16,27 +19,27 @@ pub(super) const COLUMNS: &[Column] = &[
 ];
 
 pub(super) fn cells(service: &Object) -> Vec<String> {
-    let kind = service.text(&["spec", "type"]);
-    let cluster_ip = list(service, &["spec", "clusterIPs"]).next().and_then(Value::as_str);
-    let cluster_ip = cluster_ip.unwrap_or_else(|| service.text(&["spec", "clusterIP"]));
-    let selector = LabelSelector::from_pairs(service.text_map(&["spec", "selector"]));
+    let cluster_ip = spec::CLUSTER_IPS.get(service).next().unwrap_or_else(|| spec::CLUSTER_IP.get(service));
+    let selector = LabelSelector::from_pairs(spec::SELECTOR.get(service));
     vec![
-        kind.to_owned(),
+        spec::TYPE.text(service).to_owned(),
         or_none(cluster_ip),
-        external(service, kind),
-        or_none(&list(service, &["spec", "ports"]).map(port).collect::<Vec<_>>().join(",")),
+        external(service),
+        or_none(&spec::PORTS.get(service).map(port).collect::<Vec<_>>().join(",")),
         or_none(&selector.to_string()),
     ]
 }
 
-fn external(service: &Object, kind: &str) -> String {
-    let given = list(service, &["spec", "externalIPs"]).filter_map(Value::as_str);
+fn external(service: &Object) -> String {
+    let given = spec::EXTERNAL_IPS.get(service);
     let mut addresses: Vec<&str> = Vec::new();
-    match kind {
-        "ExternalName" => return service.text(&["spec", "externalName"]).to_owned(),
-        "LoadBalancer" => {
-            let ingress = list(service, &["status", "loadBalancer", "ingress"]);
-            addresses.extend(ingress.filter_map(|i| i.get("ip").or_else(|| i.get("hostname"))?.as_str()));
+    match spec::TYPE.find(service) {
+        Some(ServiceType::ExternalName) => return spec::EXTERNAL_NAME.get(service).to_owned(),
+        Some(ServiceType::LoadBalancer) => {
+            let ingress = status::load_balancer::INGRESS.get(service);
+            addresses.extend(ingress.filter_map(|entry| {
+                load_balancer_ingress::IP.find(entry).or_else(|| load_balancer_ingress::HOSTNAME.find(entry))
+            }));
             addresses.extend(given);
             if addresses.is_empty() {
                 return "<pending>".to_owned();
@@ -48,11 +51,11 @@ fn external(service: &Object, kind: &str) -> String {
 }
 
 /// A port as `80/TCP` or `80:30080/TCP`.
-fn port(port: &Value) -> String {
-    let number = |field: &str| port.get(field).and_then(Value::as_i64).filter(|n| *n > 0);
-    let protocol = port.get("protocol").and_then(Value::as_str).unwrap_or("TCP");
-    let service_port = number("port").unwrap_or_default();
-    number("nodePort").map_or_else(
+fn port(port: &ServicePort) -> String {
+    let number = |field: Field<ServicePort, Integer>| field.find(port).filter(|n| *n > 0);
+    let protocol = service_port::PROTOCOL.json(port).and_then(Value::as_str).unwrap_or("TCP");
+    let service_port = number(service_port::PORT).unwrap_or_default();
+    number(service_port::NODE_PORT).map_or_else(
         || format!("{service_port}/{protocol}"),
         |node| format!("{service_port}:{node}/{protocol}"),
     )

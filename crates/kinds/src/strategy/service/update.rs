@@ -4,135 +4,114 @@ use std::collections::{HashMap, HashSet};
 
 use serde_json::Value;
 use xebec_api::error::FieldError;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::field::{Field, Json};
+use xebec_model::service::spec;
+use xebec_model::{ServicePort, ServiceType, service_port};
 
-use super::is_externally_accessible;
+use super::{has_node_ports, is_externally_accessible};
 use crate::field_ref::FieldRef;
-use crate::strategy::defaults::items_mut;
 
-fn kind(object: &Object) -> &str {
-    match object.text(&["spec", "type"]) {
-        "" => "ClusterIP",
-        kind => kind,
-    }
-}
-
-fn has_node_ports(object: &Object) -> bool {
-    matches!(kind(object), "NodePort" | "LoadBalancer")
-}
+/// The addresses of a Service, and the fields that describe them.
+const ADDRESS_FIELDS: [Field<Object, Json>; 4] = [
+    spec::CLUSTER_IP.untyped(),
+    spec::CLUSTER_IPS.untyped(),
+    spec::IP_FAMILIES.untyped(),
+    spec::IP_FAMILY_POLICY.untyped(),
+];
 
 /// Restores allocated fields that the update omits, and removes those that the new type does not have.
 pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
-    let is_accessible = |service: &Object| {
-        service.get(&["spec"]).and_then(Value::as_object).is_some_and(is_externally_accessible)
-    };
-    if is_accessible(old) && !is_accessible(new) {
-        new.remove(&["spec", "externalTrafficPolicy"]);
+    if is_externally_accessible(old) && !is_externally_accessible(new) {
+        spec::EXTERNAL_TRAFFIC_POLICY.remove(new);
     }
-    let (new_kind, old_kind) = (kind(new).to_owned(), kind(old).to_owned());
-    if old_kind == "LoadBalancer" && new_kind != old_kind {
-        drop_unchanged(
-            new,
-            old,
-            &["allocateLoadBalancerNodePorts", "healthCheckNodePort", "loadBalancerClass"],
-        );
+    let is_load_balancer = spec::TYPE.is(new, ServiceType::LoadBalancer);
+    if spec::TYPE.is(old, ServiceType::LoadBalancer) && !is_load_balancer {
+        drop_unchanged(new, old, spec::ALLOCATE_LOAD_BALANCER_NODE_PORTS);
+        drop_unchanged(new, old, spec::HEALTH_CHECK_NODE_PORT);
+        drop_unchanged(new, old, spec::LOAD_BALANCER_CLASS);
     }
-    if new_kind == "ExternalName" {
-        if old_kind != "ExternalName" {
-            drop_allocated(new, old);
-        }
-        return;
-    }
-    if old_kind != "ExternalName" {
-        for field in ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
-            keep(new, old, field);
-        }
+    match (is_external_name(new), is_external_name(old)) {
+        (true, true) => return,
+        (true, false) => return drop_allocated(new, old),
+        (false, true) => {}
+        (false, false) => ADDRESS_FIELDS.into_iter().for_each(|field| keep(new, old, field)),
     }
     if has_node_ports(new) && has_node_ports(old) {
         keep_node_ports(new, old);
-        if new_kind == "LoadBalancer" {
-            keep(new, old, "healthCheckNodePort");
+        if is_load_balancer {
+            keep(new, old, spec::HEALTH_CHECK_NODE_PORT);
         }
     } else if !has_node_ports(new) && has_node_ports(old) {
         drop_node_ports(new, old);
     }
 }
 
-fn keep(new: &mut Object, old: &Object, field: &str) {
-    let unset = new.get(&["spec", field]).is_none_or(|value| value.is_null() || value == "");
-    if let (true, Some(value)) = (unset, old.get(&["spec", field])) {
-        let value = value.clone();
-        new.set(&["spec", field], value);
+fn keep<T>(new: &mut Object, old: &Object, field: Field<Object, T>) {
+    if let Some(value) = field.json(old) {
+        field.set_default(new, value.clone());
     }
+}
+
+fn is_external_name(service: &Object) -> bool {
+    spec::TYPE.is(service, ServiceType::ExternalName)
 }
 
 /// Removes the addresses if the new type has none. Addresses that the update sets explicitly are kept,
 /// and validation rejects them.
 fn drop_allocated(new: &mut Object, old: &Object) {
-    drop_unchanged(
-        new,
-        old,
-        &["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"],
-    );
+    ADDRESS_FIELDS.into_iter().for_each(|field| drop_unchanged(new, old, field));
+    drop_unchanged(new, old, spec::INTERNAL_TRAFFIC_POLICY);
     drop_node_ports(new, old);
 }
 
-fn drop_unchanged(new: &mut Object, old: &Object, fields: &[&str]) {
-    for field in fields {
-        if new.get(&["spec", field]) == old.get(&["spec", field]) {
-            new.remove(&["spec", field]);
-        }
+fn drop_unchanged<T>(new: &mut Object, old: &Object, field: Field<Object, T>) {
+    if field.json(new) == field.json(old) {
+        field.remove(new);
     }
 }
 
 fn drop_node_ports(new: &mut Object, old: &Object) {
-    let given: HashSet<&Value> = ports(old).filter_map(|port| port.get("nodePort")).collect();
-    if let Some(spec) = new.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) {
-        for port in items_mut(spec, "ports") {
-            if port.get("nodePort").is_some_and(|port| given.contains(port)) {
-                port.remove("nodePort");
-            }
+    let given = node_ports(old);
+    for port in spec::PORTS.items_mut(new) {
+        if service_port::NODE_PORT.find(port).is_some_and(|number| given.contains(&number)) {
+            service_port::NODE_PORT.remove(port);
         }
-        spec.remove("allocateLoadBalancerNodePorts");
     }
+    spec::ALLOCATE_LOAD_BALANCER_NODE_PORTS.remove(new);
 }
 
 fn keep_node_ports(new: &mut Object, old: &Object) {
-    let identity = |number: Option<&Value>, protocol: Option<&Value>| {
-        (number.cloned(), protocol.and_then(Value::as_str).unwrap_or("TCP").to_owned())
+    let identity = |port: &ServicePort| {
+        let protocol = service_port::PROTOCOL.json(port).and_then(Value::as_str).unwrap_or("TCP");
+        (service_port::PORT.find(port), protocol.to_owned())
     };
     let mut previous = HashMap::new();
-    for port in ports(old) {
-        previous.entry(identity(port.get("port"), port.get("protocol"))).or_insert(port.get("nodePort"));
+    for port in spec::PORTS.get(old) {
+        previous.entry(identity(port)).or_insert(service_port::NODE_PORT.find(port));
     }
-    let taken: HashSet<Value> = ports(new).filter_map(|port| port.get("nodePort").cloned()).collect();
-    let Some(spec) = new.as_map_mut().get_mut("spec").and_then(Value::as_object_mut) else { return };
-    for port in items_mut(spec, "ports") {
-        if port.get("nodePort").is_some_and(|number| number != 0) {
-            continue;
-        }
-        let before = previous.get(&identity(port.get("port"), port.get("protocol"))).copied().flatten();
-        if let Some(number) = before.filter(|number| !taken.contains(*number)) {
-            port.insert("nodePort".to_owned(), number.clone());
+    let taken = node_ports(new);
+    for port in spec::PORTS.items_mut(new).filter(|port| service_port::NODE_PORT.get(port) == 0) {
+        let before = previous.get(&identity(port)).copied().flatten();
+        if let Some(number) = before.filter(|number| !taken.contains(number)) {
+            service_port::NODE_PORT.set(port, number);
         }
     }
 }
 
-fn ports(service: &Object) -> impl Iterator<Item = &Value> {
-    list(service, &["spec", "ports"])
+fn node_ports(service: &Object) -> HashSet<i64> {
+    spec::PORTS.get(service).filter_map(|port| service_port::NODE_PORT.find(port)).collect()
 }
 
 /// The ClusterIP is immutable while the Service has one.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new_ip, old_ip) =
-        (FieldRef::field(new, "spec").key("clusterIP"), FieldRef::field(old, "spec").key("clusterIP"));
-    let is_external_name = kind(new) == "ExternalName" || kind(old) == "ExternalName";
-    if !is_external_name && !old_ip.is_empty() && new_ip.value != old_ip.value {
-        let ips = FieldRef::field(new, "spec").key("clusterIPs");
+    let (new_ip, old_ip) = (FieldRef::of(new, spec::CLUSTER_IP), FieldRef::of(old, spec::CLUSTER_IP));
+    if !is_external_name(new) && !is_external_name(old) && !old_ip.is_empty() && new_ip.value != old_ip.value
+    {
         let reported = serde_json::json!([new_ip.text()]);
         errors.push(
-            <FieldRef>::new(format!("{}[0]", ips.path), Some(&reported))
+            <FieldRef>::new(format!("{}[0]", spec::CLUSTER_IPS), Some(&reported))
                 .invalid("may not change once set"),
         );
     }

@@ -7,8 +7,11 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_api::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
+use xebec_model::{
+    ServicePort, ServiceSpec, ServiceType, object, service, service_port, service_spec as spec,
+};
 
-use super::is_externally_accessible;
+use super::{has_node_ports, is_externally_accessible};
 use crate::address::non_special;
 use crate::field_ref::FieldRef;
 use crate::metadata;
@@ -16,38 +19,32 @@ use crate::metadata;
 /// The valid node ports.
 const NODE_PORTS: std::ops::RangeInclusive<i64> = 30_000..=32_767;
 
-const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
-
 /// All violations of a Service.
 pub(super) fn service(object: &Object) -> Vec<FieldError> {
-    let spec = FieldRef::field(object, "spec");
+    let spec = FieldRef::of(object, service::SPEC);
     let mut errors = Vec::new();
-    spec.key("type").require_one_of(&TYPES, &mut errors);
-    validate_addresses(&spec, &mut errors);
+    spec.at(spec::TYPE).require_choice(&mut errors);
+    validate_addresses(object, &spec, &mut errors);
     validate_ports(&spec, &mut errors);
-    metadata::validate_labels(&spec.key("selector"), &mut errors);
-    spec.key("sessionAffinity").require_one_of(&["ClientIP", "None"], &mut errors);
-    let timeout = spec.key("sessionAffinityConfig").key("clientIP").key("timeoutSeconds");
+    metadata::validate_labels(&spec.at(spec::SELECTOR), &mut errors);
+    spec.at(spec::SESSION_AFFINITY).require_one_of(&["ClientIP", "None"], &mut errors);
+    let timeout = spec.at(spec::session_affinity_config::client_ip::TIMEOUT_SECONDS);
     if timeout.int().is_some_and(|seconds| !(1..=86_400).contains(&seconds)) {
         errors.push(timeout.invalid("must be greater than 0 and less than 86400"));
     }
-    validate_policies(&spec, &mut errors);
-    let proxies = FieldRef::field(object, "metadata").key("annotations").key(TRUSTED_PROXIES);
+    validate_policies(object, &spec, &mut errors);
+    let proxies = FieldRef::of(object, object::metadata::ANNOTATIONS).key(TRUSTED_PROXIES);
     if let Err(error) = proxies.text().parse::<TrustedProxies>() {
         errors.push(proxies.invalid(&error.to_string()));
     }
     errors
 }
 
-fn has_node_ports(spec: &FieldRef<'_>) -> bool {
-    matches!(spec.text_of("type"), "NodePort" | "LoadBalancer")
-}
-
-fn validate_addresses(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let kind = spec.text_of("type");
-    let cluster_ip = spec.key("clusterIP");
-    if kind == "ExternalName" {
-        spec.key("externalName").require(name::absolute_dns_subdomain, errors);
+fn validate_addresses(service: &Object, spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>) {
+    let kind = spec.text_of(spec::TYPE);
+    let cluster_ip = spec.at(spec::CLUSTER_IP);
+    if spec::TYPE.is(spec.part(), ServiceType::ExternalName) {
+        spec.at(spec::EXTERNAL_NAME).require(name::absolute_dns_subdomain, errors);
         if !matches!(cluster_ip.text(), "" | "None") {
             errors.push(cluster_ip.forbidden("may not be set when `type` is 'ExternalName'"));
         }
@@ -55,7 +52,7 @@ fn validate_addresses(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
     }
     match cluster_ip.text() {
         "" => {}
-        "None" if has_node_ports(spec) => {
+        "None" if has_node_ports(service) => {
             errors.push(cluster_ip.invalid(&format!("may not be set to 'None' for {kind} services")));
         }
         "None" => {}
@@ -63,39 +60,40 @@ fn validate_addresses(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
             errors.push(cluster_ip.invalid("must be empty, 'None', or a valid IP address"));
         }
         _ => {
-            let first = spec.items("clusterIPs");
+            let first = spec.items(spec::CLUSTER_IPS);
             if first.first().is_some_and(|first| first.text() != cluster_ip.text()) {
-                errors.push(spec.key("clusterIPs").invalid("first value must match `clusterIP`"));
+                errors.push(spec.at(spec::CLUSTER_IPS).invalid("first value must match `clusterIP`"));
             }
         }
     }
-    for ip in spec.items("externalIPs") {
+    for ip in spec.items(spec::EXTERNAL_IPS) {
         ip.require(non_special, errors);
     }
 }
 
-fn validate_ports(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let all = spec.items("ports");
-    let ports_are_optional = spec.text_of("type") == "ExternalName" || spec.text_of("clusterIP") == "None";
+fn validate_ports(spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>) {
+    let all = spec.items(spec::PORTS);
+    let ports_are_optional =
+        spec::TYPE.is(spec.part(), ServiceType::ExternalName) || spec.get(spec::CLUSTER_IP) == "None";
     if all.is_empty() && !ports_are_optional {
-        errors.push(spec.key("ports").required(""));
+        errors.push(spec.at(spec::PORTS).required(""));
     }
     let (mut names, mut seen, mut node_ports) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for port in &all {
         validate_port_name(port, all.len() > 1, &mut names, errors);
-        let protocol = port.text_of("protocol");
+        let protocol = port.text_of(service_port::PROTOCOL);
         validate_port_numbers(port, errors);
-        let number = port.key("port").int().unwrap_or_default();
+        let number = port.get(service_port::PORT);
         if !seen.insert((number, protocol)) {
             let reported = serde_json::json!({"port": number, "protocol": protocol});
             errors.push(<FieldRef>::new(port.path.clone(), Some(&reported)).duplicate());
         }
-        let node_port = port.key("nodePort");
+        let node_port = port.at(service_port::NODE_PORT);
         let requested = node_port.int().unwrap_or_default();
         if requested == 0 {
             continue;
         }
-        if spec.text_of("type") == "ClusterIP" {
+        if spec::TYPE.is(spec.part(), ServiceType::ClusterIp) {
             errors.push(node_port.forbidden("may not be used when `type` is 'ClusterIP'"));
         } else if !NODE_PORTS.contains(&requested) {
             errors.push(
@@ -110,12 +108,12 @@ fn validate_ports(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
 }
 
 fn validate_port_name<'a>(
-    port: &FieldRef<'a>,
+    port: &FieldRef<'a, ServicePort>,
     needed: bool,
     names: &mut BTreeSet<&'a str>,
     errors: &mut Vec<FieldError>,
 ) {
-    let name_field = port.key("name");
+    let name_field = port.at(service_port::NAME);
     if name_field.is_empty() {
         if needed {
             errors.push(name_field.required(""));
@@ -128,26 +126,26 @@ fn validate_port_name<'a>(
     }
 }
 
-fn validate_port_numbers(port: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let number = port.key("port");
+fn validate_port_numbers(port: &FieldRef<'_, ServicePort>, errors: &mut Vec<FieldError>) {
+    let number = port.at(service_port::PORT);
     match number.int() {
         None => errors.push(number.required("")),
         Some(_) => number.validate_port(errors),
     }
-    port.key("protocol").require_one_of(&["SCTP", "TCP", "UDP"], errors);
-    port.key("targetPort").validate_port_or_name(errors);
+    port.at(service_port::PROTOCOL).require_choice(errors);
+    port.at(service_port::TARGET_PORT).validate_port_or_name(errors);
 }
 
-fn validate_policies(spec: &FieldRef<'_>, errors: &mut Vec<FieldError>) {
-    let external = spec.key("externalTrafficPolicy");
-    if !external.is_empty() && !spec.map().is_some_and(is_externally_accessible) {
+fn validate_policies(service: &Object, spec: &FieldRef<'_, ServiceSpec>, errors: &mut Vec<FieldError>) {
+    let external = spec.at(spec::EXTERNAL_TRAFFIC_POLICY);
+    if !external.is_empty() && !is_externally_accessible(service) {
         errors.push(external.invalid("may only be set for externally-accessible services"));
     }
-    external.validate_one_of(&["Cluster", "Local"], errors);
-    spec.key("internalTrafficPolicy").validate_one_of(&["Cluster", "Local"], errors);
-    spec.key("ipFamilyPolicy")
+    external.validate_choice(errors);
+    spec.at(spec::INTERNAL_TRAFFIC_POLICY).validate_choice(errors);
+    spec.at(spec::IP_FAMILY_POLICY)
         .validate_one_of(&["SingleStack", "PreferDualStack", "RequireDualStack"], errors);
-    for family in spec.items("ipFamilies") {
+    for family in spec.items(spec::IP_FAMILIES) {
         family.validate_one_of(&["IPv4", "IPv6"], errors);
     }
 }

@@ -1,8 +1,8 @@
 //! Roles and role bindings.
 
 use expect_test::expect;
-use serde_json::{Value, json};
-use xebec_api::object::list;
+use serde_json::json;
+use xebec_model::{role_binding, subject};
 
 use super::super::{admitted, create_errors, update_errors};
 use super::manifest;
@@ -68,9 +68,8 @@ fn groups_of_bindings_have_defaults() {
             assert_eq!(create_errors(&binding), "", "{binding}");
             let created = admitted(&binding);
             assert_eq!(created.text(&["roleRef", "apiGroup"]), group);
-            let groups: Vec<&str> = list(&created, &["subjects"])
-                .map(|subject| subject.get("apiGroup").and_then(Value::as_str).unwrap_or_default())
-                .collect();
+            let groups: Vec<&str> =
+                role_binding::SUBJECTS.get(&created).map(|subject| subject::API_GROUP.get(subject)).collect();
             assert_eq!(groups, [group, group, ""]);
         }
     }
