@@ -2,6 +2,7 @@
 
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_model::delete_options::{self, preconditions};
+use xebec_model::field::{Field, FieldType};
 
 use crate::{DeleteOptions, Propagation};
 
@@ -18,6 +19,16 @@ pub(crate) fn parse_delete_options(
         let message = format!("expected DeleteOptions in the body of a delete, found {kind}");
         return Err(ApiError::new(Reason::BadRequest, message));
     }
+    check_type(body, delete_options::DRY_RUN, "a list, such as [\"All\"]")?;
+    check_type(body, delete_options::ORPHAN_DEPENDENTS, "a boolean")?;
+    check_type(body, delete_options::PRECONDITIONS, "a map")?;
+    for field in [delete_options::PROPAGATION_POLICY, preconditions::UID, preconditions::RESOURCE_VERSION] {
+        check_type(body, field, "a string")?;
+    }
+    let dry_run_values = delete_options::DRY_RUN.get(body);
+    if dry_run_values.clone().count() != dry_run_values.len() {
+        return Err(invalid("dryRun", "Invalid value: must be a list, such as [\"All\"]"));
+    }
     let grace_seconds = match delete_options::GRACE_PERIOD_SECONDS.json(body) {
         None => None,
         Some(value) => Some(value.as_u64().ok_or_else(|| {
@@ -31,7 +42,19 @@ pub(crate) fn parse_delete_options(
         resource_version: preconditions::RESOURCE_VERSION.non_empty(body).map(str::to_owned),
         propagation: propagation(delete_options::PROPAGATION_POLICY.get(body), orphan)?,
     };
-    Ok((options, dry_run(delete_options::DRY_RUN.get(body))?))
+    Ok((options, dry_run(dry_run_values)?))
+}
+
+/// An option of the wrong type would read as not set. That would turn a dry run into a real delete.
+fn check_type<T: FieldType>(
+    body: &xebec_model::DeleteOptions,
+    option: Field<xebec_model::DeleteOptions, T>,
+    expected: &str,
+) -> Result<(), ApiError> {
+    if option.is_set(body) && option.find(body).is_none() {
+        return Err(invalid(&option.to_string(), format!("Invalid value: must be {expected}")));
+    }
+    Ok(())
 }
 
 /// The propagation policy, from `propagationPolicy` or the deprecated `orphanDependents`.

@@ -153,6 +153,27 @@ async fn stored_objects_can_be_read_and_deleted() {
 }
 
 #[tokio::test]
+async fn a_delete_with_an_option_of_the_wrong_type_deletes_nothing() {
+    let rest = RestFixture::new().await;
+    let path = format!("{MAPS}/a");
+    let object = json!({"metadata": {"name": "a"}}).to_string();
+    assert_eq!(rest.call(TestRequest::new("POST", MAPS).body("application/json", object)).await.code, 201);
+    for (options, named) in [
+        (json!({"dryRun": "All"}), "dryRun"),
+        (json!({"dryRun": [true]}), "dryRun"),
+        (json!({"orphanDependents": "true"}), "orphanDependents"),
+        (json!({"propagationPolicy": ["Orphan"]}), "propagationPolicy"),
+        (json!({"preconditions": [{"uid": "other"}]}), "preconditions"),
+        (json!({"preconditions": {"resourceVersion": 1}}), "preconditions.resourceVersion"),
+    ] {
+        let request = TestRequest::new("DELETE", &path).body("application/json", options.to_string());
+        let output = rest.call(request).await.failure();
+        assert!(output.contains(&format!("{named}: Invalid value: must be a")), "{output}");
+        assert_eq!(rest.get(&path).await.code, 200, "{options}");
+    }
+}
+
+#[tokio::test]
 async fn bodies_in_protobuf_are_read() {
     let rest = RestFixture::new().await;
     // The ConfigMap `a` with the data a=1, as client-go sends it.
