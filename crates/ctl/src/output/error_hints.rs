@@ -34,19 +34,11 @@ const KUBECTL_ALTERNATIVES: &[(&str, &str)] = &[
         "use curl with the kubeconfig's certificate: see `With curl` in docs/reference/api.md",
     ),
     ("argument '--validate'", "omit it: the server always validates objects"),
-    (
-        "subcommand 'debug'",
-        "use `xctl exec` to run a command in a container, or `xctl run` to start a separate pod",
-    ),
     ("subcommand 'kustomize'", KUSTOMIZE),
     (
         "subcommand 'proxy'",
         "use `xctl port-forward` to reach a pod, or `kubectl proxy` with the same kubeconfig to reach the \
          API",
-    ),
-    (
-        "subcommand 'certificate'",
-        "certificates are only issued to nodes and masters: see `xctl token create`",
     ),
 ];
 
