@@ -2,6 +2,8 @@
 //! and watches through the real gRPC service, and injects faults. It has no defaulting, validation
 //! or authorization.
 
+#![allow(clippy::disallowed_methods, reason = "only tests use this")]
+
 mod service;
 mod store;
 

@@ -23,6 +23,7 @@ use xebec_files::write_user_file;
 use crate::credentials::Credentials;
 use crate::server::Server;
 use file::KubeconfigFile;
+use xebec_schema::text_format::yaml;
 
 /// The content of one context.
 #[derive(Clone)]
@@ -82,8 +83,8 @@ impl Kubeconfig {
         Self::parse_context(yaml, folder, None)
     }
 
-    fn parse_context(yaml: &str, folder: &Path, context: Option<&str>) -> Result<Self, String> {
-        let mut file: KubeconfigFile = serde_yaml_ng::from_str(yaml).map_err(|error| error.to_string())?;
+    fn parse_context(text: &str, folder: &Path, context: Option<&str>) -> Result<Self, String> {
+        let mut file: KubeconfigFile = yaml::deserialize(text).map_err(|error| error.to_string())?;
         if let Some(context) = context {
             file.use_context(context);
         }
@@ -93,8 +94,7 @@ impl Kubeconfig {
     /// Formats the file, with all data embedded.
     #[must_use]
     pub fn to_yaml(&self) -> String {
-        serde_yaml_ng::to_string(&KubeconfigFile::from_config(self))
-            .expect("strings and lists always serialize")
+        yaml::to_string(&serde_json::json!(KubeconfigFile::from_config(self)))
     }
 
     /// Writes the file atomically, readable only by its owner.
@@ -139,23 +139,23 @@ mod tests {
         assert_eq!(read.to_yaml(), sample().to_yaml());
         expect![[r#"
             apiVersion: v1
-            kind: Config
-            current-context: xebec
             clusters:
-            - name: xebec
-              cluster:
-                server: https://10.0.0.1:6443
+            - cluster:
                 certificate-authority-data: dGhlIENB
                 extensions:
-                - name: xebec.dev/servers
-                  extension:
+                - extension:
                     servers:
                     - https://10.0.0.2:6443
+                  name: xebec.dev/servers
+                server: https://10.0.0.1:6443
+              name: xebec
             contexts:
-            - name: xebec
-              context:
+            - context:
                 cluster: xebec
                 user: xebec
+              name: xebec
+            current-context: xebec
+            kind: Config
             users:
             - name: xebec
               user:

@@ -9,7 +9,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use xebec_files::text_file;
 use xebec_runtime::{BlockDevice, ContainerHook, ContainerSpec, Mount};
+use xebec_schema::text_format::yaml;
 
 const MAX_SPEC_BYTES: u64 = 4 << 20;
 const SUPPORTED_EDITS: [&str; 5] = ["env", "deviceNodes", "mounts", "hooks", "additionalGids"];
@@ -44,7 +46,7 @@ fn read_spec(path: &Path) -> Option<Value> {
     let is_small = fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= MAX_SPEC_BYTES);
     match path.extension()?.to_str()? {
         "json" if is_small => serde_json::from_slice(&fs::read(path).ok()?).ok(),
-        "yaml" if is_small => serde_yaml_ng::from_slice(&fs::read(path).ok()?).ok(),
+        "yaml" if is_small => yaml::deserialize(&fs::read(path).and_then(text_file::decode).ok()?).ok(),
         _ => None,
     }
 }

@@ -2,6 +2,7 @@
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use xebec_schema::text_format::yaml;
 
 use crate::authorizer::{matches_path, matches_resource};
 use crate::{AccessRequest, User};
@@ -72,7 +73,7 @@ struct GroupResources {
 impl AuditPolicy {
     /// Parses and validates YAML or JSON.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let policy: Self = serde_yaml_ng::from_str(text).map_err(|error| error.to_string())?;
+        let policy: Self = yaml::deserialize(text).map_err(|error| error.to_string())?;
         if policy.api_version != API_VERSION || policy.kind != "Policy" {
             return Err(format!("the file must have `apiVersion: {API_VERSION}` and `kind: Policy`"));
         }

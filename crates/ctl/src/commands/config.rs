@@ -1,5 +1,7 @@
 //! `config`: shows and edits the kubeconfig. Fields that a command does not change are preserved.
 
+#![allow(clippy::disallowed_methods, reason = "a kubeconfig is not in the schema")]
+
 mod set;
 mod view;
 
@@ -8,13 +10,16 @@ use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use serde_yaml_ng::{Mapping, Value};
+use serde_json::Value;
 use xebec_files::text_file;
+use xebec_schema::text_format::yaml;
 
 use crate::cli::GlobalArgs;
 use crate::commands::delete::NameFormat;
 use crate::output::Output;
 use crate::session::connection::kubeconfig_path;
+
+type Mapping = serde_json::Map<String, Value>;
 
 #[derive(Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -91,7 +96,7 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
     let text = std::fs::read(&path).and_then(text_file::decode);
     let text = text.with_context(|| format!("cannot read {}", path.display()))?;
     let mut config: Mapping =
-        serde_yaml_ng::from_str(&text).with_context(|| format!("kubeconfig {}", path.display()))?;
+        yaml::deserialize(&text).with_context(|| format!("kubeconfig {}", path.display()))?;
     match command {
         ConfigCommand::GetContexts(args) => get_contexts(&config, args, out)?,
         ConfigCommand::GetClusters => print_names(&config, "clusters", out)?,
@@ -157,8 +162,7 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
 
 /// The names of the contexts, for shell completion.
 pub(crate) fn context_names(global: &GlobalArgs) -> Result<Vec<String>> {
-    let config: Mapping =
-        serde_yaml_ng::from_str(&text_file::decode(std::fs::read(kubeconfig_path(global)?)?)?)?;
+    let config: Mapping = yaml::deserialize(&text_file::decode(std::fs::read(kubeconfig_path(global)?)?)?)?;
     Ok(context_rows(&config).into_iter().map(|mut row| row.swap_remove(1)).collect())
 }
 
@@ -182,7 +186,7 @@ fn get_contexts(config: &Mapping, args: &ContextsArgs, out: &mut Output) -> Resu
 }
 
 fn print_names(config: &Mapping, section: &str, out: &mut Output) -> Result<()> {
-    let all = config.get(section).and_then(Value::as_sequence).into_iter().flatten();
+    let all = config.get(section).and_then(Value::as_array).into_iter().flatten();
     let mut names: Vec<&str> = all.filter_map(|entry| entry.get("name")?.as_str()).collect();
     names.sort_unstable();
     out.line("NAME")?;
@@ -195,17 +199,17 @@ fn print_names(config: &Mapping, section: &str, out: &mut Output) -> Result<()> 
 /// The entries of a list such as `contexts`. A missing list is created.
 fn entries<'a>(config: &'a mut Mapping, section: &str) -> Result<&'a mut Vec<Value>> {
     if config.get(section).is_none_or(Value::is_null) {
-        config.insert(section.into(), Value::Sequence(Vec::new()));
+        config.insert(section.into(), Value::Array(Vec::new()));
     }
-    let list = config.get_mut(section).and_then(Value::as_sequence_mut);
+    let list = config.get_mut(section).and_then(Value::as_array_mut);
     list.ok_or_else(|| anyhow!("{section}: expected a list"))
 }
 
 fn add_context(config: &mut Mapping, name: &str) -> Result<()> {
     let mut entry = Mapping::new();
     entry.insert("name".into(), name.into());
-    entry.insert("context".into(), Value::Mapping(Mapping::new()));
-    entries(config, "contexts")?.push(Value::Mapping(entry));
+    entry.insert("context".into(), Mapping::new().into());
+    entries(config, "contexts")?.push(Value::Object(entry));
     Ok(())
 }
 
@@ -232,7 +236,7 @@ fn current_context(config: &Mapping) -> &str {
 }
 
 fn context_rows(config: &Mapping) -> Vec<Vec<String>> {
-    let all = config.get("contexts").and_then(Value::as_sequence).into_iter().flatten();
+    let all = config.get("contexts").and_then(Value::as_array).into_iter().flatten();
     let mut rows: Vec<Vec<String>> = all
         .map(|entry| {
             let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or_default().to_owned();
@@ -248,15 +252,15 @@ fn context_rows(config: &Mapping) -> Vec<Vec<String>> {
 }
 
 fn context_mut<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mapping> {
-    let all = config.get_mut("contexts").and_then(Value::as_sequence_mut).into_iter().flatten();
+    let all = config.get_mut("contexts").and_then(Value::as_array_mut).into_iter().flatten();
     let mut found = all.filter(|entry| entry.get("name").and_then(Value::as_str) == Some(name));
-    let settings = found.next().and_then(|entry| entry.get_mut("context")?.as_mapping_mut());
+    let settings = found.next().and_then(|entry| entry.get_mut("context")?.as_object_mut());
     settings.ok_or_else(|| anyhow!("no context exists with the name: {name:?}"))
 }
 
 /// Writes the file atomically, readable by its owner only.
 fn write(path: &Path, config: &Mapping) -> Result<()> {
-    let text = serde_yaml_ng::to_string(config)?;
+    let text = yaml::to_string(&config.clone().into());
     xebec_files::write_user_file(path, text.as_bytes())
         .with_context(|| format!("cannot write {}", path.display()))
 }

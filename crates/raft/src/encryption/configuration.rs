@@ -12,6 +12,7 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::SignedDuration;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use xebec_schema::text_format::yaml;
 
 use super::EncryptionError;
 use super::kms::KmsPlugin;
@@ -87,7 +88,7 @@ impl KeyProviders {
 
     fn parse(text: &str) -> Result<Self, String> {
         let file: EncryptionConfiguration =
-            serde_yaml_ng::from_str(text).map_err(|error| redact(&error.to_string()))?;
+            yaml::deserialize(text).map_err(|error| redact(&error.to_string()))?;
         require(file.api_version == API_VERSION, &format!("apiVersion: must be {API_VERSION}"))?;
         require(file.kind == KIND, &format!("kind: must be {KIND}"))?;
         require(!file.resources.is_empty(), "resources: at least one entry is required")?;

@@ -5,11 +5,13 @@
 //! over merged ones (`<<`), wherever they are, as the merge key specification says.
 //!
 //! `node` composes the parser's events into a tree, `scalar` resolves plain scalars, and `convert`
-//! converts the tree to JSON by the types of the fields. `write` writes YAML.
+//! converts the tree to JSON by the types of the fields. `deserialize` reads the tree into a Rust type
+//! instead, for configuration files. `write` writes YAML.
 //!
 //! [YAML 1.1]: https://yaml.org/spec/1.1/
 
 mod convert;
+mod deserialize;
 mod expansion;
 mod node;
 mod quote_escape;
@@ -18,11 +20,17 @@ mod write;
 
 use std::fmt;
 
+use serde::de::DeserializeOwned;
+
 use super::ParsedValue;
 use super::budget::ByteBudget;
 use crate::schema_table::TypeSchema;
 
+pub use self::deserialize::PlainScalars;
 pub use self::write::{to_string, to_string_escaping};
+
+/// The maximum size of a configuration file, with its aliases expanded.
+const MAX_FILE_BYTES: usize = 64 << 20;
 
 /// Why parsing YAML failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,6 +79,22 @@ pub fn parse(
         Some(root) => convert::to_json(&root, object_type, &ByteBudget::new(max_bytes)),
         None => Ok(ParsedValue::default()),
     }
+}
+
+/// Reads a configuration file that has one document.
+///
+/// # Errors
+/// The field, the reason and the line.
+pub fn deserialize<T: DeserializeOwned>(text: &str) -> Result<T, YamlError> {
+    deserialize_with(text, PlainScalars::Typed)
+}
+
+/// Like [`deserialize()`], with a choice for the values whose type `T` leaves open.
+///
+/// # Errors
+/// The field, the reason and the line.
+pub fn deserialize_with<T: DeserializeOwned>(text: &str, scalars: PlainScalars) -> Result<T, YamlError> {
+    deserialize::from_tree(node::compose(text, MAX_FILE_BYTES)?, scalars)
 }
 
 #[cfg(test)]

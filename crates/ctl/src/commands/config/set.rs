@@ -6,10 +6,10 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use serde_yaml_ng::{Mapping, Value};
+use serde_json::Value;
 use xebec_files::text_file;
 
-use super::entries;
+use super::{Mapping, entries};
 
 #[derive(Args)]
 pub(crate) struct SetClusterArgs {
@@ -72,7 +72,7 @@ pub(super) fn credentials(config: &mut Mapping, args: &SetCredentialsArgs) -> Re
     if let Some(token) = &args.token {
         for (key, _) in files {
             user.remove(key);
-            user.remove(format!("{key}-data"));
+            user.remove(&format!("{key}-data"));
         }
         user.insert("token".into(), token.as_str().into());
     }
@@ -93,12 +93,12 @@ fn entry_settings<'a>(
         None => {
             let mut entry = Mapping::new();
             entry.insert("name".into(), name.into());
-            entry.insert(field.into(), Value::Mapping(Mapping::new()));
-            all.push(Value::Mapping(entry));
+            entry.insert(field.into(), Mapping::new().into());
+            all.push(Value::Object(entry));
             all.len() - 1
         }
     };
-    let found = all[index].get_mut(field).and_then(Value::as_mapping_mut);
+    let found = all[index].get_mut(field).and_then(Value::as_object_mut);
     found.ok_or_else(|| anyhow!("{list}[{name}].{field}: expected a map"))
 }
 
@@ -109,7 +109,7 @@ fn set_file(map: &mut Mapping, key: &str, path: &Path, is_embedded: bool) -> Res
         let bytes = std::fs::read(path).with_context(|| format!("--{key} {}", path.display()))?;
         let bytes = text_file::to_utf8(bytes).with_context(|| format!("--{key} {}", path.display()))?;
         map.remove(key);
-        map.insert(data.into(), STANDARD.encode(bytes).into());
+        map.insert(data, STANDARD.encode(bytes).into());
     } else {
         let path = std::path::absolute(path).with_context(|| format!("--{key} {}", path.display()))?;
         map.remove(data.as_str());

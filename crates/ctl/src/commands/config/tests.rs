@@ -53,28 +53,28 @@ fn shows_and_changes_contexts() {
     assert_eq!(run_config("set-context --current -n blue"), "Context \"there\" modified.\n");
     expect![[r#"
         apiVersion: v1
-        kind: Config
-        current-context: there
         clusters:
-        - name: here
-          cluster:
-            server: https://10.0.0.1:6443
+        - cluster:
             certificate-authority-data: DATA+OMITTED
+            server: https://10.0.0.1:6443
+          name: here
         contexts:
-        - name: here
-          context:
+        - context:
             cluster: here
             user: me
-        - name: there
-          context:
+          name: here
+        - context:
             cluster: there
-            user: me
             namespace: blue
+            user: me
+          name: there
+        current-context: there
+        kind: Config
         users:
         - name: me
           user:
-            token: REDACTED
             client-key-data: DATA+OMITTED
+            token: REDACTED
     "#]]
     .assert_eq(&run_config("view"));
     let lines = "
@@ -162,18 +162,18 @@ fn creates_and_updates_clusters_and_users() {
     );
     expect![[r#"
         apiVersion: v1
-        kind: Config
-        current-context: dev
         clusters:
-        - name: dev
-          cluster:
-            server: https://10.0.0.9:6443
+        - cluster:
             certificate-authority-data: Y2E=
+            server: https://10.0.0.9:6443
+          name: dev
         contexts:
-        - name: dev
-          context:
+        - context:
             cluster: dev
             user: ann
+          name: dev
+        current-context: dev
+        kind: Config
         users:
         - name: ann
           user:

@@ -2,9 +2,10 @@
 
 use anyhow::Result;
 use clap::Args;
-use serde_yaml_ng::{Mapping, Value};
+use serde_json::Value;
+use xebec_schema::text_format::yaml;
 
-use super::{context_mut, current_context};
+use super::{Mapping, context_mut, current_context};
 use crate::cli::GlobalArgs;
 use crate::commands::get::OutputFormat;
 use crate::output::Output;
@@ -34,10 +35,8 @@ pub(super) fn run(global: &GlobalArgs, args: &ViewArgs, mut config: Mapping, out
         redact_credentials(&mut config);
     }
     match &args.output {
-        Some(OutputFormat::Yaml) | None => {
-            Ok(out.write_bytes(serde_yaml_ng::to_string(&config)?.as_bytes())?)
-        }
-        Some(format) => Ok(out.write_bytes(format.render(&serde_json::to_value(&config)?)?.as_bytes())?),
+        Some(OutputFormat::Yaml) | None => Ok(out.write_bytes(yaml::to_string(&config.into()).as_bytes())?),
+        Some(format) => Ok(out.write_bytes(format.render(&config.into())?.as_bytes())?),
     }
 }
 
@@ -49,7 +48,7 @@ fn keep_current_context(config: &mut Mapping) -> Result<()> {
     for (list, kept) in
         [("contexts", name), ("clusters", referenced_name("cluster")), ("users", referenced_name("user"))]
     {
-        if let Some(entries) = config.get_mut(list).and_then(Value::as_sequence_mut) {
+        if let Some(entries) = config.get_mut(list).and_then(Value::as_array_mut) {
             entries.retain(|entry| entry.get("name").and_then(Value::as_str) == Some(kept.as_str()));
         }
     }
@@ -59,13 +58,12 @@ fn keep_current_context(config: &mut Mapping) -> Result<()> {
 /// Replaces credentials by placeholders.
 fn redact_credentials(config: &mut Mapping) {
     for (list, inner) in [("clusters", "cluster"), ("users", "user")] {
-        let entries = config.get_mut(list).and_then(Value::as_sequence_mut).into_iter().flatten();
-        for entry in entries.filter_map(|entry| entry.get_mut(inner)?.as_mapping_mut()) {
+        let entries = config.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+        for entry in entries.filter_map(|entry| entry.get_mut(inner)?.as_object_mut()) {
             for (key, value) in entry.iter_mut() {
-                let key = key.as_str().unwrap_or_default();
                 if key.ends_with("-data") {
                     *value = "DATA+OMITTED".into();
-                } else if matches!(key, "token" | "password") {
+                } else if matches!(key.as_str(), "token" | "password") {
                     *value = "REDACTED".into();
                 }
             }

@@ -47,8 +47,8 @@ fn errors_name_the_field_and_quote_no_secret() {
         resources[0].providers[0]: set exactly one of `aesgcm`, `kms` and `identity: {}`
         resources[0].providers[0]: aesgcm.keys: at least one key is required
         resources[0].providers[0]: aesgcm.keys[0].secret: must be 16, 24 or 32 bytes in base64: try `openssl rand -base64 32`
-        resources[0].providers[0].aesgcm.keys[0]: invalid type, expected a name and a secret at line 3 column 65
-        resources[0].providers[0].aesgcm.keys[0]: unknown field, expected `name` or `secret` at line 3 column 75
+        resources[0].providers[0].aesgcm.keys[0]: invalid type, expected a name and a secret at line 3
+        resources[0].providers[0].aesgcm.keys[0]: unknown field, expected `name` or `secret` at line 3
         resources[0].providers[0]: kms.apiVersion: must be v2; v1 is not supported
         resources[0].providers[0]: kms.endpoint: must be like unix:///run/kms.sock
         resources[0].providers[0]: kms.timeout: must be a positive duration, such as 3s

@@ -2,11 +2,11 @@
 //! without quotes that look like numbers, and the booleans of YAML 1.1.
 
 use std::path::Path;
-use std::{fmt, fs, io};
+use std::{fs, io};
 
-use serde::de::{Deserialize as _, DeserializeSeed, Deserializer, MapAccess, Visitor};
-use serde_yaml_ng::{Mapping, Value};
+use serde_json::Value;
 use xebec_files::text_file;
+use xebec_schema::text_format::yaml::{self, PlainScalars, YamlError};
 
 use super::RegistriesConfig;
 use crate::RuntimeError;
@@ -18,14 +18,12 @@ pub const K3S_REGISTRIES_FILE: &str = "/etc/rancher/k3s/registries.yaml";
 #[derive(Debug, thiserror::Error)]
 pub(in crate::image) enum RegistriesFileError {
     #[error(transparent)]
-    Syntax(#[from] serde_yaml_ng::Error),
-    #[error("{error}: {hint}")]
-    ExplainedSyntax { error: serde_yaml_ng::Error, hint: String },
+    Syntax(#[from] YamlError),
     /// The line is not quoted, since it may have a password.
     #[error("line {line}: {hint}")]
     StrayCharacter { line: usize, hint: String },
     #[error(transparent)]
-    Field(#[from] serde_path_to_error::Error<serde_yaml_ng::Error>),
+    Field(#[from] serde_path_to_error::Error<serde_json::Error>),
 }
 
 impl RegistriesConfig {
@@ -40,20 +38,12 @@ impl RegistriesConfig {
     }
 
     pub(in crate::image) fn from_yaml(text: &str) -> Result<RegistriesConfig, RegistriesFileError> {
-        let typed: Value = serde_yaml_ng::from_str(text).map_err(|error| explain_syntax(text, error))?;
-        let mut document =
-            VerbatimScalars(&typed).deserialize(serde_yaml_ng::Deserializer::from_str(text))?;
-        document.apply_merge()?;
+        // The password `1.50` must not become `1.5`.
+        let document: Option<Value> = yaml::deserialize_with(text, PlainScalars::Verbatim)?;
+        let mut document = document.unwrap_or_else(|| serde_json::Map::new().into());
         refuse_stray_characters(&document, &[], text)?;
         normalize(&mut document, &[]);
         Ok(serde_path_to_error::deserialize(document)?)
-    }
-}
-
-fn explain_syntax(text: &str, error: serde_yaml_ng::Error) -> RegistriesFileError {
-    match error.location().and_then(|location| text_file::explain_yaml_error(text, location.line())) {
-        Some(hint) => RegistriesFileError::ExplainedSyntax { error, hint },
-        None => error.into(),
     }
 }
 
@@ -69,9 +59,9 @@ fn refuse_stray_characters(value: &Value, path: &[&str], text: &str) -> Result<(
     };
     match value {
         Value::String(word) if path.len() < 4 || path.ends_with(&["insecure_skip_verify"]) => check(word),
-        Value::Sequence(items) => items.iter().try_for_each(|item| refuse_stray_characters(item, path, text)),
-        Value::Mapping(table) => table.iter().try_for_each(|(key, value)| {
-            let key = key.as_str().unwrap_or_default();
+        Value::Array(items) => items.iter().try_for_each(|item| refuse_stray_characters(item, path, text)),
+        Value::Object(table) => table.iter().try_for_each(|(key, value)| {
+            let key = key.as_str();
             check(key)?;
             if known_keys(path).is_some_and(|known| !known.contains(&key)) {
                 return Ok(());
@@ -79,39 +69,6 @@ fn refuse_stray_characters(value: &Value, path: &[&str], text: &str) -> Result<(
             refuse_stray_characters(value, &[path, &[key]].concat(), text)
         }),
         _ => Ok(()),
-    }
-}
-
-/// Reads a document again, and keeps as text what the first reading took for a number or a boolean. The
-/// password `1.50` must not become `1.5`.
-struct VerbatimScalars<'a>(&'a Value);
-
-impl<'de> DeserializeSeed<'de> for VerbatimScalars<'_> {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, document: D) -> Result<Value, D::Error> {
-        match self.0 {
-            Value::Number(_) | Value::Bool(_) => String::deserialize(document).map(Value::String),
-            Value::Mapping(_) => document.deserialize_map(self),
-            _ => Value::deserialize(document),
-        }
-    }
-}
-
-impl<'de> Visitor<'de> for VerbatimScalars<'_> {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a table")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
-        let mut table = Mapping::new();
-        while let Some(key) = entries.next_key::<Value>()? {
-            let value = entries.next_value_seed(VerbatimScalars(&self.0[&key]))?;
-            table.insert(key, value);
-        }
-        Ok(table.into())
     }
 }
 
@@ -136,8 +93,10 @@ fn normalize(value: &mut Value, path: &[&str]) {
                 _ => {}
             }
         }
-        Value::Mapping(table) => table.retain(|key, value| {
-            let key = key.as_str().unwrap_or_default();
+        // A host without settings.
+        Value::Null if path.len() == 2 => *value = serde_json::Map::new().into(),
+        Value::Object(table) => table.retain(|key, value| {
+            let key = key.as_str();
             normalize(value, &[path, &[key]].concat());
             let Some(known) = known_keys(path) else { return true };
             if !known.contains(&key) {

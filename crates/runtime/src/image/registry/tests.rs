@@ -116,16 +116,17 @@ fn tabs_and_typographic_characters_get_the_hints_of_manifests() {
         error + "\n"
     });
     expect![[r#"
-        found character that cannot start any token at line 2 column 1, while scanning for the next token: indent with spaces, not tabs
-        found character that cannot start any token at line 3 column 1, while scanning for the next token: indent with spaces, not tabs
+        found character that cannot start any token: indent with spaces, not tabs at line 2
+        found character that cannot start any token: indent with spaces, not tabs at line 3
         line 2: it has a non-breaking space (U+00A0): write a space
         line 4: it has a non-breaking space (U+00A0): write a space
         line 2: it has a typographic quote “ (U+201C): write "
         line 3: it has a typographic quote “ (U+201C): write "
         line 4: it has a non-breaking space (U+00A0): write a space
-        could not find expected ':' at line 6 column 1, while scanning a simple key at line 5 column 7: it has a non-breaking space (U+00A0): write a space
+        could not find expected ':': it has a non-breaking space (U+00A0): write a space at line 6
         line 4: it has a non-breaking space (U+00A0): write a space
-    "#]].assert_eq(&errors.concat());
+    "#]]
+    .assert_eq(&errors.concat());
     load("# “a”\nnote: a\u{a0}b\nconfigs: {a: {auth: {username: u, password: “a\u{a0}b”}}}")
         .expect("is valid");
 }

@@ -202,6 +202,11 @@ impl Converter<'_> {
         path: &FieldPath<'_>,
         expected: ExpectedType,
     ) -> Result<(), YamlError> {
+        // No valid key contains such a space. It looks like a normal space, but does not separate tokens.
+        if entry.is_plain && has_stray_space(&entry.key) {
+            let why = explain_stray_character(&entry.key).unwrap_or_default();
+            return Err(YamlError::new(entry.line, format!("{:?} is not a valid key: {why}", entry.key)));
+        }
         self.budget.take(entry.key.len() + 4).map_err(too_large)?;
         let value = self.value(&entry.value, path, expected.field(&entry.key))?;
         map.insert(entry.key.clone(), value);

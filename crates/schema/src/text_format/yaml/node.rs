@@ -8,7 +8,6 @@ use std::rc::Rc;
 
 use libyaml_safer::{Encoding, Event, EventData, Parser, ScalarStyle};
 use xebec_api::json_size::{MAP_BYTES, VALUE_BYTES};
-use xebec_files::text_file::{explain_stray_character, has_stray_space};
 
 use super::YamlError;
 use super::expansion::TreeExpansion;
@@ -48,6 +47,8 @@ pub(super) struct MappingEntry {
     pub(super) key: String,
     /// Whether the key is `<<`, which merges the entries of other maps.
     pub(super) is_merge: bool,
+    /// Whether the key has no quotes.
+    pub(super) is_plain: bool,
     /// The line number, starting at 1.
     pub(super) line: usize,
     pub(super) value: Node,
@@ -210,26 +211,21 @@ impl TreeComposer<'_> {
             }
             let line = line_of(&event);
             let (key, _) = self.node(event, level)?;
-            let (key, is_merge) = key_text(&key, line)?;
+            let (key, is_plain) = key_text(&key, line)?;
             let event = self.next()?;
             let (value, levels) = self.node(event, level)?;
             deepest = deepest.max(levels);
-            entries.push(MappingEntry { key, is_merge, line, value });
+            entries.push(MappingEntry { is_merge: is_plain && key == "<<", is_plain, key, line, value });
         }
     }
 }
 
-/// The string of a key, and whether it is the merge key.
+/// The string of a key, and whether it has no quotes.
 fn key_text(key: &Node, line: usize) -> Result<(String, bool), YamlError> {
     let Node::Scalar(scalar) = key.target() else {
         return Err(YamlError::new(line, "a key must be a string, not a list or a map"));
     };
-    // No valid key contains such a space. It looks like a normal space, but does not separate tokens.
-    if scalar.is_plain && has_stray_space(&scalar.text) {
-        let why = explain_stray_character(&scalar.text).unwrap_or_default();
-        return Err(YamlError::new(line, format!("{:?} is not a valid key: {why}", scalar.text)));
-    }
-    Ok((scalar.text.clone(), scalar.is_plain && scalar.text == "<<"))
+    Ok((scalar.text.clone(), scalar.is_plain))
 }
 
 fn check_level(level: usize, line: usize) -> Result<(), YamlError> {
