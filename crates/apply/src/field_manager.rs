@@ -6,10 +6,11 @@ mod schemaless_entries;
 use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object::metadata::MANAGED_FIELDS;
 
 use crate::conflicts;
 use crate::kind_versions::KindVersions;
-use crate::managed_fields::{self, MANAGED_FIELDS, ManagerId, Operation, Owners};
+use crate::managed_fields::{self, ManagerId, Operation, Owners};
 use crate::ownership::ManagedWrite;
 use crate::validation::{self, AtomicValues};
 
@@ -46,7 +47,8 @@ impl<'a> FieldManager<'a> {
         let write = self.begin(Operation::Apply)?;
         check_configuration(&write, configuration)?;
         let mut live = live.unwrap_or_default();
-        let mut owners = live.remove(MANAGED_FIELDS).and_then(managed_fields::decode).unwrap_or_default();
+        let mut owners =
+            MANAGED_FIELDS.remove(&mut live).and_then(managed_fields::decode).unwrap_or_default();
         if owners.is_empty() {
             let unknown = Self { name: BEFORE_FIRST_APPLY, ..*self }.begin_update()?;
             unknown.update(&Object::default(), &live, &mut owners).await?;
@@ -82,9 +84,9 @@ impl<'a> FieldManager<'a> {
         new: &mut Object,
         is_create: bool,
     ) -> Result<Owners, ApiError> {
-        let sent = new.remove(MANAGED_FIELDS).unwrap_or_default();
+        let sent = MANAGED_FIELDS.remove(new).unwrap_or_default();
         let write = self.begin_update()?;
-        let is_edited = old.get(MANAGED_FIELDS) != Some(&sent);
+        let is_edited = MANAGED_FIELDS.json(old) != Some(&sent);
         let is_reset = sent == json!([]) || sent == json!([{}]);
         let mut owners = match managed_fields::decode(sent) {
             _ if is_reset => Owners::new(),
@@ -122,7 +124,7 @@ impl<'a> FieldManager<'a> {
 }
 
 fn check_configuration(write: &ManagedWrite<'_>, configuration: &Object) -> Result<(), ApiError> {
-    if configuration.get(MANAGED_FIELDS).is_some_and(|entries| !entries.is_null()) {
+    if MANAGED_FIELDS.is_set(configuration) {
         let message = "metadata.managedFields must be nil: remove it from the configuration";
         return Err(ApiError::new(Reason::BadRequest, message));
     }

@@ -14,6 +14,8 @@
 //!
 //! [Server-side apply]: https://kubernetes.io/docs/reference/using-api/server-side-apply/
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod comparison;
 mod conflicts;
 mod field_manager;
@@ -30,7 +32,7 @@ mod validation;
 pub use field_manager::FieldManager;
 pub use field_set::FieldSet;
 pub use kind_versions::{Conversion, KindVersions, WriteScope};
-pub use managed_fields::{MANAGED_FIELDS, is_unchanged};
+pub use managed_fields::is_unchanged;
 pub use merge::merge_configuration;
 pub use merge_schema::MergeSchema;
 

@@ -4,12 +4,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use serde_json::{Value, json};
-use xebec_api::object::{self, Object};
+use xebec_api::object::Object;
+use xebec_model::ManagedFieldsEntry;
+use xebec_model::managed_fields_entry::{
+    API_VERSION, FIELDS_TYPE, FIELDS_V1, MANAGER, OPERATION, SUBRESOURCE, TIME,
+};
+use xebec_model::object::METADATA;
+use xebec_model::object::metadata::MANAGED_FIELDS;
 
 use crate::field_set::FieldSet;
-
-/// Where an object lists its owners.
-pub const MANAGED_FIELDS: &[&str] = &["metadata", "managedFields"];
 
 /// How many `Update` entries an object keeps, as in Kubernetes.
 const MAX_UPDATE_ENTRIES: usize = 10;
@@ -57,28 +60,27 @@ impl fmt::Display for ManagerId {
 
 /// The owners of a stored object.
 pub(crate) fn read(object: &Object) -> Owners {
-    object.get(MANAGED_FIELDS).cloned().and_then(decode).unwrap_or_default()
+    MANAGED_FIELDS.json(object).cloned().and_then(decode).unwrap_or_default()
 }
 
 /// `None` if any entry is malformed.
 pub(crate) fn decode(entries: Value) -> Option<Owners> {
     let Value::Array(entries) = entries else { return None };
-    entries.into_iter().map(decode_entry).collect()
+    entries.into_iter().map(|entry| decode_entry(entry.into())).collect()
 }
 
-fn decode_entry(mut entry: Value) -> Option<(ManagerId, OwnedFields)> {
-    let fields =
-        entry.get_mut("fieldsV1").map(Value::take).map_or(Some(FieldSet::default()), FieldSet::decode)?;
-    let text = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
-    let version = text("apiVersion");
-    let operation = match entry["operation"].as_str()? {
+fn decode_entry(mut entry: ManagedFieldsEntry) -> Option<(ManagerId, OwnedFields)> {
+    let fields = FIELDS_V1.remove(&mut entry).map_or(Some(FieldSet::default()), FieldSet::decode)?;
+    let [version, name, subresource] =
+        [API_VERSION, MANAGER, SUBRESOURCE].map(|field| field.get(&entry).to_owned());
+    let operation = match OPERATION.get(&entry) {
         "Apply" => Operation::Apply,
         "Update" => Operation::Update(version.clone()),
         _ => return None,
     };
-    let manager = ManagerId { name: text("manager"), operation, subresource: text("subresource") };
-    let is_valid = !version.is_empty() && entry["fieldsType"] == "FieldsV1";
-    is_valid.then(|| (manager, OwnedFields { version, time: text("time"), fields }))
+    let is_valid = !version.is_empty() && FIELDS_TYPE.get(&entry) == "FieldsV1";
+    let time = TIME.text(&entry).to_owned();
+    is_valid.then_some((ManagerId { name, operation, subresource }, OwnedFields { version, time, fields }))
 }
 
 /// Lists the owners in an object without entries: appliers first, then by time.
@@ -87,21 +89,17 @@ pub(crate) fn write(object: &mut Object, owners: Owners) {
     entries
         .sort_by_cached_key(|(manager, owned)| (manager.operation != Operation::Apply, owned.time.clone()));
     if !entries.is_empty() {
-        object.set(MANAGED_FIELDS, entries.into_iter().map(encode_entry).collect::<Value>());
+        MANAGED_FIELDS.set(object, entries.into_iter().map(encode_entry).collect::<Value>());
     }
 }
 
 fn encode_entry((manager, owned): (ManagerId, OwnedFields)) -> Value {
     let operation = if manager.operation == Operation::Apply { "Apply" } else { "Update" };
     let mut entry = json!({"operation": operation, "apiVersion": owned.version, "fieldsType": "FieldsV1"});
-    entry["fieldsV1"] = owned.fields.encode();
-    for (name, text) in
-        [("manager", manager.name), ("subresource", manager.subresource), ("time", owned.time)]
-    {
-        if !text.is_empty() {
-            entry[name] = text.into();
-        }
-    }
+    FIELDS_V1.in_json().set(&mut entry, owned.fields.encode());
+    MANAGER.in_json().set_or_omit(&mut entry, manager.name);
+    SUBRESOURCE.in_json().set_or_omit(&mut entry, manager.subresource);
+    TIME.in_json().set_or_omit(&mut entry, Value::from(owned.time));
     entry
 }
 
@@ -131,21 +129,21 @@ pub(crate) fn limit_update_entries(owners: &mut Owners) {
 /// all that a manager changed, and such a request must write nothing.
 #[must_use]
 pub fn is_unchanged(old: &Object, new: &Object) -> bool {
-    let (Some(old_metadata), Some(new_metadata)) = (old.get(&["metadata"]), new.get(&["metadata"])) else {
+    let (Some(old_metadata), Some(new_metadata)) = (METADATA.json(old), METADATA.json(new)) else {
         return old == new;
     };
-    let is_content = |(name, _): &(&String, &Value)| *name != "metadata";
+    let is_content = |(name, _): &(&String, &Value)| *name != METADATA.name();
     old.as_map().iter().filter(is_content).eq(new.as_map().iter().filter(is_content))
-        && fields_except(old_metadata, "managedFields") == fields_except(new_metadata, "managedFields")
+        && fields_except(old_metadata, MANAGED_FIELDS.name())
+            == fields_except(new_metadata, MANAGED_FIELDS.name())
         && timeless_entries(old) == timeless_entries(new)
 }
 
 fn timeless_entries(object: &Object) -> Vec<Vec<(&String, &Value)>> {
-    let mut entries: Vec<&Value> = object::list(object, MANAGED_FIELDS).collect();
-    entries.sort_by_key(|&entry| {
-        ["manager", "operation", "subresource", "apiVersion"].map(|name| entry[name].as_str())
-    });
-    entries.into_iter().map(|entry| fields_except(entry, "time")).collect()
+    let mut entries: Vec<_> = MANAGED_FIELDS.get(object).collect();
+    entries
+        .sort_by_key(|&entry| [MANAGER, OPERATION, SUBRESOURCE, API_VERSION].map(|field| field.find(entry)));
+    entries.into_iter().map(|entry| fields_except(entry.json(), TIME.name())).collect()
 }
 
 fn fields_except<'a>(map: &'a Value, skipped: &str) -> Vec<(&'a String, &'a Value)> {

@@ -8,6 +8,8 @@
 //!
 //! This crate is pure: it has no clock and no randomness. Only a named time zone makes it read a file.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod activation;
 mod checker;
 mod cost;

@@ -11,6 +11,7 @@ pub(crate) fn apply(node: &SchemaNode, value: &mut Value) {
     fill(node, value, &mut 0);
 }
 
+#[allow(clippy::disallowed_methods, reason = "the user's schema names the fields")]
 fn fill(node: &SchemaNode, value: &mut Value, added_bytes: &mut usize) {
     if !node.has_defaults || *added_bytes > MAX_ADDED_BYTES {
         return;

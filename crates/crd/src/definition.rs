@@ -8,12 +8,17 @@ mod structure;
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_cel::{CostBudget, REQUEST_BUDGET};
+use xebec_model::JsonSchema;
+use xebec_model::field::{self, Part};
+use xebec_model::json_schema::{
+    self, ADDITIONAL_PROPERTIES, ITEMS, LIST_TYPE, MAX_ITEMS, MAX_PROPERTIES, TYPE,
+};
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::{Field, Key};
 
 use crate::findings::{Findings, Violation, quote_text};
 use crate::pruning;
-use crate::schema_node::{LIST_TYPE, RESOURCE_FIELDS, SchemaNode, text};
+use crate::schema_node::{RESOURCE_FIELDS, SchemaNode};
 use crate::validation::Validator;
 
 /// What is wrong with an `openAPIV3Schema` at this path of its definition.
@@ -33,8 +38,9 @@ pub fn check_schema(schema: &Value, path: &str) -> Vec<FieldError> {
         occurrences: Some(1),
         root_field: None,
     };
+    let (root, schema) = (SchemaNode::compile_root(schema), JsonSchema::from_json(schema));
     checker.check_root(schema, &path);
-    checker.visit(schema, &SchemaNode::compile_root(schema), scope, &path);
+    checker.visit(schema, &root, scope, &path);
     checker.check_total_cost(&path);
     checker.findings.errors
 }
@@ -63,16 +69,19 @@ struct SchemaScope<'a> {
 }
 
 impl SchemaScope<'_> {
-    fn repeated(self, max: &Value) -> Self {
-        Self {
-            occurrences: self.occurrences.zip(max.as_u64()).map(|(outer, max)| outer.saturating_mul(max)),
-            ..self
-        }
+    fn repeated(self, max: Option<u64>) -> Self {
+        Self { occurrences: self.occurrences.zip(max).map(|(outer, max)| outer.saturating_mul(max)), ..self }
     }
 }
 
 impl SchemaChecker {
-    fn visit(&mut self, schema: &Value, node: &SchemaNode, scope: SchemaScope<'_>, path: &FieldPath<'_>) {
+    fn visit(
+        &mut self,
+        schema: &JsonSchema,
+        node: &SchemaNode,
+        scope: SchemaScope<'_>,
+        path: &FieldPath<'_>,
+    ) {
         let errors_before = self.findings.errors.len();
         self.check_keywords(schema, path);
         self.check_structure(schema, scope, path);
@@ -88,7 +97,7 @@ impl SchemaChecker {
 
     fn visit_children(
         &mut self,
-        schema: &Value,
+        schema: &JsonSchema,
         node: &SchemaNode,
         scope: SchemaScope<'_>,
         path: &FieldPath<'_>,
@@ -102,20 +111,29 @@ impl SchemaChecker {
                 ..fields
             };
             self.visit(
-                &schema["properties"][name],
+                json_schema::property(schema, name),
                 child,
                 scope,
                 &path.child(Field("properties")).child(Key(name)),
             );
         }
-        let uncorrelated = scope.uncorrelated.or((schema[LIST_TYPE] != "map").then_some(path));
+        let uncorrelated = scope.uncorrelated.or((LIST_TYPE.get(schema) != "map").then_some(path));
         let items = SchemaScope { place: "for specified array items", uncorrelated, ..scope };
         for (keyword, child, scope) in [
-            ("additionalProperties", &node.additional, fields.repeated(&schema["maxProperties"])),
-            ("items", &node.items, items.repeated(&schema["maxItems"])),
+            (
+                ADDITIONAL_PROPERTIES,
+                &node.additional,
+                fields.repeated(json_schema::max_size(schema, MAX_PROPERTIES)),
+            ),
+            (ITEMS, &node.items, items.repeated(json_schema::max_size(schema, MAX_ITEMS))),
         ] {
-            if let Some(child) = child.as_ref().filter(|_| schema[keyword].is_object()) {
-                self.visit(&schema[keyword], child, scope, &path.child(Field(keyword)));
+            if let Some(child) = child.as_ref().filter(|_| keyword.get(schema).is_object()) {
+                self.visit(
+                    JsonSchema::from_json(keyword.get(schema)),
+                    child,
+                    scope,
+                    &path.child(Field(keyword.name())),
+                );
             }
         }
     }
@@ -137,43 +155,60 @@ impl SchemaChecker {
     }
 
     /// Reports a keyword as missing or invalid.
-    fn reject(&mut self, schema: &Value, keyword: &str, path: &FieldPath<'_>, detail: &str) {
-        let value = &schema[keyword];
+    fn reject<S, T>(
+        &mut self,
+        schema: &Part<S>,
+        keyword: field::Field<Part<S>, T>,
+        path: &FieldPath<'_>,
+        detail: &str,
+    ) {
+        let value = keyword.untyped().get(schema);
         let violation =
             if value.is_null() { Violation::required(detail) } else { Violation::invalid(value, detail) };
-        self.findings.add(&path.child(Field(keyword)), violation);
+        self.findings.add(&path.child(Field(keyword.name())), violation);
     }
 
     /// Reports a keyword if it is set.
-    fn forbid(&mut self, schema: &Value, keyword: &str, path: &FieldPath<'_>, detail: &str) {
-        if is_set(&schema[keyword]) {
-            self.findings.add(&path.child(Field(keyword)), Violation::forbidden(detail));
+    fn forbid<S, T>(
+        &mut self,
+        schema: &Part<S>,
+        keyword: field::Field<Part<S>, T>,
+        path: &FieldPath<'_>,
+        detail: &str,
+    ) {
+        if is_used(schema, keyword) {
+            self.findings.add(&path.child(Field(keyword.name())), Violation::forbidden(detail));
         }
     }
 
-    fn require_type(&mut self, schema: &Value, expected: &str, path: &FieldPath<'_>, condition: &str) {
-        if schema["type"] != expected {
-            self.reject(schema, "type", path, format!("must be {expected} {condition}").trim_end());
+    fn require_type(&mut self, schema: &JsonSchema, expected: &str, path: &FieldPath<'_>, condition: &str) {
+        if TYPE.get(schema) != expected {
+            self.reject(schema, TYPE, path, format!("must be {expected} {condition}").trim_end());
         }
     }
 
-    fn check_choice(&mut self, schema: &Value, keyword: &str, path: &FieldPath<'_>, choices: &[&str]) {
-        let value = &schema[keyword];
-        if is_set(value) && !choices.contains(&text(value)) {
+    fn check_choice<S, T>(
+        &mut self,
+        schema: &Part<S>,
+        keyword: field::Field<Part<S>, T>,
+        path: &FieldPath<'_>,
+        choices: &[&str],
+    ) {
+        let value = keyword.untyped().get(schema);
+        if is_set(value) && !choices.contains(&keyword.text(schema)) {
             let choices: Vec<_> = choices.iter().copied().map(quote_text).collect();
             self.findings
-                .add(&path.child(Field(keyword)), Violation::unsupported(value, &choices.join(", ")));
+                .add(&path.child(Field(keyword.name())), Violation::unsupported(value, &choices.join(", ")));
         }
     }
 }
 
 /// Whether a keyword has more than the zero value, which Go does not tell from absence.
 fn is_set(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(false) => false,
-        Value::String(text) => !text.is_empty(),
-        Value::Array(items) => !items.is_empty(),
-        Value::Object(fields) => !fields.is_empty(),
-        _ => true,
-    }
+    *value != false && !field::is_empty(value)
+}
+
+/// Whether a keyword [is set](is_set), whatever the type of its value.
+fn is_used<S, T>(schema: &Part<S>, keyword: field::Field<Part<S>, T>) -> bool {
+    keyword.json(schema).is_some_and(is_set)
 }

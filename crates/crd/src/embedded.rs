@@ -3,12 +3,13 @@
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
+use xebec_model::object::{API_VERSION, KIND, METADATA};
+use xebec_model::{ObjectMeta, object_meta};
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::Field;
 use xebec_schema::{schema_table, strict_decoding};
 
 use crate::findings::{Findings, Violation};
-use crate::schema_node::text;
 
 /// Removes and returns the unknown fields of metadata, or finds one of a wrong type.
 pub(crate) fn decode_metadata(metadata: &mut Value) -> Result<Vec<FieldError>, FieldError> {
@@ -17,13 +18,13 @@ pub(crate) fn decode_metadata(metadata: &mut Value) -> Result<Vec<FieldError>, F
 }
 
 pub(crate) fn validate(resource: &Value, path: &FieldPath<'_>, findings: &mut Findings) {
-    for field in ["apiVersion", "kind"] {
-        if let Some(violation) = check_type_field(field, &resource[field]) {
-            findings.add(&path.child(Field(field)), violation);
+    for field in [API_VERSION, KIND] {
+        if let Some(violation) = check_type_field(field.name(), field.untyped().in_json().get(resource)) {
+            findings.add(&path.child(Field(field.name())), violation);
         }
     }
-    if !resource["metadata"].is_null() {
-        validate_metadata(&resource["metadata"], &path.child(Field("metadata")), findings);
+    if let Some(metadata) = METADATA.in_json().json(resource) {
+        validate_metadata(metadata, &path.child(Field(METADATA.name())), findings);
     }
 }
 
@@ -54,19 +55,19 @@ fn validate_metadata(metadata: &Value, path: &FieldPath<'_>, findings: &mut Find
             findings.add(&path.child(Field(field)), Violation::invalid(&value.into(), &why));
         }
     };
+    let metadata = ObjectMeta::from_json(metadata);
     // A template needs no name.
-    let given = |field: &str| metadata[field].as_str().filter(|value| !value.is_empty());
-    if let Some(value) = given("name") {
+    if let Some(value) = object_meta::NAME.non_empty(metadata) {
         check("name", value, name::path_segment);
     }
-    if let Some(value) = given("namespace") {
+    if let Some(value) = object_meta::NAMESPACE.non_empty(metadata) {
         check("namespace", value, name::dns_label);
     }
-    for (key, value) in metadata["labels"].as_object().into_iter().flatten() {
+    for (key, value) in object_meta::LABELS.get(metadata) {
         check("labels", key, name::qualified);
-        check("labels", text(value), name::label_value);
+        check("labels", value, name::label_value);
     }
-    for (key, _) in metadata["annotations"].as_object().into_iter().flatten() {
+    for key in object_meta::ANNOTATIONS.get(metadata).keys() {
         check("annotations", &key.to_lowercase(), name::qualified);
     }
 }

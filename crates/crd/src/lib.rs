@@ -5,6 +5,8 @@
 //!
 //! This crate is pure: it has no clock, no randomness and no I/O.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod defaulting;
 mod definition;
 mod embedded;

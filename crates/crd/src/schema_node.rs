@@ -4,20 +4,22 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use xebec_cel::Type;
+use xebec_model::JsonSchema;
+use xebec_model::field::{Field, Json};
+use xebec_model::json_schema::{
+    self, ADDITIONAL_PROPERTIES, ALL_OF, ANY_OF, DEFAULT, EMBEDDED_RESOURCE, INT_OR_STRING, ITEMS,
+    LIST_MAP_KEYS, LIST_TYPE, NOT, NULLABLE, ONE_OF, PRESERVE_UNKNOWN_FIELDS, REQUIRED, TYPE, VALIDATIONS,
+};
 
 use crate::validation::constraints::Constraint;
 use crate::validation::rules::ValidationRule;
 
-pub(crate) const EMBEDDED_RESOURCE: &str = "x-kubernetes-embedded-resource";
-pub(crate) const INT_OR_STRING: &str = "x-kubernetes-int-or-string";
-pub(crate) const LIST_MAP_KEYS: &str = "x-kubernetes-list-map-keys";
-pub(crate) const LIST_TYPE: &str = "x-kubernetes-list-type";
-pub(crate) const MAP_TYPE: &str = "x-kubernetes-map-type";
-pub(crate) const PRESERVE_UNKNOWN: &str = "x-kubernetes-preserve-unknown-fields";
-pub(crate) const VALIDATIONS: &str = "x-kubernetes-validations";
 pub(crate) const JSON_TYPES: [&str; 6] = ["array", "boolean", "integer", "number", "object", "string"];
 /// The fields that every resource has without declaring them.
 pub(crate) const RESOURCE_FIELDS: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
+/// A keyword of a schema, whatever its value is.
+pub(crate) type Keyword = Field<JsonSchema, Json>;
 
 /// The schema of one value.
 #[derive(Debug, Default)]
@@ -62,67 +64,71 @@ pub(crate) enum Junctor {
 impl Junctor {
     pub(crate) const ALL: [Self; 4] = [Self::AllOf, Self::AnyOf, Self::OneOf, Self::Not];
 
-    pub(crate) fn keyword(self) -> &'static str {
+    pub(crate) fn keyword(self) -> Keyword {
         match self {
-            Self::AllOf => "allOf",
-            Self::AnyOf => "anyOf",
-            Self::OneOf => "oneOf",
-            Self::Not => "not",
+            Self::AllOf => ALL_OF.untyped(),
+            Self::AnyOf => ANY_OF.untyped(),
+            Self::OneOf => ONE_OF.untyped(),
+            Self::Not => NOT.untyped(),
         }
     }
 
-    pub(crate) fn branches(self, schema: &Value) -> &[Value] {
-        let branches = &schema[self.keyword()];
-        if branches.is_object() { std::slice::from_ref(branches) } else { array(branches) }
+    pub(crate) fn branches(self, schema: &JsonSchema) -> Vec<&JsonSchema> {
+        let value = self.keyword().get(schema);
+        let branches = if value.is_object() { std::slice::from_ref(value) } else { array(value) };
+        branches.iter().map(JsonSchema::from_json).collect()
     }
 }
 
 impl SchemaNode {
     pub(crate) fn compile_root(schema: &Value) -> Self {
-        let mut root = Self::compile(schema, &Type::from_resource_schema(schema));
+        let mut root = Self::compile(JsonSchema::from_json(schema), &Type::from_resource_schema(schema));
         root.is_root = true;
         root.is_embedded = false;
         root.preserves_unknown |= root.types.is_empty() && root.properties.is_empty();
         root
     }
 
-    fn compile(schema: &Value, ty: &Type) -> Self {
+    fn compile(schema: &JsonSchema, ty: &Type) -> Self {
         let mut node = Self::from_keywords(schema, ty);
-        for (name, property) in properties(schema) {
+        for (name, property) in json_schema::properties(schema) {
             let child = Self::compile(property, ty.field(name));
-            node.defaulted.extend(child.default.as_ref().map(|_| name.clone()));
+            node.defaulted.extend(child.default.as_ref().map(|_| name.to_owned()));
             let child = node.adopt(child);
-            node.properties.insert(name.clone(), child);
+            node.properties.insert(name.to_owned(), child);
         }
-        node.items = schema.get("items").map(|items| node.adopt(Self::compile(items, ty.item())));
-        node.additional = match &schema["additionalProperties"] {
+        node.items = ITEMS
+            .is_set(schema)
+            .then(|| node.adopt(Self::compile(json_schema::item_schema(schema), ty.item())));
+        node.additional = match ADDITIONAL_PROPERTIES.get(schema) {
             Value::Bool(_) => Some(Box::new(Self { is_nullable: true, ..Self::default() })),
-            values => values.is_object().then(|| node.adopt(Self::compile(values, ty.item()))),
+            _ => json_schema::value_schema(schema).map(|values| node.adopt(Self::compile(values, ty.item()))),
         };
         for junctor in Junctor::ALL.into_iter().filter(|junctor| !junctor.branches(schema).is_empty()) {
-            let branches = junctor.branches(schema).iter().map(|branch| Self::compile(branch, ty));
+            let branches = junctor.branches(schema).into_iter().map(|branch| Self::compile(branch, ty));
             node.junctors.push((junctor, branches.collect()));
         }
         node
     }
 
     /// The node without its children.
-    fn from_keywords(schema: &Value, ty: &Type) -> Self {
-        let names = |keyword| array(&schema[keyword]).iter().map(|name| text(name).to_owned()).collect();
+    fn from_keywords(schema: &JsonSchema, ty: &Type) -> Self {
         let rules: Vec<_> =
-            array(&schema[VALIDATIONS]).iter().map(|rule| ValidationRule::compile(rule, schema)).collect();
-        let default = schema.get("default").filter(|default| !default.is_null());
+            VALIDATIONS.get(schema).map(|rule| ValidationRule::compile(rule, schema)).collect();
+        let default = DEFAULT.find(schema);
         Self {
-            types: match schema[INT_OR_STRING] {
-                Value::Bool(true) => vec!["integer", "string"],
-                _ => JSON_TYPES.into_iter().filter(|name| schema["type"] == *name).collect(),
+            types: if INT_OR_STRING.get(schema) {
+                vec!["integer", "string"]
+            } else {
+                JSON_TYPES.into_iter().filter(|name| TYPE.get(schema) == *name).collect()
             },
-            is_nullable: schema["nullable"] == true,
-            is_embedded: schema[EMBEDDED_RESOURCE] == true,
-            preserves_unknown: schema[PRESERVE_UNKNOWN] == true,
-            forbids_additional: schema["additionalProperties"] == false,
-            list_keys: matches!(text(&schema[LIST_TYPE]), "set" | "map").then(|| names(LIST_MAP_KEYS)),
-            required: names("required"),
+            is_nullable: NULLABLE.get(schema),
+            is_embedded: EMBEDDED_RESOURCE.get(schema),
+            preserves_unknown: PRESERVE_UNKNOWN_FIELDS.get(schema),
+            forbids_additional: *ADDITIONAL_PROPERTIES.get(schema) == false,
+            list_keys: matches!(LIST_TYPE.get(schema), "set" | "map")
+                .then(|| LIST_MAP_KEYS.get(schema).map(str::to_owned).collect()),
+            required: REQUIRED.get(schema).map(str::to_owned).collect(),
             constraints: Constraint::compile_all(schema),
             default: default.map(|default| (default.clone(), default.to_string().len())),
             has_defaults: default.is_some(),
@@ -151,8 +157,4 @@ pub(crate) fn text(value: &Value) -> &str {
 
 pub(crate) fn array(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
-}
-
-pub(crate) fn properties(schema: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    schema["properties"].as_object().into_iter().flatten()
 }

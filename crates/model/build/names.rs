@@ -12,6 +12,8 @@ const RENAMED_TYPES: &[(&str, &str)] = &[
     ("events.v1.Event", "EventV1"),
     ("flowcontrol.v1.Subject", "FlowSubject"),
     ("storage.v1.TokenRequest", "CSITokenRequest"),
+    // The name is clumsy.
+    ("apiextensions.v1.JSONSchemaProps", "JsonSchema"),
     // The parsed form has the name.
     ("core.v1.NodeAffinity", "NodeAffinitySpec"),
     ("core.v1.Taint", "TaintSpec"),
@@ -88,12 +90,12 @@ pub(crate) fn type_name(schema_name: &str) -> String {
     name.to_upper_camel_case()
 }
 
-/// `podIPs` becomes `POD_IPS`.
+/// `podIPs` becomes `POD_IPS`, and `x-kubernetes-list-type` becomes `LIST_TYPE`.
 pub(crate) fn constant_name(name: &str) -> String {
     let plurals = ["CIDRs", "IPs", "URLs", "WWNs"];
     let name =
         plurals.iter().fold(name.to_owned(), |name, plural| name.replace(plural, &plural.to_uppercase()));
-    name.replace("APIV3", "ApiV3").to_shouty_snake_case()
+    name.trim_start_matches("x-kubernetes-").replace("APIV3", "ApiV3").to_shouty_snake_case()
 }
 
 /// `PodSpec` becomes `pod_spec`.

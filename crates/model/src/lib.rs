@@ -27,6 +27,7 @@ pub mod container;
 pub mod fencing;
 pub mod field;
 pub mod host_port;
+pub mod json_schema;
 pub mod node_affinity;
 pub mod node_labels;
 pub mod ordinals;

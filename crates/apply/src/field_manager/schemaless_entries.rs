@@ -5,6 +5,7 @@
 //! would leave dropped items in place, and would remove the server's additions.
 
 use xebec_api::object::Object;
+use xebec_model::{certificate_signing_request, ingress, job, namespace, pod};
 
 use crate::field_set::FieldSet;
 use crate::managed_fields::{Operation, Owners};
@@ -13,12 +14,12 @@ use crate::typed_value::TypedValue;
 
 /// By kind, the fields in which the server adds something to a new object only.
 const GENERATED_FIELDS: &[(&str, &[&str])] = &[
-    ("CertificateSigningRequest", &["spec"]),
-    ("Ingress", &["spec", "ingressClassName"]),
-    ("Job", &["spec", "selector"]),
-    ("Job", &["spec", "template"]),
-    ("Namespace", &["spec"]),
-    ("Pod", &["spec"]),
+    ("CertificateSigningRequest", certificate_signing_request::SPEC.path()),
+    ("Ingress", ingress::spec::INGRESS_CLASS_NAME.path()),
+    ("Job", job::spec::SELECTOR.path()),
+    ("Job", job::spec::TEMPLATE.path()),
+    ("Namespace", namespace::SPEC.path()),
+    ("Pod", pod::SPEC.path()),
 ];
 
 /// Whether such a release created the object, and nobody has applied to it since. Today the creator

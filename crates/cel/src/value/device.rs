@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use serde_json::{Map, Value as Json};
+use xebec_model::{device_attribute, device_capacity};
 
 use super::Value;
 use super::map::MapValue;
@@ -46,8 +47,11 @@ impl Type {
 }
 
 /// The value of an attribute or a capacity.
+#[allow(clippy::disallowed_methods, reason = "the value is an attribute or a capacity")]
 pub(super) fn entry<'a>(fields: &'a Map<String, Json>, budget: &mut CostBudget) -> EvalResult<Value<'a>> {
-    for (field, constructor) in [("version", "semver"), ("value", "quantity")] {
+    for (field, constructor) in
+        [(device_attribute::VERSION.name(), "semver"), (device_capacity::VALUE.name(), "quantity")]
+    {
         if let Some(json) = fields.get(field) {
             let text = json.as_str().map_or_else(|| json.to_string(), str::to_owned);
             return library::call(constructor, false, &[Value::string(&text)], budget);

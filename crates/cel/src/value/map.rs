@@ -70,6 +70,7 @@ impl<'a> MapValue<'a> {
         }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the expression names the key")]
     pub(crate) fn get(&self, key: &Value<'_>, budget: &mut CostBudget) -> EvalResult<Option<Value<'a>>> {
         budget.charge_scan(key.text_bytes())?;
         match (self, key) {

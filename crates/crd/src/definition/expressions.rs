@@ -1,13 +1,17 @@
 //! Checks `x-kubernetes-validations`: types, the use of `oldSelf`, and the estimated cost.
 
-use serde_json::Value;
 use xebec_cel::{Environment, Program, Type, max_occurrences};
+use xebec_model::field::{self, Text};
+use xebec_model::json_schema::VALIDATIONS;
+use xebec_model::validation_rule::{
+    FIELD_PATH, MESSAGE, MESSAGE_EXPRESSION, OPTIONAL_OLD_SELF, REASON, RULE,
+};
+use xebec_model::{JsonSchema, ValidationRule};
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::{Field, Index};
 
-use super::{SchemaChecker, SchemaScope, is_set};
+use super::{SchemaChecker, SchemaScope, is_used};
 use crate::findings::Violation;
-use crate::schema_node::{VALIDATIONS, array, text};
 use crate::validation::rules::resolve_field_path;
 
 const MAX_RULE_COST: u64 = 10_000_000;
@@ -18,29 +22,28 @@ const REASONS: [&str; 4] =
 impl SchemaChecker {
     pub(super) fn check_rules(
         &mut self,
-        schema: &Value,
+        schema: &JsonSchema,
         self_type: &Type,
         scope: SchemaScope<'_>,
         path: &FieldPath<'_>,
     ) {
-        let rules = array(&schema[VALIDATIONS]);
+        let rules = VALIDATIONS.get(schema);
         if rules.is_empty() {
             return;
         }
         let occurrences = scope.occurrences.unwrap_or_else(|| max_occurrences(schema));
-        let path = path.child(Field(VALIDATIONS));
-        for (index, rule) in rules.iter().enumerate() {
+        let path = path.child(Field(VALIDATIONS.name()));
+        for (index, rule) in rules.enumerate() {
             let path = path.child(Index(index));
             self.check_reporting(rule, schema, &path);
-            if let Some(program) = self.compile(rule, "rule", self_type, &Type::Bool, &path) {
+            if let Some(program) = self.compile(rule, RULE, self_type, &Type::Bool, &path) {
                 self.check_old_self(rule, &program, scope, &path);
-                self.add_cost("rule", program.estimated_cost().saturating_mul(occurrences), &path);
+                self.add_cost(RULE.name(), program.estimated_cost().saturating_mul(occurrences), &path);
             }
-            if is_set(&rule["messageExpression"])
-                && let Some(program) =
-                    self.compile(rule, "messageExpression", self_type, &Type::String, &path)
+            if is_used(rule, MESSAGE_EXPRESSION)
+                && let Some(program) = self.compile(rule, MESSAGE_EXPRESSION, self_type, &Type::String, &path)
             {
-                self.add_cost("messageExpression", program.estimated_cost(), &path);
+                self.add_cost(MESSAGE_EXPRESSION.name(), program.estimated_cost(), &path);
             }
         }
     }
@@ -52,19 +55,16 @@ impl SchemaChecker {
 
     fn compile(
         &mut self,
-        rule: &Value,
-        field: &str,
+        rule: &ValidationRule,
+        field: field::Field<ValidationRule, Text>,
         self_type: &Type,
         result: &Type,
         path: &FieldPath<'_>,
     ) -> Option<Program> {
-        let old_type = if rule["optionalOldSelf"] == true {
-            Type::optional(self_type.clone())
-        } else {
-            self_type.clone()
-        };
+        let old_type =
+            if OPTIONAL_OLD_SELF.get(rule) { Type::optional(self_type.clone()) } else { self_type.clone() };
         let environment = Environment::default().with("self", self_type.clone()).with("oldSelf", old_type);
-        let source = text(&rule[field]);
+        let source = field.get(rule);
         let detail = match environment.compile(source) {
             Ok(program) if program.may_return(result) => return Some(program),
             Ok(_) => format!("cel expression must evaluate to a {result}"),
@@ -76,25 +76,25 @@ impl SchemaChecker {
     }
 
     /// Checks the fields that shape a rule's error.
-    fn check_reporting(&mut self, rule: &Value, schema: &Value, path: &FieldPath<'_>) {
-        let has_lines = |field: &str| text(&rule[field]).trim().contains(['\n', '\r']);
-        let has_message = is_set(&rule["message"]);
-        if has_message && text(&rule["message"]).trim().is_empty() {
-            self.reject(rule, "message", path, "must be non-empty if specified");
-        } else if has_lines("message") {
-            self.reject(rule, "message", path, "must not contain line breaks");
-        } else if has_lines("rule") && !has_message {
-            self.reject(rule, "message", path, "message must be specified if rule contains line breaks");
+    fn check_reporting(&mut self, rule: &ValidationRule, schema: &JsonSchema, path: &FieldPath<'_>) {
+        let has_lines = |field: field::Field<_, Text>| field.get(rule).trim().contains(['\n', '\r']);
+        let has_message = is_used(rule, MESSAGE);
+        if has_message && MESSAGE.get(rule).trim().is_empty() {
+            self.reject(rule, MESSAGE, path, "must be non-empty if specified");
+        } else if has_lines(MESSAGE) {
+            self.reject(rule, MESSAGE, path, "must not contain line breaks");
+        } else if has_lines(RULE) && !has_message {
+            self.reject(rule, MESSAGE, path, "message must be specified if rule contains line breaks");
         }
-        self.check_choice(rule, "reason", path, &REASONS);
-        if resolve_field_path(text(&rule["fieldPath"]), schema).is_none() {
-            self.reject(rule, "fieldPath", path, "must be a valid path, such as .limits['cpu']");
+        self.check_choice(rule, REASON, path, &REASONS);
+        if resolve_field_path(FIELD_PATH.get(rule), schema).is_none() {
+            self.reject(rule, FIELD_PATH, path, "must be a valid path, such as .limits['cpu']");
         }
     }
 
     fn check_old_self(
         &mut self,
-        rule: &Value,
+        rule: &ValidationRule,
         program: &Program,
         scope: SchemaScope<'_>,
         path: &FieldPath<'_>,
@@ -102,10 +102,10 @@ impl SchemaChecker {
         match (program.uses("oldSelf"), scope.uncorrelated) {
             (true, Some(list)) => {
                 let detail = "oldSelf cannot be used on the uncorrelatable portion of the schema within";
-                self.reject(rule, "rule", path, &format!("{detail} {}", list.to_text()));
+                self.reject(rule, RULE, path, &format!("{detail} {}", list.to_text()));
             }
-            (false, _) if !rule["optionalOldSelf"].is_null() => {
-                self.reject(rule, "optionalOldSelf", path, "may not be set if oldSelf is not used in rule");
+            (false, _) if OPTIONAL_OLD_SELF.is_set(rule) => {
+                self.reject(rule, OPTIONAL_OLD_SELF, path, "may not be set if oldSelf is not used in rule");
             }
             _ => {}
         }

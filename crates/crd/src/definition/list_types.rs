@@ -2,27 +2,29 @@
 
 use std::collections::HashSet;
 
-use serde_json::Value;
+use xebec_model::JsonSchema;
+use xebec_model::json_schema::{
+    self, DEFAULT, LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, NULLABLE, PROPERTIES, REQUIRED, TYPE,
+};
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::{Field, Key};
 
-use super::{SchemaChecker, is_set};
-use crate::schema_node::{LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, array, text};
+use super::{SchemaChecker, is_used};
 
 const IN_MAP_LIST: &str = "if parent array's x-kubernetes-list-type is map";
 const IS_KEY: &str = "this property is in x-kubernetes-list-map-keys";
 
 impl SchemaChecker {
-    pub(super) fn check_list_type(&mut self, schema: &Value, path: &FieldPath<'_>) {
-        let list_type = text(&schema[LIST_TYPE]);
+    pub(super) fn check_list_type(&mut self, schema: &JsonSchema, path: &FieldPath<'_>) {
+        let list_type = LIST_TYPE.get(schema);
         if !list_type.is_empty() {
             self.check_choice(schema, LIST_TYPE, path, &["atomic", "set", "map"]);
             self.require_type(schema, "array", path, "if x-kubernetes-list-type is specified");
         }
-        if is_set(&schema[LIST_MAP_KEYS]) && list_type != "map" {
+        if is_used(schema, LIST_MAP_KEYS) && list_type != "map" {
             self.reject(schema, LIST_TYPE, path, "must be map if x-kubernetes-list-map-keys is non-empty");
         }
-        let (items, items_path) = (&schema["items"], path.child(Field("items")));
+        let (items, items_path) = (json_schema::item_schema(schema), path.child(Field("items")));
         match list_type {
             "set" => self.check_set_items(items, &items_path),
             "map" => self.check_map_keys(schema, path),
@@ -30,19 +32,19 @@ impl SchemaChecker {
         }
         self.forbid(
             items,
-            "nullable",
+            NULLABLE,
             &items_path,
             &format!("cannot be nullable when {LIST_TYPE} is {list_type}"),
         );
     }
 
-    fn check_set_items(&mut self, items: &Value, path: &FieldPath<'_>) {
-        let keyword = match text(&items["type"]) {
+    fn check_set_items(&mut self, items: &JsonSchema, path: &FieldPath<'_>) {
+        let keyword = match TYPE.get(items) {
             "object" => MAP_TYPE,
-            "array" if is_set(&items[LIST_TYPE]) => LIST_TYPE,
+            "array" if is_used(items, LIST_TYPE) => LIST_TYPE,
             _ => return,
         };
-        if items[keyword] != "atomic" {
+        if keyword.get(items) != "atomic" {
             self.reject(
                 items,
                 keyword,
@@ -52,16 +54,16 @@ impl SchemaChecker {
         }
     }
 
-    fn check_map_keys(&mut self, schema: &Value, path: &FieldPath<'_>) {
-        let (items, keys) = (&schema["items"], array(&schema[LIST_MAP_KEYS]));
+    fn check_map_keys(&mut self, schema: &JsonSchema, path: &FieldPath<'_>) {
+        let (items, keys) = (json_schema::item_schema(schema), LIST_MAP_KEYS.get(schema));
         self.require_type(items, "object", &path.child(Field("items")), IN_MAP_LIST);
         if keys.is_empty() {
             self.reject(schema, LIST_MAP_KEYS, path, "must not be empty if x-kubernetes-list-type is map");
         }
-        let required: HashSet<_> = array(&items["required"]).iter().map(text).collect();
+        let required: HashSet<_> = REQUIRED.get(items).collect();
         let mut seen = HashSet::new();
-        for key in keys.iter().map(text) {
-            match items["properties"].get(key) {
+        for key in keys {
+            match PROPERTIES.get(items).json(key).map(JsonSchema::from_json) {
                 _ if !seen.insert(key) => {
                     self.reject(schema, LIST_MAP_KEYS, path, "must not contain duplicate entries")
                 }
@@ -77,18 +79,18 @@ impl SchemaChecker {
         }
     }
 
-    fn check_key_field(&mut self, field: &Value, is_required: bool, path: &FieldPath<'_>) {
-        if matches!(text(&field["type"]), "array" | "object") {
-            self.reject(field, "type", path, &format!("must be a scalar type {IN_MAP_LIST}"));
+    fn check_key_field(&mut self, field: &JsonSchema, is_required: bool, path: &FieldPath<'_>) {
+        if matches!(TYPE.get(field), "array" | "object") {
+            self.reject(field, TYPE, path, &format!("must be a scalar type {IN_MAP_LIST}"));
         }
-        if !is_required && field["default"].is_null() {
+        if !is_required && !DEFAULT.is_set(field) {
             self.reject(
                 field,
-                "default",
+                DEFAULT,
                 path,
                 &format!("{IS_KEY}, so it must have a default or be a required property"),
             );
         }
-        self.forbid(field, "nullable", path, &format!("{IS_KEY}, so it cannot be nullable"));
+        self.forbid(field, NULLABLE, path, &format!("{IS_KEY}, so it cannot be nullable"));
     }
 }

@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 
 use serde_json::{Number, Value};
 use xebec_cel::{CostBudget, EvalError};
+use xebec_model::JsonSchema;
+use xebec_model::field::{Boolean, Field};
+use xebec_model::json_schema::{EXCLUSIVE_MAXIMUM, EXCLUSIVE_MINIMUM, TYPE};
 use xebec_schema::field_path::FieldPath;
 
 use super::correlation::{canonical_json, identity};
@@ -54,20 +57,20 @@ impl SizeUnit {
 }
 
 impl Constraint {
-    pub(crate) fn compile_all(schema: &Value) -> Vec<Self> {
-        let keywords = schema.as_object().into_iter().flatten();
+    pub(crate) fn compile_all(schema: &JsonSchema) -> Vec<Self> {
+        let keywords = schema.json().as_object().into_iter().flatten();
         keywords.filter_map(|(keyword, value)| Self::compile(keyword, value, schema)).collect()
     }
 
-    fn compile(keyword: &str, value: &Value, schema: &Value) -> Option<Self> {
+    fn compile(keyword: &str, value: &Value, schema: &JsonSchema) -> Option<Self> {
         let size = value.as_f64().map(|size| size as usize);
-        let bound = |side, flag: &str| {
-            Some(Self::Bound { limit: value.as_number()?.clone(), side, is_exclusive: schema[flag] == true })
+        let bound = |side, flag: Field<_, Boolean>| {
+            Some(Self::Bound { limit: value.as_number()?.clone(), side, is_exclusive: flag.get(schema) })
         };
         Some(match keyword {
             "enum" if !array(value).is_empty() => Self::from_choices(array(value)),
-            "minimum" => bound(Ordering::Greater, "exclusiveMinimum")?,
-            "maximum" => bound(Ordering::Less, "exclusiveMaximum")?,
+            "minimum" => bound(Ordering::Greater, EXCLUSIVE_MINIMUM)?,
+            "maximum" => bound(Ordering::Less, EXCLUSIVE_MAXIMUM)?,
             "multipleOf" => Self::MultipleOf(value.as_number()?.clone()),
             "minLength" => Self::MinSize(SizeUnit::Chars, size?),
             "maxLength" => Self::MaxSize(SizeUnit::Chars, size?),
@@ -76,7 +79,7 @@ impl Constraint {
             "minProperties" => Self::MinSize(SizeUnit::Properties, size?),
             "maxProperties" => Self::MaxSize(SizeUnit::Properties, size?),
             "pattern" => Self::Pattern(value.as_str()?.to_owned()),
-            "format" if value == "int32" && schema["type"] == "integer" => Self::Int32,
+            "format" if value == "int32" && TYPE.get(schema) == "integer" => Self::Int32,
             "format" => Self::Format(text(value).to_owned(), formats::find(text(value))?),
             _ => return None,
         })

@@ -35,6 +35,7 @@ impl<'a> CorrelatedValue<'a> {
         }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the user's schema names the fields")]
     fn field(self, name: &'a str, value: &'a Value) -> Option<(PathSegment<'a>, Self)> {
         let old = self.old.and_then(|old| old.get(name));
         Some((PathSegment::Field(name), Self { node: self.node.field(name)?, value, old }))
@@ -64,6 +65,7 @@ impl<'a> CorrelatedValue<'a> {
 }
 
 /// The JSON of an item's keys, or without keys of the whole item.
+#[allow(clippy::disallowed_methods, reason = "the user's schema names the fields")]
 pub(super) fn identity(item: &Value, keys: &[String], budget: &mut CostBudget) -> Result<String, EvalError> {
     budget.charge(keys.len())?;
     let fields = keys.iter().filter_map(|key| Some((key.clone(), item.get(key)?.clone())));

@@ -60,6 +60,7 @@ impl OpenApiPass<'_> {
         }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the user's schema names the fields")]
     fn check_fields(
         &mut self,
         node: &SchemaNode,

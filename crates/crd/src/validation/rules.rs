@@ -2,11 +2,16 @@
 
 use serde_json::Value;
 use xebec_cel::{Activation, CompileError, CostBudget, EvalError, Program};
+use xebec_model::JsonSchema;
+use xebec_model::field::{Field, Text};
+use xebec_model::json_schema::{ADDITIONAL_PROPERTIES, PROPERTIES};
+use xebec_model::validation_rule::{
+    FIELD_PATH, MESSAGE, MESSAGE_EXPRESSION, OPTIONAL_OLD_SELF, REASON, RULE,
+};
 use xebec_schema::field_path::{FieldPath, PathSegment};
 
 use super::correlation::CorrelatedValue;
 use crate::findings::{Findings, MAX_FINDINGS, Violation, quote};
-use crate::schema_node::text;
 
 /// A longer result of `messageExpression` is ignored, as in Kubernetes.
 const MAX_MESSAGE_BYTES: usize = 5 << 10;
@@ -23,17 +28,17 @@ pub(crate) struct ValidationRule {
 }
 
 impl ValidationRule {
-    pub(crate) fn compile(rule: &Value, schema: &Value) -> Self {
-        let given = |field: &str| Some(text(&rule[field]).trim()).filter(|value| !value.is_empty());
-        let program = Program::parse(text(&rule["rule"]).trim());
+    pub(crate) fn compile(rule: &xebec_model::ValidationRule, schema: &JsonSchema) -> Self {
+        let given = |field: Field<_, Text>| Some(field.get(rule).trim()).filter(|value| !value.is_empty());
+        let program = Program::parse(RULE.get(rule).trim());
         Self {
             is_transition: program.as_ref().is_ok_and(|program| program.uses("oldSelf")),
             program,
-            has_optional_old: rule["optionalOldSelf"] == true,
-            message: given("message").map(str::to_owned),
-            message_program: given("messageExpression").and_then(|source| Program::parse(source).ok()),
-            reason: text(&rule["reason"]).to_owned(),
-            field_path: given("fieldPath").and_then(|path| resolve_field_path(path, schema)),
+            has_optional_old: OPTIONAL_OLD_SELF.get(rule),
+            message: given(MESSAGE).map(str::to_owned),
+            message_program: given(MESSAGE_EXPRESSION).and_then(|source| Program::parse(source).ok()),
+            reason: REASON.get(rule).to_owned(),
+            field_path: given(FIELD_PATH).and_then(|path| resolve_field_path(path, schema)),
         }
     }
 
@@ -96,7 +101,7 @@ impl ValidationRule {
 }
 
 /// Turns a `fieldPath` such as `.limits['a.b']` into `limits[a.b]`, if the schema has that field.
-pub(crate) fn resolve_field_path(mut rest: &str, mut schema: &Value) -> Option<String> {
+pub(crate) fn resolve_field_path(mut rest: &str, mut schema: &JsonSchema) -> Option<String> {
     let mut resolved = String::new();
     while !rest.is_empty() {
         let (name, after) = match rest.strip_prefix('.') {
@@ -104,9 +109,9 @@ pub(crate) fn resolve_field_path(mut rest: &str, mut schema: &Value) -> Option<S
             None => rest.strip_prefix("['")?.split_once("']")?,
         };
         let name = name.replace(r"\'", "'").replace(r"\\", r"\");
-        let property = schema["properties"].get(&name);
+        let property = PROPERTIES.get(schema).json(&name);
         resolved.extend(if property.is_some() { [".", &name, ""] } else { ["[", &name, "]"] });
-        (rest, schema) = (after, property.or(schema.get("additionalProperties"))?);
+        (rest, schema) = (after, JsonSchema::from_json(property.or(ADDITIONAL_PROPERTIES.find(schema))?));
     }
     Some(resolved.strip_prefix('.').unwrap_or(&resolved).to_owned())
 }

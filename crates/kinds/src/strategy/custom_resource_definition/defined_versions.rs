@@ -8,9 +8,9 @@ use xebec_api::name;
 use xebec_model::field::{List, Text};
 use xebec_model::{
     CustomResourceColumnDefinition, CustomResourceDefinitionVersion, CustomResourceSubresourceScale,
-    JsonSchemaProps, SelectableField, custom_resource_column_definition as column,
+    JsonSchema, SelectableField, custom_resource_column_definition as column,
     custom_resource_definition_version as version, custom_resource_subresource_scale as scale,
-    json_schema_props as schema, selectable_field,
+    json_schema as schema, selectable_field,
 };
 
 use crate::custom::{MAX_PATH_FIELDS, split_path};
@@ -103,7 +103,7 @@ fn invalid_scale_path(path: &FieldRef<'_, Text>, roots: &[&str]) -> Option<Field
 
 fn validate_selectable_fields(
     fields: &FieldRef<'_, List<SelectableField>>,
-    schema: &JsonSchemaProps,
+    schema: &JsonSchema,
     errors: &mut Vec<FieldError>,
 ) {
     fields.validate_max_items(MAX_SELECTABLE_FIELDS, errors);
@@ -117,13 +117,13 @@ fn validate_selectable_fields(
     }
 }
 
-fn check_selectable(path: &str, schema: &JsonSchemaProps) -> Result<(), &'static str> {
+fn check_selectable(path: &str, schema: &JsonSchema) -> Result<(), &'static str> {
     let fields = split_path(path);
     if fields.first() == Some(&"metadata") {
         return Err("must not point to fields in metadata");
     }
     let found = fields.into_iter().try_fold(schema, |parent, field| {
-        let additional = || schema::ADDITIONAL_PROPERTIES.find(parent).map(JsonSchemaProps::from_json);
+        let additional = || schema::ADDITIONAL_PROPERTIES.find(parent).map(JsonSchema::from_json);
         schema::PROPERTIES.get(parent).get(field).or_else(additional)
     });
     let found = found.filter(|_| path.starts_with('.'));
