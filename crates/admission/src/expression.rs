@@ -5,9 +5,10 @@ use xebec_cel::{
     AccessCheck, AccessDecision, Activation, CostBudget, Environment, EvalError, MATCH_CONDITIONS_BUDGET,
     Program, Type,
 };
+use xebec_model::field::Items;
+use xebec_model::{AdmissionRequest, MatchCondition, admission_request, match_condition};
 
 use crate::RequestView;
-use crate::fields::{items, text};
 
 /// The values that expressions read.
 #[derive(Clone, Copy)]
@@ -31,12 +32,13 @@ impl<'a> ExpressionInput<'a> {
         activation.bind("oldObject", old_object);
         activation.bind("namespaceObject", self.namespace);
         activation.bind("params", self.params);
+        let request = AdmissionRequest::from_json(attributes);
         let request_resource = AccessCheck {
-            group: text(&attributes["requestResource"]["group"]).into(),
-            resource: text(&attributes["requestResource"]["resource"]).into(),
-            subresource: text(&attributes["subResource"]).into(),
-            namespace: text(&attributes["namespace"]).into(),
-            name: text(&attributes["name"]).into(),
+            group: admission_request::request_resource::GROUP.get(request).into(),
+            resource: admission_request::request_resource::RESOURCE.get(request).into(),
+            subresource: admission_request::SUB_RESOURCE.get(request).into(),
+            namespace: admission_request::NAMESPACE.get(request).into(),
+            name: admission_request::NAME.get(request).into(),
             ..AccessCheck::default()
         };
         activation.bind_authorizer(request_resource, self.authorize);
@@ -65,8 +67,8 @@ pub(crate) struct Expression {
 
 impl Expression {
     /// Compiles an expression that returns one of `results`, or anything if there are none.
-    pub(crate) fn compile(environment: &Environment, path: String, source: &Value, results: &[Type]) -> Self {
-        let source = text(source).trim().to_owned();
+    pub(crate) fn compile(environment: &Environment, path: String, source: &str, results: &[Type]) -> Self {
+        let source = source.trim().to_owned();
         let program = match environment.compile(&source) {
             Ok(program) if results.is_empty() || results.iter().any(|ty| program.may_return(ty)) => {
                 Ok(program)
@@ -108,10 +110,14 @@ pub(crate) struct MatchConditions(pub(crate) Vec<Expression>);
 
 impl MatchConditions {
     /// Compiles the conditions of `parent`, which is at `path`.
-    pub(crate) fn compile(environment: &Environment, path: &str, parent: &Value) -> Self {
-        let conditions = items(&parent["matchConditions"]).enumerate().map(|(index, condition)| {
+    pub(crate) fn compile(
+        environment: &Environment,
+        path: &str,
+        conditions: Items<'_, MatchCondition>,
+    ) -> Self {
+        let conditions = conditions.enumerate().map(|(index, condition)| {
             let path = format!("{path}.matchConditions[{index}].expression");
-            Expression::compile(environment, path, &condition["expression"], &[Type::Bool])
+            Expression::compile(environment, path, match_condition::EXPRESSION.get(condition), &[Type::Bool])
         });
         Self(conditions.collect())
     }

@@ -38,6 +38,7 @@ impl KindType {
     }
 }
 
+#[allow(clippy::disallowed_methods, reason = "the keys are the names of types")]
 fn built_in_type(api_version: &str, kind: &str) -> Type {
     let Some(root) = schema_table::for_kind(api_version, kind) else { return Type::Dyn };
     let schemas = openapi_schemas::reachable_from(vec![root]);

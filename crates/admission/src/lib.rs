@@ -5,9 +5,10 @@
 //!
 //! This crate is pure. The API server calls webhooks, reads parameters and applies patches.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod expression;
 mod expression_check;
-mod fields;
 mod matcher;
 mod policy;
 mod reinvocation;

@@ -1,10 +1,11 @@
 //! Decides which requests a webhook, policy or binding applies to, by its rules and label selectors.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::{
+    MatchResources, RuleWithOperations, Webhook, match_resources, object, rule_with_operations, webhook,
+};
 
-use crate::fields::{items, text, texts};
 use crate::{AdmissionRequest, ServedVersion};
 
 /// The rules and selectors of a webhook, policy or binding.
@@ -41,21 +42,32 @@ struct ResourceRule {
 }
 
 impl RequestMatcher {
-    /// Compiles the fields of `parent`, whose list of rules is called `rules_field`.
-    pub(crate) fn new(parent: &Value, rules_field: &str) -> Self {
-        let rules = |field: &str| -> Vec<_> { items(&parent[field]).map(ResourceRule::new).collect() };
+    pub(crate) fn for_webhook(hook: &Webhook) -> Self {
         Self {
-            rules: Some(rules(rules_field)),
-            exclusions: rules("excludeResourceRules"),
-            matches_equivalent: parent["matchPolicy"] != "Exact",
-            namespace_selector: LabelSelector::from_object(&parent["namespaceSelector"]),
-            object_selector: LabelSelector::from_object(&parent["objectSelector"]),
+            rules: Some(webhook::RULES.get(hook).map(ResourceRule::new).collect()),
+            exclusions: Vec::new(),
+            matches_equivalent: webhook::MATCH_POLICY.get(hook) != "Exact",
+            namespace_selector: webhook::NAMESPACE_SELECTOR.get(hook).parse(),
+            object_selector: webhook::OBJECT_SELECTOR.get(hook).parse(),
+        }
+    }
+
+    pub(crate) fn for_policy(resources: &MatchResources) -> Self {
+        Self {
+            rules: Some(match_resources::RESOURCE_RULES.get(resources).map(ResourceRule::new).collect()),
+            exclusions: match_resources::EXCLUDE_RESOURCE_RULES
+                .get(resources)
+                .map(ResourceRule::new)
+                .collect(),
+            matches_equivalent: match_resources::MATCH_POLICY.get(resources) != "Exact",
+            namespace_selector: match_resources::NAMESPACE_SELECTOR.get(resources).parse(),
+            object_selector: match_resources::OBJECT_SELECTOR.get(resources).parse(),
         }
     }
 
     /// Compiles the `matchResources` of a binding.
-    pub(crate) fn for_binding(resources: &Value) -> Self {
-        let mut matcher = Self::new(resources, "resourceRules");
+    pub(crate) fn for_binding(resources: &MatchResources) -> Self {
+        let mut matcher = Self::for_policy(resources);
         matcher.rules.take_if(|rules| rules.is_empty());
         matcher
     }
@@ -87,7 +99,7 @@ impl RequestMatcher {
     fn selects(&self, objects: SelectedObjects<'_>) -> bool {
         // The options of a connection cannot have labels, so that even `DoesNotExist` does not match.
         let is_selected =
-            |object: &Object| object.get(&["metadata"]).is_some() && self.object_selector.matches(object);
+            |object: &Object| object::METADATA.is_set(object) && self.object_selector.matches(object);
         objects.namespace.is_none_or(|namespace| self.namespace_selector.matches(namespace))
             && (self.object_selector.is_empty()
                 || objects.object.is_some_and(is_selected)
@@ -106,18 +118,14 @@ impl RequestMatcher {
 }
 
 impl ResourceRule {
-    fn new(rule: &Value) -> Self {
-        Self {
-            operations: texts(&rule["operations"]),
-            groups: texts(&rule["apiGroups"]),
-            versions: texts(&rule["apiVersions"]),
-            resources: texts(&rule["resources"]),
-            names: texts(&rule["resourceNames"]),
-            scope: text(&rule["scope"]).to_owned(),
-        }
+    fn new(rule: &RuleWithOperations) -> Self {
+        use rule_with_operations::{API_GROUPS, API_VERSIONS, OPERATIONS, RESOURCE_NAMES, RESOURCES, SCOPE};
+        let [operations, groups, versions, resources, names] =
+            [OPERATIONS, API_GROUPS, API_VERSIONS, RESOURCES, RESOURCE_NAMES]
+                .map(|list| list.get(rule).map(str::to_owned).collect());
+        Self { operations, groups, versions, resources, names, scope: SCOPE.get(rule).to_owned() }
     }
 
-    /// Whether everything but the group and version matches.
     fn covers(&self, request: &AdmissionRequest) -> bool {
         let scope = if request.namespaced { "Namespaced" } else { "Cluster" };
         self.names_resource(&request.resource, &request.subresource)
@@ -148,7 +156,7 @@ fn any_matches(patterns: &[String], name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::Operation;
@@ -179,7 +187,8 @@ mod tests {
     }
 
     fn find(parent: &Value, subresource: &str) -> Option<usize> {
-        RequestMatcher::new(parent, "rules").find_version(&request(subresource), SelectedObjects::default())
+        RequestMatcher::for_webhook(Webhook::from_json(parent))
+            .find_version(&request(subresource), SelectedObjects::default())
     }
 
     #[test]
@@ -211,15 +220,18 @@ mod tests {
         assert_eq!(find(&json!({"rules": [v3, v2]}), ""), Some(2));
         assert_eq!(find(&json!({"rules": [v3, v1]}), ""), Some(0));
         assert_eq!(find(&json!({"rules": [v3], "matchPolicy": "Exact"}), ""), None);
-        assert_eq!(find(&json!({"rules": [v1], "excludeResourceRules": [v2]}), ""), None);
+        let excluding = json!({"resourceRules": [v1], "excludeResourceRules": [v2]}).into();
+        let matcher = RequestMatcher::for_policy(&excluding);
+        assert_eq!(matcher.find_version(&request(""), SelectedObjects::default()), None);
         assert_eq!(find(&json!({}), ""), None);
     }
 
     #[test]
     fn selectors_test_the_namespace_and_either_object() {
         let unmarked = json!({"matchExpressions": [{"key": "skip", "operator": "DoesNotExist"}]});
-        let matcher =
-            RequestMatcher::for_binding(&json!({"namespaceSelector": unmarked, "objectSelector": unmarked}));
+        let matcher = RequestMatcher::for_binding(
+            &json!({"namespaceSelector": unmarked, "objectSelector": unmarked}).into(),
+        );
         let [plain, marked, options] =
             [json!({"metadata": {}}), json!({"metadata": {"labels": {"skip": ""}}}), json!({})]
                 .map(|value| Object::from_typed(&value));

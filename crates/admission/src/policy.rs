@@ -6,14 +6,17 @@ pub(crate) mod mutation;
 mod validation;
 pub(crate) mod verdict;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_cel::{Activation, Environment, Type};
+use xebec_model::admission_policy::spec;
+use xebec_model::field::{Field, FieldType, List};
+use xebec_model::{
+    FailurePolicy, Variable, mutating_admission_policy, param_kind, validating_admission_policy, variable,
+};
 
 use self::mutation::Mutation;
 use self::validation::{AuditAnnotation, Validation};
 use crate::expression::{Expression, MatchConditions, request_environment};
-use crate::fields::{items, text, top_level};
 use crate::{ExpressionInput, RequestMatcher};
 
 /// A compiled policy.
@@ -45,33 +48,36 @@ impl Policy {
     }
 
     pub(crate) fn compile_typed(policy: &Object, object: &Type, params: &Type) -> Self {
-        let spec = top_level(policy, "spec");
+        use mutating_admission_policy::spec::{MUTATIONS, REINVOCATION_POLICY};
+        use validating_admission_policy::spec::{AUDIT_ANNOTATIONS, VALIDATIONS};
         let mut environment = request_environment(object);
-        let param_kind = spec.get("paramKind").filter(|kind| kind.is_object());
+        let param_kind = spec::PARAM_KIND.find(policy);
         if param_kind.is_some() {
             environment = environment.with("params", params.clone());
         }
-        let conditions = MatchConditions::compile(&environment, "spec", spec);
-        if spec["mutations"].is_array() {
+        let conditions = MatchConditions::compile(&environment, "spec", spec::MATCH_CONDITIONS.get(policy));
+        if MUTATIONS.is_set(policy) {
             environment = environment.with_patch_types();
         }
-        let variables =
-            compile_list(spec, "variables", |path, item| compile_variable(&mut environment, path, item));
+        let variables = compile_list(policy, spec::VARIABLES, |path, item| {
+            compile_variable(&mut environment, path, item)
+        });
         Self {
             name: policy.name().to_owned(),
-            matcher: RequestMatcher::new(&spec["matchConstraints"], "resourceRules"),
-            param_kind: param_kind.map(|kind| (text(&kind["apiVersion"]).into(), text(&kind["kind"]).into())),
-            ignores_failures: spec["failurePolicy"] == "Ignore",
-            is_reinvoked: spec["reinvocationPolicy"] == "IfNeeded",
-            mutations: compile_list(spec, "mutations", |path, item| {
+            matcher: RequestMatcher::for_policy(spec::MATCH_CONSTRAINTS.get(policy)),
+            param_kind: param_kind
+                .map(|kind| (param_kind::API_VERSION.get(kind).into(), param_kind::KIND.get(kind).into())),
+            ignores_failures: spec::FAILURE_POLICY.is(policy, FailurePolicy::Ignore),
+            is_reinvoked: REINVOCATION_POLICY.get(policy) == "IfNeeded",
+            mutations: compile_list(policy, MUTATIONS, |path, item| {
                 Mutation::compile(&environment, path, item)
             }),
             conditions,
             variables,
-            validations: compile_list(spec, "validations", |path, item| {
+            validations: compile_list(policy, VALIDATIONS, |path, item| {
                 Validation::compile(&environment, path, item)
             }),
-            annotations: compile_list(spec, "auditAnnotations", |path, item| {
+            annotations: compile_list(policy, AUDIT_ANNOTATIONS, |path, item| {
                 AuditAnnotation::compile(&environment, path, item)
             }),
         }
@@ -103,18 +109,23 @@ impl Policy {
 }
 
 /// Compiles each item of a list in the spec, given its path.
-fn compile_list<T>(spec: &Value, field: &str, mut compile: impl FnMut(&str, &Value) -> T) -> Vec<T> {
-    items(&spec[field])
-        .enumerate()
-        .map(|(index, item)| compile(&format!("spec.{field}[{index}]"), item))
-        .collect()
+fn compile_list<'a, I: FieldType, T>(
+    policy: &'a Object,
+    list: Field<Object, List<I>>,
+    mut compile: impl FnMut(&str, I::Read<'a>) -> T,
+) -> Vec<T> {
+    list.get(policy).enumerate().map(|(index, item)| compile(&format!("{list}[{index}]"), item)).collect()
 }
 
 /// Compiles a variable, and declares it for the expressions that follow.
-fn compile_variable(environment: &mut Environment, path: &str, variable: &Value) -> (String, Expression) {
-    let name = text(&variable["name"]);
-    let expression =
-        Expression::compile(environment, format!("{path}.expression"), &variable["expression"], &[]);
+fn compile_variable(environment: &mut Environment, path: &str, variable: &Variable) -> (String, Expression) {
+    let name = variable::NAME.get(variable);
+    let expression = Expression::compile(
+        environment,
+        format!("{path}.expression"),
+        variable::EXPRESSION.get(variable),
+        &[],
+    );
     let result = expression.program.as_ref().map_or(Type::Dyn, |program| program.result_type().clone());
     environment.declare_variable(name, result);
     (name.to_owned(), expression)

@@ -1,8 +1,8 @@
 //! A request as webhooks and policies see it.
 
 use serde_json::{Value, json};
-
-use crate::fields::text;
+use xebec_model::admission_request::{NAME, NAMESPACE, REQUEST_SUB_RESOURCE, SUB_RESOURCE};
+use xebec_model::object::{API_VERSION, KIND};
 
 /// What a request does. A patch is an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,13 +80,12 @@ impl AdmissionRequest {
     pub fn view(&self, version: usize, object: Value, old_object: Value) -> RequestView {
         let (requested, matched) = (&self.versions[0], &self.versions[version]);
         let body = if object.is_null() { &old_object } else { &object };
-        let api_version = text(&body["apiVersion"]);
+        let api_version = API_VERSION.in_json().get(body);
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let shown = ServedVersion { group: group.into(), version: version.into() };
         // The body of a subresource, such as a Scale, is the same in all versions of the resource.
         let sent = if shown == *matched { requested } else { &shown };
-        let kind =
-            |at: &ServedVersion| json!({"group": at.group, "version": at.version, "kind": body["kind"]});
+        let kind = |at: &ServedVersion| json!({"group": at.group, "version": at.version, "kind": KIND.in_json().find(body)});
         let resource =
             |at: &ServedVersion| json!({"group": at.group, "version": at.version, "resource": self.resource});
         let mut attributes = json!({
@@ -96,14 +95,12 @@ impl AdmissionRequest {
             "dryRun": self.dry_run, "options": self.options,
         });
         for (field, value) in [
-            ("subResource", &self.subresource),
-            ("requestSubResource", &self.subresource),
-            ("namespace", &self.namespace),
-            ("name", &self.name),
+            (SUB_RESOURCE, &self.subresource),
+            (REQUEST_SUB_RESOURCE, &self.subresource),
+            (NAMESPACE, &self.namespace),
+            (NAME, &self.name),
         ] {
-            if !value.is_empty() {
-                attributes[field] = value.as_str().into();
-            }
+            field.in_json().set_or_omit(&mut attributes, value);
         }
         RequestView { attributes, object, old_object }
     }

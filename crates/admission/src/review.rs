@@ -4,9 +4,10 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_model::admission_review::{self, request, response};
+use xebec_model::{AdmissionReview, Status, status, status_cause, status_details};
 
 use crate::RequestView;
-use crate::fields::{items, text};
 
 /// Warnings travel in headers, whose size clients limit.
 const MAX_WARNING_CHARS: usize = 1024;
@@ -24,7 +25,7 @@ pub enum ReviewVersion {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WebhookResponse {
     /// The `Status` of a refusal; `None` if the request is allowed.
-    refusal: Option<Value>,
+    refusal: Option<Status>,
     /// The JSON patch, unless it is empty.
     pub patch: Option<Value>,
     /// Warnings for the user.
@@ -52,12 +53,13 @@ impl ReviewVersion {
     /// The body of a call.
     #[must_use]
     pub fn encode_request(self, uid: &str, view: &RequestView) -> Vec<u8> {
-        let mut review =
-            json!({"apiVersion": self.api_version(), "kind": "AdmissionReview", "request": view.attributes});
-        review["request"]["uid"] = uid.into();
-        review["request"]["object"] = view.object.clone();
-        review["request"]["oldObject"] = view.old_object.clone();
-        review.to_string().into_bytes()
+        let mut review: AdmissionReview =
+            json!({"apiVersion": self.api_version(), "kind": "AdmissionReview", "request": view.attributes})
+                .into();
+        request::UID.set(&mut review, uid);
+        request::OBJECT.set(&mut review, view.object.clone());
+        request::OLD_OBJECT.set(&mut review, view.old_object.clone());
+        review.json().to_string().into_bytes()
     }
 
     /// Reads the response to the call `uid`.
@@ -70,25 +72,22 @@ impl ReviewVersion {
         is_mutating: bool,
         body: &[u8],
     ) -> Result<WebhookResponse, String> {
-        let review: Value =
+        let review: AdmissionReview =
             serde_json::from_slice(body).map_err(|error| format!("it is not JSON: {error}"))?;
-        let response = &review["response"];
-        if !response.is_object() {
+        if admission_review::RESPONSE.find(&review).is_none() {
             return Err("webhook response was absent".into());
         }
         if self == Self::V1 {
             check_v1(&review, uid, is_mutating)?;
         }
-        let is_allowed = response["allowed"] == true;
-        let annotations = response["auditAnnotations"].as_object().into_iter().flatten();
-        let warnings = items(&response["warnings"]).map(text).filter(|warning| !warning.is_empty());
+        let is_allowed = response::ALLOWED.get(&review);
+        let annotations = response::AUDIT_ANNOTATIONS.get(&review);
+        let warnings = response::WARNINGS.get(&review).filter(|warning| !warning.is_empty());
         Ok(WebhookResponse {
-            refusal: (!is_allowed).then(|| response["status"].clone()),
-            patch: if is_allowed && is_mutating { decode_patch(&response["patch"])? } else { None },
+            refusal: (!is_allowed).then(|| response::STATUS.get(&review).clone()),
+            patch: if is_allowed && is_mutating { decode_patch(&review)? } else { None },
             warnings: warnings.map(to_warning).collect(),
-            audit_annotations: annotations
-                .map(|(key, value)| (key.clone(), text(value).to_owned()))
-                .collect(),
+            audit_annotations: annotations.map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
         })
     }
 }
@@ -98,19 +97,17 @@ pub(crate) fn to_warning(text: &str) -> String {
     text.chars().take(MAX_WARNING_CHARS).map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
-fn check_v1(review: &Value, uid: &str, is_mutating: bool) -> Result<(), String> {
-    let response = &review["response"];
-    if response["uid"] != uid {
-        return Err(format!("expected response.uid={uid:?}, got {:?}", text(&response["uid"])));
+fn check_v1(review: &AdmissionReview, uid: &str, is_mutating: bool) -> Result<(), String> {
+    if response::UID.find(review) != Some(uid) {
+        return Err(format!("expected response.uid={uid:?}, got {:?}", response::UID.get(review)));
     }
-    let (api_version, kind) = (text(&review["apiVersion"]), text(&review["kind"]));
+    let (api_version, kind) = (admission_review::API_VERSION.get(review), admission_review::KIND.get(review));
     if (api_version, kind) != (ReviewVersion::V1.api_version(), "AdmissionReview") {
         return Err(format!(
             "expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got {api_version}, Kind={kind}"
         ));
     }
-    let has_patch = !response["patch"].is_null() && response["patch"] != "";
-    match (has_patch, response["patchType"].as_str()) {
+    match (find_patch(review).is_some(), response::PATCH_TYPE.find(review)) {
         (false, None) => Ok(()),
         _ if !is_mutating => {
             Err("validating webhook may not return response.patch or response.patchType".into())
@@ -122,10 +119,12 @@ fn check_v1(review: &Value, uid: &str, is_mutating: bool) -> Result<(), String> 
     }
 }
 
-fn decode_patch(patch: &Value) -> Result<Option<Value>, String> {
-    if patch.is_null() || patch == "" {
-        return Ok(None);
-    }
+fn find_patch(review: &AdmissionReview) -> Option<&Value> {
+    response::PATCH.json(review).filter(|patch| *patch != "")
+}
+
+fn decode_patch(review: &AdmissionReview) -> Result<Option<Value>, String> {
+    let Some(patch) = find_patch(review) else { return Ok(None) };
     // Go's decoder skips the line breaks that some encoders write.
     let json = patch.as_str().and_then(|text| STANDARD.decode(text.replace(['\r', '\n'], "")).ok());
     let operations: Option<Vec<Value>> = serde_json::from_slice(&json.ok_or("response.patch is not base64")?)
@@ -138,31 +137,32 @@ impl WebhookResponse {
     #[must_use]
     pub fn denial(&self, webhook: &str) -> Option<ApiError> {
         let status = self.refusal.as_ref()?;
-        let message = match (text(&status["message"]), text(&status["reason"])) {
+        let message = match (status::MESSAGE.get(status), status::REASON.get(status)) {
             ("", "") => format!("admission webhook {webhook:?} denied the request without explanation"),
             ("", detail) | (detail, _) => {
                 format!("admission webhook {webhook:?} denied the request: {detail}")
             }
         };
         let mut error = ApiError::new(denial_reason(status), message);
-        let details = &status["details"];
-        for key in ["name", "group", "kind"].into_iter().filter(|key| details[key].is_string()) {
-            error.details.insert(key.into(), details[key].clone());
+        let details = status::DETAILS.get(status);
+        for field in [status_details::NAME, status_details::GROUP, status_details::KIND] {
+            error.details.extend(field.find(details).map(|text| (field.name().into(), text.into())));
         }
-        error.causes = items(&details["causes"])
-            .map(|cause| {
-                FieldError::new(text(&cause["reason"]), text(&cause["field"]), text(&cause["message"]))
-            })
-            .collect();
+        for cause in status_details::CAUSES.get(details) {
+            let [reason, field, message] = [status_cause::REASON, status_cause::FIELD, status_cause::MESSAGE]
+                .map(|field| field.get(cause));
+            error.causes.push(FieldError::new(reason, field, message));
+        }
         Some(error)
     }
 }
 
 /// The reason that the status names, or else the one of its HTTP code.
-fn denial_reason(status: &Value) -> Reason {
-    let named = Reason::ALL.into_iter().find(|reason| status["reason"] == reason.as_str());
+fn denial_reason(status: &Status) -> Reason {
+    let named = Reason::ALL.into_iter().find(|reason| status::REASON.get(status) == reason.as_str());
     // From the end, so that 409 is `Conflict`: clients take `AlreadyExists` for a success.
-    let by_code = Reason::ALL.into_iter().rfind(|reason| status["code"] == reason.http_code());
+    let by_code =
+        Reason::ALL.into_iter().rfind(|reason| status::CODE.get(status) == i64::from(reason.http_code()));
     named.or(by_code).unwrap_or(Reason::BadRequest)
 }
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_cel::Type;
+use xebec_model::{FailurePolicy, webhook, webhook_configuration};
 
 use crate::expression::{MatchConditions, request_environment};
-use crate::fields::{items, text, top_level};
 use crate::{ExpressionInput, RequestMatcher, ReviewVersion};
 
 const DEFAULT_TIMEOUT_SECONDS: u64 = 10;
@@ -44,24 +44,31 @@ impl Webhook {
     #[must_use]
     pub fn compile_all(configuration: &Object) -> Vec<Self> {
         let environment = request_environment(&Type::Dyn);
-        let webhooks = items(top_level(configuration, "webhooks")).enumerate().map(|(index, webhook)| {
-            let seconds = webhook["timeoutSeconds"].as_u64().unwrap_or(DEFAULT_TIMEOUT_SECONDS);
-            Self {
-                configuration: configuration.name().to_owned(),
-                index,
-                name: text(&webhook["name"]).to_owned(),
-                matcher: RequestMatcher::new(webhook, "rules"),
-                client_config: webhook["clientConfig"].clone(),
-                review_version: items(&webhook["admissionReviewVersions"])
-                    .map(text)
-                    .find_map(ReviewVersion::parse),
-                timeout: Duration::from_secs(seconds.clamp(1, MAX_TIMEOUT_SECONDS)),
-                ignores_failures: webhook["failurePolicy"] == "Ignore",
-                is_reinvoked: webhook["reinvocationPolicy"] == "IfNeeded",
-                supports_dry_run: matches!(text(&webhook["sideEffects"]), "None" | "NoneOnDryRun"),
-                conditions: MatchConditions::compile(&environment, &format!("webhooks[{index}]"), webhook),
-            }
-        });
+        let webhooks =
+            webhook_configuration::WEBHOOKS.get(configuration).enumerate().map(|(index, webhook)| {
+                let seconds =
+                    webhook::TIMEOUT_SECONDS.find(webhook).and_then(|seconds| seconds.try_into().ok());
+                let seconds = seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
+                Self {
+                    configuration: configuration.name().to_owned(),
+                    index,
+                    name: webhook::NAME.get(webhook).to_owned(),
+                    matcher: RequestMatcher::for_webhook(webhook),
+                    client_config: webhook::CLIENT_CONFIG.get(webhook).json().clone(),
+                    review_version: webhook::ADMISSION_REVIEW_VERSIONS
+                        .get(webhook)
+                        .find_map(ReviewVersion::parse),
+                    timeout: Duration::from_secs(seconds.clamp(1, MAX_TIMEOUT_SECONDS)),
+                    ignores_failures: webhook::FAILURE_POLICY.is(webhook, FailurePolicy::Ignore),
+                    is_reinvoked: webhook::REINVOCATION_POLICY.get(webhook) == "IfNeeded",
+                    supports_dry_run: matches!(webhook::SIDE_EFFECTS.get(webhook), "None" | "NoneOnDryRun"),
+                    conditions: MatchConditions::compile(
+                        &environment,
+                        &format!("webhooks[{index}]"),
+                        webhook::MATCH_CONDITIONS.get(webhook),
+                    ),
+                }
+            });
         webhooks.collect()
     }
 

@@ -1,11 +1,12 @@
 //! [`PolicyBinding`]: puts a policy into effect for some requests, with its parameters.
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::admission_policy_binding::spec;
+use xebec_model::validating_admission_policy_binding::spec::VALIDATION_ACTIONS;
+use xebec_model::{ParamRef, param_ref};
 
 use crate::RequestMatcher;
-use crate::fields::{text, texts, top_level};
 
 /// A compiled binding of a validating or mutating policy.
 #[derive(Debug)]
@@ -38,24 +39,23 @@ impl PolicyBinding {
     /// Compiles a binding.
     #[must_use]
     pub fn compile(binding: &Object) -> Self {
-        let spec = top_level(binding, "spec");
         Self {
             name: binding.name().to_owned(),
-            policy: text(&spec["policyName"]).to_owned(),
-            matcher: RequestMatcher::for_binding(&spec["matchResources"]),
-            params: spec.get("paramRef").filter(|reference| reference.is_object()).map(ParamReference::new),
-            actions: texts(&spec["validationActions"]),
+            policy: spec::POLICY_NAME.get(binding).to_owned(),
+            matcher: RequestMatcher::for_binding(spec::MATCH_RESOURCES.get(binding)),
+            params: spec::PARAM_REF.find(binding).map(ParamReference::new),
+            actions: VALIDATION_ACTIONS.get(binding).map(str::to_owned).collect(),
         }
     }
 }
 
 impl ParamReference {
-    fn new(reference: &Value) -> Self {
+    fn new(reference: &ParamRef) -> Self {
         Self {
-            name: text(&reference["name"]).to_owned(),
-            selector: LabelSelector::from_object(&reference["selector"]),
-            is_required: reference["parameterNotFoundAction"] == "Deny",
-            namespace: text(&reference["namespace"]).to_owned(),
+            name: param_ref::NAME.get(reference).to_owned(),
+            selector: param_ref::SELECTOR.get(reference).parse(),
+            is_required: param_ref::PARAMETER_NOT_FOUND_ACTION.get(reference) == "Deny",
+            namespace: param_ref::NAMESPACE.get(reference).to_owned(),
         }
     }
 

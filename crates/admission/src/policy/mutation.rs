@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 use xebec_cel::{CostBudget, Environment, REQUEST_BUDGET};
+use xebec_model::mutation::{PATCH_TYPE, apply_configuration, json_patch};
 
 use crate::expression::Expression;
 use crate::{ExpressionInput, Policy};
@@ -23,10 +24,10 @@ pub enum ObjectPatch {
 }
 
 impl Mutation {
-    pub(super) fn compile(environment: &Environment, path: &str, mutation: &Value) -> Self {
-        let is_json_patch = mutation["patchType"] == "JSONPatch";
-        let field = if is_json_patch { "jsonPatch" } else { "applyConfiguration" };
-        let (path, source) = (format!("{path}.{field}.expression"), &mutation[field]["expression"]);
+    pub(super) fn compile(environment: &Environment, path: &str, mutation: &xebec_model::Mutation) -> Self {
+        let is_json_patch = PATCH_TYPE.get(mutation) == "JSONPatch";
+        let field = if is_json_patch { json_patch::EXPRESSION } else { apply_configuration::EXPRESSION };
+        let (path, source) = (format!("{path}.{field}"), field.get(mutation));
         Self { is_json_patch, expression: Expression::compile(environment, path, source, &[]) }
     }
 

@@ -3,9 +3,11 @@
 use serde_json::Value;
 use xebec_api::error::Reason;
 use xebec_cel::{Activation, CostBudget, Environment, Type};
+use xebec_model::audit_annotation::{KEY, VALUE_EXPRESSION};
+use xebec_model::field::{Field, Text};
+use xebec_model::validation::{EXPRESSION, MESSAGE, MESSAGE_EXPRESSION, REASON};
 
 use crate::expression::Expression;
-use crate::fields::text;
 
 /// A longer result of a `messageExpression` is not used, as in Kubernetes.
 const MAX_MESSAGE_BYTES: usize = 5 * 1024;
@@ -21,19 +23,23 @@ pub(super) struct Validation {
 }
 
 impl Validation {
-    pub(super) fn compile(environment: &Environment, path: &str, validation: &Value) -> Self {
-        let compile = |field: &str, result: Type| {
-            Expression::compile(environment, format!("{path}.{field}"), &validation[field], &[result])
+    pub(super) fn compile(
+        environment: &Environment,
+        path: &str,
+        validation: &xebec_model::Validation,
+    ) -> Self {
+        let compile = |field: Field<xebec_model::Validation, Text>, result: Type| {
+            Expression::compile(environment, format!("{path}.{field}"), field.get(validation), &[result])
         };
-        let condition = compile("expression", Type::Bool);
-        let has_message_expression = !text(&validation["messageExpression"]).is_empty();
-        let message_expression = has_message_expression.then(|| compile("messageExpression", Type::String));
-        let message = match text(&validation["message"]).trim() {
+        let condition = compile(EXPRESSION, Type::Bool);
+        let message_expression =
+            MESSAGE_EXPRESSION.non_empty(validation).map(|_| compile(MESSAGE_EXPRESSION, Type::String));
+        let message = match MESSAGE.get(validation).trim() {
             "" => format!("failed expression: {}", condition.source),
             message => message.to_owned(),
         };
         let reasons = [Reason::Forbidden, Reason::Unauthorized, Reason::RequestEntityTooLarge];
-        let reason = reasons.into_iter().find(|reason| validation["reason"] == reason.as_str());
+        let reason = reasons.into_iter().find(|reason| REASON.get(validation) == reason.as_str());
         Self { condition, message_expression, message, reason: reason.unwrap_or(Reason::Invalid) }
     }
 
@@ -52,7 +58,7 @@ impl Validation {
         }
         let computed =
             self.message_expression.as_ref().and_then(|message| message.evaluate(activation, budget).ok());
-        let computed = computed.as_ref().map_or("", text).trim();
+        let computed = computed.as_ref().and_then(Value::as_str).unwrap_or_default().trim();
         let is_usable = (1..=MAX_MESSAGE_BYTES).contains(&computed.len()) && !computed.contains('\n');
         Ok(Some(if is_usable { computed.to_owned() } else { self.message.clone() }))
     }
@@ -65,10 +71,14 @@ pub(super) struct AuditAnnotation {
 }
 
 impl AuditAnnotation {
-    pub(super) fn compile(environment: &Environment, path: &str, annotation: &Value) -> Self {
-        let (path, source) = (format!("{path}.valueExpression"), &annotation["valueExpression"]);
+    pub(super) fn compile(
+        environment: &Environment,
+        path: &str,
+        annotation: &xebec_model::AuditAnnotation,
+    ) -> Self {
+        let (path, source) = (format!("{path}.{VALUE_EXPRESSION}"), VALUE_EXPRESSION.get(annotation));
         let value = Expression::compile(environment, path, source, &[Type::String, Type::Null]);
-        Self { key: text(&annotation["key"]).to_owned(), value }
+        Self { key: KEY.get(annotation).to_owned(), value }
     }
 
     /// The value to record; `""` for none.
