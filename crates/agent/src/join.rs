@@ -17,7 +17,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_files::text_file;
 use xebec_rpc::error::with_causes;
-use xebec_rpc::pinned::OTHER_CLUSTER;
+use xebec_rpc::pinned::PinnedConnectError;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
@@ -130,8 +130,8 @@ async fn send_join_request(
                 Ok(channel) => channel,
                 Err(error) => {
                     last_error = format!("{master}: {}", with_causes(&error));
-                    if last_error.contains(OTHER_CLUSTER) {
-                        return Err(AgentError::Join(format!("{master}: {OTHER_CLUSTER}")));
+                    if matches!(error, PinnedConnectError::OtherCluster) {
+                        return Err(AgentError::Join(last_error));
                     }
                     continue;
                 }

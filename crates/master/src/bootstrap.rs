@@ -14,7 +14,7 @@ use xebec_raft::identity::Identity;
 use xebec_raft::{
     EncryptionPlan, FeatureLevel, Member, RaftNode, RaftNodeOptions, RaftTimings, RecordCipher,
 };
-use xebec_rpc::pinned::OTHER_CLUSTER;
+use xebec_rpc::pinned::PinnedConnectError;
 use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
@@ -229,8 +229,8 @@ async fn request_join(
                 Ok(channel) => channel,
                 Err(error) => {
                     last_error = format!("{address}: {}", xebec_rpc::error::with_causes(&error));
-                    if last_error.contains(OTHER_CLUSTER) {
-                        return Err(MasterError::Join(format!("{address}: {OTHER_CLUSTER}")));
+                    if matches!(error, PinnedConnectError::OtherCluster) {
+                        return Err(MasterError::Join(last_error));
                     }
                     continue;
                 }

@@ -2,6 +2,7 @@
 //! chain must contain a CA with this hash, and a certificate that this CA signed for the address.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use rustls::client::WebPkiServerVerifier;
@@ -13,8 +14,16 @@ use tonic::transport::{Channel, Endpoint};
 
 use crate::tls;
 
-/// The error text if another cluster answered. Retrying does not help.
-pub const OTHER_CLUSTER: &str = "the token belongs to a different cluster: the CA hash does not match";
+/// Why there is no connection to the cluster.
+#[derive(Debug, thiserror::Error)]
+pub enum PinnedConnectError {
+    /// Another cluster answered. Retrying does not help.
+    #[error("the token belongs to a different cluster: the CA hash does not match")]
+    OtherCluster,
+    /// The address cannot be reached, or its certificate is invalid.
+    #[error(transparent)]
+    Transport(#[from] tonic::transport::Error),
+}
 
 /// The SHA-256 hash of a DER certificate, in lower-case hex.
 #[must_use]
@@ -26,28 +35,34 @@ pub fn hash(certificate: &[u8]) -> String {
 ///
 /// # Errors
 /// If the address cannot be reached, or belongs to another cluster.
-pub async fn connect(address: &str, ca_hash: &str) -> Result<Channel, tonic::transport::Error> {
-    let verifier = PinnedCaVerifier { ca_hash: ca_hash.to_owned() };
+pub async fn connect(address: &str, ca_hash: &str) -> Result<Channel, PinnedConnectError> {
+    let verifier = Arc::new(PinnedCaVerifier { ca_hash: ca_hash.to_owned(), saw_other_ca: false.into() });
     let config = ClientConfig::builder_with_provider(tls::provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .expect("ring supports TLS 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_custom_certificate_verifier(verifier.clone())
         .with_no_client_auth();
     let endpoint =
         Endpoint::from_shared(format!("http://{address}"))?.connect_timeout(Duration::from_secs(3));
-    tls::Connector::new(config).connect(&endpoint).await
+    match tls::Connector::new(config).connect(&endpoint).await {
+        Err(_) if verifier.saw_other_ca.load(Ordering::Relaxed) => Err(PinnedConnectError::OtherCluster),
+        connected => Ok(connected?),
+    }
 }
 
 #[derive(Debug)]
 struct PinnedCaVerifier {
     ca_hash: String,
+    /// The layers above rustls hide the type of its errors.
+    saw_other_ca: AtomicBool,
 }
 
 impl PinnedCaVerifier {
     fn verifier(&self, chain: &[CertificateDer<'_>]) -> Result<Arc<WebPkiServerVerifier>, Error> {
         let ca = chain.iter().find(|certificate| hash(certificate) == self.ca_hash);
-        let ca = ca.ok_or_else(|| Error::General(OTHER_CLUSTER.to_owned()))?;
+        self.saw_other_ca.store(ca.is_none(), Ordering::Relaxed);
+        let ca = ca.ok_or_else(|| Error::General(PinnedConnectError::OtherCluster.to_string()))?;
         let mut roots = RootCertStore::empty();
         roots.add(ca.clone().into_owned())?;
         let builder = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), tls::provider());
@@ -141,7 +156,7 @@ mod tests {
         let address = serve("127.0.0.1", &ca, &ca);
         assert_eq!(connect_pinned(&address, &ca).await, Ok(()));
         let error = connect_pinned(&address, &foreign_ca).await.expect_err("the hash differs");
-        assert!(error.contains(OTHER_CLUSTER), "{error}");
+        assert_eq!(error, PinnedConnectError::OtherCluster.to_string());
     }
 
     #[tokio::test]
