@@ -24,7 +24,7 @@ use self::first_start::FirstStart;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
-    CertificateAuthority, CertificatePurpose, ClusterKeys, PkiFiles, SealingKey, create_private_folder,
+    CertificateAuthority, ClusterKeys, MasterPort, PkiFiles, SealingKey, create_private_folder,
     generate_key_and_csr,
 };
 use crate::tokens::JoinToken;
@@ -161,11 +161,9 @@ fn write_founder_files(
 ) -> Result<(), MasterError> {
     files.write("sealing.key", sealing_key)?;
     files.write("ca.crt", authority.certificate())?;
-    let (serving, peer) = port_certificate_purposes(config);
-    for (name, purpose) in [("serving", serving), ("peer", peer)] {
-        let (key, certificate) = authority.issue(&purpose, now)?;
-        files.write(&format!("{name}.key"), key)?;
-        files.write(&format!("{name}.crt"), certificate)?;
+    for port in [MasterPort::Client, MasterPort::Peer] {
+        let (key, certificate) = authority.issue(&port.certificate_purpose(config), now)?;
+        port.save_certificate(files, key, certificate)?;
     }
     Ok(())
 }
@@ -254,30 +252,6 @@ async fn request_join(
 /// change is in progress. Repeating is safe, because the Raft id identifies the request.
 fn is_retryable(code: tonic::Code) -> bool {
     matches!(code, tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Aborted)
-}
-
-/// The certificate purposes of the client port and the peer port.
-#[must_use]
-pub(crate) fn port_certificate_purposes(config: &MasterConfig) -> (CertificatePurpose, CertificatePurpose) {
-    let host = |address: &str| {
-        address.parse::<std::net::SocketAddr>().map(|address| address.ip().to_string()).unwrap_or_default()
-    };
-    let [first, second] = config.cluster.service_prefix().unwrap_or([10, 43]);
-    let mut names =
-        vec![host(&config.client_address), "127.0.0.1".to_owned(), format!("{first}.{second}.0.1")];
-    for name in [
-        "localhost",
-        "kubernetes",
-        "kubernetes.default",
-        "kubernetes.default.svc",
-        "kubernetes.default.svc.cluster.local",
-    ] {
-        names.push(name.to_owned());
-    }
-    names.push(config.name.clone());
-    let serving = CertificatePurpose::Serving { name: config.name.clone(), names };
-    let peer_names = vec![host(&config.peer_address), config.name.clone()];
-    (serving, CertificatePurpose::Peer { name: config.name.clone(), names: peer_names })
 }
 
 /// Starts the Raft node of a member.

@@ -42,7 +42,7 @@ use crate::leader;
 use crate::master::certificate_renewal::{renew_port_certificate, renew_port_certificates_daily};
 use crate::master::replica::{RunningReplica, start_replica};
 use crate::master::store_adapter::RaftStore;
-use crate::pki::{ClusterKeys, ServingCertificate};
+use crate::pki::{ClusterKeys, MasterPort, ServingCertificate};
 use crate::ports::listen;
 use crate::ports::serve;
 use crate::services::AgentUsageClient;
@@ -190,7 +190,7 @@ async fn start(
     }
     write_missing_kubeconfig(&shared);
     let certificate = Arc::new(ServingCertificate::default());
-    let client_port = ("serving", certificate.clone());
+    let client_port = (MasterPort::Client, certificate.clone());
     renew_port_certificate(&shared.config, &shared.keys, &membership.files, &client_port)?;
     let ports = [client_port, peer_port];
     tasks.spawn(renew_port_certificates_daily(shared.clone(), membership.files.clone(), ports));

@@ -4,6 +4,7 @@ mod authority;
 mod cluster_keys;
 mod files;
 mod front_proxy;
+mod master_port;
 mod requested_certificate;
 mod reserved_addresses;
 mod sealing_key;
@@ -14,6 +15,7 @@ pub(crate) use authority::{CertificateAuthority, CertificatePurpose, generate_ke
 pub(crate) use cluster_keys::{ClusterKeys, set_cluster_id, stored_cluster_id};
 pub(crate) use files::{PkiFiles, create_private_folder, write_private};
 pub(crate) use front_proxy::issue_front_proxy;
+pub(crate) use master_port::MasterPort;
 pub(crate) use reserved_addresses::ReservedAddresses;
 pub(crate) use sealing_key::SealingKey;
 pub(crate) use serving::ServingCertificate;

@@ -6,11 +6,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 
-use crate::bootstrap;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::master::MasterContext;
-use crate::pki::{ClusterKeys, PkiFiles, ServingCertificate};
+use crate::pki::{ClusterKeys, MasterPort, PkiFiles, ServingCertificate};
 
 /// The interval of certificate renewals, in wall-clock time. The certificates are valid for a week.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -18,8 +17,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 /// the host is suspended, and ignores changes of the clock.
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The certificate of a port, with the name of its files.
-type PortCertificate = (&'static str, Arc<ServingCertificate>);
+type PortCertificate = (MasterPort, Arc<ServingCertificate>);
 type PortCertificates = [PortCertificate; 2];
 
 /// Issues new certificates for both ports, used from the next connection on.
@@ -37,14 +35,11 @@ pub(super) fn renew_port_certificate(
     config: &MasterConfig,
     keys: &ClusterKeys,
     files: &PkiFiles,
-    (name, port): &PortCertificate,
+    (port, served): &PortCertificate,
 ) -> Result<(), MasterError> {
-    let (serving, peer) = bootstrap::port_certificate_purposes(config);
-    let purpose = if *name == "peer" { peer } else { serving };
-    let (key, certificate) = keys.authority.issue(&purpose, SystemClock.now())?;
-    port.replace(&key, &certificate, keys.authority.certificate())?;
-    files.write(&format!("{name}.key"), key)?;
-    files.write(&format!("{name}.crt"), certificate)
+    let (key, certificate) = keys.authority.issue(&port.certificate_purpose(config), SystemClock.now())?;
+    served.replace(&key, &certificate, keys.authority.certificate())?;
+    port.save_certificate(files, key, certificate)
 }
 
 pub(super) async fn renew_port_certificates_daily(

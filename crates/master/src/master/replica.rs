@@ -14,7 +14,7 @@ use crate::bootstrap::file_check::{SharedFile, check_against_store, check_raft_i
 use crate::bootstrap::{self, BootstrappedMaster};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::pki::{ClusterKeys, PkiFiles, ServingCertificate};
+use crate::pki::{ClusterKeys, MasterPort, PkiFiles, ServingCertificate};
 use crate::ports::{listen, serve};
 
 /// A master that replicates and has the cluster's keys, but serves no clients yet.
@@ -22,7 +22,7 @@ pub(super) struct RunningReplica {
     pub(super) node: Arc<RaftNode>,
     pub(super) keys: ClusterKeys,
     pub(super) ca_der: Vec<u8>,
-    pub(super) peer_port: (&'static str, Arc<ServingCertificate>),
+    pub(super) peer_port: (MasterPort, Arc<ServingCertificate>),
     /// Opens the peer services that need the API server.
     pub(super) context_sender: oneshot::Sender<Arc<MasterContext>>,
 }
@@ -44,7 +44,7 @@ pub(super) async fn start_replica(
     check_raft_id(config, &membership.identity, &node).await?;
 
     // Serve Raft at once: a joining master receives the cluster's keys through it.
-    let peer_port = ("peer", certificate.clone());
+    let peer_port = (MasterPort::Peer, certificate.clone());
     let tls = listen::server_config(certificate, &ca_der, false, listen::HTTP2)?;
     let (peer_incoming, accepting) = listen::accept(peers, tls, stop.clone());
     tasks.spawn(accepting);

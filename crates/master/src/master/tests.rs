@@ -154,7 +154,10 @@ async fn master_renews_the_certificates_of_both_its_ports() {
     let before = names.map(|name| (read(&format!("{name}.key")), read(&format!("{name}.crt"))));
     let ports = [0, 1].map(|index| {
         let (key, certificate) = &before[index];
-        (names[index], ServingCertificate::new(key, certificate, ca).expect("valid key pair"))
+        (
+            [MasterPort::Client, MasterPort::Peer][index],
+            ServingCertificate::new(key, certificate, ca).expect("valid key pair"),
+        )
     });
     renew_port_certificates(&master.shared, &files, &ports).expect("renewed");
     for (name, (old_key, old_certificate)) in names.into_iter().zip(before) {

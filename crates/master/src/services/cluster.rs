@@ -15,7 +15,7 @@ use xebec_rpc::v1;
 
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
-use crate::pki::CertificatePurpose;
+use crate::pki::{CertificatePurpose, MasterPort};
 use crate::tokens::TokenUse;
 
 /// Implements the `Cluster` service.
@@ -211,7 +211,8 @@ impl MasterContext {
         let (members, member) = (self.node.members(), crate::bootstrap::member_from_config(&config));
         let is_new = members::is_new_member(&members, request.raft_id, &member)
             .map_err(|why| ApiError::new(Reason::AlreadyExists, why))?;
-        let (serving, peer) = crate::bootstrap::port_certificate_purposes(&config);
+        let [serving, peer] =
+            [MasterPort::Client, MasterPort::Peer].map(|port| port.certificate_purpose(&config));
         let sign = |csr: &str, purpose: &CertificatePurpose| {
             self.keys.authority.sign(csr, purpose, now).map_err(|error| bad_request(error.to_string()))
         };

@@ -1,0 +1,59 @@
+//! The two ports of a master, and the certificate that each one needs.
+
+use std::net::SocketAddr;
+
+use super::{CertificatePurpose, PkiFiles};
+use crate::config::MasterConfig;
+use crate::error::MasterError;
+
+/// The names under which pods and the master's own host reach the API.
+const API_NAMES: [&str; 5] = [
+    "localhost",
+    "kubernetes",
+    "kubernetes.default",
+    "kubernetes.default.svc",
+    "kubernetes.default.svc.cluster.local",
+];
+
+/// A port of a master.
+#[derive(Clone, Copy)]
+pub(crate) enum MasterPort {
+    /// For gRPC and REST.
+    Client,
+    /// For the other masters.
+    Peer,
+}
+
+impl MasterPort {
+    pub(crate) fn certificate_purpose(self, config: &MasterConfig) -> CertificatePurpose {
+        let host =
+            |address: &str| address.parse::<SocketAddr>().map(|it| it.ip().to_string()).unwrap_or_default();
+        let name = config.name.clone();
+        match self {
+            Self::Client => {
+                let [first, second] = config.cluster.service_prefix().unwrap_or([10, 43]);
+                let addresses =
+                    [host(&config.client_address), "127.0.0.1".to_owned(), format!("{first}.{second}.0.1")];
+                let names = addresses.into_iter().chain(API_NAMES.map(str::to_owned)).chain([name.clone()]);
+                CertificatePurpose::Serving { names: names.collect(), name }
+            }
+            Self::Peer => {
+                CertificatePurpose::Peer { names: vec![host(&config.peer_address), name.clone()], name }
+            }
+        }
+    }
+
+    pub(crate) fn save_certificate(
+        self,
+        files: &PkiFiles,
+        key: String,
+        certificate: String,
+    ) -> Result<(), MasterError> {
+        let stem = match self {
+            Self::Client => "serving",
+            Self::Peer => "peer",
+        };
+        files.write(&format!("{stem}.key"), key)?;
+        files.write(&format!("{stem}.crt"), certificate)
+    }
+}
