@@ -15,7 +15,7 @@ const FORMAT: u32 = 1;
 pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Everything that a master needs to found a cluster again.
-pub struct Archive {
+pub struct BackupContent {
     /// When the backup was taken, in microseconds since 1970.
     pub taken_at_us: i64,
     /// The key that encrypts the cluster's keys in the state.
@@ -34,7 +34,7 @@ struct ArchiveHead {
     sealing_key: Vec<u8>,
 }
 
-impl Archive {
+impl BackupContent {
     /// Encodes lazily, in chunks of at most 64 KiB. Omits the events, which still hold deleted Secrets.
     pub fn encode(self) -> impl Iterator<Item = Bytes> + Send {
         let Self { taken_at_us, sealing_key, state } = self;
@@ -80,22 +80,22 @@ pub(crate) mod tests {
     use super::*;
 
     /// An archive with one Secret of this size, which once had the value `replaced`.
-    pub(crate) fn archive(secret_bytes: usize) -> Archive {
+    pub(crate) fn archive(secret_bytes: usize) -> BackupContent {
         let put = |value: Bytes| Operation::Put(Key::new("secrets", "default", "password"), value);
         let operations = vec![put("replaced".into()), put(vec![b'x'; secret_bytes].into())];
         let mut state = State::default();
         state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
-        Archive { taken_at_us: 7, sealing_key: vec![9; 32], state }
+        BackupContent { taken_at_us: 7, sealing_key: vec![9; 32], state }
     }
 
-    pub(crate) fn encoded(archive: Archive) -> Vec<u8> {
+    pub(crate) fn encoded(archive: BackupContent) -> Vec<u8> {
         archive.encode().flatten().collect()
     }
 
     #[test]
     fn large_objects_travel_in_bounded_chunks() {
         let chunks = archive(3 * CHUNK_BYTES).encode().inspect(|chunk| assert!(chunk.len() <= CHUNK_BYTES));
-        let decoded = Archive::decode(chunks.map(|chunk| Ok(chunk.to_vec()))).expect("valid");
+        let decoded = BackupContent::decode(chunks.map(|chunk| Ok(chunk.to_vec()))).expect("valid");
         assert_eq!(decoded.state.hash(), archive(3 * CHUNK_BYTES).state.hash());
         assert_eq!((decoded.taken_at_us, decoded.sealing_key), (7, vec![9; 32]));
     }
@@ -107,7 +107,7 @@ pub(crate) mod tests {
 
     #[test]
     fn cut_and_newer_archives_are_refused() {
-        let decode = |bytes: &[u8]| Archive::decode(std::iter::once(Ok(bytes.to_vec())));
+        let decode = |bytes: &[u8]| BackupContent::decode(std::iter::once(Ok(bytes.to_vec())));
         let mut bytes = encoded(archive(5));
         for length in 0..bytes.len() {
             assert!(matches!(decode(&bytes[..length]), Err(BackupError::Damaged(_))), "{length}");

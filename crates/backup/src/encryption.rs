@@ -15,7 +15,7 @@ use ring::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 use self::segment_cipher::{SALT_BYTES, SegmentCipher, TAG_BYTES};
-use crate::archive::Archive;
+use crate::archive::BackupContent;
 use crate::error::BackupError;
 
 const MAGIC: [u8; 8] = *b"XEBECBAK";
@@ -30,7 +30,7 @@ pub fn is_backup(mut file: impl Read) -> bool {
     read_array(&mut file).is_ok_and(|magic| magic == MAGIC)
 }
 
-/// Writes a backup file from the chunks of an encoded [`Archive`], in constant memory.
+/// Writes a backup file from the chunks of an encoded [`BackupContent`], in constant memory.
 pub struct BackupWriter<W> {
     file: W,
     cipher: SegmentCipher,
@@ -119,10 +119,10 @@ impl<R: Read + Seek> BackupFile<R> {
     ///
     /// # Errors
     /// If the passphrase is wrong, or the content is forged or newer.
-    pub fn decrypt(self, passphrase: &[u8]) -> Result<Archive, BackupError> {
+    pub fn decrypt(self, passphrase: &[u8]) -> Result<BackupContent, BackupError> {
         let mut cipher = SegmentCipher::new(passphrase, &self.salt)?;
         let mut segments = read_chunks(self.segments, SEGMENT_BYTES + TAG_BYTES).peekable();
-        Archive::decode(std::iter::from_fn(|| {
+        BackupContent::decode(std::iter::from_fn(|| {
             let segment = segments.next()?;
             Some(segment.and_then(|segment| cipher.open(segment, segments.peek().is_none())))
         }))

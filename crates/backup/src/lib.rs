@@ -1,7 +1,7 @@
 //! Backups of a cluster, from the master that takes one to the master that founds a cluster with it.
 //!
 //! ```text
-//! master ── Archive ──► xctl cluster backup ── BackupWriter ──► file
+//! master ── BackupContent ──► xctl cluster backup ── BackupWriter ──► file
 //! master ◄── staging ── xctl cluster restore ◄── BackupFile ────┘
 //! ```
 //!
@@ -12,6 +12,6 @@ mod encryption;
 mod error;
 pub mod staging;
 
-pub use archive::Archive;
+pub use archive::BackupContent;
 pub use encryption::{BackupFile, BackupWriter, is_backup};
 pub use error::BackupError;

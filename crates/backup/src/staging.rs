@@ -10,7 +10,7 @@ use std::path::Path;
 
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, sync_folder};
 
-use crate::archive::{Archive, CHUNK_BYTES};
+use crate::archive::{BackupContent, CHUNK_BYTES};
 use crate::encryption::read_chunks;
 use crate::error::BackupError;
 
@@ -41,7 +41,7 @@ fn holds_data(entry: &DirEntry) -> bool {
 ///
 /// # Errors
 /// If the folder is in use or cannot be written.
-pub fn store(data_dir: &Path, archive: Archive) -> Result<(), BackupError> {
+pub fn store(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError> {
     create_folder(data_dir)?;
     let folder = File::open(data_dir)?;
     folder.try_lock().map_err(|error| match error {
@@ -61,12 +61,12 @@ pub fn store(data_dir: &Path, archive: Archive) -> Result<(), BackupError> {
 ///
 /// # Errors
 /// [`BackupError::Interrupted`], or if the archive cannot be read.
-pub fn load(data_dir: &Path) -> Result<Option<Archive>, BackupError> {
+pub fn load(data_dir: &Path) -> Result<Option<BackupContent>, BackupError> {
     if data_dir.join(PARTIAL_FILE).exists() {
         return Err(BackupError::Interrupted);
     }
     let file = if_found(File::open(data_dir.join(STAGED_FILE)))?;
-    file.map(|file| Archive::decode(read_chunks(file, CHUNK_BYTES))).transpose()
+    file.map(|file| BackupContent::decode(read_chunks(file, CHUNK_BYTES))).transpose()
 }
 
 /// Removes the staged archive durably, if there is one.

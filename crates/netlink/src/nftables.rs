@@ -1,4 +1,4 @@
-//! The objects of nf_tables. A [`Transaction`] changes them, and the `list_` functions read them.
+//! The objects of nf_tables. An [`NftTransaction`] changes them, and the `list_` functions read them.
 //!
 //! The numbers are from `linux/netfilter/nf_tables.h`.
 
@@ -9,12 +9,12 @@ pub mod expression;
 pub mod matches;
 
 pub use listing::{ListedChain, ListedRule, ListedTable, find_table, list_base_chains, list_rules};
-pub use transaction::Transaction;
+pub use transaction::NftTransaction;
 
 const SUBSYSTEM: u16 = 10;
 
 /// The table of the Service proxy.
-pub const PROXY_TABLE: Table<'static> = Table { family: Family::Inet, name: "xebec" };
+pub const PROXY_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec" };
 
 /// The families of tables that see IPv4 packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub enum Family {
 
 /// Identifies a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Table<'a> {
+pub struct NftTable<'a> {
     /// The family.
     pub family: Family,
     /// The name, unique in the family.
@@ -35,7 +35,7 @@ pub struct Table<'a> {
 }
 
 /// A set of concatenated keys.
-pub struct Set {
+pub struct NftSet {
     /// The name, unique in the table.
     pub name: &'static str,
     /// Identifies the set in the transaction that creates it.

@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use ipnet::Ipv4Net;
 use xebec_dataplane::Protocol;
 use xebec_netlink::NetlinkError;
-use xebec_netlink::nftables::{self, PROXY_TABLE, Transaction};
+use xebec_netlink::nftables::{self, NftTransaction, PROXY_TABLE};
 
 const SERVICES: &str = "services";
 const FURTHER: &str = "further";
@@ -63,7 +63,7 @@ pub(crate) fn install_table(
     settings: &TableSettings,
     elements: &SetElements,
 ) -> Result<Option<u64>, NetlinkError> {
-    let mut transaction = Transaction::new(PROXY_TABLE);
+    let mut transaction = NftTransaction::new(PROXY_TABLE);
     transaction.replace_table(&rules::SETS, &rules::CHAINS);
     for (chain, expressions) in rules::rules(settings) {
         transaction.append_rule(chain, &expressions);
@@ -79,7 +79,7 @@ fn find_handle() -> Result<Option<u64>, NetlinkError> {
 
 /// Changes the sets from one content to another in one transaction.
 pub(crate) fn update_sets(from: &SetElements, to: &SetElements) -> Result<(), NetlinkError> {
-    let mut transaction = Transaction::new(PROXY_TABLE);
+    let mut transaction = NftTransaction::new(PROXY_TABLE);
     change_sets(&mut transaction, from, to);
     transaction.commit()
 }
@@ -97,7 +97,7 @@ pub(crate) fn is_table_intact(settings: &TableSettings, handle: Option<u64>) -> 
 
 /// Deletes the table if it exists.
 pub(crate) fn remove_table() -> Result<(), NetlinkError> {
-    let mut transaction = Transaction::new(PROXY_TABLE);
+    let mut transaction = NftTransaction::new(PROXY_TABLE);
     transaction.delete_table();
     transaction.commit()
 }
@@ -115,7 +115,7 @@ fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
     [&[protocol, 0, 0, 0][..], &port.to_be_bytes(), &[0, 0]].concat()
 }
 
-fn change_sets(transaction: &mut Transaction<'_>, from: &SetElements, to: &SetElements) {
+fn change_sets(transaction: &mut NftTransaction<'_>, from: &SetElements, to: &SetElements) {
     let service = |(protocol, address): &(Protocol, SocketAddrV4)| service_key(*protocol, *address);
     let port = |(protocol, port): &(Protocol, u16)| port_key(*protocol, *port);
     let node = |address: &Ipv4Addr| address.octets().to_vec();

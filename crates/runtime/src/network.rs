@@ -36,7 +36,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 use self::addresses::PodAddresses;
 pub use self::firewall::remove_firewall_rules;
-use self::firewall::{Firewall, TableSettings};
+use self::firewall::{HostFirewall, TableSettings};
 use self::host_state::HostState;
 pub use self::overlap::check_cluster_networks;
 pub use self::removal::remove_host_network;
@@ -60,7 +60,7 @@ pub(crate) struct PodNetwork {
 /// What one call of [`PodNetwork::set`] leaves for the next.
 #[derive(Default)]
 struct LastSync {
-    firewall: Firewall,
+    firewall: HostFirewall,
     /// A problem is logged once for as long as it lasts.
     warnings: Vec<String>,
 }
@@ -92,7 +92,7 @@ impl PodNetwork {
     async fn sync(
         &self,
         network: &NodeNetwork,
-        firewall: &mut Firewall,
+        firewall: &mut HostFirewall,
         warnings: &mut Vec<String>,
     ) -> Result<(), RuntimeError> {
         let own = own_ranges(network, warnings);

@@ -9,7 +9,7 @@ use crate::archive::tests::{archive, encoded};
 
 const PASSPHRASE: &[u8] = b"three masts";
 
-fn encrypt(archive: Archive) -> Vec<u8> {
+fn encrypt(archive: BackupContent) -> Vec<u8> {
     let mut file = Vec::new();
     let mut writer = BackupWriter::new(&mut file, PASSPHRASE).expect("a key");
     archive.encode().try_for_each(|chunk| writer.add(&chunk)).expect("written");
@@ -18,7 +18,7 @@ fn encrypt(archive: Archive) -> Vec<u8> {
     file
 }
 
-fn decrypt(file: &[u8]) -> Result<Archive, BackupError> {
+fn decrypt(file: &[u8]) -> Result<BackupContent, BackupError> {
     BackupFile::verify(Cursor::new(file))?.decrypt(PASSPHRASE)
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use jiff::Timestamp;
-use xebec_backup::{Archive, staging};
+use xebec_backup::{BackupContent, staging};
 use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
 use xebec_state::{Key, State};
@@ -43,10 +43,10 @@ async fn install_archive(
     config: &MasterConfig,
     encryption: &EncryptionPlan,
     files: &PkiFiles,
-    archive: Archive,
+    archive: BackupContent,
     now: Timestamp,
 ) -> Result<(), MasterError> {
-    let Archive { taken_at_us, sealing_key, mut state } = archive;
+    let BackupContent { taken_at_us, sealing_key, mut state } = archive;
     let keys = ClusterKeys::load(&state, &SealingKey::new(&sealing_key)?)?;
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
     check_no_other_master(config, &state, &keys.authority.hash()).await?;

@@ -2,7 +2,7 @@
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
 
-use super::{Family, Hook, Table, message_kind, nfgenmsg};
+use super::{Family, Hook, NftTable, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NetlinkError};
 
 const GET_TABLE: u16 = 1;
@@ -41,8 +41,8 @@ pub struct ListedChain {
 
 impl ListedChain {
     /// The chain's table.
-    pub fn table(&self) -> Table<'_> {
-        Table { family: self.family, name: &self.table }
+    pub fn table(&self) -> NftTable<'_> {
+        NftTable { family: self.family, name: &self.table }
     }
 
     fn parse(family: Family, chain: &Attributes) -> Option<Self> {
@@ -82,7 +82,7 @@ impl ListedRule {
 ///
 /// # Errors
 /// The kernel refused the request.
-pub fn find_table(table: Table<'_>) -> Result<Option<ListedTable>, NetlinkError> {
+pub fn find_table(table: NftTable<'_>) -> Result<Option<ListedTable>, NetlinkError> {
     let tables = dump("list nftables tables", GET_TABLE, table.family, &Attributes::default())?;
     Ok(tables.iter().find(|listed| listed.find_text(1) == Some(table.name)).and_then(|listed| {
         let is_locked = u32::from_be_bytes(listed.find_array(2)?) & TABLE_FLAG_OWNER != 0;
@@ -107,7 +107,7 @@ pub fn list_base_chains() -> Result<Vec<ListedChain>, NetlinkError> {
 ///
 /// # Errors
 /// The kernel refused the request.
-pub fn list_rules(table: Table<'_>, chain: Option<&str>) -> Result<Vec<ListedRule>, NetlinkError> {
+pub fn list_rules(table: NftTable<'_>, chain: Option<&str>) -> Result<Vec<ListedRule>, NetlinkError> {
     let mut filter = Attributes::default().text(1, table.name);
     if let Some(chain) = chain {
         filter = filter.text(2, chain);

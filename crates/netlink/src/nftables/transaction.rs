@@ -2,7 +2,7 @@
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
 
-use super::{Chain, SUBSYSTEM, Set, Table, message_kind, nfgenmsg};
+use super::{Chain, NftSet, NftTable, SUBSYSTEM, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NLM_F_APPEND, NLM_F_CREATE, NetlinkError};
 
 const BATCH_BEGIN: u16 = 16;
@@ -21,15 +21,15 @@ const DELETE_ELEMENT: u16 = 14;
 const ELEMENTS_PER_MESSAGE: usize = 1000;
 
 /// A transaction of nf_tables.
-pub struct Transaction<'a> {
-    table: Table<'a>,
+pub struct NftTransaction<'a> {
+    table: NftTable<'a>,
     messages: MessageBatch,
     empty: bool,
 }
 
-impl<'a> Transaction<'a> {
+impl<'a> NftTransaction<'a> {
     /// Begins a transaction.
-    pub fn new(table: Table<'a>) -> Self {
+    pub fn new(table: NftTable<'a>) -> Self {
         let mut messages = MessageBatch::default();
         messages.add_without_ack("begin an nftables batch", BATCH_BEGIN, &nfgenmsg(0, SUBSYSTEM));
         Self { table, messages, empty: true }
@@ -42,7 +42,7 @@ impl<'a> Transaction<'a> {
     }
 
     /// Replaces the table by one with these empty sets and chains.
-    pub fn replace_table(&mut self, sets: &[&Set], chains: &[Chain]) {
+    pub fn replace_table(&mut self, sets: &[&NftSet], chains: &[Chain]) {
         self.delete_table();
         self.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &self.in_table());
         for set in sets {

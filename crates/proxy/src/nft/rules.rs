@@ -54,7 +54,7 @@ use xebec_netlink::nftables::matches::{
     DESTINATION, RTN_LOCAL, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
     masked, pod_tunnel_packet, to_local_address,
 };
-use xebec_netlink::nftables::{Chain, Hook, Set};
+use xebec_netlink::nftables::{Chain, Hook, NftSet};
 
 use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
 use super::{FURTHER, TCP, TableSettings, UDP, octets};
@@ -65,18 +65,18 @@ const PORT: u32 = 13;
 
 const SERVICE: u32 = (ADDRESS << 12) | (PROTOCOL << 6) | PORT;
 
-const SERVICES_SET: Set = Set { name: SERVICES, id: 1, key_type: SERVICE, key_bytes: 12 };
+const SERVICES_SET: NftSet = NftSet { name: SERVICES, id: 1, key_type: SERVICE, key_bytes: 12 };
 const NODE_PORT: u32 = (PROTOCOL << 6) | PORT;
-const NODE_PORTS_SET: Set = Set { name: NODE_PORTS, id: 2, key_type: NODE_PORT, key_bytes: 8 };
-const EXTERNAL_SET: Set = Set { name: EXTERNAL, id: 3, key_type: SERVICE, key_bytes: 12 };
-const NODES_SET: Set = Set { name: NODES, id: 4, key_type: ADDRESS, key_bytes: 4 };
-const INSIDE_ONLY_EXTERNAL_SET: Set =
-    Set { name: INSIDE_ONLY_EXTERNAL, id: 5, key_type: SERVICE, key_bytes: 12 };
-const INSIDE_ONLY_NODE_PORTS_SET: Set =
-    Set { name: INSIDE_ONLY_NODE_PORTS, id: 6, key_type: NODE_PORT, key_bytes: 8 };
-const FURTHER_SET: Set = Set { name: FURTHER, id: 7, key_type: ADDRESS, key_bytes: 4 };
+const NODE_PORTS_SET: NftSet = NftSet { name: NODE_PORTS, id: 2, key_type: NODE_PORT, key_bytes: 8 };
+const EXTERNAL_SET: NftSet = NftSet { name: EXTERNAL, id: 3, key_type: SERVICE, key_bytes: 12 };
+const NODES_SET: NftSet = NftSet { name: NODES, id: 4, key_type: ADDRESS, key_bytes: 4 };
+const INSIDE_ONLY_EXTERNAL_SET: NftSet =
+    NftSet { name: INSIDE_ONLY_EXTERNAL, id: 5, key_type: SERVICE, key_bytes: 12 };
+const INSIDE_ONLY_NODE_PORTS_SET: NftSet =
+    NftSet { name: INSIDE_ONLY_NODE_PORTS, id: 6, key_type: NODE_PORT, key_bytes: 8 };
+const FURTHER_SET: NftSet = NftSet { name: FURTHER, id: 7, key_type: ADDRESS, key_bytes: 4 };
 
-pub(super) const SETS: [&Set; 7] = [
+pub(super) const SETS: [&NftSet; 7] = [
     &SERVICES_SET,
     &NODE_PORTS_SET,
     &EXTERNAL_SET,
@@ -140,7 +140,7 @@ fn has_host_socket(rule: Expressions) -> Expressions {
 }
 
 /// Matches a destination in a set of addresses and ports.
-fn service(set: &Set) -> Expressions {
+fn service(set: &NftSet) -> Expressions {
     let key = ipv4().payload(Header::Network, DESTINATION, 4, R0).meta(Meta::Protocol, R1);
     key.payload(Header::Transport, 2, 2, R2).lookup(set.name, set.id, R0)
 }
@@ -149,7 +149,7 @@ fn to_further_address(rule: Expressions) -> Expressions {
     rule.payload(Header::Network, DESTINATION, 4, R0).lookup(FURTHER, FURTHER_SET.id, R0)
 }
 
-fn node_port(set: &Set) -> Expressions {
+fn node_port(set: &NftSet) -> Expressions {
     let key = ipv4().meta(Meta::Protocol, R0).payload(Header::Transport, 2, 2, R1);
     key.lookup(set.name, set.id, R0)
 }

@@ -14,16 +14,16 @@ use super::rooted_dir::clean;
 /// The maximum size of a JSON document (index, manifest, config).
 const MAX_DOCUMENT_BYTES: u64 = 8 << 20;
 
-pub(super) struct Archive {
+pub(super) struct ImageArchive {
     file: File,
     /// The offset and size of each file.
     files: BTreeMap<String, (u64, u64)>,
 }
 
-impl Archive {
+impl ImageArchive {
     /// Opens an archive and reads its headers. A compressed archive is first decompressed into a
     /// temporary file in `scratch`.
-    pub(super) fn open(path: &Path, scratch: &Path) -> io::Result<Archive> {
+    pub(super) fn open(path: &Path, scratch: &Path) -> io::Result<ImageArchive> {
         let mut file = File::open(path)?;
         if file.metadata()?.is_dir() {
             return Err(io::Error::other("expected an archive, found a directory"));
@@ -55,7 +55,7 @@ impl Archive {
                 files.insert(name, file);
             }
         }
-        Ok(Archive { file, files })
+        Ok(ImageArchive { file, files })
     }
 
     pub(super) fn contains(&self, name: &str) -> bool {

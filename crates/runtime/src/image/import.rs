@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use oci_spec::image::{ANNOTATION_REF_NAME, Arch, Descriptor, MediaType};
 use serde::Deserialize;
 
-use super::archive::Archive;
+use super::archive::ImageArchive;
 use super::encode::ANNOTATION_IMAGE_NAME;
 use super::go_json::DocumentSource::Outside;
 use super::go_json::JsonShape::{self, List, Struct, Text};
@@ -29,7 +29,7 @@ impl ImageStore {
             image: path.display().to_string(),
             message: error.to_string(),
         };
-        let archive = Archive::open(path, &self.tmp()).map_err(fail)?;
+        let archive = ImageArchive::open(path, &self.tmp()).map_err(fail)?;
         let _lock = self.lock()?;
         self.clear_tmp()?;
         let found = if archive.contains("index.json") {
@@ -68,7 +68,7 @@ impl ImageStore {
             .collect()
     }
 
-    fn import_image(&self, archive: &Archive, candidate: &ArchiveImage) -> io::Result<()> {
+    fn import_image(&self, archive: &ImageArchive, candidate: &ArchiveImage) -> io::Result<()> {
         let diff_ids = decode::diff_ids(&decode::config(&candidate.config, Outside)?)?;
         if diff_ids.len() != candidate.layers.len() {
             return Err(io::Error::other("the config and the manifest list different numbers of layers"));
@@ -79,7 +79,7 @@ impl ImageStore {
         self.put_image(&candidate.config, &candidate.manifest, &candidate.names).map_err(io::Error::other)
     }
 
-    fn import_layer(&self, archive: &Archive, layer: &ArchiveLayer, diff_id: &Digest) -> io::Result<()> {
+    fn import_layer(&self, archive: &ImageArchive, layer: &ArchiveLayer, diff_id: &Digest) -> io::Result<()> {
         let target = self.layer_path(diff_id);
         if target.is_dir() {
             return Ok(());
@@ -144,7 +144,7 @@ fn apply_name(mut found: Vec<ArchiveImage>, name: Option<&str>) -> io::Result<Ve
     Ok(found)
 }
 
-fn oci_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
+fn oci_images(archive: &ImageArchive) -> io::Result<Vec<ArchiveImage>> {
     let index = decode::named_index(&archive.document("index.json")?)?;
     let mut found = Vec::new();
     for entry in index.manifests() {
@@ -158,7 +158,7 @@ fn oci_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
 /// Resolves a descriptor to the manifest for this machine's platform. `None` if it is for another
 /// platform.
 fn manifest_for_platform(
-    archive: &Archive,
+    archive: &ImageArchive,
     entry: &Descriptor,
     depth: usize,
 ) -> io::Result<Option<Descriptor>> {
@@ -186,7 +186,11 @@ fn manifest_for_platform(
     Err(io::Error::other(format!("the archive has no image for linux/{}", Arch::default())))
 }
 
-fn oci_image(archive: &Archive, entry: &Descriptor, descriptor: &Descriptor) -> io::Result<ArchiveImage> {
+fn oci_image(
+    archive: &ImageArchive,
+    entry: &Descriptor,
+    descriptor: &Descriptor,
+) -> io::Result<ArchiveImage> {
     let bytes = blob(archive, descriptor)?;
     let manifest = decode::manifest(&bytes, Outside)?;
     let config = blob(archive, manifest.config())?;
@@ -209,7 +213,7 @@ fn oci_names(entry: &Descriptor) -> io::Result<Vec<ImageName>> {
     }
 }
 
-fn blob(archive: &Archive, descriptor: &Descriptor) -> io::Result<Vec<u8>> {
+fn blob(archive: &ImageArchive, descriptor: &Descriptor) -> io::Result<Vec<u8>> {
     let digest = Digest::from_descriptor(descriptor)?;
     let bytes = archive.document(&blob_path(&digest))?;
     let found = Digest::from_bytes(&bytes);
@@ -220,13 +224,13 @@ fn blob(archive: &Archive, descriptor: &Descriptor) -> io::Result<Vec<u8>> {
     }
 }
 
-fn docker_images(archive: &Archive) -> io::Result<Vec<ArchiveImage>> {
+fn docker_images(archive: &ImageArchive) -> io::Result<Vec<ArchiveImage>> {
     let entries: Vec<DockerManifest> =
         go_json::parse(&archive.document("manifest.json")?, &DOCKER_MANIFESTS, Outside)?;
     entries.into_iter().map(|entry| docker_image(archive, entry)).collect()
 }
 
-fn docker_image(archive: &Archive, entry: DockerManifest) -> io::Result<ArchiveImage> {
+fn docker_image(archive: &ImageArchive, entry: DockerManifest) -> io::Result<ArchiveImage> {
     let config = archive.document(&entry.config)?;
     let diff_ids = decode::diff_ids(&decode::config(&config, Outside)?)?;
     let names = entry.repo_tags.iter().map(|tag| tag.parse::<ImageName>().map_err(io::Error::other));

@@ -25,11 +25,11 @@ const RULE_COMMENT: &str = "xebec-cluster-traffic";
 
 /// The node's part of the host's firewall.
 #[derive(Default)]
-pub(super) struct Firewall {
+pub(super) struct HostFirewall {
     table: Option<InstalledTable>,
 }
 
-impl Firewall {
+impl HostFirewall {
     /// Writes what is missing. Adds to `warnings` what an administrator must do.
     pub(super) async fn sync(
         &mut self,

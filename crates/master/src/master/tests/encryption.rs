@@ -3,7 +3,7 @@
 use std::fs;
 
 use tokio::runtime::{Builder, Runtime};
-use xebec_backup::{Archive, staging};
+use xebec_backup::{BackupContent, staging};
 use xebec_rpc::v1::cluster_server::Cluster as _;
 use xebec_state::State;
 
@@ -105,7 +105,7 @@ fn backup_of_an_encrypted_master_restores_with_or_without_keys() {
         [(numbered_config(&dir, 12), true), (with_keys(numbered_config(&dir, 13)), false)]
     {
         let archive =
-            Archive { taken_at_us: 0, sealing_key: sealing_key.clone(), state: State::clone(&state) };
+            BackupContent { taken_at_us: 0, sealing_key: sealing_key.clone(), state: State::clone(&state) };
         staging::store(&config.data_dir, archive).expect("staged");
         for start in ["restore", "restart"] {
             assert_eq!(IsolatedMaster::start(&config).formats(), (2, is_plain), "{start}");

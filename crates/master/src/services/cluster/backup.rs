@@ -4,7 +4,7 @@
 use futures::stream::{self, BoxStream, StreamExt as _};
 use tonic::Status;
 use xebec_api::error::ApiError;
-use xebec_backup::Archive;
+use xebec_backup::BackupContent;
 use xebec_rpc::v1::BackupResponse;
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_state::State;
@@ -20,7 +20,7 @@ pub(super) async fn open_stream(master: &MasterContext) -> Result<BackupStream, 
     let state = State::clone(&master.node.state());
     let summary = Summary { revision: state.revision(), objects: state.object_count() as u64 };
     let taken_at_us = master.now().as_microsecond();
-    let archive = Archive { taken_at_us, sealing_key: master.sealing_key.clone(), state };
+    let archive = BackupContent { taken_at_us, sealing_key: master.sealing_key.clone(), state };
     let parts = archive.encode().map(Part::Data).chain([Part::Summary(summary)]);
     let responses = stream::iter(parts).then(|part| async {
         // Encoding never waits, and Raft's heartbeats need this thread too.

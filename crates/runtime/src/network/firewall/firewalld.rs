@@ -4,13 +4,13 @@
 //! port, which the node's table guards. Only the runtime configuration changes.
 
 use xebec_api::pod_tunnel;
-use xebec_netlink::nftables::{self, Family, Table};
+use xebec_netlink::nftables::{self, Family, NftTable};
 
 use super::{host_program, run_netlink};
 use crate::RuntimeError;
 use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME};
 
-pub(super) const FIREWALLD_TABLE: Table<'static> = Table { family: Family::Inet, name: "firewalld" };
+pub(super) const FIREWALLD_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "firewalld" };
 
 const PROGRAM: &str = "firewall-cmd";
 /// Tells our rich rule from one that an administrator wrote for the same port.

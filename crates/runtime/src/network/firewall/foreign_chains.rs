@@ -5,7 +5,7 @@
 
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::Expressions;
-use xebec_netlink::nftables::{self, Hook, ListedChain, PROXY_TABLE, Transaction};
+use xebec_netlink::nftables::{self, Hook, ListedChain, NftTransaction, PROXY_TABLE};
 
 use super::firewalld::FIREWALLD_TABLE;
 use super::node_table::NODE_TABLE;
@@ -35,7 +35,7 @@ fn sync_chain(chain: &ListedChain, accept: bool) -> Result<Option<String>, Netli
     if nftables::find_table(chain.table())?.is_some_and(|table| table.is_locked) {
         return Ok((own.is_empty() && chain.table() != FIREWALLD_TABLE).then(|| locked_warning(chain)));
     }
-    let mut transaction = Transaction::new(chain.table());
+    let mut transaction = NftTransaction::new(chain.table());
     for rule in own.iter().skip(usize::from(is_needed)) {
         transaction.delete_rule(&chain.name, rule.handle);
     }

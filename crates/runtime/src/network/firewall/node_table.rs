@@ -33,16 +33,16 @@ use xebec_netlink::nftables::matches::{
     DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
     pod_tunnel_packet, source, to_local_address,
 };
-use xebec_netlink::nftables::{self, Chain, Family, Hook, Set, Table, Transaction};
+use xebec_netlink::nftables::{self, Chain, Family, Hook, NftSet, NftTable, NftTransaction};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::ACCEPT_MARK;
 use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME};
 
-pub(super) const NODE_TABLE: Table<'static> = Table { family: Family::Inet, name: "xebec-node" };
+pub(super) const NODE_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-node" };
 
 const IPV4_ADDRESS: u32 = 7;
-const NODES: Set = Set { name: "nodes", id: 1, key_type: IPV4_ADDRESS, key_bytes: 4 };
+const NODES: NftSet = NftSet { name: "nodes", id: 1, key_type: IPV4_ADDRESS, key_bytes: 4 };
 
 /// After defragmentation, and before connection tracking and every usual chain.
 const EARLY: i32 = -350;
@@ -86,7 +86,7 @@ pub(super) fn sync(
         }
         tracing::warn!(table = NODE_TABLE.name, "another program changed the nftables table; restoring it");
     }
-    let mut transaction = Transaction::new(NODE_TABLE);
+    let mut transaction = NftTransaction::new(NODE_TABLE);
     transaction.replace_table(&[&NODES], &[PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING]);
     for (chain, rule) in rules {
         transaction.append_rule(chain.name, &rule.into_attributes());
@@ -98,7 +98,7 @@ pub(super) fn sync(
 }
 
 pub(super) fn remove() -> Result<(), NetlinkError> {
-    let mut transaction = Transaction::new(NODE_TABLE);
+    let mut transaction = NftTransaction::new(NODE_TABLE);
     transaction.delete_table();
     transaction.commit()
 }
