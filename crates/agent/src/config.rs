@@ -90,12 +90,15 @@ fn default_pids_limit() -> i64 {
 }
 
 impl AgentConfig {
+    /// The tables with passwords.
+    pub const SECRET_TABLES: &[&str] = &["registries"];
+
     /// Parses and validates a configuration. `lookup` returns the values of `${NAME}`.
     ///
     /// # Errors
     /// The invalid field, and how to correct it.
     pub fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
-        let config: Self = config_text::parse(text, lookup)?;
+        let config: Self = config_text::parse(text, Self::SECRET_TABLES, lookup)?;
         config.check()?;
         Ok(config)
     }

@@ -4,17 +4,21 @@ use serde::de::DeserializeOwned;
 
 use crate::text_file;
 
-/// Parses a configuration. `lookup` returns the values of `${NAME}`.
+/// Parses a configuration. `lookup` returns the values of `${NAME}`. An error quotes no line of the `secret_tables`.
 ///
 /// # Errors
 /// The invalid line, or the variable that is not set.
-pub fn parse<T: DeserializeOwned>(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<T, String> {
+pub fn parse<T: DeserializeOwned>(
+    text: &str,
+    secret_tables: &[&str],
+    lookup: &dyn Fn(&str) -> Option<String>,
+) -> Result<T, String> {
     let text = expand(text, lookup)?;
-    toml::from_str(&text).map_err(|error| describe_error(&text, &error))
+    toml::from_str(&text).map_err(|error| describe_error(&text, &error, secret_tables))
 }
 
 /// Describes a parse error in one line, with the line's number and text.
-fn describe_error(text: &str, error: &toml::de::Error) -> String {
+fn describe_error(text: &str, error: &toml::de::Error, secret_tables: &[&str]) -> String {
     let message = error.message().replace('\n', ", ");
     // The error of a missing key has no position.
     let before = error.span().filter(|span| span.start > 0).and_then(|span| text.get(..span.start));
@@ -24,7 +28,7 @@ fn describe_error(text: &str, error: &toml::de::Error) -> String {
         Some(line) => {
             let hint =
                 text_file::explain_stray_character(line).map(|why| format!("; {why}")).unwrap_or_default();
-            if may_hold_credentials(before, line) {
+            if secret_tables.iter().any(|table| is_in_table(before, line, table)) {
                 return format!("line {}: {}{hint}", number + 1, without_value(&message));
             }
             format!("line {} ({}): {message}{hint}", number + 1, line.trim())
@@ -33,10 +37,9 @@ fn describe_error(text: &str, error: &toml::de::Error) -> String {
     }
 }
 
-/// Whether a line belongs to a node's `registries`, the only table with passwords.
-fn may_hold_credentials(before: &str, line: &str) -> bool {
+fn is_in_table(before: &str, line: &str, table: &str) -> bool {
     let header = before.lines().rfind(|line| line.trim_start().starts_with('['));
-    line.contains("registries") || header.is_some_and(|header| header.contains("registries"))
+    line.contains(table) || header.is_some_and(|header| header.contains(table))
 }
 
 /// Removes the value from serde's `invalid type: integer 1234, expected a string`.

@@ -59,7 +59,7 @@ impl MasterConfig {
     /// # Errors
     /// The invalid field, and how to correct it.
     pub fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
-        let config: Self = config_text::parse(text, lookup)?;
+        let config: Self = config_text::parse(text, &[], lookup)?;
         config.check()?;
         Ok(config)
     }

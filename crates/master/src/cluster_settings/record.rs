@@ -79,7 +79,7 @@ mod tests {
     const PODS: &str = "pod_cidr = \"10.8.0.0/16\"";
 
     fn config(text: &str) -> ClusterConfig {
-        xebec_files::config_text::parse(text, &|_| None).expect("valid")
+        xebec_files::config_text::parse(text, &[], &|_| None).expect("valid")
     }
 
     /// The settings after these starts, in a cluster that had masters 1 and 2 before it had a record.

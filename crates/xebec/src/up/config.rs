@@ -59,7 +59,7 @@ impl Default for UpConfig {
 
 impl UpConfig {
     pub(crate) fn parse(text: &str, lookup: &dyn Fn(&str) -> Option<String>) -> Result<Self, String> {
-        let config: Self = config_text::parse(text, lookup)?;
+        let config: Self = config_text::parse(text, AgentConfig::SECRET_TABLES, lookup)?;
         config.check()?;
         Ok(config)
     }
