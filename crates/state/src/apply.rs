@@ -124,7 +124,10 @@ impl State {
     }
 
     fn publish(&mut self, event: Event) {
-        self.rings.entry(event.key.resource.clone()).or_default().push(event);
+        debug_assert!(event.previous_revision < event.revision, "a change is newer than what it replaces");
+        let ring = self.rings.entry(event.key.resource.clone()).or_default();
+        debug_assert!(ring.last_revision() < Some(event.revision), "watchers search the ring by revision");
+        ring.push(event);
     }
 }
 

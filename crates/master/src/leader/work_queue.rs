@@ -106,7 +106,8 @@ impl<K: Clone + Ord + NamespacedKey, O: QueueObserver<K>> WorkQueue<K, O> {
         // The result of this run determines the next delay.
         self.cancel_delay(&key);
         self.observer.started(&key);
-        self.running.insert(key.clone());
+        let is_new = self.running.insert(key.clone());
+        debug_assert!(is_new, "a key is never processed twice at a time");
         Some(key)
     }
 

@@ -134,11 +134,14 @@ fn run(
                 .map(|write| write.progress)
                 .filter(|progress| *progress != DurableProgress::default()),
         );
-        if matches!(outcome, Ok(true)) {
+        if matches!(outcome, Ok(BatchState::Flushed)) {
             durable_position.advance(written.drain(..));
         }
+        let is_unflushed = matches!(outcome, Ok(BatchState::Written));
         let outcome = outcome.map(drop);
         for write in batch.drain(..) {
+            let is_awaited = !matches!(write.listener, FlushListener::Nobody);
+            assert!(!(is_awaited && is_unflushed), "a write is acknowledged only after its flush");
             notify_listener(write.listener, &outcome);
         }
         if let Err(error) = outcome {
@@ -148,10 +151,22 @@ fn run(
     }
 }
 
-/// Applies the writes in order, then flushes once. Returns whether it flushed: without a listener
-/// it does not. A sled batch would be atomic, but costs three writes and three syncs. A power loss
+/// How far a batch has come.
+enum BatchState {
+    /// Nobody waits for it, so the next flush will include it.
+    Written,
+    Flushed,
+}
+
+/// Applies the writes in order, then flushes once if anybody waits for them.
+/// A sled batch would be atomic, but costs three writes and three syncs. A power loss
 /// leaves a prefix of the writes, and the log's layout makes every prefix valid.
-fn commit(tree: &Tree, cipher: &RecordCipher, writes: &[LogWrite], purged_end: u64) -> io::Result<bool> {
+fn commit(
+    tree: &Tree,
+    cipher: &RecordCipher,
+    writes: &[LogWrite],
+    purged_end: u64,
+) -> io::Result<BatchState> {
     let mut records = 0;
     for write in writes {
         match &write.changes {
@@ -174,11 +189,11 @@ fn commit(tree: &Tree, cipher: &RecordCipher, writes: &[LogWrite], purged_end: u
     remove_purged(tree, purged_end, PURGE_BATCH + 2 * records)?;
     #[cfg(test)]
     crate::tests::cluster::slow_disk::delay_slow_writes(writes);
-    let is_awaited = writes.iter().any(|write| !matches!(write.listener, FlushListener::Nobody));
-    if is_awaited {
-        tree.flush()?;
+    if writes.iter().all(|write| matches!(write.listener, FlushListener::Nobody)) {
+        return Ok(BatchState::Written);
     }
-    Ok(is_awaited)
+    tree.flush()?;
+    Ok(BatchState::Flushed)
 }
 
 /// Writes one entry, and returns the number of its records.

@@ -71,6 +71,7 @@ impl StateMachine {
         entry: &Entry,
         dirty: &mut BTreeSet<Key>,
     ) -> io::Result<Option<TransactionReply>> {
+        debug_assert!(self.applied.last < Some(entry.log_id), "an entry is applied once, and in order");
         let reply = match &entry.payload {
             EntryPayload::Blank => None,
             EntryPayload::Membership(membership) => {
@@ -134,6 +135,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         }
         self.published.publish(&self.applied);
         self.store.write_behind(self.applied.clone(), dirty);
+        debug_assert_eq!(*self.published.applied.borrow(), self.applied.last, "a proposer finds its write");
         for (responder, reply) in answers {
             responder.send(reply.map(DisplayReply));
         }

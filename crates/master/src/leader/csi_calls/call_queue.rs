@@ -68,6 +68,7 @@ impl CallQueue {
         }
         self.busy_volumes.insert(volume.to_owned(), BTreeSet::new());
         self.calling.insert(key.clone(), volume.to_owned());
+        debug_assert_eq!(self.calling.len(), self.busy_volumes.len(), "a volume has one call at a time");
         true
     }
 
