@@ -10,7 +10,14 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 use xebec_api::error::{ApiError, Reason};
-use xebec_state::{State, Transaction, TransactionReply};
+use xebec_api::object::Object;
+use xebec_state::{ObjectEntry, State, Transaction, TransactionReply};
+
+/// The API object of an entry, with its `resourceVersion`. Logs an error if the entry is not an object.
+#[must_use]
+pub fn decode_entry(entry: &ObjectEntry) -> Option<Object> {
+    codec::decode(entry).inspect_err(|error| tracing::error!(revision = entry.revision, "{error}")).ok()
+}
 
 /// The replicated store, as seen by one process.
 #[tonic::async_trait]

@@ -6,7 +6,8 @@ mod record;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::Value;
+use xebec_apiserver::store::decode_entry;
+use xebec_model::{container, env_var, workload};
 use xebec_raft::RaftNode;
 use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionReply};
 
@@ -88,10 +89,11 @@ fn load(node: &RaftNode, state: &State) -> Result<SettingsRecord, String> {
 /// The networks in the proxy's DaemonSet. Release 0.1.0 stored no record.
 fn proxy_networks(state: &State) -> Option<ClusterConfig> {
     let entry = state.get(&Key::new("apps/daemonsets", "kube-system", "kube-proxy"))?;
-    let daemon_set: Value = serde_json::from_slice(&entry.value).ok()?;
-    let variables = daemon_set.pointer("/spec/template/spec/containers/0/env")?.as_array()?;
+    let daemon_set = decode_entry(entry)?;
+    let proxy = workload::spec::template::spec::CONTAINERS.get(&daemon_set).next()?;
     let [pod_cidr, service_cidr] = ["XEBEC_POD_CIDR", "XEBEC_SERVICE_CIDR"].map(|name| {
-        variables.iter().find(|variable| variable["name"] == name)?["value"].as_str().map(str::to_owned)
+        let variable = container::ENV.find(proxy)?.find(|variable| env_var::NAME.get(variable) == name)?;
+        env_var::VALUE.find(variable).map(str::to_owned)
     });
     let networks = ClusterConfig { pod_cidr, service_cidr, ..ClusterConfig::default() };
     networks.check().is_ok().then_some(networks)

@@ -9,19 +9,19 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_api::time::{parse, rfc3339};
-use xebec_apiserver::clock::Clock;
+use xebec_api::time::rfc3339;
+use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
 use xebec_controllers::EventRecord;
 use xebec_controllers::message::shorten;
 use xebec_kinds::resource_table;
+use xebec_model::event::{COUNT, LAST_TIMESTAMP, MESSAGE};
 use xebec_state::Key;
 
 use self::aggregator::{COMBINED_PREFIX, EventAggregator, digest};
-use crate::leader::state_changes;
 
 /// How much of the involved object's name is part of the Event's name.
 const MAX_STEM_CHARS: usize = 230;
@@ -31,13 +31,12 @@ const MIN_WRITE_INTERVAL_SECONDS: i64 = 1;
 /// Writes Events through the API.
 pub(crate) struct EventRecorder {
     api: Arc<ApiServer>,
-    clock: Arc<dyn Clock>,
     aggregator: EventAggregator,
 }
 
 impl EventRecorder {
-    pub(crate) fn new(api: Arc<ApiServer>, clock: Arc<dyn Clock>) -> Self {
-        Self { api, clock, aggregator: EventAggregator::default() }
+    pub(crate) fn new(api: Arc<ApiServer>) -> Self {
+        Self { api, aggregator: EventAggregator::default() }
     }
 
     /// Records an Event, or increases its count.
@@ -48,18 +47,14 @@ impl EventRecorder {
     }
 
     async fn write(&self, context: &RequestContext, event: &EventRecord) -> Result<(), ApiError> {
-        let (api, now) = (&self.api, self.clock.now());
+        let (api, now) = (&self.api, self.api.settings().clock.now());
         let row = resource_table::find("", "events").expect("events are in the table");
         let namespace =
             if event.involved.namespace.is_empty() { "default" } else { &event.involved.namespace };
         let event = combine_if_frequent(&self.aggregator, event, now);
         let name = name(&event);
         let target = Target::object(row, namespace, &name);
-        let stored = api
-            .store()
-            .state()
-            .get(&Key::new("events", namespace, &name))
-            .and_then(state_changes::object_from_entry);
+        let stored = api.store().state().get(&Key::new("events", namespace, &name)).and_then(decode_entry);
         let Some(mut stored) = stored else {
             let new = object(&event, namespace, &name, &rfc3339(now));
             return match api.create(context, &target, new).await {
@@ -67,14 +62,14 @@ impl EventRecorder {
                 _ => Ok(()),
             };
         };
-        let last = parse(stored.text(&["lastTimestamp"])).unwrap_or_default();
+        let last = LAST_TIMESTAMP.find(&stored).unwrap_or_default();
         if now.as_second() - last.as_second() < MIN_WRITE_INTERVAL_SECONDS {
             return Ok(());
         }
-        let count = stored.get(&["count"]).and_then(Value::as_i64).unwrap_or(1);
-        stored.set(&["count"], count + 1);
-        stored.set(&["message"], shorten(&event.message));
-        stored.set(&["lastTimestamp"], rfc3339(now));
+        let count = COUNT.find(&stored).unwrap_or(1);
+        COUNT.set(&mut stored, count + 1);
+        MESSAGE.set(&mut stored, shorten(&event.message));
+        LAST_TIMESTAMP.set(&mut stored, now);
         api.update(context, &target, stored).await.map(drop)
     }
 }

@@ -27,7 +27,7 @@ mod queue_metrics;
 mod running_plans;
 mod scheduler_metrics;
 mod scheduling;
-pub(crate) mod state_changes;
+mod state_changes;
 mod view;
 mod work_queue;
 
@@ -170,7 +170,7 @@ pub(crate) async fn lead(
             since: Instant::now(),
             context: context.clone(),
             objects: Arc::default(),
-            events: Arc::new(EventRecorder::new(context.api.clone(), context.clock.clone())),
+            events: Arc::new(EventRecorder::new(context.api.clone())),
             queue_metrics: queue_metrics.clone(),
             scheduler_metrics: scheduler_metrics.clone(),
             cancellation: cancellation.clone(),

@@ -6,6 +6,8 @@
 //! 6444  mTLS, masters only                 Raft · Peer · Sessions
 //! ```
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod admin;
 mod agents;
 mod bootstrap;

@@ -1,5 +1,7 @@
 //! The text of the admin's kubeconfig.
 
+#![allow(clippy::disallowed_methods, reason = "a kubeconfig is not in the schema")]
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};

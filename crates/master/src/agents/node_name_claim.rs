@@ -77,7 +77,7 @@ pub(crate) fn check_renewal(
 /// Whether an agent has ever reported the node's status. An admin may create a Node before its host
 /// joins.
 fn was_reported(node: &Object) -> bool {
-    node.get(&["status", "nodeInfo"]).is_some()
+    xebec_model::node::status::NODE_INFO.is_set(node)
 }
 
 #[cfg(test)]

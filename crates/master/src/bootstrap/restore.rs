@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use jiff::Timestamp;
+use xebec_apiserver::store::decode_entry;
 use xebec_backup::{BackupContent, staging};
+use xebec_model::config_map;
 use xebec_raft::EncryptionPlan;
 use xebec_raft::identity::Identity;
 use xebec_state::{Key, State};
@@ -106,8 +108,7 @@ async fn check_no_other_master(
 /// The client addresses of the masters at the time of the backup.
 fn published_masters(state: &State) -> Option<Vec<String>> {
     let entry = state.get(&Key::new("configmaps", "kube-system", "masters"))?;
-    let config_map: serde_json::Value = serde_json::from_slice(&entry.value).ok()?;
-    Some(config_map["data"]["servers"].as_str()?.split(',').map(str::to_owned).collect())
+    Some(config_map::DATA.get(&decode_entry(entry)?).get("servers")?.split(',').map(str::to_owned).collect())
 }
 
 fn restore_error(config: &MasterConfig, why: impl Display) -> MasterError {

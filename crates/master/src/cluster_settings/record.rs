@@ -58,7 +58,7 @@ impl SettingsRecord {
     /// The settings to run with.
     pub(super) fn to_config(&self) -> Result<ClusterConfig, String> {
         let known_keys = to_fields(&ClusterConfig::default());
-        let known = self.settings.iter().filter(|(key, _)| known_keys.contains_key(*key));
+        let known = self.settings.iter().filter(|(key, _)| known_keys.keys().any(|known| known == *key));
         let fields = known.map(|(key, setting)| (key.clone(), setting.value.clone())).collect();
         serde_json::from_value(Value::Object(fields)).map_err(|error| unreadable_error(&error))
     }

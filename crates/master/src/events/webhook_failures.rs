@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tokio::sync::broadcast::error::RecvError;
-use xebec_apiserver::clock::SystemClock;
 use xebec_apiserver::{ApiServer, RequestContext, WebhookFailure};
 use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 
@@ -14,8 +13,7 @@ const COMPONENT: &str = "apiserver";
 /// Records the calls that fail from now on. Runs until it is dropped.
 pub(crate) fn record(api: Arc<ApiServer>) -> impl Future<Output = ()> {
     let mut failures = api.webhook_failures();
-    let (recorder, context) =
-        (EventRecorder::new(api, Arc::new(SystemClock)), RequestContext::internal(COMPONENT));
+    let (recorder, context) = (EventRecorder::new(api), RequestContext::internal(COMPONENT));
     async move {
         loop {
             match failures.recv().await {

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
+use serde_json::json;
+use xebec_api::object::Object;
 use xebec_apiserver::certificate_request::SIGNERS;
+use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{RequestContext, Target};
 use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::condition;
+use xebec_model::certificate_signing_request::{spec, status};
+use xebec_model::condition;
 use xebec_state::State;
 
-use crate::leader::{LeaderContext, LeaderTerm, state_changes};
+use crate::leader::{LeaderContext, LeaderTerm};
 use crate::pki::ReservedAddresses;
 
 const REQUESTS: &str = "certificates.k8s.io/certificatesigningrequests";
@@ -43,7 +43,7 @@ pub(crate) async fn run(term: LeaderTerm) {
 async fn answer_changed(term: &LeaderTerm, state: &State, revision: u64) -> bool {
     let changed = state.list(REQUESTS, None).filter(|(_, _, entry)| entry.revision > revision);
     let requests: Vec<Object> =
-        changed.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)).filter(is_due).collect();
+        changed.filter_map(|(_, _, entry)| decode_entry(entry)).filter(is_due).collect();
     let row = resource_table::by_storage_name(REQUESTS).expect("a built-in kind");
     let context = RequestContext::system("certificate-signer", term.number);
     let mut is_done = true;
@@ -59,10 +59,10 @@ async fn answer_changed(term: &LeaderTerm, state: &State, revision: u64) -> bool
 }
 
 fn is_due(request: &Object) -> bool {
-    SIGNERS.contains(&request.text(&["spec", "signerName"]))
-        && condition(request, "Approved").is_some_and(|approved| approved["status"] == "True")
-        && ["Denied", "Failed"].iter().all(|verdict| condition(request, verdict).is_none())
-        && request.text(&["status", "certificate"]).is_empty()
+    SIGNERS.contains(&spec::SIGNER_NAME.get(request))
+        && condition::is_true(request, "Approved")
+        && ["Denied", "Failed"].iter().all(|verdict| condition::find(request, verdict).is_none())
+        && status::CERTIFICATE.text(request).is_empty()
 }
 
 /// The request with its certificate, or with the condition `Failed`.
@@ -71,12 +71,10 @@ fn answer(mut request: Object, leader: &LeaderContext) -> Object {
     let reserved =
         ReservedAddresses::new(&ports, &[&leader.settings.service_cidr, &leader.settings.pod_cidr]);
     match leader.authority.sign_requested(&request, &reserved, leader.clock.now()) {
-        Ok(pem) => request.set(&["status", "certificate"], STANDARD.encode(pem)),
+        Ok(pem) => status::CERTIFICATE.set(&mut request, pem.as_bytes()),
         Err(message) => {
             let failed = json!({"type": "Failed", "status": "True", "reason": "SignerValidationFailure", "message": message});
-            let conditions: Value =
-                list(&request, &["status", "conditions"]).cloned().chain([failed]).collect();
-            request.set(&["status", "conditions"], conditions);
+            status::CONDITIONS.push(&mut request, failed);
         }
     }
     request

@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tracing::{Instrument as _, Span};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_apiserver::store::decode_entry;
 use xebec_controllers::message::shorten;
 use xebec_controllers::{
     Action, ClusterView as _, Controller, EventRecord, EventType, InvolvedObject, MetricMeasurement,
@@ -209,7 +211,12 @@ impl ControllerDriver {
             Some(plan) => self.follow_plan(work, name, plan, now),
             None => {
                 let (term, key) = (self.view.term.clone(), work.1.clone());
-                self.plans.start(work, 0, async move { Err(report_panic(&term, name, &key).await) });
+                let span = reconcile_span(name, &key);
+                self.plans.start(
+                    work,
+                    0,
+                    async move { Err(report_panic(&term, name, &key).await) }.instrument(span),
+                );
             }
         }
         used
@@ -227,7 +234,8 @@ impl ControllerDriver {
             return self.queue.finish(work, WorkOutcome::Done(plan.requeue_after), now);
         }
         let (term, key) = (self.view.term.clone(), work.1.clone());
-        self.plans.start(work, plan.size_bytes(), execute_plan(term, controller, key, plan));
+        let span = reconcile_span(controller, &key);
+        self.plans.start(work, plan.size_bytes(), execute_plan(term, controller, key, plan).instrument(span));
     }
 
     fn keep_measurement(&mut self, work: WorkItem, measurement: MetricMeasurement) {
@@ -251,12 +259,18 @@ impl ControllerDriver {
     }
 }
 
+/// Names the object in every log line of its plan. The pure part of a reconcile logs nothing, so a reconcile
+/// without actions pays for no span.
+fn reconcile_span(controller: &str, ObjectKey { resource, namespace, name }: &ObjectKey) -> Span {
+    tracing::warn_span!("reconcile", controller, resource, namespace, name)
+}
+
 async fn execute_plan(term: LeaderTerm, controller: &'static str, key: ObjectKey, plan: Plan) -> PlanOutcome {
     match panics::catch_async(Box::pin(execute(&term, controller, plan.actions))).await {
         Some(Ok(())) => Ok(plan.requeue_after),
         Some(Err(mut error)) => {
             error.message = shorten(&error.message);
-            log_plan_error(controller, &key, &error);
+            log_plan_error(&error);
             Err(error)
         }
         None => Err(report_panic(&term, controller, &key).await),
@@ -266,14 +280,13 @@ async fn execute_plan(term: LeaderTerm, controller: &'static str, key: ObjectKey
 /// Tells the log and the users of the key's object.
 async fn report_panic(term: &LeaderTerm, controller: &'static str, key: &ObjectKey) -> ApiError {
     let ObjectKey { resource, namespace, name } = key;
-    tracing::error!(controller, resource, namespace, name, "controller panicked; will retry");
+    tracing::error!("controller panicked; will retry");
     let message = format!(
         "the {controller} controller panicked on this object: report this defect with the log of the leading master"
     );
     // The key of a DaemonSet on one node is `SET/NODE`.
     let object_key = xebec_state::Key::new(resource, namespace, name.split('/').next().unwrap_or_default());
-    if let Some(object) = term.context.api.state().get(&object_key).and_then(state_changes::object_from_entry)
-    {
+    if let Some(object) = term.context.api.state().get(&object_key).and_then(decode_entry) {
         let event = EventRecord {
             involved: InvolvedObject::from_object(&object),
             reason: "ControllerPanicked".to_owned(),
@@ -300,15 +313,14 @@ pub(super) fn is_refusal(error: &ApiError) -> bool {
 }
 
 /// Logs a failed plan. Races with other writers or with the deletion of a namespace appear only at debug level.
-fn log_plan_error(controller: &str, key: &ObjectKey, error: &ApiError) {
-    let (resource, namespace, name) = (&key.resource, &key.namespace, &key.name);
+fn log_plan_error(error: &ApiError) {
     let is_normal =
         matches!(error.reason, Reason::Conflict | Reason::AlreadyExists | Reason::ServiceUnavailable)
             || error.causes.iter().any(|cause| cause.reason == "NamespaceTerminating");
     if is_normal {
-        tracing::debug!(controller, resource, namespace, name, "plan failed; will retry: {error}");
+        tracing::debug!("plan failed; will retry: {error}");
     } else {
-        tracing::warn!(controller, resource, namespace, name, "plan failed; will retry: {error}");
+        tracing::warn!("plan failed; will retry: {error}");
     }
 }
 

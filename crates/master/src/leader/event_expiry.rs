@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_api::time::parse;
+use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
 use xebec_kinds::resource_table;
+use xebec_model::{event, object};
 
 use crate::leader::LeaderTerm;
-use crate::leader::state_changes;
 
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 const LIFETIME_SECONDS: i64 = 3600;
@@ -32,8 +32,7 @@ async fn sweep(term: &LeaderTerm) {
     let row = resource_table::find("", "events").expect("events are in the table");
     let now = term.context.clock.now();
     let state = api.store().state();
-    let events =
-        state.list("events", None).filter_map(|(_, _, entry)| state_changes::object_from_entry(entry));
+    let events = state.list("events", None).filter_map(|(_, _, entry)| decode_entry(entry));
     let expired: Vec<Target> = events
         .filter(|event| is_expired(event, now))
         .map(|event| Target::object(row, event.namespace(), event.name()))
@@ -47,14 +46,14 @@ async fn sweep(term: &LeaderTerm) {
 
 fn is_expired(event: &Object, now: Timestamp) -> bool {
     let times = [
-        event.text(&["series", "lastObservedTime"]),
-        event.text(&["lastTimestamp"]),
-        event.text(&["eventTime"]),
-        event.text(&["metadata", "creationTimestamp"]),
+        event::series::LAST_OBSERVED_TIME.find(event),
+        event::LAST_TIMESTAMP.find(event),
+        event::EVENT_TIME.find(event),
+        object::metadata::CREATION_TIMESTAMP.find(event),
     ];
     // The reporter's clock may be wrong. An Event dated years ago still lives for an hour, and one
     // dated in the future does not live longer.
-    let last = times.into_iter().filter_map(parse).filter(|time| *time <= now).max();
+    let last = times.into_iter().flatten().filter(|time| *time <= now).max();
     last.is_some_and(|last| now.as_second() - last.as_second() > LIFETIME_SECONDS)
 }
 
@@ -64,7 +63,7 @@ mod tests {
 
     #[test]
     fn event_expires_an_hour_after_it_was_last_seen() {
-        let now = parse("2026-11-24T12:00:00Z").expect("a time");
+        let now = xebec_api::time::parse("2026-11-24T12:00:00Z").expect("a time");
         let event = |json: &str| Object::from_json(json.as_bytes()).expect("an object");
         for (json, expired) in [
             (r#"{"lastTimestamp": "2026-11-24T10:59:59Z"}"#, true),

@@ -6,16 +6,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::Instant;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
+use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{Action, EventRecord, EventType, InvolvedObject};
 use xebec_model::fencing::{FENCED, fence_delay};
+use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};
 
 use crate::leader::execute::execute;
-use crate::leader::{LeaderTerm, state_changes, time_before};
+use crate::leader::{LeaderTerm, time_before};
 
 const COMPONENT: &str = "node-fencing";
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,7 +46,7 @@ fn silent_nodes(term: &LeaderTerm) -> Vec<Object> {
     let state = context.api.store().state();
     let nodes = state.list("nodes", None);
     let silent = nodes.filter(|(_, name, _)| (context.last_seen)(name).is_none_or(|seen| seen < limit));
-    silent.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)).collect()
+    silent.filter_map(|(_, _, entry)| decode_entry(entry)).collect()
 }
 
 /// When this leader first saw each loss. A loss is a node's UID and the time on its taint, so a node that
@@ -78,9 +80,10 @@ fn find_loss(node: &Object) -> Option<(String, String)> {
 
 /// The update fails if the Node has changed since it was judged.
 fn mark_fenced(term: &LeaderTerm, mut node: Object) -> Vec<Action> {
-    let mut all: Vec<Value> = list(&node, &["spec", "taints"]).cloned().collect();
-    all.push(json!({"key": FENCED, "effect": "NoSchedule", "timeAdded": rfc3339(term.context.clock.now())}));
-    node.set(&["spec", "taints"], all);
+    node::spec::TAINTS.push(
+        &mut node,
+        json!({"key": FENCED, "effect": "NoSchedule", "timeAdded": rfc3339(term.context.clock.now())}),
+    );
     let event = EventRecord {
         involved: InvolvedObject::from_object(&node),
         reason: "NodeFenced".to_owned(),

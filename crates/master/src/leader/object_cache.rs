@@ -7,9 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
 use xebec_api::object::Object;
+use xebec_apiserver::store::decode_entry;
 use xebec_state::{Event, ObjectEntry};
-
-use crate::leader::state_changes::object_from_entry;
 
 /// The limit for the JSON of all cached objects, which is about a thousand pods.
 const MAX_JSON_BYTES: usize = 2 << 20;
@@ -35,7 +34,7 @@ impl ObjectCache {
         if let Some((object, _)) = self.lock().by_revision.get(&entry.revision) {
             return Some(object.clone());
         }
-        let object = object_from_entry(entry)?;
+        let object = decode_entry(entry)?;
         self.lock().insert(entry, object.clone());
         Some(object)
     }

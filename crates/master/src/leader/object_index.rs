@@ -5,12 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{ObjectLink, StorageLink};
-use xebec_model::untyped::pod::is_terminal;
+use xebec_model::pod::is_terminal;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{endpoint, endpoint_slice, object, owner_reference, service};
 use xebec_state::{Key, State};
 
 use crate::leader::panics;
@@ -52,7 +53,7 @@ impl ObjectIndex {
         let resources: Vec<Arc<str>> = state_changes::resources(state).cloned().collect();
         for resource in resources {
             for (_, _, entry) in state.list(&resource, None) {
-                if let Some(object) = state_changes::object_from_entry(entry) {
+                if let Some(object) = decode_entry(entry) {
                     index.insert(&resource, &object);
                 }
             }
@@ -177,10 +178,9 @@ fn label_key(resource: &str, namespace: &str, label: &str, value: &str) -> Index
 
 /// The index keys of an object.
 fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
-    let list = |path: &[&str]| object.get(path).and_then(Value::as_array).into_iter().flatten();
-    let text = |value: Option<&Value>| value.and_then(Value::as_str).map(str::to_owned);
-    let owners = list(&["metadata", "ownerReferences"]).filter_map(|owner| text(owner.get("uid")));
-    let mut index_keys: Vec<IndexKey> = owners.map(IndexKey::Owner).collect();
+    let owners =
+        object::metadata::OWNER_REFERENCES.get(object).filter_map(|owner| owner_reference::UID.find(owner));
+    let mut index_keys: Vec<IndexKey> = owners.map(|uid| IndexKey::Owner(uid.to_owned())).collect();
     if INDEXED_BY_LABEL.contains(&resource) {
         let labels = object.labels();
         index_keys.extend(labels.map(|(label, value)| label_key(resource, object.namespace(), label, value)));
@@ -190,20 +190,16 @@ fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
     match resource {
         "pods" => index_keys.extend(is_terminal(object).then_some(IndexKey::Terminated)),
         "discovery.k8s.io/endpointslices" => {
-            let uids = list(&["endpoints"]).filter_map(|endpoint| text(endpoint.pointer("/targetRef/uid")));
-            index_keys.extend(uids.map(IndexKey::Target));
-            let service = object.text(&["metadata", "labels", SERVICE_NAME]);
+            let uids = endpoint_slice::ENDPOINTS
+                .get(object)
+                .filter_map(|endpoint| endpoint::target_ref::UID.find(endpoint));
+            index_keys.extend(uids.map(|uid| IndexKey::Target(uid.to_owned())));
+            let service = object::metadata::LABELS.get(object).text(SERVICE_NAME);
             index_keys.push(IndexKey::SliceOfService([object.namespace(), service].map(str::to_owned)));
         }
         "services" => {
-            let selector = object.get(&["spec", "selector"]).and_then(Value::as_object);
-            let first = selector.and_then(|labels| labels.iter().next());
-            if let Some((label, Value::String(value))) = first {
-                index_keys.push(IndexKey::SelectedBy([
-                    object.namespace().to_owned(),
-                    label.clone(),
-                    value.clone(),
-                ]));
+            if let Some((label, value)) = service::spec::SELECTOR.get(object).next() {
+                index_keys.push(IndexKey::SelectedBy([object.namespace(), label, value].map(str::to_owned)));
             }
         }
         _ => {}
@@ -218,7 +214,7 @@ fn key(resource: &Arc<str>, object: &Object) -> Key {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn pod(owner: &str, phase: &str, deleted: bool) -> ObjectChange {
         let object = json!({"kind": "Pod", "status": {"phase": phase},

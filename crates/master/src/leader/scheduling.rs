@@ -19,6 +19,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_apiserver::RequestContext;
+use xebec_apiserver::store::decode_entry;
 use xebec_scheduler::{SchedulingCache, SchedulingOutcome, SchedulingQueue, schedule_in_order};
 use xebec_state::{Key, State};
 
@@ -180,10 +181,10 @@ fn request_context(term: &LeaderTerm) -> RequestContext {
 }
 
 fn read(state: &State, key: &Key) -> Option<Object> {
-    state.get(key).and_then(state_changes::object_from_entry)
+    state.get(key).and_then(decode_entry)
 }
 
 fn budgets(state: &State, namespace: &str) -> Vec<Object> {
     let entries = state.list("policy/poddisruptionbudgets", Some(namespace));
-    entries.filter_map(|(_, _, entry)| state_changes::object_from_entry(entry)).collect()
+    entries.filter_map(|(_, _, entry)| decode_entry(entry)).collect()
 }

@@ -102,21 +102,6 @@ fn object_change(event: &Event, cache: &ObjectCache) -> Option<ObjectChange> {
     })
 }
 
-/// The API object of a store entry, with its resourceVersion.
-pub(crate) fn object_from_entry(entry: &ObjectEntry) -> Option<Object> {
-    let revision = entry.revision;
-    match Object::from_json(&entry.value) {
-        Ok(mut object) => {
-            object.set(&["metadata", "resourceVersion"], revision.to_string());
-            Some(object)
-        }
-        Err(error) => {
-            tracing::error!(revision, %error, "failed to decode a stored object");
-            None
-        }
-    }
-}
-
 /// The resources of a state that hold API objects.
 pub(crate) fn resources(state: &State) -> impl Iterator<Item = &Arc<str>> {
     state.resources().filter(|resource| !resource.starts_with(INTERNAL_PREFIX))

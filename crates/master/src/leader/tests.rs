@@ -23,13 +23,14 @@ use xebec_api::error::Reason;
 use xebec_api::object::Object;
 use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_apiserver::fake::{MemoryStore, ProposalFault};
+use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, ApiServerSettings, DeleteOptions, RequestContext, Target, system_objects};
 use xebec_controllers::{Action, ClusterSettings};
 use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
 
 use super::execute::execute;
-use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead, state_changes};
+use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead};
 use crate::events::EventRecorder;
 
 struct TestCluster {
@@ -49,7 +50,7 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
     LeaderTerm {
         number: 1,
         since: Instant::now(),
-        events: Arc::new(EventRecorder::new(context.api.clone(), context.clock.clone())),
+        events: Arc::new(EventRecorder::new(context.api.clone())),
         context,
         objects: Arc::default(),
         queue_metrics: QueueMetrics::new(&mut Registry::default()),
@@ -117,16 +118,14 @@ impl TestCluster {
 
     fn list(&self, resource: &str, namespace: &str) -> Vec<Object> {
         let state = self.api.store().state();
-        state
-            .list(resource, Some(namespace))
-            .filter_map(|(_, _, entry)| state_changes::object_from_entry(entry))
-            .collect()
+        state.list(resource, Some(namespace)).filter_map(|(_, _, entry)| decode_entry(entry)).collect()
     }
 
     fn pods(&self) -> Vec<String> {
         let pod = |pod: &Object| {
-            let scheduled = xebec_model::untyped::pod::condition(pod, "PodScheduled");
-            let message = scheduled.and_then(|scheduled| scheduled["message"].as_str()).unwrap_or_default();
+            let scheduled = xebec_model::condition::find(pod, "PodScheduled");
+            let message =
+                scheduled.and_then(|scheduled| scheduled.json()["message"].as_str()).unwrap_or_default();
             let (name, node) = (pod.text(&["metadata", "generateName"]), pod.text(&["spec", "nodeName"]));
             let name = name.rsplitn(3, '-').last().unwrap_or_default();
             format!("{name} on {node:?} {message}").trim().to_owned()
@@ -243,7 +242,7 @@ async fn metrics_show_the_work_of_the_leader() {
     let pending = r#"scheduler_pending_pods{queue="unschedulable"}"#;
     let scheduled = r#"scheduler_schedule_attempts_total{profile="default-scheduler",result="scheduled"}"#;
     let pods = ["default", "kube-system"].map(|namespace| cluster.list("pods", namespace)).concat();
-    let bound = pods.iter().filter_map(xebec_model::untyped::pod::node_name).count();
+    let bound = pods.iter().filter_map(xebec_model::pod::node_name).count();
     assert!(0 < bound && bound < pods.len());
     assert_eq!([pending, scheduled].map(value), [Some(pods.len() - bound), Some(bound)]);
     let queue = |metric: &str| value(&format!(r#"workqueue_{metric}{{name="deployment"}}"#));

@@ -96,8 +96,12 @@ impl ClusterKeys {
 
 /// The cluster's id in a state.
 pub(crate) fn stored_cluster_id(state: &State) -> Option<String> {
-    let record: serde_json::Value = serde_json::from_slice(&state.get(&cluster_record_key())?.value).ok()?;
-    record["id"].as_str().map(str::to_owned)
+    #[derive(Deserialize)]
+    struct ClusterRecord {
+        id: String,
+    }
+    let record: ClusterRecord = serde_json::from_slice(&state.get(&cluster_record_key())?.value).ok()?;
+    Some(record.id)
 }
 
 /// Replaces the cluster's id in a state that is not replicated yet.

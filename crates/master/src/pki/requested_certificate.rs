@@ -10,11 +10,11 @@ use std::net::IpAddr;
 
 use jiff::{SignedDuration, Timestamp};
 use rcgen::{KeyPair, SigningKey as _};
-use serde_json::Value;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
 use xebec_apiserver::User;
 use xebec_apiserver::certificate_request::{CertificateRequest, NODE_CLIENT_SIGNER, NODE_SERVING_SIGNER};
+use xebec_model::certificate_signing_request::spec;
 use yasna::models::{ObjectIdentifier, TaggedDerValue};
 use yasna::{DERWriter, Tag, construct_der, tags};
 
@@ -44,15 +44,17 @@ impl CertificateAuthority {
     ) -> Result<String, String> {
         let request =
             CertificateRequest::from_object(object).map_err(|why| format!("spec.request: {why}"))?;
-        let is_server = object.text(&["spec", "signerName"]) == NODE_SERVING_SIGNER;
+        let is_server = spec::SIGNER_NAME.get(object) == NODE_SERVING_SIGNER;
         check(object, &request, if is_server { "server auth" } else { "client auth" })?;
         let extensions = if is_server {
             server_extensions(server_address(&request, reserved)?)
         } else {
             sequence(&[extension(EXTENDED_KEY_USAGE, oid(CLIENT_AUTH))])
         };
-        let seconds = object.get(&["spec", "expirationSeconds"]).and_then(Value::as_i64);
-        let seconds = seconds.unwrap_or(MAX_LIFETIME_SECONDS).clamp(0, MAX_LIFETIME_SECONDS);
+        let seconds = spec::EXPIRATION_SECONDS
+            .find(object)
+            .unwrap_or(MAX_LIFETIME_SECONDS)
+            .clamp(0, MAX_LIFETIME_SECONDS);
         let validity = [-SKEW_SECONDS, seconds].map(|offset| now + SignedDuration::from_secs(offset));
         let own_der = certificate_der(self.certificate()).map_err(|error| error.to_string())?;
         let (_, own) = X509Certificate::from_der(&own_der).map_err(|error| error.to_string())?;
@@ -68,7 +70,7 @@ impl CertificateAuthority {
 
 fn check(object: &Object, request: &CertificateRequest, usage: &str) -> Result<(), String> {
     let allowed = [usage, "digital signature", "key encipherment"];
-    let usages: Vec<&str> = list(object, &["spec", "usages"]).filter_map(Value::as_str).collect();
+    let usages: Vec<&str> = spec::USAGES.get(object).collect();
     let is_node = request.subject.node().is_some() && request.subject.groups.len() == 1;
     if let Some(group) = request.reserved_group() {
         Err(format!("spec.request: the organization {group:?} is reserved"))
@@ -78,9 +80,7 @@ fn check(object: &Object, request: &CertificateRequest, usage: &str) -> Result<(
         Err("spec.request: the subject needs a common name, which is the user's name".into())
     } else if !usages.contains(&usage) || !usages.iter().all(|usage| allowed.contains(usage)) {
         Err(format!("spec.usages: must contain {usage:?}, and nothing but {allowed:?}"))
-    } else if matches!(object.text(&["spec", "signerName"]), NODE_CLIENT_SIGNER | NODE_SERVING_SIGNER)
-        && !is_node
-    {
+    } else if matches!(spec::SIGNER_NAME.get(object), NODE_CLIENT_SIGNER | NODE_SERVING_SIGNER) && !is_node {
         Err("spec.request: the subject must be O=system:nodes, CN=system:node:NAME".into())
     } else {
         Ok(())

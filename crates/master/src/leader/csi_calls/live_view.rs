@@ -6,6 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use xebec_api::object::Object;
 use xebec_controllers::ObjectKey;
 use xebec_controllers::csi::CsiView;
+use xebec_model::volume_attachment;
 use xebec_state::Key;
 
 use crate::leader::LeaderTerm;
@@ -65,5 +66,5 @@ impl CsiView for LiveView<'_> {
 }
 
 fn attached_volume(attachment: &Object) -> &str {
-    attachment.text(&["spec", "source", "persistentVolumeName"])
+    volume_attachment::spec::source::PERSISTENT_VOLUME_NAME.get(attachment)
 }

@@ -117,7 +117,7 @@ impl DecisionWriter {
         let api = &self.term.context.api;
         let mut stored = Box::pin(api.update(&self.context, &target, object.clone())).await?;
         if *includes_status {
-            stored.set(&["status"], object.get(&["status"]).cloned());
+            xebec_model::object::STATUS.copy(object, &mut stored);
             Box::pin(api.update(&self.context, &target.subresource("status"), stored)).await?;
         }
         Ok(())

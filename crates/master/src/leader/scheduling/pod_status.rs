@@ -1,11 +1,11 @@
 //! What the scheduler writes to the status of a pod without a node.
 
-use serde_json::{Value, json};
-use xebec_api::object::{Object, list};
-use xebec_model::untyped::pod::condition;
+use serde_json::json;
+use xebec_api::object::Object;
+use xebec_model::pod::status::{CONDITIONS, NOMINATED_NODE_NAME};
+use xebec_model::{Condition, ConditionStatus, condition};
 
 const SCHEDULED: &str = "PodScheduled";
-const NOMINATED_NODE: &[&str] = &["status", "nominatedNodeName"];
 
 /// The part of a pod's status that belongs to the scheduler.
 #[derive(Clone, Copy)]
@@ -18,24 +18,26 @@ pub(super) struct PendingStatus<'a> {
 
 impl PendingStatus<'_> {
     pub(super) fn is_shown_by(self, pod: &Object) -> bool {
-        failed_condition(pod).and_then(|failed| failed["message"].as_str()) == self.message
-            && pod.text(NOMINATED_NODE) == self.nominated_node
+        failed_condition(pod).and_then(|failed| condition::MESSAGE.find(failed)) == self.message
+            && NOMINATED_NODE_NAME.get(pod) == self.nominated_node
     }
 
     pub(super) fn applied_to(self, pod: &Object, now: &str) -> Object {
-        let since = failed_condition(pod).and_then(|before| before["lastTransitionTime"].as_str());
+        let since =
+            failed_condition(pod).and_then(|before| condition::LAST_TRANSITION_TIME.json(before)?.as_str());
         let unschedulable = self.message.map(|message| {
             json!({"type": SCHEDULED, "status": "False", "reason": "Unschedulable", "message": message,
                 "lastProbeTime": null, "lastTransitionTime": since.unwrap_or(now)})
+            .into()
         });
-        let others = list(pod, &["status", "conditions"]).filter(|condition| condition["type"] != SCHEDULED);
+        let others = CONDITIONS.get(pod).filter(|entry| condition::TYPE.get(entry) != SCHEDULED);
         let mut updated = pod.clone();
-        updated.set(&["status", "conditions"], others.cloned().chain(unschedulable).collect::<Vec<_>>());
-        updated.set(NOMINATED_NODE, self.nominated_node);
+        CONDITIONS.set(&mut updated, others.cloned().chain(unschedulable).collect::<Vec<_>>());
+        NOMINATED_NODE_NAME.set(&mut updated, self.nominated_node);
         updated
     }
 }
 
-fn failed_condition(pod: &Object) -> Option<&Value> {
-    condition(pod, SCHEDULED).filter(|condition| condition["status"] == "False")
+fn failed_condition(pod: &Object) -> Option<&Condition> {
+    condition::find_with(pod, SCHEDULED, ConditionStatus::False)
 }

@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
 use xebec_controllers::EventType;
-use xebec_model::untyped::pod::condition;
+use xebec_model::{ConditionStatus, condition};
 use xebec_scheduler::{Nomination, PodReference};
 use xebec_state::Key;
 
@@ -50,9 +50,8 @@ impl DecisionWriter {
     }
 
     async fn mark_victim(&self, pod: &Object) -> Result<(), ApiError> {
-        if condition(pod, "DisruptionTarget")
-            .is_some_and(|it| it["status"] == "True" && it["reason"] == REASON)
-        {
+        let marked = condition::find_with(pod, "DisruptionTarget", ConditionStatus::True);
+        if marked.is_some_and(|marked| condition::REASON.get(marked) == REASON) {
             return Ok(());
         }
         let condition = json!({

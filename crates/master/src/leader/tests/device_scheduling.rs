@@ -1,7 +1,8 @@
 //! Pods that share a ResourceClaim, beside the controller that keeps the claim's reservations.
 
 use serde_json::json;
-use xebec_api::object::{Object, list};
+use xebec_api::object::Object;
+use xebec_model::resource_claim::status;
 
 use super::{TestCluster, deployment, leading};
 
@@ -36,8 +37,8 @@ async fn pods_are_bound_where_their_claim_is_allocated_and_reserved() {
     cluster.settle().await;
     assert_eq!(cluster.pods(), [r#"train on "n2""#; 3]);
     let claim = cluster.list("resource.k8s.io/resourceclaims", "default").remove(0);
-    let devices = list(&claim, &["status", "allocation", "devices", "results"]).map(|it| &it["device"]);
+    let devices = status::allocation::devices::RESULTS.get(&claim).map(|it| &it.json()["device"]);
     assert_eq!(devices.collect::<Vec<_>>(), ["gpu-0"]);
-    assert_eq!(list(&claim, &["status", "reservedFor"]).count(), 3);
+    assert_eq!(status::RESERVED_FOR.get(&claim).len(), 3);
     cluster.shutdown().await;
 }

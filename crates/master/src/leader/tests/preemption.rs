@@ -3,7 +3,8 @@
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_apiserver::{DeleteOptions, RequestContext, Target};
-use xebec_model::untyped::pod::{condition, node_name};
+use xebec_model::condition;
+use xebec_model::pod::node_name;
 
 use super::{TestCluster, deployment, leading};
 
@@ -26,7 +27,7 @@ async fn the_preemptor_gets_the_room_of_its_victim() {
     let (victims, others): (Vec<_>, Vec<_>) =
         cluster.list("pods", "default").into_iter().partition(Object::is_terminating);
     let [victim] = &victims[..] else { panic!("{victims:?}") };
-    assert_eq!(condition(victim, "DisruptionTarget").expect("marked")["reason"], "PreemptionByScheduler");
+    assert_eq!(condition::REASON.get(condition::get(victim, "DisruptionTarget")), "PreemptionByScheduler");
     assert_eq!(placement(&others[0]), ["", "n1"]);
     assert_eq!((others.len(), others.iter().filter_map(node_name).count()), (3, 1), "the replacement waits");
     assert!(cluster.events().contains(&"Normal Preempted".to_owned()));

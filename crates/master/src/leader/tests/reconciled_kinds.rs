@@ -25,7 +25,7 @@ async fn an_autoscaler_keeps_its_bounds_without_metrics() {
     assert_eq!(cluster.pods().len(), 2);
     let stored = cluster.list("autoscaling/horizontalpodautoscalers", "default").remove(0);
     assert_eq!(
-        xebec_model::untyped::pod::condition(&stored, "AbleToScale").expect("set")["reason"],
+        xebec_model::condition::find(&stored, "AbleToScale").expect("set").json()["reason"],
         "SucceededRescale"
     );
     cluster.shutdown().await;
@@ -94,11 +94,8 @@ async fn a_migration_rewrites_the_objects_of_an_earlier_version() {
     let definition = only("apiextensions.k8s.io/customresourcedefinitions");
     assert_eq!(definition.get(&["status", "storedVersions"]), Some(&json!(["v2"])));
     assert!(
-        xebec_model::untyped::pod::condition(
-            &only("storagemigration.k8s.io/storageversionmigrations"),
-            "Succeeded"
-        )
-        .is_some()
+        xebec_model::condition::find(&only("storagemigration.k8s.io/storageversionmigrations"), "Succeeded")
+            .is_some()
     );
     cluster.shutdown().await;
 }

@@ -82,7 +82,7 @@ async fn signed_certificate_is_a_client_and_never_a_master() {
         (&master.shared.api, &master.shared.keys.authority, KeyPair::generate().expect("a key"));
     let wanted = create(api, signing_request(&key, "ops", "client auth")).await;
     let failed = approve(api, &create(api, signing_request(&key, "ops", "server auth")).await).await;
-    assert!(xebec_model::untyped::pod::condition(&failed, "Failed").is_some(), "{failed:?}");
+    assert!(xebec_model::condition::find(&failed, "Failed").is_some(), "{failed:?}");
     let pending = api.get(&RequestContext::internal("test"), &wanted).await.expect("exists");
     assert_eq!(pending.text(&["status", "certificate"]), "", "nobody has approved it");
     let pem = STANDARD.decode(approve(api, &wanted).await.text(&["status", "certificate"])).expect("base64");
