@@ -10,11 +10,12 @@ use tempfile::TempDir;
 use xebec_api::object::Object;
 use xebec_client::{Client, ListParams};
 use xebec_kinds::resource_table;
+use xebec_model::condition;
 use xebec_model::taint::taints;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
 use crate::masters::{MasterGroup, client_address};
-use crate::node::{IMAGE, has_condition};
+use crate::node::IMAGE;
 use crate::process::ChildProcess;
 use crate::wait::retry_overload;
 
@@ -48,7 +49,7 @@ impl HollowNodes {
 
     async fn wait_until_schedulable(&self, client: &Client, count: usize) -> Result<()> {
         let resource = resource_table::find("", "nodes").expect("the resource is built in");
-        let takes_pods = |node: &&Object| has_condition(node, "Ready") && taints(node).is_empty();
+        let takes_pods = |node: &&Object| condition::is_true(node, "Ready") && taints(node).is_empty();
         let (params, deadline) = (ListParams::default(), Instant::now() + TIMEOUT);
         loop {
             let nodes = retry_overload(|| client.list(resource, "", &params)).await?.items;

@@ -7,10 +7,11 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 use xebec_client::{Client, ListParams};
 use xebec_kinds::resource_table;
+use xebec_model::condition;
 
 use crate::BenchOptions;
 use crate::masters::MasterGroup;
-use crate::node::{NodeAgent, has_condition, pod_spec};
+use crate::node::{NodeAgent, pod_spec};
 use crate::objects::create_many;
 use crate::process::machine_cpu_time;
 use crate::report::{Report, goal_status};
@@ -55,11 +56,11 @@ async fn wait_until_complete(client: &Client) -> Result<()> {
     let resource = resource_table::find("batch", "jobs").expect("the resource is built in");
     let deadline = Instant::now() + TIMEOUT;
     for mut job in client.list(resource, "default", &ListParams::default()).await?.items {
-        while !has_condition(&job, "Complete") {
-            ensure!(!has_condition(&job, "Failed"), "Job {} failed", job.name());
+        while !condition::is_true(&job, "Complete") {
+            ensure!(!condition::is_true(&job, "Failed"), "Job {} failed", job.name());
             ensure!(Instant::now() < deadline, "timed out waiting for Job {}", job.name());
             job = client.get(resource, "default", job.name()).await?;
-            if !has_condition(&job, "Complete") {
+            if !condition::is_true(&job, "Complete") {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         }

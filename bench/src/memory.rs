@@ -6,11 +6,12 @@ use anyhow::{Context, Result};
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
+use xebec_model::condition;
 
 use crate::BenchOptions;
 use crate::etcd::EtcdCluster;
 use crate::masters::MasterGroup;
-use crate::node::{NodeAgent, has_condition, pod_spec};
+use crate::node::{NodeAgent, pod_spec};
 use crate::process::ChildProcess;
 use crate::report::{Report, goal_status};
 use crate::stats::median;
@@ -66,7 +67,7 @@ async fn run_pods(masters: &MasterGroup) -> Result<()> {
     let ready = async {
         loop {
             let pods = client.list(resource, "default", &Default::default()).await?;
-            if pods.items.iter().filter(|pod| has_condition(pod, "Ready")).count() == PODS {
+            if pods.items.iter().filter(|pod| condition::is_true(pod, "Ready")).count() == PODS {
                 return anyhow::Ok(());
             }
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 use tempfile::TempDir;
-use xebec_api::object::Object;
 use xebec_client::{Client, ListParams};
 use xebec_kinds::resource_table;
+use xebec_model::condition;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
 use crate::masters::{MasterGroup, POLL_INTERVAL, client_address};
@@ -81,7 +81,7 @@ pub(crate) async fn wait_until_ready(client: &Client, timeout: Duration) -> Resu
     let deadline = Instant::now() + timeout;
     loop {
         let nodes = client.list(resource, "", &ListParams::default()).await;
-        if nodes.is_ok_and(|nodes| nodes.items.iter().any(|node| has_condition(node, "Ready"))) {
+        if nodes.is_ok_and(|nodes| nodes.items.iter().any(|node| condition::is_true(node, "Ready"))) {
             return Ok(());
         }
         if Instant::now() > deadline {
@@ -89,11 +89,6 @@ pub(crate) async fn wait_until_ready(client: &Client, timeout: Duration) -> Resu
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-}
-
-/// Whether an object has this condition with the status `True`.
-pub(crate) fn has_condition(object: &Object, condition: &str) -> bool {
-    xebec_model::untyped::pod::condition(object, condition).is_some_and(|entry| entry["status"] == "True")
 }
 
 /// A pod spec with one sleeping container and no grace period.

@@ -8,10 +8,11 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_client::{Client, DeleteParams, Event, WatchParams};
 use xebec_kinds::resource_table;
+use xebec_model::condition;
 
 use crate::BenchOptions;
 use crate::masters::MasterGroup;
-use crate::node::{NodeAgent, has_condition, pod_spec};
+use crate::node::{NodeAgent, pod_spec};
 use crate::process::machine_cpu_time;
 use crate::report::{Report, goal_status};
 use crate::stats::{as_millis, median, percentile};
@@ -73,7 +74,7 @@ async fn time_pod(client: &Client, name: &str) -> Result<Duration> {
         "pods",
         &field_selector,
         created.resource_version(),
-        |event| matches!(event, Event::Modified(pod) if has_condition(pod, "Ready")),
+        |event| matches!(event, Event::Modified(pod) if condition::is_true(pod, "Ready")),
     )
     .await
     .with_context(|| format!("pod {name}"))?;

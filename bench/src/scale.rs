@@ -15,7 +15,8 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_client::{Client, ListParams, Patch};
 use xebec_kinds::resource_table;
-use xebec_model::untyped::pod::{condition, node_name, phase};
+use xebec_model::pod::{node_name, phase};
+use xebec_model::{PodPhase, condition};
 
 use crate::BenchOptions;
 use crate::hollow::{HollowNodes, node_name as hollow_name};
@@ -183,12 +184,14 @@ struct PodMilestone {
 
 const TRIED: PodMilestone = PodMilestone {
     field_selector: "spec.nodeName=",
-    is_reached: |pod| condition(pod, "PodScheduled").is_some(),
+    is_reached: |pod| condition::find(pod, "PodScheduled").is_some(),
 };
 const SCHEDULED: PodMilestone =
     PodMilestone { field_selector: "spec.nodeName=", is_reached: |pod| node_name(pod).is_some() };
-const RUNNING: PodMilestone =
-    PodMilestone { field_selector: "status.phase=Pending", is_reached: |pod| phase(pod) != "Pending" };
+const RUNNING: PodMilestone = PodMilestone {
+    field_selector: "status.phase=Pending",
+    is_reached: |pod| phase(pod) != PodPhase::Pending,
+};
 
 async fn wait_for_all(client: &Client, count: usize, milestone: &PodMilestone) -> Result<()> {
     // The last pod comes first, since a list of all that wait would take a core from the master.

@@ -8,6 +8,8 @@
 //! A [`Cache`] keeps a collection in memory by list and watch. A [`CacheGroup`] tells when to
 //! rebuild a table that is derived from several caches.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod backoff;
 mod cache;
 mod client;

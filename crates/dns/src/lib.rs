@@ -4,6 +4,8 @@
 //! while no master is reachable. It forwards all other names to the host's resolvers. A query for a
 //! cluster name takes no lock, no allocation and no task switch.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod config;
 mod forward;
 mod health;

@@ -10,8 +10,11 @@ use arc_swap::ArcSwap;
 use rustls::pki_types::PrivateKeyDer;
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
+use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{IngressTable, SecretName, find_by_server_name};
+use xebec_model::object::metadata;
+use xebec_model::secret;
 use xebec_tls::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 
 /// The host name in the default certificate.
@@ -100,12 +103,13 @@ impl CertificateCache {
 /// The part of a Secret that is worth caching. An oversized field is cut, and stays oversized.
 pub(crate) fn trim_secret(secret: Object) -> Object {
     let mut trimmed = Object::default();
-    for field in ["namespace", "name", "resourceVersion"] {
-        trimmed.set(&["metadata", field], secret.text(&["metadata", field]));
+    for field in [metadata::NAMESPACE, metadata::NAME, metadata::RESOURCE_VERSION] {
+        field.set(&mut trimmed, field.get(&secret));
     }
     for field in ["tls.crt", "tls.key"] {
-        let base64 = secret.text(&["data", field]);
-        trimmed.set(&["data", field], base64.get(..MAX_SECRET_FIELD_BYTES / 3 * 4 + 4).unwrap_or(base64));
+        let base64 = secret::DATA.get(&secret).text(field);
+        let kept = base64.get(..MAX_SECRET_FIELD_BYTES / 3 * 4 + 4).unwrap_or(base64);
+        secret::DATA.insert(&mut trimmed, field, json!(kept));
     }
     trimmed
 }

@@ -7,6 +7,8 @@
 //! A changed rule, endpoint or certificate replaces a table in memory. Open connections are not
 //! affected.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod access_log;
 mod certificates;
 mod config;

@@ -8,6 +8,8 @@
 //! A change to a Service changes set elements and the routes in memory, never the rules. It breaks
 //! no open connection.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod affinity;
 mod config;
 mod engine;

@@ -9,6 +9,8 @@
 //!
 //! The types of openraft stay inside this crate. The formats on disk and on the wire are Xebec's own.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod disk;
 mod encryption;
 mod log;

@@ -5,6 +5,8 @@
 //! the agent translates a pod to a [`SandboxSpec`] and several [`ContainerSpec`]s in which all
 //! references are resolved.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod app_armor;
 mod blocking;
 mod cgroup;

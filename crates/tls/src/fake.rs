@@ -1,9 +1,8 @@
 //! Certificates for tests, made by `fake/generate.sh` with openssl. Those of servers are for
 //! `a.test`. Their keys are public and protect nothing.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use xebec_api::object::Object;
+use xebec_model::{object, secret};
 
 /// A certificate, its key and its CA.
 #[derive(Clone, Copy, Debug)]
@@ -59,10 +58,10 @@ impl SampleCertificate {
 #[must_use]
 pub fn tls_secret(certificate: &str, key: &str) -> Object {
     let mut secret = Object::default();
-    secret.set(&["apiVersion"], "v1");
-    secret.set(&["kind"], "Secret");
-    secret.set(&["type"], "kubernetes.io/tls");
-    secret.set(&["data", "tls.crt"], STANDARD.encode(certificate));
-    secret.set(&["data", "tls.key"], STANDARD.encode(key));
+    object::API_VERSION.set(&mut secret, "v1");
+    object::KIND.set(&mut secret, "Secret");
+    secret::TYPE.set(&mut secret, "kubernetes.io/tls");
+    secret::DATA.insert(&mut secret, "tls.crt", certificate.as_bytes());
+    secret::DATA.insert(&mut secret, "tls.key", key.as_bytes());
     secret
 }

@@ -87,7 +87,7 @@ pub fn key_pair(
 /// # Errors
 /// The first problem.
 pub fn key_pair_of_secret(secret: &Object) -> Result<CertifiedKey, KeyPairError> {
-    let size = |field| base64::decoded_len_estimate(secret.text(&["data", field]).len());
+    let size = |field| base64::decoded_len_estimate(xebec_model::secret::DATA.get(secret).text(field).len());
     if let Some(field) =
         ["tls.crt", "tls.key"].into_iter().find(|field| size(*field) > MAX_SECRET_FIELD_BYTES)
     {

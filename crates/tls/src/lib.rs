@@ -7,6 +7,8 @@
 //!
 //! It does no I/O and reads no clock.
 
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
+
 mod certificate_defect;
 mod ecdsa_verification;
 #[cfg(any(test, feature = "fake"))]

@@ -7,6 +7,7 @@
 use serde_json::Value;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_model::object::metadata::RESOURCE_VERSION;
 use xebec_rpc::v1::delete_request::Propagation as WirePropagation;
 use xebec_rpc::v1::object::Body;
 use xebec_rpc::v1::patch_request::Type as PatchType;
@@ -63,8 +64,7 @@ impl Patch {
     /// Whether the patch names the version it is for.
     fn has_resource_version(&self) -> bool {
         let (Self::Merge(value) | Self::Strategic(value)) = self else { return false };
-        let version = value.pointer("/metadata/resourceVersion").and_then(Value::as_str);
-        version.is_some_and(|version| !version.is_empty())
+        RESOURCE_VERSION.in_json().non_empty(value).is_some()
     }
 
     /// Whether the object already has the patched state. This is unknown for a JSON patch.

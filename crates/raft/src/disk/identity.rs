@@ -107,6 +107,7 @@ impl Identity {
         let damaged = |source| IdentityError::Damaged { path: path.clone(), name: name.to_owned(), source };
         let fields: serde_json::Map<String, Value> = serde_json::from_slice(&text).map_err(damaged)?;
         // Check the format first: data of a newer version is not damaged.
+        #[allow(clippy::disallowed_methods, reason = "this file is not an object")]
         if let Some(found) =
             fields.get("format").and_then(Value::as_u64).filter(|found| *found > FORMAT.into())
         {

@@ -2,6 +2,8 @@
 //! executable, so this binary is also the shim (`shim --dir …`), an agent that a test kills (`agent …`)
 //! and the program of the system image (`greet`). It has its own `main`, since a shim must start
 //! without threads.
+
+#![allow(clippy::disallowed_methods, reason = "tests may use string paths")]
 #![allow(clippy::print_stderr, reason = "`greet` and the timing tests print to stderr")]
 
 mod cases;

@@ -97,6 +97,6 @@ mod tests {
             .pass();
         let [first, second] = [0, 1].map(|index| &scheduler.decisions[index].outcome.updates()[0].object);
         assert_eq!(first, second);
-        assert_eq!(xebec_api::object::list(first, &["status", "reservedFor"]).count(), 2);
+        assert_eq!(xebec_model::resource_claim::status::RESERVED_FOR.get(first).len(), 2);
     }
 }

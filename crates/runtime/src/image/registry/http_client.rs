@@ -3,6 +3,8 @@
 //! reqwest reads `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY`. The client speaks HTTP/1.1, so that
 //! each layer has its own connection and congestion window.
 
+#![allow(clippy::disallowed_methods, reason = "the answers of registries are not in the schema")]
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
