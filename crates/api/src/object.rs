@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 /// The maximum size of all annotation keys and values together, in bytes.
@@ -11,27 +11,16 @@ pub const MAX_ANNOTATIONS_BYTES: usize = 256 * 1024;
 /// The annotation in which client-side apply keeps the last manifest.
 pub const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
-/// A Kubernetes object, with cheap accessors for `metadata`. Use [`Object::typed`] for the other fields
-/// of a kind. Clones share the map until one of them changes it.
+/// A Kubernetes object, with cheap accessors for `metadata`. The crate `xebec_model` has the other
+/// fields of each kind. Clones share the map until one of them changes it.
 #[derive(Clone, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Object(Arc<Map<String, Value>>);
 
-/// Why decoding an object failed.
+/// The input is not a JSON object.
 #[derive(Debug, thiserror::Error)]
-pub enum ObjectError {
-    /// The input is not a JSON object.
-    #[error("expected a JSON object: {0}")]
-    NotAnObject(#[source] serde_json::Error),
-    /// A field has the wrong type.
-    #[error("{field}: {message}")]
-    WrongType {
-        /// The path of the field, such as `spec.replicas`.
-        field: String,
-        /// The expected and the actual type.
-        message: String,
-    },
-}
+#[error("expected a JSON object: {0}")]
+pub struct ObjectError(#[source] serde_json::Error);
 
 impl Object {
     /// Creates an object from a map.
@@ -43,16 +32,16 @@ impl Object {
     /// Parses JSON.
     ///
     /// # Errors
-    /// [`ObjectError::NotAnObject`].
+    /// The input is not a JSON object.
     pub fn from_json(json: &[u8]) -> Result<Self, ObjectError> {
-        serde_json::from_slice(json).map(Self::from_map).map_err(ObjectError::NotAnObject)
+        serde_json::from_slice(json).map(Self::from_map).map_err(ObjectError)
     }
 
-    /// Converts a `k8s-openapi` value, which includes its kind and version.
+    /// Converts a value that serializes to a map, such as a `json!` literal.
     pub fn from_typed<T: Serialize>(value: &T) -> Self {
         match serde_json::to_value(value) {
             Ok(Value::Object(map)) => Self::from_map(map),
-            other => unreachable!("a Kubernetes type serializes to a map: {other:?}"),
+            other => unreachable!("an object serializes to a map: {other:?}"),
         }
     }
 
@@ -60,17 +49,6 @@ impl Object {
     #[must_use]
     pub fn to_json(&self) -> Vec<u8> {
         serde_json::to_vec(self.as_map()).expect("a map of JSON values always serializes")
-    }
-
-    /// Decodes the whole object as a `k8s-openapi` type.
-    ///
-    /// # Errors
-    /// [`ObjectError::WrongType`] with the path of the field.
-    pub fn typed<T: DeserializeOwned>(&self) -> Result<T, ObjectError> {
-        serde_path_to_error::deserialize(self.as_map()).map_err(|error| ObjectError::WrongType {
-            field: error.path().to_string(),
-            message: error.inner().to_string(),
-        })
     }
 
     /// The underlying map.
@@ -210,9 +188,4 @@ impl Object {
         let map = self.get(path).and_then(Value::as_object);
         map.into_iter().flatten().filter_map(|(key, value)| Some((key.as_str(), value.as_str()?)))
     }
-}
-
-/// The items of the list at a path; none if there is no list.
-pub fn list<'a>(object: &'a Object, path: &[&str]) -> impl Iterator<Item = &'a Value> + use<'a> {
-    object.get(path).and_then(Value::as_array).into_iter().flatten()
 }

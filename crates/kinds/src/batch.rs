@@ -26,16 +26,10 @@ pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
     last_run.or(created).max(cron_job.annotation(SCHEDULED_SINCE).and_then(time::parse))
 }
 
-/// Whether a condition of a Job is true.
-#[must_use]
-pub fn has_condition(job: &Object, kind: &str) -> bool {
-    condition::is_true(job, kind)
-}
-
 /// `Complete` or `Failed`, if the Job has finished.
 #[must_use]
 pub fn final_condition(job: &Object) -> Option<&'static str> {
-    ["Complete", "Failed"].into_iter().find(|kind| has_condition(job, kind))
+    ["Complete", "Failed"].into_iter().find(|kind| condition::is_true(job, kind))
 }
 
 /// The controller that runs a Job, unless it is the built-in one.

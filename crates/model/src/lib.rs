@@ -38,7 +38,6 @@ mod selector;
 pub mod storage;
 pub mod taint;
 pub mod tls_secret;
-pub mod untyped;
 pub mod well_known;
 
 #[allow(
