@@ -6,6 +6,7 @@ mod layering;
 mod licenses;
 mod links;
 mod source_files;
+mod string_paths;
 mod unused_dependencies;
 
 use std::process::Command;
@@ -20,6 +21,7 @@ type Check = fn(&Metadata) -> Result<()>;
 const CHECKS: &[(&str, Check)] = &[
     ("format", |_| cargo(&["fmt", "--all", "--check"], &[])),
     ("file headers and folder scheme", folder_scheme::check),
+    ("string paths", string_paths::check),
     ("unused dependencies", unused_dependencies::check),
     ("layering", layering::check),
     ("licenses", licenses::check),

@@ -1,0 +1,61 @@
+//! Checks that product code does not index JSON by a string, as in `pod["spec"]`. A misspelled string compiles and
+//! reads as "not set". Clippy bans the methods that take a string (`crates/clippy.toml`), but cannot ban an operator.
+
+use anyhow::Result;
+use cargo_metadata::Metadata;
+
+use super::fail_if_any;
+use super::source_files::{self, SourceFile};
+
+/// The crates below the model, which handle JSON of any shape.
+const EXEMPT_CRATES: [&str; 2] = ["crates/api/", "crates/schema/"];
+/// How a file says that it handles JSON outside the schema.
+const EXEMPTION: &str = "#![allow(clippy::disallowed_methods,";
+
+/// Checks the product code of every crate.
+///
+/// # Errors
+/// Lists each line.
+pub(super) fn check(metadata: &Metadata) -> Result<()> {
+    let mut violations = Vec::new();
+    for package in metadata.workspace_packages() {
+        violations.extend(source_files::read(metadata, package)?.iter().flat_map(find_violations));
+    }
+    fail_if_any(violations)
+}
+
+fn find_violations(SourceFile { path, text }: &SourceFile) -> Vec<String> {
+    let is_test = path.split(['/', '.']).any(|part| matches!(part, "tests" | "fake"));
+    let is_exempt = EXEMPT_CRATES.iter().any(|folder| path.starts_with(folder)) || text.contains(EXEMPTION);
+    if !path.starts_with("crates/") || is_test || is_exempt {
+        return Vec::new();
+    }
+    let lines = text.lines().take_while(|line| *line != "mod tests {").enumerate();
+    lines
+        .filter(|(_, line)| indexes_by_string(line))
+        .map(|(index, _)| format!("{path}:{}: use a field of `xebec_model`, not a string", index + 1))
+        .collect()
+}
+
+fn indexes_by_string(line: &str) -> bool {
+    let ends_expression = |last: char| last.is_alphanumeric() || ")]?".contains(last);
+    !line.trim_start().starts_with("//")
+        && line.match_indices("[\"").any(|(start, _)| line[..start].ends_with(ends_expression))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn finds_string_indexes_in_product_code_only() {
+        let text = "let a = vec![\"IPv4\"];\nlet b = port[\"name\"];\nmod tests {\nlet c = port[\"name\"];";
+        let found =
+            |path: &str| find_violations(&SourceFile { path: path.to_owned(), text: text.to_owned() });
+        assert_eq!(
+            found("crates/dns/src/a.rs"),
+            ["crates/dns/src/a.rs:2: use a field of `xebec_model`, not a string"]
+        );
+        assert_eq!(found("crates/dns/src/a/tests.rs"), [""; 0]);
+    }
+}
