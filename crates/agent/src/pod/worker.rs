@@ -11,6 +11,7 @@ mod hooks;
 mod image_pulls;
 mod observe;
 mod resizing;
+mod tasks;
 mod without_master;
 
 use std::collections::BTreeMap;
@@ -23,41 +24,30 @@ use std::time::Duration;
 use futures::FutureExt;
 use serde_json::json;
 use tokio::sync::{broadcast, mpsc, watch};
-use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, Span};
 use xebec_api::object::Object;
-use xebec_client::{Cache, Client};
 use xebec_model::{PodPhase, PodStatus, container_status, pod};
-use xebec_runtime::{Runtime, Sandbox};
+use xebec_runtime::Sandbox;
 
 use self::execute::StepOutcome;
+use self::factory::WorkerFactory;
 use self::faults::{FaultCause, WorkerFault};
-use self::image_pulls::RunningPulls;
 use self::resizing::RESIZE_RETRY_INTERVAL;
+use self::tasks::PodTasks;
 use self::without_master::RecordedPod;
 use super::api_status::STATUS_LISTS;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::machine::start_failure::StartFailure;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
-use super::references::config_sources::SourceCache;
 use super::resize::PodSizing;
-use super::resize::allocator::RequestAllocator;
 use super::resize::totals::PodTotals;
-use super::runtime_spec::container::ContainerSpecBuilder;
-use super::runtime_spec::sandbox::SandboxSpecBuilder;
 use super::status::input::{ReadinessByRun, StatusInput};
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
-use super::volumes::{VolumeStore, has_external_volumes};
-use super::{machine, probe, status};
-use crate::clock::Clock;
-use crate::data_dir::DataDir;
-use crate::events::EventRecorder;
-use crate::node::drain_order::DrainOrder;
-use crate::node::pressure::NodePressure;
-use crate::node::start_permit::StartPermit;
+use super::volumes::has_external_volumes;
+use super::{machine, status};
 
 /// The pause after a failed step.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -68,23 +58,8 @@ const MAX_ROUNDS: usize = 16;
 
 /// Drives one pod toward the state that the API asks for.
 pub(crate) struct PodWorker {
-    node_address: IpAddr,
-    data_dir: DataDir,
-    client: Client,
-    runtime: Arc<dyn Runtime>,
-    clock: Clock,
-    events: EventRecorder,
-    pods: Arc<Cache>,
-    services: Arc<Cache>,
-    pressure: watch::Receiver<NodePressure>,
-    drain_orders: watch::Receiver<Option<DrainOrder>>,
-    permits: watch::Receiver<StartPermit>,
-    sources: Arc<SourceCache>,
-    volumes: Arc<VolumeStore>,
-    sandbox_specs: Arc<SandboxSpecBuilder>,
-    container_specs: Arc<ContainerSpecBuilder>,
-    allocator: Arc<RequestAllocator>,
-
+    /// The handles that all workers of the node share.
+    node: WorkerFactory,
     uid: String,
     desired: watch::Receiver<DesiredPod>,
     /// The pod as the API has it. A [`BoundPod`] has the allocated size instead of the desired one.
@@ -94,17 +69,11 @@ pub(crate) struct PodWorker {
     history: PodHistory,
     sizing: PodSizing,
     readiness: ReadinessByRun,
-    probes: probe::ProbeTasks,
-    pulls: RunningPulls,
-    messages: mpsc::Sender<WorkerMessage>,
+    tasks: PodTasks,
     reporter: StatusReporter,
     last_reported: LastReportedStatus,
     /// The attempt of each container whose back-off has an event already.
     recorded_backoffs: BTreeMap<String, i64>,
-    /// Running hooks.
-    hooks: JoinSet<()>,
-    /// Running `preStop` hooks, by run ID.
-    pre_stops: BTreeMap<String, AbortHandle>,
     /// The pod has finished, and its volumes are removed.
     volumes_removed: bool,
     /// Node pressure was checked for this pod.
@@ -113,8 +82,6 @@ pub(crate) struct PodWorker {
     awaits_room: bool,
     /// The node's address was checked for this pod.
     address_checked: bool,
-    /// Keeps the pod's volumes up to date.
-    refresher: JoinHandle<()>,
 }
 
 enum SyncOutcome {
@@ -160,7 +127,7 @@ impl PodWorker {
         mut inbox: mpsc::Receiver<WorkerMessage>,
         stop: CancellationToken,
     ) -> String {
-        let mut runtime_events = self.runtime.events();
+        let mut runtime_events = self.node.runtime.events();
         loop {
             let round =
                 AssertUnwindSafe(self.run_round(&mut inbox, &mut runtime_events, &stop)).catch_unwind();
@@ -176,10 +143,7 @@ impl PodWorker {
                 }
             }
         }
-        self.stop_refresher().await;
-        self.hooks.shutdown().await;
-        self.pulls.stop().await;
-        self.probes.stop().await;
+        self.tasks.stop().await;
         self.reporter.finish().await;
         self.uid
     }
@@ -214,14 +178,14 @@ impl PodWorker {
             changed = self.desired.changed() => if changed.is_err() { return Ok(ControlFlow::Break(())) },
             () = wait_for_runtime_event(runtime_events, &self.uid) => {}
             Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
-            Ok(()) = self.drain_orders.changed() => {}
-            Ok(()) = self.permits.changed(), if self.history.is_on_hold => {}
+            Ok(()) = self.node.drain_orders.changed() => {}
+            Ok(()) = self.node.permits.changed(), if self.history.is_on_hold => {}
             () = tokio::time::sleep(wait) => {}
-            Some(ended) = self.hooks.join_next() => if ended.is_err_and(|error| error.is_panic()) {
+            Some(ended) = self.tasks.hooks.join_next() => if ended.is_err_and(|error| error.is_panic()) {
                 return Err(FaultCause::Panic);
             },
-            Some((container, outcome)) = self.pulls.next_outcome() => {
-                self.history.record_pull_outcome(&container, outcome, self.clock.now());
+            Some((container, outcome)) = self.tasks.pulls.next_outcome() => {
+                self.history.record_pull_outcome(&container, outcome, self.node.clock.now());
             }
             () = stop.cancelled() => return Ok(ControlFlow::Break(())),
         }
@@ -239,7 +203,7 @@ impl PodWorker {
     /// Executes steps until none are left, then reports the status.
     async fn sync(&mut self, bound: Option<&BoundPod>) -> SyncOutcome {
         for _ in 0..MAX_ROUNDS {
-            let sandbox = self.runtime.sandbox(&self.uid);
+            let sandbox = self.node.runtime.sandbox(&self.uid);
             self.replace_runs_with_old_address(bound, sandbox.as_ref());
             self.finish_late_starts(bound, sandbox.as_ref()).await;
             self.sync_probes(bound, sandbox.as_ref());
@@ -248,7 +212,7 @@ impl PodWorker {
             self.apply_restart_rules(bound, sandbox.as_ref());
             self.replace_outdated_runs(bound, sandbox.as_ref());
             self.resize(bound, sandbox.as_ref()).await;
-            let now = self.clock.now();
+            let now = self.node.clock.now();
             self.begin_admission(bound, sandbox.as_ref());
             self.enforce_deadline(bound, now);
             self.cancel_obsolete_pulls(bound);
@@ -288,19 +252,10 @@ impl PodWorker {
         SyncOutcome::Wait(RETRY_INTERVAL)
     }
 
-    /// Must be called before the volumes are removed, so that nothing writes to them.
-    async fn stop_refresher(&mut self) {
-        self.refresher.abort();
-        if !self.refresher.is_finished() {
-            // The task was aborted, so an error is expected.
-            let _ = (&mut self.refresher).await;
-        }
-    }
-
     /// The address of the pod.
     fn address(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
         if bound.is_some_and(|bound| pod::is_host_network(&bound.object)) {
-            return Some(self.node_address);
+            return Some(self.node.node_address);
         }
         sandbox.and_then(|sandbox| sandbox.ips.first().copied())
     }
@@ -327,7 +282,7 @@ impl PodWorker {
             readiness: &self.readiness,
             sizing: &self.sizing,
             allocated: PodTotals::from_spec(&bound.object),
-            host_ip: self.node_address.to_string(),
+            host_ip: self.node.node_address.to_string(),
         };
         let status = status::pod_status(&input);
         self.record_backoffs(bound, &status);
@@ -348,12 +303,12 @@ impl PodWorker {
             }
             let cause = self.history.failed_starts.get(name).map(|failed| &failed.cause);
             if let Some(StartFailure::PullBackOff { image }) = cause {
-                self.events.normal(pod, name, "BackOff", format!("Back-off pulling image {image:?}"));
-                self.events.warning(pod, name, "Failed", format!("Error: {reason}"));
+                self.node.events.normal(pod, name, "BackOff", format!("Back-off pulling image {image:?}"));
+                self.node.events.warning(pod, name, "Failed", format!("Error: {reason}"));
             } else {
                 let message =
                     format!("Back-off restarting failed container {name} in pod {}", status::full_name(pod));
-                self.events.warning(pod, name, "BackOff", message);
+                self.node.events.warning(pod, name, "BackOff", message);
             }
         }
     }

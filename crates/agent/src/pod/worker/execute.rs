@@ -91,18 +91,18 @@ impl PodWorker {
                 }
             }
             (PodStep::SkipPreStop { id }, _) => {
-                if let Some(hook) = self.pre_stops.remove(id) {
+                if let Some(hook) = self.tasks.pre_stops.remove(id) {
                     hook.abort();
                 }
-                self.history.pre_stops.insert(id.clone(), PreStopState::SigtermSent(self.clock.now()));
+                self.history.pre_stops.insert(id.clone(), PreStopState::SigtermSent(self.node.clock.now()));
                 self.signal(id, libc::SIGTERM).await?;
             }
             (PodStep::Kill { id }, _) => self.signal(id, libc::SIGKILL).await?,
             (PodStep::StopSandbox, _) => {
-                self.stop_refresher().await;
-                self.runtime.stop_sandbox(&self.uid).await?;
+                self.tasks.stop_refresher().await;
+                self.node.runtime.stop_sandbox(&self.uid).await?;
             }
-            (PodStep::RemoveSandbox, _) => self.runtime.remove_sandbox(&self.uid).await?,
+            (PodStep::RemoveSandbox, _) => self.node.runtime.remove_sandbox(&self.uid).await?,
             (PodStep::Forget, _) => {
                 self.forget(bound.map(|bound| &*bound.object)).await?;
                 return Ok(StepOutcome::PodRemoved);
@@ -120,11 +120,11 @@ impl PodWorker {
         let rejection = bound
             .size_rejection
             .clone()
-            .or_else(|| self.sandbox_specs.find_rejection(&bound.object))
-            .or_else(|| host_ports::find_conflict(&bound.object, &self.pods))
-            .or_else(|| self.awaits_room.then(|| self.allocator.admit(&bound.object))?);
+            .or_else(|| self.node.sandbox_specs.find_rejection(&bound.object))
+            .or_else(|| host_ports::find_conflict(&bound.object, &self.node.pods))
+            .or_else(|| self.awaits_room.then(|| self.node.allocator.admit(&bound.object))?);
         if let Some(PodRejection { reason, message }) = rejection {
-            if isolation::must_delay_rejection(&bound.object, self.clock.now()) {
+            if isolation::must_delay_rejection(&bound.object, self.node.clock.now()) {
                 return Err(RuntimeError::Invalid(message));
             }
             self.reject(bound, reason, message);
@@ -132,18 +132,18 @@ impl PodWorker {
         }
         self.awaits_room = false;
         isolation::check_user_namespace(&bound.object).map_err(RuntimeError::Invalid)?;
-        runtime_class::check(&self.client, &bound.object).await.map_err(RuntimeError::Invalid)?;
-        let prepared = self.volumes.prepare_sandbox(bound);
+        runtime_class::check(&self.node.client, &bound.object).await.map_err(RuntimeError::Invalid)?;
+        let prepared = self.node.volumes.prepare_sandbox(bound);
         prepared.map_err(|error| RuntimeError::io("mounting an emptyDir in memory", error))?;
-        let spec = self.sandbox_specs.build(bound);
+        let spec = self.node.sandbox_specs.build(bound);
         self.sizing.record_pod(PodTotals::from_spec(&bound.object));
-        self.runtime.run_sandbox(spec).await.map(drop)
+        self.node.runtime.run_sandbox(spec).await.map(drop)
     }
 
     /// Records that a run, or the whole pod, was told to stop. Returns whether the run still needs its
     /// SIGTERM: a run that was already stopping has had it.
     fn record_stop_request(&mut self, bound: Option<&BoundPod>, id: &str) -> bool {
-        let now = self.clock.now();
+        let now = self.node.clock.now();
         let pending_stop = self.history.pending_stops.get_mut(id);
         let had_sigterm =
             pending_stop.as_ref().is_some_and(|pending_stop| pending_stop.requested_at.is_some());
@@ -155,29 +155,29 @@ impl PodWorker {
         self.history.sigterm_requested.insert(id.to_owned());
         if let (Some(bound), Some((container, _))) = (bound, parse_run_id(id)) {
             let message = format!("Stopping container {container}");
-            self.events.normal(&bound.object, container, "Killing", message);
+            self.node.events.normal(&bound.object, container, "Killing", message);
         }
         !had_sigterm
     }
 
     pub(super) async fn signal(&self, id: &str, number: i32) -> Result<(), RuntimeError> {
-        signal(&*self.runtime, &self.uid, id, number).await
+        signal(&*self.node.runtime, &self.uid, id, number).await
     }
 
     /// Sends SIGTERM to a run after its `preStop` hook, and after the Services have dropped the pod. The
     /// grace period runs meanwhile.
     async fn terminate(&mut self, bound: Option<&BoundPod>, id: &str) -> Result<(), RuntimeError> {
         let drain_delay = bound.map_or(Duration::ZERO, |bound| {
-            endpoint_drain::drain_delay(&self.services, bound, &self.history)
+            endpoint_drain::drain_delay(&self.node.services, bound, &self.history)
         });
         let hook_target = self.hook_target(bound, id);
         let hook = hook_target.and_then(|target| Some((target.clone(), target.pre_stop()?)));
         if drain_delay.is_zero() && hook.is_none() {
             return self.signal(id, libc::SIGTERM).await;
         }
-        let (runtime, uid, run) = (self.runtime.clone(), self.uid.clone(), id.to_owned());
-        let (object, messages) = (bound.map(|bound| bound.object.clone()), self.messages.clone());
-        let events = self.events.clone();
+        let (runtime, uid, run) = (self.node.runtime.clone(), self.uid.clone(), id.to_owned());
+        let (object, messages) = (bound.map(|bound| bound.object.clone()), self.tasks.messages.clone());
+        let events = self.node.events.clone();
         let stop = async move {
             let pre_stop = async {
                 if let (Some((hook_target, hook)), Some(object)) = (hook, object) {
@@ -191,7 +191,7 @@ impl PodWorker {
             // The worker may have ended.
             let _ = messages.send(WorkerMessage::SigtermSent { run }).await;
         };
-        self.pre_stops.insert(id.to_owned(), self.hooks.spawn(stop.in_current_span()));
+        self.tasks.pre_stops.insert(id.to_owned(), self.tasks.hooks.spawn(stop.in_current_span()));
         self.history.pre_stops.insert(id.to_owned(), PreStopState::Running);
         Ok(())
     }
@@ -205,10 +205,10 @@ impl PodWorker {
         else {
             return;
         };
-        let (object, messages) = (bound.object.clone(), self.messages.clone());
-        let events = self.events.clone();
+        let (object, messages) = (bound.object.clone(), self.tasks.messages.clone());
+        let events = self.node.events.clone();
         self.history.post_start_pending.insert(id.to_owned());
-        self.hooks.spawn(async move {
+        self.tasks.hooks.spawn(async move {
             let worker_message = match hook_target.run_hook(&hook, MAX_HOOK_DURATION).await {
                 Ok(()) => WorkerMessage::PostStartSucceeded { run: hook_target.run },
                 Err(error) => {
@@ -232,9 +232,9 @@ impl PodWorker {
     fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
         let container = find_regular_container(&bound?.object, parse_run_id(id)?.0)?;
         container::LIFECYCLE.find(container)?;
-        let ip = self.address(bound, self.runtime.sandbox(&self.uid).as_ref());
+        let ip = self.address(bound, self.node.runtime.sandbox(&self.uid).as_ref());
         Some(HookTarget {
-            runtime: self.runtime.clone(),
+            runtime: self.node.runtime.clone(),
             pod_uid: self.uid.clone(),
             run: id.to_owned(),
             container: container.clone(),
@@ -269,13 +269,13 @@ impl PodWorker {
             );
         }
         for (reason, message) in events {
-            self.events.warning(&bound.object, container, reason, message);
+            self.node.events.warning(&bound.object, container, reason, message);
         }
         let counts_as_run = error.cause.exit_code().is_some();
         if counts_as_run {
             self.history.forget_pulls(container);
             termination_message::remove_run_files(
-                &self.data_dir,
+                &self.node.data_dir,
                 bound,
                 container,
                 attempt.saturating_sub(1),
@@ -285,7 +285,7 @@ impl PodWorker {
             self.history.failed_starts.get(container).map_or(0, |failed| failed.failure_count);
         let failed = FailedStart {
             attempt,
-            at: self.clock.now(),
+            at: self.node.clock.now(),
             cause: error.cause,
             message: error.message,
             failure_count: failure_count + u32::from(counts_as_run),
@@ -298,7 +298,7 @@ impl PodWorker {
         self.history.failed_starts.remove(container);
         self.history.forget_pulls(container);
         self.remove_old_runs(bound, container, attempt).await;
-        let events = &self.events;
+        let events = &self.node.events;
         events.normal(&bound.object, container, "Created", format!("Created container: {container}"));
         events.normal(&bound.object, container, "Started", format!("Started container {container}"));
         self.start_post_start_hook(bound, &run_id(container, attempt));
@@ -312,12 +312,12 @@ impl PodWorker {
         container: &str,
         attempt: u32,
     ) -> Result<Poll<()>, StartError> {
-        let sandbox = self.runtime.sandbox(&self.uid);
+        let sandbox = self.node.runtime.sandbox(&self.uid);
         let spec = tokio::select! {
             biased;
             // The spec may wait for a master, while the pod's other containers must stop.
-            Ok(_) = self.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
-            spec = self.container_specs.build(bound, container, attempt, sandbox.as_ref()) => spec?,
+            Ok(_) = self.node.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
+            spec = self.node.container_specs.build(bound, container, attempt, sandbox.as_ref()) => spec?,
             // A mount from a dead server would delay the deletion for minutes.
             () = wait_until_abandoned(self.desired.clone()) => return Ok(Poll::Pending),
         };
@@ -327,7 +327,7 @@ impl PodWorker {
         if let Some(container) = find_regular_container(&bound.object, container) {
             self.sizing.record_run(&spec.id, &bound.object, container);
         }
-        let started = self.runtime.start_container(&self.uid, spec).await;
+        let started = self.node.runtime.start_container(&self.uid, spec).await;
         started.map(Poll::Ready).map_err(|error| StartError::from_runtime_error(&error, bound, container))
     }
 
@@ -335,11 +335,11 @@ impl PodWorker {
     /// `lastState`.
     async fn remove_old_runs(&self, bound: &BoundPod, container: &str, attempt: u32) {
         let Some(first_kept @ 1..) = attempt.checked_sub(1) else { return };
-        termination_message::remove_run_files(&self.data_dir, bound, container, first_kept);
-        let Some(sandbox) = self.runtime.sandbox(&self.uid) else { return };
+        termination_message::remove_run_files(&self.node.data_dir, bound, container, first_kept);
+        let Some(sandbox) = self.node.runtime.sandbox(&self.uid) else { return };
         let runs = sandbox.containers.iter().filter_map(|state| Some((parse_run_id(&state.id)?, state)));
         for (_, state) in runs.filter(|((name, n), _)| *name == container && *n < first_kept) {
-            if let Err(error) = self.runtime.remove_container(&self.uid, &state.id).await {
+            if let Err(error) = self.node.runtime.remove_container(&self.uid, &state.id).await {
                 tracing::debug!(%error, run = state.id, "failed to remove an old run; it is removed with the sandbox");
             }
         }
@@ -357,15 +357,15 @@ impl PodWorker {
             _ => return,
         };
         if let Some(bound) = bound {
-            self.events.warning(&bound.object, "", reason, message);
+            self.node.events.warning(&bound.object, "", reason, message);
         }
     }
 
     /// Removes what is left of a pod without a sandbox: its files, and its object if the API still has one.
     pub(super) async fn forget(&mut self, pod: Option<&Object>) -> Result<(), RuntimeError> {
-        self.stop_refresher().await;
-        self.volumes.release(&self.uid).await.map_err(RuntimeError::Invalid)?;
-        self.volumes.remove_pod_files(&self.uid);
+        self.tasks.stop_refresher().await;
+        self.node.volumes.release(&self.uid).await.map_err(RuntimeError::Invalid)?;
+        self.node.volumes.remove_pod_files(&self.uid);
         match pod.filter(|_| !is_static_uid(&self.uid)) {
             Some(pod) => self.delete_from_api(pod).await,
             None => Ok(()),
@@ -374,11 +374,11 @@ impl PodWorker {
 
     /// Deletes the pod from the API after its last status is written.
     async fn delete_from_api(&mut self, pod: &Object) -> Result<(), RuntimeError> {
-        let next = StatusReporter::start(self.client.clone(), self.clock.clone());
+        let next = StatusReporter::start(self.node.client.clone(), self.node.clock.clone());
         std::mem::replace(&mut self.reporter, next).finish().await;
         let params =
             DeleteParams { grace_period_seconds: Some(0), uid: self.uid.clone(), ..DeleteParams::default() };
-        match self.client.delete(pod::KIND, pod.namespace(), pod.name(), &params).await {
+        match self.node.client.delete(pod::KIND, pod.namespace(), pod.name(), &params).await {
             Ok(_) => Ok(()),
             Err(error) if matches!(error.reason, Reason::NotFound | Reason::Conflict) => Ok(()),
             Err(error) => {

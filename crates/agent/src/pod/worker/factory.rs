@@ -5,12 +5,11 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
 use tracing::Instrument as _;
 use xebec_client::{Cache, Client};
 use xebec_runtime::Runtime;
 
-use super::image_pulls::RunningPulls;
+use super::tasks::PodTasks;
 use super::{PodWorker, pod_span};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
@@ -21,7 +20,6 @@ use crate::node::start_permit::StartPermit;
 use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::machine::history::PodHistory;
 use crate::pod::model::{DesiredPod, WorkerMessage};
-use crate::pod::probe::ProbeTasks;
 use crate::pod::references::config_sources::SourceCache;
 use crate::pod::resize::PodSizing;
 use crate::pod::resize::allocator::RequestAllocator;
@@ -64,47 +62,25 @@ impl WorkerFactory {
         reporter: StatusReporter,
     ) -> PodWorker {
         let span = pod_span(&uid, &desired.borrow());
+        let refresher = self.volumes.clone().keep_updated(desired.clone(), messages.clone());
         PodWorker {
-            node_address: self.node_address,
-            data_dir: self.data_dir.clone(),
-            client: self.client.clone(),
-            runtime: self.runtime.clone(),
-            clock: self.clock.clone(),
-            events: self.events.clone(),
-            pods: self.pods.clone(),
-            services: self.services.clone(),
-            pressure: self.pressure.clone(),
-            drain_orders: self.drain_orders.clone(),
-            permits: self.permits.clone(),
-            sources: self.sources.clone(),
-            volumes: self.volumes.clone(),
-            sandbox_specs: self.sandbox_specs.clone(),
-            container_specs: self.container_specs.clone(),
-            allocator: self.allocator.clone(),
-
+            node: self.clone(),
             uid,
-            desired: desired.clone(),
+            desired,
             stored: None,
             recorded: None,
             fault: None,
             history: PodHistory::default(),
             sizing: PodSizing::default(),
             readiness: ReadinessByRun::new(),
-            probes: ProbeTasks::default(),
-            pulls: RunningPulls::new(self.pull_slots.clone()),
+            tasks: PodTasks::new(messages, tokio::spawn(refresher.instrument(span))),
             reporter,
             last_reported: LastReportedStatus::default(),
             recorded_backoffs: BTreeMap::new(),
-            hooks: JoinSet::new(),
-            pre_stops: BTreeMap::new(),
             volumes_removed: false,
             admission_checked: false,
             awaits_room: false,
             address_checked: false,
-            refresher: tokio::spawn(
-                self.volumes.clone().keep_updated(desired, messages.clone()).instrument(span),
-            ),
-            messages,
         }
     }
 }

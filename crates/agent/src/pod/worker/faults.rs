@@ -47,7 +47,7 @@ impl PodWorker {
         self.fault = Some(WorkerFault { cause, count, retry_at, was_wanted: desired.is_wanted() });
         tracing::error!(?cause, count, "pod worker failed; retrying");
         if let Some(pod) = desired.object() {
-            self.events.warning(pod, "", REASON, cause.to_string());
+            self.node.events.warning(pod, "", REASON, cause.to_string());
             self.reporter.report(pod.clone(), unready_status(cause));
         }
     }
@@ -94,16 +94,16 @@ impl PodWorker {
             self.reporter.report(evicted.clone(), status);
             return Ok(SyncOutcome::Wait(pause));
         }
-        self.runtime.remove_sandbox(&self.uid).await?;
+        self.node.runtime.remove_sandbox(&self.uid).await?;
         self.forget(pod.map(AsRef::as_ref)).await?;
         Ok(SyncOutcome::Finished)
     }
 
     /// Sends each run SIGTERM once, and SIGKILL after the grace period. Returns whether any still ran.
     async fn signal_runs(&mut self, grace_seconds: i64) -> Result<bool, RuntimeError> {
-        let now = self.clock.now();
+        let now = self.node.clock.now();
         let elapsed = now.duration_since(*self.history.terminating_since.get_or_insert(now));
-        let sandbox = self.runtime.sandbox(&self.uid).filter(|sandbox| sandbox.alive);
+        let sandbox = self.node.runtime.sandbox(&self.uid).filter(|sandbox| sandbox.alive);
         let mut runs = sandbox.map(|sandbox| sandbox.containers).unwrap_or_default();
         runs.retain(is_running);
         for run in &runs {

@@ -12,24 +12,19 @@ use xebec_runtime::{ContainerSpec, MountSource};
 
 use super::PodWorker;
 use crate::pod::images::pull_policy::{self, ImageDecision};
-use crate::pod::images::pull_slots::PullSlots;
 use crate::pod::images::pull_task::PullTask;
 use crate::pod::machine::history::ImagePull;
 use crate::pod::model::BoundPod;
 use crate::pod::runtime_spec::start_error::StartError;
 
 /// The running pulls of a pod, at most one for each container.
+#[derive(Default)]
 pub(super) struct RunningPulls {
-    slots: PullSlots,
     tasks: JoinSet<Result<(), String>>,
     by_container: BTreeMap<String, AbortHandle>,
 }
 
 impl RunningPulls {
-    pub(super) fn new(slots: PullSlots) -> Self {
-        Self { slots, tasks: JoinSet::new(), by_container: BTreeMap::new() }
-    }
-
     fn spawn(&mut self, task: PullTask) {
         let previous =
             self.by_container.insert(task.container.clone(), self.tasks.spawn(task.run().in_current_span()));
@@ -89,15 +84,15 @@ impl PodWorker {
     ) -> Result<Poll<()>, StartError> {
         let name =
             image.parse::<ImageName>().map_err(|error| StartError::invalid_image_name(image, &error))?;
-        let present = self.runtime.image_status(image).await;
+        let present = self.node.runtime.image_status(image).await;
         let present = present.map_err(|error| StartError::from_runtime_error(&error, bound, container))?;
         let last_pull = self.history.last_pull(container, image).map(|pull| &pull.state);
-        let now = self.clock.now();
+        let now = self.node.clock.now();
         match pull_policy::decide(self.effective_pull_policy(image, policy), present.as_ref(), last_pull, now)
         {
             ImageDecision::UsePresent => {
                 let message = format!("Container image {image:?} already present on machine");
-                self.events.normal(&bound.object, container, "Pulled", message);
+                self.node.events.normal(&bound.object, container, "Pulled", message);
                 Ok(Poll::Ready(()))
             }
             ImageDecision::UsePulled => Ok(Poll::Ready(())),
@@ -116,11 +111,11 @@ impl PodWorker {
 
     fn start_pull(&mut self, bound: &BoundPod, container: &str, image: &str, normalized_name: ImageName) {
         self.history.record_pull_start(container, image);
-        self.pulls.spawn(PullTask {
-            runtime: self.runtime.clone(),
-            slots: self.pulls.slots.clone(),
-            sources: self.sources.clone(),
-            events: self.events.clone(),
+        self.tasks.pulls.spawn(PullTask {
+            runtime: self.node.runtime.clone(),
+            slots: self.node.pull_slots.clone(),
+            sources: self.node.sources.clone(),
+            events: self.node.events.clone(),
             bound: bound.clone(),
             container: container.to_owned(),
             image: image.to_owned(),
@@ -132,7 +127,7 @@ impl PodWorker {
     pub(super) fn cancel_obsolete_pulls(&mut self, bound: Option<&BoundPod>) {
         let active = bound.filter(|bound| pod::is_active(&bound.object) && self.history.failure.is_none());
         self.history.pulls.retain(|pull| active.is_some_and(|bound| is_needed(bound, pull)));
-        self.pulls.retain(|container| self.history.is_pulling(container));
+        self.tasks.pulls.retain(|container| self.history.is_pulling(container));
     }
 }
 

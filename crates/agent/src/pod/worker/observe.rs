@@ -39,8 +39,8 @@ impl PodWorker {
         self.history.started.retain(|id| still_runs(id));
         self.history.post_start_pending.retain(|id| still_runs(id));
         self.history.pre_stops.retain(|id, _| still_runs(id));
-        self.pre_stops.retain(|id, _| still_runs(id));
-        self.probes.retain_runs(still_runs);
+        self.tasks.pre_stops.retain(|id, _| still_runs(id));
+        self.tasks.probes.retain_runs(still_runs);
         let Some(pod) = bound.map(|bound| &*bound.object) else { return };
         let ip = self.address(bound, sandbox);
         for state in running.into_iter().filter(|state| !self.history.post_start_pending.contains(&state.id))
@@ -62,16 +62,16 @@ impl PodWorker {
             if !has_startup_probe || started {
                 self.history.started.insert(state.id.clone());
             }
-            let age = self.clock.now().duration_since(state.started_at);
+            let age = self.node.clock.now().duration_since(state.started_at);
             let initial =
                 probe::InitialProbeState { started, ready, age: age.try_into().unwrap_or_default() };
             let target = probe::ProbeTarget {
-                runtime: self.runtime.clone(),
+                runtime: self.node.runtime.clone(),
                 pod_uid: self.uid.clone(),
                 run: state.id.clone(),
                 ip,
             };
-            self.probes.start(target, container, initial, self.messages.clone());
+            self.tasks.probes.start(target, container, initial, self.tasks.messages.clone());
         }
     }
 
@@ -107,7 +107,7 @@ impl PodWorker {
         let Some(bound) = bound else { return };
         for state in runs.into_iter().filter(|state| !is_running(state)) {
             if !self.history.termination_messages.contains_key(&state.id) {
-                let message = termination_message::read_message(&self.data_dir, bound, state);
+                let message = termination_message::read_message(&self.node.data_dir, bound, state);
                 self.history.termination_messages.insert(state.id.clone(), message);
             }
         }
@@ -118,7 +118,7 @@ impl PodWorker {
         let Some(bound) = bound else { return };
         // The last exit of a canceled drain ends the pod's stop, so it is judged first.
         self.history.fail_if_interrupted(&bound.object, sandbox);
-        let order = *self.drain_orders.borrow_and_update();
+        let order = *self.node.drain_orders.borrow_and_update();
         // Without the lists, the drain signals the pod itself.
         let order = order.filter(|_| !self.lacks_lists());
         self.history.record_drain(order, drain_stage(&bound.object), sandbox);
@@ -126,8 +126,8 @@ impl PodWorker {
 
     /// Holds back a pod that needs the node's lease and has no permit, or that a drain stops without its worker.
     pub(super) fn follow_permit(&mut self, bound: Option<&BoundPod>) {
-        let is_drained = self.lacks_lists() && self.drain_orders.borrow().is_some();
-        let permit = self.permits.borrow_and_update();
+        let is_drained = self.lacks_lists() && self.node.drain_orders.borrow().is_some();
+        let permit = self.node.permits.borrow_and_update();
         self.history.is_on_hold = is_drained
             || bound.is_some_and(|bound| !permit.allows(&bound.object) && !is_static_uid(&self.uid));
     }
@@ -138,7 +138,7 @@ impl PodWorker {
         if let Some(container) = self.history.record_restart_of_all(&bound.object, sandbox) {
             let message =
                 format!("Container {container} matched a restart rule, all containers will be restarted");
-            self.events.normal(&bound.object, container, "Killing", message);
+            self.node.events.normal(&bound.object, container, "Killing", message);
         }
     }
 
@@ -172,7 +172,7 @@ impl PodWorker {
         let (Some(bound), Some(sandbox)) = (bound, sandbox.filter(|sandbox| sandbox.alive)) else { return };
         let pod = &*bound.object;
         let reported = pod::status::POD_IP.get(pod);
-        let has_moved = !reported.is_empty() && reported != self.node_address.to_string();
+        let has_moved = !reported.is_empty() && reported != self.node.node_address.to_string();
         if !pod::is_host_network(pod) || !has_moved || !pod::is_active(pod) {
             return;
         }
@@ -192,7 +192,7 @@ impl PodWorker {
             return;
         }
         let message = format!("Container {container} {cause}, will be restarted");
-        self.events.normal(&bound.object, container, "Killing", message);
+        self.node.events.normal(&bound.object, container, "Killing", message);
         let pending_stop = PendingStop { grace_seconds: None, requested_at: None };
         self.history.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
     }
@@ -209,7 +209,7 @@ impl PodWorker {
             return;
         }
         self.awaits_room = !is_placed(&bound.object) && !is_critical(&bound.object);
-        let pressure = *self.pressure.borrow();
+        let pressure = *self.node.pressure.borrow();
         // The bound copy of a pod that is too large has no spec.
         let Some(cause) = pressure_rejection(self.stored.as_ref().unwrap_or(&bound.object), pressure) else {
             return;
@@ -220,7 +220,7 @@ impl PodWorker {
     /// Rejects the pod: it fails, and none of its containers run.
     pub(super) fn reject(&mut self, bound: &BoundPod, reason: &'static str, cause: String) {
         let message = shorten(format!("Pod was rejected: {cause}"), MAX_MESSAGE_BYTES);
-        self.events.warning(&bound.object, "", reason, cause);
+        self.node.events.warning(&bound.object, "", reason, cause);
         self.history.failure =
             Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
     }
@@ -233,7 +233,7 @@ impl PodWorker {
             return;
         }
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
-        self.events.normal(&bound.object, "", "DeadlineExceeded", message.clone());
+        self.node.events.normal(&bound.object, "", "DeadlineExceeded", message.clone());
         self.history.failure = Some(PodFailure {
             reason: "DeadlineExceeded",
             message,
@@ -247,7 +247,7 @@ impl PodWorker {
         let stopped = sandbox.is_some_and(|sandbox| sandbox.stopped);
         let is_stored = |bound: &BoundPod| is_final_status_stored(&bound.object);
         if stopped && !self.volumes_removed && bound.is_some_and(is_stored) {
-            self.volumes.remove_volumes(&self.uid);
+            self.node.volumes.remove_volumes(&self.uid);
             self.volumes_removed = true;
         }
     }
@@ -259,7 +259,7 @@ impl PodWorker {
                 self.history.post_start_pending.remove(&run);
             }
             WorkerMessage::SigtermSent { run } => {
-                let now = self.clock.now();
+                let now = self.node.clock.now();
                 if let Some(pre_stop) = self.history.pre_stops.get_mut(&run) {
                     *pre_stop = PreStopState::SigtermSent(now);
                 }
@@ -276,12 +276,12 @@ impl PodWorker {
             }
             WorkerMessage::ProbeFailed { run, message } => {
                 if let Some(bound) = bound {
-                    self.events.warning(&bound.object, &container(&run), "Unhealthy", message);
+                    self.node.events.warning(&bound.object, &container(&run), "Unhealthy", message);
                 }
             }
             WorkerMessage::VolumesNotUpdated { message } => {
                 if let Some(bound) = bound {
-                    self.events.warning(&bound.object, "", "FailedMount", message);
+                    self.node.events.warning(&bound.object, "", "FailedMount", message);
                 }
             }
             WorkerMessage::RunFailed { run, check, grace_seconds } => {
@@ -314,7 +314,7 @@ impl PodWorker {
         let restarts = restarts_on_failure(&bound.object, &name);
         let suffix = if restarts { ", will be restarted" } else { "" };
         let message = format!("Container {name} failed {check}{suffix}");
-        self.events.normal(&bound.object, &name, "Killing", message);
+        self.node.events.normal(&bound.object, &name, "Killing", message);
     }
 
     fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool, grace_seconds: i64) {
@@ -328,7 +328,7 @@ impl PodWorker {
             return;
         }
         if let Some(bound) = bound {
-            self.events.warning(&bound.object, "", "Evicted", message.clone());
+            self.node.events.warning(&bound.object, "", "Evicted", message.clone());
         }
         self.history.failure = Some(PodFailure { reason: "Evicted", message, grace_seconds, is_disruption });
     }

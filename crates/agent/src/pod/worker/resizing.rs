@@ -38,19 +38,19 @@ impl PodWorker {
         }
         self.sizing.allocated = Some(desired);
         self.sizing.progress = Some(ResizeProgress { generation: pod.generation(), error: None });
-        self.events.normal(pod, "", "ResizeStarted", "Pod resize started".to_owned());
+        self.node.events.normal(pod, "", "ResizeStarted", "Pod resize started".to_owned());
         pod.clone()
     }
 
     fn request_size(&self, allocated: &Object, desired: &Object) -> Result<(), ResizeRefusal> {
-        if self.container_specs.node_policy.changes_exclusive_cpus(allocated, desired) {
+        if self.node.container_specs.node_policy.changes_exclusive_cpus(allocated, desired) {
             let message = "The number of a container's exclusive CPUs cannot change: replace the pod";
             return Err(ResizeRefusal::Infeasible(message.to_owned()));
         }
         if self.lacks_lists() {
             return Err(ResizeRefusal::Deferred("The node does not know its other pods yet".to_owned()));
         }
-        self.allocator.allocate(allocated, desired)
+        self.node.allocator.allocate(allocated, desired)
     }
 
     fn record_refusal(&mut self, pod: &Object, refusal: ResizeRefusal, previous: Option<&ResizeRefusal>) {
@@ -60,7 +60,7 @@ impl PodWorker {
                 ResizeRefusal::Deferred(_) => "ResizeDeferred",
                 ResizeRefusal::Infeasible(_) => "ResizeInfeasible",
             };
-            self.events.warning(pod, "", event, message.to_owned());
+            self.node.events.warning(pod, "", event, message.to_owned());
         }
         self.sizing.refusal = Some(refusal);
     }
@@ -86,7 +86,7 @@ impl PodWorker {
         if error.is_some() || awaits_restart {
             self.record_progress(bound, error.map(|error| error.to_string()));
         } else if self.sizing.progress.take().is_some() {
-            self.events.normal(&bound.object, "", "ResizeCompleted", "Pod resize completed".to_owned());
+            self.node.events.normal(&bound.object, "", "ResizeCompleted", "Pod resize completed".to_owned());
         }
     }
 
@@ -96,7 +96,7 @@ impl PodWorker {
                 self.resize_pod(bound, totals).await?
             }
             ResizeStep::Update { container, run, cgroup } => {
-                self.runtime.update_resources(&self.uid, Some(run), cgroup).await?;
+                self.node.runtime.update_resources(&self.uid, Some(run), cgroup).await?;
                 self.sizing.record_run(run, &bound.object, container);
             }
             ResizeStep::Restart { container, run } => {
@@ -107,8 +107,8 @@ impl PodWorker {
     }
 
     async fn resize_pod(&mut self, bound: &BoundPod, totals: PodTotals) -> Result<(), RuntimeError> {
-        let cgroup = totals.widen(pod_resources(&bound.object, self.sandbox_specs.pids_limit));
-        self.runtime.update_resources(&self.uid, None, cgroup).await?;
+        let cgroup = totals.widen(pod_resources(&bound.object, self.node.sandbox_specs.pids_limit));
+        self.node.runtime.update_resources(&self.uid, None, cgroup).await?;
         self.sizing.record_pod(totals);
         Ok(())
     }
@@ -118,7 +118,7 @@ impl PodWorker {
         let generation = bound.object.generation();
         let progress = self.sizing.progress.get_or_insert(ResizeProgress { generation, error: None });
         if let (None, Some(error)) = (&progress.error, &error) {
-            self.events.warning(&bound.object, "", "ResizeError", error.clone());
+            self.node.events.warning(&bound.object, "", "ResizeError", error.clone());
         }
         progress.error = error;
     }

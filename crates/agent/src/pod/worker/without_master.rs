@@ -19,12 +19,14 @@ pub(super) struct RecordedPod {
 impl PodWorker {
     /// Whether the agent has not listed the pods and Services since its start. A static pod needs neither.
     pub(super) fn lacks_lists(&self) -> bool {
-        !(self.pods.is_synced() && self.services.is_synced() || is_static_uid(&self.uid))
+        !(self.node.pods.is_synced() && self.node.services.is_synced() || is_static_uid(&self.uid))
     }
 
     /// Records the pod for the next agent, as long as its containers may restart.
     pub(super) fn update_restart_record(&mut self) {
-        let Some(sandbox) = self.runtime.sandbox(&self.uid).filter(|sandbox| sandbox.alive) else { return };
+        let Some(sandbox) = self.node.runtime.sandbox(&self.uid).filter(|sandbox| sandbox.alive) else {
+            return;
+        };
         let may_restart = self.desired.borrow().is_wanted() && self.history.failure.is_none();
         let pod = self.stored.clone().filter(|_| may_restart && !is_static_uid(&self.uid));
         let is_current = |recorded: &RecordedPod| {
@@ -32,7 +34,7 @@ impl PodWorker {
                 && recorded.pod.as_ref().map(Arc::as_ptr) == pod.as_ref().map(Arc::as_ptr)
         };
         if !self.recorded.as_ref().is_some_and(is_current) {
-            self.volumes.restart_records.write_pod(&self.uid, pod.as_deref());
+            self.node.volumes.restart_records.write_pod(&self.uid, pod.as_deref());
             self.recorded = Some(RecordedPod { sandbox_pid: sandbox.pid, pod });
         }
     }
@@ -45,7 +47,7 @@ impl PodWorker {
         policy: Option<PullPolicy>,
     ) -> Option<PullPolicy> {
         let has_run = || {
-            let sandbox = self.runtime.sandbox(&self.uid);
+            let sandbox = self.node.runtime.sandbox(&self.uid);
             sandbox.is_some_and(|sandbox| sandbox.containers.iter().any(|run| run.image == image))
         };
         if policy == Some(PullPolicy::Always) && self.lacks_lists() && has_run() {
