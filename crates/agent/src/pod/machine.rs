@@ -56,8 +56,10 @@
 
 pub(crate) mod backoff;
 mod container_plan;
+pub(crate) mod effect;
 pub(crate) mod history;
 pub(crate) mod lost_sandbox;
+mod messages;
 pub(crate) mod plan;
 mod pod_drain;
 pub(crate) mod restart_all;

@@ -132,10 +132,9 @@ mod tests {
                 let spec = json!({"initContainers": init, "containers": [{"name": "web"}]});
                 let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
                 let pod = &Object::from_typed(&pod);
-                let (history, readiness) = (&Default::default(), &Default::default());
+                let history = &Default::default();
                 let (sizing, allocated, host_ip) = (&Default::default(), Default::default(), String::new());
-                let input =
-                    StatusInput { pod, sandbox: None, history, readiness, sizing, allocated, host_ip };
+                let input = StatusInput { pod, sandbox: None, history, sizing, allocated, host_ip };
                 assert_eq!(pod_status::PHASE.find(&pod_status(&input)), Some(expected));
             }
         }

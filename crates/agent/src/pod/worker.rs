@@ -43,7 +43,7 @@ use super::machine::start_failure::StartFailure;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
 use super::resize::PodSizing;
 use super::resize::totals::PodTotals;
-use super::status::input::{ReadinessByRun, StatusInput};
+use super::status::input::StatusInput;
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
 use super::volumes::has_external_volumes;
@@ -68,7 +68,6 @@ pub(crate) struct PodWorker {
     fault: Option<WorkerFault>,
     history: PodHistory,
     sizing: PodSizing,
-    readiness: ReadinessByRun,
     tasks: PodTasks,
     reporter: StatusReporter,
     last_reported: LastReportedStatus,
@@ -177,7 +176,7 @@ impl PodWorker {
         tokio::select! {
             changed = self.desired.changed() => if changed.is_err() { return Ok(ControlFlow::Break(())) },
             () = wait_for_runtime_event(runtime_events, &self.uid) => {}
-            Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), worker_message),
+            Some(worker_message) = inbox.recv() => self.handle_message(bound.as_ref(), &worker_message),
             Ok(()) = self.node.drain_orders.changed() => {}
             Ok(()) = self.node.permits.changed(), if self.history.is_on_hold => {}
             () = tokio::time::sleep(wait) => {}
@@ -279,7 +278,6 @@ impl PodWorker {
             pod: &bound.object,
             sandbox,
             history: &self.history,
-            readiness: &self.readiness,
             sizing: &self.sizing,
             allocated: PodTotals::from_spec(&bound.object),
             host_ip: self.node.node_address.to_string(),

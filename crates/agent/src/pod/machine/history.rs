@@ -38,6 +38,8 @@ pub(crate) struct PodHistory {
     pub(crate) newest_attempts: BTreeMap<String, u32>,
     /// Runs that are up: they run, and their startup probe has succeeded.
     pub(crate) started: BTreeSet<String>,
+    /// Whether each run is ready. A run has an entry while its probes run.
+    pub(crate) readiness: BTreeMap<String, bool>,
     /// Runs whose `postStart` hook has not succeeded yet. Their status is not `running`, and later containers
     /// wait.
     pub(crate) post_start_pending: BTreeSet<String>,

@@ -295,7 +295,7 @@ fn is_ready(input: &StatusInput<'_>, run: LatestRun<'_>, init: bool) -> bool {
         Some((_, state)) if input.history.restarting.contains(&state.id) => false,
         Some((_, state)) if init => matches!(state.phase, ContainerPhase::Exited { code: 0, .. }),
         Some(_) if input.history.is_stopped_by_drain() => false,
-        Some((_, state)) => is_running(state) && input.readiness.get(&state.id).copied().unwrap_or(false),
+        Some((_, state)) => is_running(state) && input.history.readiness.get(&state.id) == Some(&true),
         None => false,
     }
 }

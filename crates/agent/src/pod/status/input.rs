@@ -1,7 +1,5 @@
 //! The facts from which a pod's status is built.
 
-use std::collections::BTreeMap;
-
 use xebec_api::object::Object;
 use xebec_runtime::Sandbox;
 
@@ -9,15 +7,11 @@ use crate::pod::machine::history::PodHistory;
 use crate::pod::resize::PodSizing;
 use crate::pod::resize::totals::PodTotals;
 
-/// The results of readiness probes, by run ID.
-pub(crate) type ReadinessByRun = BTreeMap<String, bool>;
-
 /// The inputs of a pod's status.
 pub(crate) struct StatusInput<'a> {
     pub(crate) pod: &'a Object,
     pub(crate) sandbox: Option<&'a Sandbox>,
     pub(crate) history: &'a PodHistory,
-    pub(crate) readiness: &'a ReadinessByRun,
     pub(crate) sizing: &'a PodSizing,
     /// The totals of `pod`, which has the allocated size.
     pub(crate) allocated: PodTotals,

@@ -25,7 +25,6 @@ use crate::pod::resize::PodSizing;
 use crate::pod::resize::allocator::RequestAllocator;
 use crate::pod::runtime_spec::container::ContainerSpecBuilder;
 use crate::pod::runtime_spec::sandbox::SandboxSpecBuilder;
-use crate::pod::status::input::ReadinessByRun;
 use crate::pod::status::last_reported::LastReportedStatus;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::volumes::VolumeStore;
@@ -72,7 +71,6 @@ impl WorkerFactory {
             fault: None,
             history: PodHistory::default(),
             sizing: PodSizing::default(),
-            readiness: ReadinessByRun::new(),
             tasks: PodTasks::new(messages, tokio::spawn(refresher.instrument(span))),
             reporter,
             last_reported: LastReportedStatus::default(),

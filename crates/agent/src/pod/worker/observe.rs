@@ -1,8 +1,6 @@
 //! Updates a worker's view of its pod before each plan: probes, exits, deadlines, node pressure, and messages
 //! from probes and volumes.
 
-use std::collections::btree_map::Entry;
-
 use jiff::Timestamp;
 use xebec_api::excerpt::shorten;
 use xebec_model::{ContainerStatus, RestartPolicy, container, container_status, pod};
@@ -12,17 +10,15 @@ use super::PodWorker;
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{is_final_status_stored, reported_running};
 use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_id};
-use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure, PreStopState};
-use crate::pod::machine::restart_policy::{effective_restart_policy, restarts_on_failure};
+use crate::pod::machine::effect::Effect;
+use crate::pod::machine::history::{FailedStart, PendingStop, PodFailure};
+use crate::pod::machine::restart_policy::effective_restart_policy;
 use crate::pod::model::{BoundPod, WorkerMessage};
 use crate::pod::priority::{drain_stage, is_critical};
 use crate::pod::resize::allocator::is_placed;
 use crate::pod::static_pods::is_static_uid;
 use crate::pod::status::MAX_MESSAGE_BYTES;
 use crate::pod::{machine, probe, termination_message};
-
-/// The shortest grace period of an evicted pod, for a node that needs the resources now.
-const EVICTION_GRACE_SECONDS: i64 = 1;
 
 impl PodWorker {
     /// Starts probes for new runs and stops those of runs that have ended.
@@ -34,7 +30,7 @@ impl PodWorker {
             .filter(|state| is_running(state))
             .collect();
         let still_runs = |id: &str| running.iter().any(|state| state.id == id);
-        self.readiness.retain(|id, _| still_runs(id));
+        self.history.readiness.retain(|id, _| still_runs(id));
         self.history.pending_stops.retain(|id, _| still_runs(id));
         self.history.started.retain(|id| still_runs(id));
         self.history.post_start_pending.retain(|id| still_runs(id));
@@ -49,7 +45,8 @@ impl PodWorker {
             // A plain init container has no probes and is never ready.
             let container =
                 pod::long_running_containers(pod).find(|container| container::NAME.get(container) == name);
-            let Some(container) = container.filter(|_| !self.readiness.contains_key(&state.id)) else {
+            let Some(container) = container.filter(|_| !self.history.readiness.contains_key(&state.id))
+            else {
                 continue;
             };
             let has_readiness_probe = container::READINESS_PROBE.is_set(container);
@@ -58,7 +55,7 @@ impl PodWorker {
             let started = container_status::STARTED.get(reported);
             let ready = started && (!has_readiness_probe || container_status::READY.get(reported));
             let unprobed = !has_readiness_probe && !has_startup_probe;
-            self.readiness.insert(state.id.clone(), unprobed || ready);
+            self.history.readiness.insert(state.id.clone(), unprobed || ready);
             if !has_startup_probe || started {
                 self.history.started.insert(state.id.clone());
             }
@@ -252,84 +249,29 @@ impl PodWorker {
         }
     }
 
-    pub(super) fn handle_message(&mut self, bound: Option<&BoundPod>, worker_message: WorkerMessage) {
-        let container = |run: &str| parse_run_id(run).map_or_else(String::new, |(name, _)| name.to_owned());
-        match worker_message {
-            WorkerMessage::PostStartSucceeded { run } => {
-                self.history.post_start_pending.remove(&run);
-            }
-            WorkerMessage::SigtermSent { run } => {
-                let now = self.node.clock.now();
-                if let Some(pre_stop) = self.history.pre_stops.get_mut(&run) {
-                    *pre_stop = PreStopState::SigtermSent(now);
-                }
-            }
-            WorkerMessage::StartupSucceeded { run } => {
-                if self.readiness.contains_key(&run) {
-                    self.history.started.insert(run);
-                }
-            }
-            WorkerMessage::ReadinessChanged { run, ready } => {
-                if let Some(readiness) = self.readiness.get_mut(&run) {
-                    *readiness = ready;
-                }
-            }
-            WorkerMessage::ProbeFailed { run, message } => {
-                if let Some(bound) = bound {
-                    self.node.events.warning(&bound.object, &container(&run), "Unhealthy", message);
-                }
-            }
-            WorkerMessage::VolumesNotUpdated { message } => {
-                if let Some(bound) = bound {
-                    self.node.events.warning(&bound.object, "", "FailedMount", message);
-                }
-            }
-            WorkerMessage::RunFailed { run, check, grace_seconds } => {
-                self.stop_failed_run(bound, run, check, grace_seconds);
-            }
-            WorkerMessage::Evict { message, is_disruption } => self.evict(bound, message, is_disruption, 0),
-            WorkerMessage::EvictGracefully { message, grace_seconds } => {
-                self.evict(bound, message, true, grace_seconds);
-            }
-        }
+    pub(super) fn handle_message(&mut self, bound: Option<&BoundPod>, worker_message: &WorkerMessage) {
+        let pod = bound.map(|bound| &*bound.object);
+        let event = self.history.record_message(pod, worker_message, self.node.clock.now());
+        self.apply(bound, event);
     }
 
-    /// Stops a run that failed a probe or a hook, unless the whole pod is ending.
-    fn stop_failed_run(
+    /// Carries out effects in order. A pod that the API no longer has gets no events.
+    pub(super) fn apply<'a>(
         &mut self,
         bound: Option<&BoundPod>,
-        run: String,
-        check: &str,
-        grace_seconds: Option<i64>,
+        effects: impl IntoIterator<Item = Effect<'a>>,
     ) {
-        let Some(bound) = bound.filter(|bound| pod::is_active(&bound.object)) else { return };
-        if self.history.failure.is_some() || self.history.is_stopped_by_drain() {
-            return;
+        let Some(bound) = bound else { return };
+        let (pod, events) = (&bound.object, &self.node.events);
+        for effect in effects {
+            match effect {
+                Effect::Normal { container, reason, message } => {
+                    events.normal(pod, container, reason, message)
+                }
+                Effect::Warning { container, reason, message } => {
+                    events.warning(pod, container, reason, message)
+                }
+            }
         }
-        let Some((name, _)) = parse_run_id(&run) else { return };
-        let name = name.to_owned();
-        // A run that is already stopping keeps its grace period.
-        let Entry::Vacant(entry) = self.history.pending_stops.entry(run) else { return };
-        entry.insert(PendingStop { grace_seconds, requested_at: None });
-        let restarts = restarts_on_failure(&bound.object, &name);
-        let suffix = if restarts { ", will be restarted" } else { "" };
-        let message = format!("Container {name} failed {check}{suffix}");
-        self.node.events.normal(&bound.object, &name, "Killing", message);
-    }
-
-    fn evict(&mut self, bound: Option<&BoundPod>, message: String, is_disruption: bool, grace_seconds: i64) {
-        let grace_seconds = Some(grace_seconds.max(EVICTION_GRACE_SECONDS));
-        // A pod that has already failed keeps its first reason, but may have to hurry.
-        if let Some(failure) = &mut self.history.failure {
-            failure.grace_seconds = failure.grace_seconds.min(grace_seconds);
-            return;
-        }
-        if bound.is_some_and(|bound| pod::is_terminal(&bound.object)) {
-            return;
-        }
-        if let Some(bound) = bound {
-            self.node.events.warning(&bound.object, "", "Evicted", message.clone());
-        }
-        self.history.failure = Some(PodFailure { reason: "Evicted", message, grace_seconds, is_disruption });
     }
 }

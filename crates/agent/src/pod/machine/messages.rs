@@ -1,0 +1,103 @@
+//! Decides what the messages from probes, hooks, volumes and the eviction loop mean for a pod.
+
+use std::collections::btree_map::Entry;
+
+use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_model::pod;
+
+use super::effect::Effect;
+use super::history::{PendingStop, PodFailure, PodHistory, PreStopState};
+use super::restart_policy::restarts_on_failure;
+use crate::pod::container_run::parse_run_id;
+use crate::pod::model::WorkerMessage;
+
+/// The shortest grace period of an evicted pod, for a node that needs the resources now.
+const EVICTION_GRACE_SECONDS: i64 = 1;
+
+impl PodHistory {
+    /// Returns the event to record, if any.
+    pub(crate) fn record_message<'a>(
+        &mut self,
+        pod: Option<&Object>,
+        worker_message: &'a WorkerMessage,
+        now: Timestamp,
+    ) -> Option<Effect<'a>> {
+        match worker_message {
+            WorkerMessage::PostStartSucceeded { run } => {
+                self.post_start_pending.remove(run);
+            }
+            WorkerMessage::SigtermSent { run } => {
+                *self.pre_stops.get_mut(run)? = PreStopState::SigtermSent(now)
+            }
+            WorkerMessage::StartupSucceeded { run } => {
+                if self.readiness.contains_key(run) {
+                    self.started.insert(run.clone());
+                }
+            }
+            WorkerMessage::ReadinessChanged { run, ready } => *self.readiness.get_mut(run)? = *ready,
+            WorkerMessage::ProbeFailed { run, message } => {
+                let container = parse_run_id(run).map_or("", |(name, _)| name);
+                return Some(Effect::Warning { container, reason: "Unhealthy", message: message.clone() });
+            }
+            WorkerMessage::VolumesNotUpdated { message } => {
+                return Some(Effect::Warning {
+                    container: "",
+                    reason: "FailedMount",
+                    message: message.clone(),
+                });
+            }
+            WorkerMessage::RunFailed { run, check, grace_seconds } => {
+                return self.stop_failed_run(pod?, run, check, *grace_seconds);
+            }
+            WorkerMessage::Evict { message, is_disruption } => {
+                return self.evict(pod, message, *is_disruption, 0);
+            }
+            WorkerMessage::EvictGracefully { message, grace_seconds } => {
+                return self.evict(pod, message, true, *grace_seconds);
+            }
+        }
+        None
+    }
+
+    /// Stops a run that failed a probe or a hook, unless the whole pod is ending.
+    fn stop_failed_run<'a>(
+        &mut self,
+        pod: &Object,
+        run: &'a str,
+        check: &str,
+        grace_seconds: Option<i64>,
+    ) -> Option<Effect<'a>> {
+        if !pod::is_active(pod) || self.failure.is_some() || self.is_stopped_by_drain() {
+            return None;
+        }
+        let (container, _) = parse_run_id(run)?;
+        // A run that is already stopping keeps its grace period.
+        let Entry::Vacant(entry) = self.pending_stops.entry(run.to_owned()) else { return None };
+        entry.insert(PendingStop { grace_seconds, requested_at: None });
+        let suffix = if restarts_on_failure(pod, container) { ", will be restarted" } else { "" };
+        let message = format!("Container {container} failed {check}{suffix}");
+        Some(Effect::Normal { container, reason: "Killing", message })
+    }
+
+    fn evict(
+        &mut self,
+        pod: Option<&Object>,
+        message: &str,
+        is_disruption: bool,
+        grace_seconds: i64,
+    ) -> Option<Effect<'static>> {
+        let grace_seconds = Some(grace_seconds.max(EVICTION_GRACE_SECONDS));
+        // A pod that has already failed keeps its first reason, but may have to hurry.
+        if let Some(failure) = &mut self.failure {
+            failure.grace_seconds = failure.grace_seconds.min(grace_seconds);
+            return None;
+        }
+        if pod.is_some_and(pod::is_terminal) {
+            return None;
+        }
+        let (reason, message) = ("Evicted", message.to_owned());
+        self.failure = Some(PodFailure { reason, message: message.clone(), grace_seconds, is_disruption });
+        Some(Effect::Warning { container: "", reason, message })
+    }
+}
