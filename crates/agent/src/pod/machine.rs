@@ -1,9 +1,13 @@
-//! Decides the next steps for a pod. [`plan_pod`] is a pure function of the pod as the API has it, its
-//! sandbox as the runtime has it, what the worker remembers ([`PodHistory`]) and the time. It does no I/O.
+//! Decides what happens to a pod, from the pod as the API has it, its sandbox as the runtime has it, the state
+//! of the node, what the worker remembers ([`PodHistory`]) and the time. It does no I/O.
 //!
-//! The pod's worker executes the steps in order and calls [`plan_pod`] again, until there are none left. It
-//! calls again at [`PodPlan::wake_at`] at the latest, and earlier when the pod, the runtime or a probe
-//! changes something.
+//! ```text
+//!   facts ───► review ───┬─► history ──► plan_pod ──► steps
+//!   message ─► messages ─┴─► effects: events, probes to start, volumes to remove
+//! ```
+//!
+//! The pod's worker executes effects and steps in order and asks again, until no steps are left. It asks again
+//! at [`PodPlan::wake_at`] at the latest, and earlier when the pod, the runtime or a probe changes something.
 //!
 //! # Pod states
 //! The state is derived on each call and stored nowhere, so that an agent that restarts continues where the
@@ -56,7 +60,6 @@
 
 pub(crate) mod backoff;
 mod container_plan;
-pub(crate) mod effect;
 pub(crate) mod history;
 pub(crate) mod lost_sandbox;
 mod messages;
@@ -64,6 +67,7 @@ pub(crate) mod plan;
 mod pod_drain;
 pub(crate) mod restart_all;
 pub(crate) mod restart_policy;
+pub(crate) mod review;
 pub(crate) mod start_failure;
 mod stop_order;
 
@@ -243,7 +247,7 @@ fn plan_ephemeral_containers(context: &ContainerContext<'_>, plan: &mut PodPlan)
 }
 
 /// When a pod with `activeDeadlineSeconds` must end.
-pub(crate) fn active_deadline(pod: &Object) -> Option<Timestamp> {
+fn active_deadline(pod: &Object) -> Option<Timestamp> {
     let seconds = pod::spec::ACTIVE_DEADLINE_SECONDS.find(pod)?;
     let started = pod::status::START_TIME.find(pod)?;
     Some(time_after(started, Duration::from_secs(seconds.max(0).unsigned_abs())))

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_model::{Container, Volume, container, pod};
+use xebec_model::{Container, Volume, container, pod, volume};
 
 use super::admission::isolation::PodRejection;
 use super::admission::{field_types, spec_size};
@@ -116,4 +116,8 @@ pub(crate) enum EvictionCause {
 /// Finds an init container or a main container by name.
 pub(crate) fn find_regular_container<'a>(pod: &'a Object, name: &str) -> Option<&'a Container> {
     pod::regular_containers(pod).find(|container| container::NAME.get(container) == name)
+}
+
+pub(crate) fn find_image_volume<'a>(pod: &'a Object, image: &str) -> Option<&'a Volume> {
+    pod::spec::VOLUMES.get(pod).find(|volume| volume::image::REFERENCE.find(volume) == Some(image))
 }

@@ -1,7 +1,7 @@
-//! One pod's worker. In each round it observes the pod, asks the state machine for steps, executes them and
-//! reports the status. Then it waits for a change of the pod, an event of the runtime, a message or a timer.
-//! It makes no decisions itself, and does not wait for a master while there are steps to execute. A panic
-//! ends only its round: see [`faults`].
+//! One pod's worker. In each round it gathers facts, asks the [`machine`] what they mean, executes its effects
+//! and steps, and reports the status. Then it waits for a change of the pod, an event of the runtime, a message
+//! or a timer. It does not wait for a master while there are steps to execute. A panic ends only its round: see
+//! [`faults`].
 
 mod endpoint_drain;
 mod execute;
@@ -73,14 +73,6 @@ pub(crate) struct PodWorker {
     last_reported: LastReportedStatus,
     /// The attempt of each container whose back-off has an event already.
     recorded_backoffs: BTreeMap<String, i64>,
-    /// The pod has finished, and its volumes are removed.
-    volumes_removed: bool,
-    /// Node pressure was checked for this pod.
-    admission_checked: bool,
-    /// No scheduler has checked that the pod fits, and this node has not yet.
-    awaits_room: bool,
-    /// The node's address was checked for this pod.
-    address_checked: bool,
 }
 
 enum SyncOutcome {
@@ -203,20 +195,7 @@ impl PodWorker {
     async fn sync(&mut self, bound: Option<&BoundPod>) -> SyncOutcome {
         for _ in 0..MAX_ROUNDS {
             let sandbox = self.node.runtime.sandbox(&self.uid);
-            self.replace_runs_with_old_address(bound, sandbox.as_ref());
-            self.finish_late_starts(bound, sandbox.as_ref()).await;
-            self.sync_probes(bound, sandbox.as_ref());
-            self.record_exits(bound, sandbox.as_ref());
-            self.follow_drain(bound, sandbox.as_ref());
-            self.apply_restart_rules(bound, sandbox.as_ref());
-            self.replace_outdated_runs(bound, sandbox.as_ref());
-            self.resize(bound, sandbox.as_ref()).await;
-            let now = self.node.clock.now();
-            self.begin_admission(bound, sandbox.as_ref());
-            self.enforce_deadline(bound, now);
-            self.cancel_obsolete_pulls(bound);
-            self.remove_finished_volumes(bound, sandbox.as_ref());
-            self.follow_permit(bound);
+            let now = self.review(bound, sandbox.as_ref()).await;
             let plan = machine::plan_pod(bound.map(|b| &*b.object), sandbox.as_ref(), &self.history, now);
             // Nothing is left to do, or only kills, which take effect later.
             let must_wait = plan.steps.iter().all(|step| matches!(step, PodStep::Kill { .. }));

@@ -53,6 +53,14 @@ pub(crate) struct PodHistory {
     pub(crate) drain: Option<PodDrain>,
     /// Runs that a drain has stopped. Their exits cause no back-off.
     pub(crate) interrupted: BTreeSet<String>,
+    /// The pod has finished, and its volumes are removed.
+    pub(crate) volumes_removed: bool,
+    /// Node pressure was checked for this pod.
+    pub(super) admission_checked: bool,
+    /// No scheduler has checked that the pod fits, and this node has not yet.
+    pub(crate) awaits_room: bool,
+    /// The node's address was checked for this pod.
+    pub(super) address_checked: bool,
 }
 
 /// Consecutive runs that ended too early. A long run before them counts as the first.
@@ -66,7 +74,7 @@ pub(super) struct ShortRuns {
 impl PodHistory {
     /// Counts the runs that have ended since the last call. Runs from before the agent started count as long
     /// as the runtime knows them.
-    pub(crate) fn count_exits(&mut self, sandbox: Option<&Sandbox>) {
+    pub(super) fn count_exits(&mut self, sandbox: Option<&Sandbox>) {
         let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
         let mut runs: Vec<_> = runs.filter_map(|state| Some((parse_run_id(&state.id)?, state))).collect();
         runs.sort_by_key(|((_, attempt), _)| *attempt);
@@ -97,6 +105,14 @@ impl PodHistory {
         self.failed_starts
             .get(container)
             .filter(|failed| run.is_none_or(|(attempt, _)| failed.attempt > attempt))
+    }
+
+    /// The containers and attempts whose start the runtime finished after its timeout.
+    pub(crate) fn late_starts(&self, sandbox: Option<&Sandbox>) -> Vec<(String, u32)> {
+        let starts = self.failed_starts.iter().map(|(container, failed)| (container.clone(), failed.attempt));
+        starts
+            .filter(|(name, attempt)| newest_run(sandbox, name).is_some_and(|(n, _)| n == *attempt))
+            .collect()
     }
 
     /// Whether another run follows this one, whatever its exit code and its restart policy.

@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::pod;
 
-use super::effect::Effect;
 use super::history::{PendingStop, PodFailure, PodHistory, PreStopState};
+use super::plan::Effect;
 use super::restart_policy::restarts_on_failure;
 use crate::pod::container_run::parse_run_id;
 use crate::pod::model::WorkerMessage;

@@ -1,17 +1,36 @@
-//! The output of the state machine: the steps for the worker, and when to plan again.
+//! The output of the state machine: the effects and steps for the worker, and when to plan again.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_model::Container;
+use xebec_runtime::ContainerState;
 
 use super::backoff::time_after;
 use super::history::{PodHistory, PreStopState};
+use crate::pod::probe::InitialProbeState;
 
 /// The agent repeats SIGKILL after this time.
 pub(super) const KILL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time between SIGTERM and SIGKILL for a run whose `preStop` hook used up the grace period.
 const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
+
+/// An action that cannot fail. The worker notes in the history which of the last three it has carried out, and
+/// the machine asks again until then: a round that panics loses only events.
+#[derive(Debug)]
+pub(crate) enum Effect<'a> {
+    /// Record a normal event. The container `""` stands for the pod.
+    Normal { container: &'a str, reason: &'static str, message: String },
+    /// Record a warning.
+    Warning { container: &'a str, reason: &'static str, message: String },
+    /// Start the probes of a run. `is_ready` holds until their first result.
+    StartProbes { run: &'a str, container: &'a Container, initial: InitialProbeState, is_ready: bool },
+    /// Read the termination message of a run that has ended.
+    ReadMessage(&'a ContainerState),
+    /// Remove the pod's volumes.
+    RemoveVolumes,
+}
 
 /// One action for the worker. Log lines show it by its `Debug` form.
 #[derive(Clone, Debug, PartialEq, Eq)]

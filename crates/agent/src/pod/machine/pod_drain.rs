@@ -31,7 +31,7 @@ impl PodHistory {
     }
 
     /// Applies the node's order to a pod of this stage.
-    pub(crate) fn record_drain(
+    pub(super) fn record_drain(
         &mut self,
         order: Option<DrainOrder>,
         stage: DrainStage,
@@ -62,7 +62,7 @@ impl PodHistory {
 
     /// Fails a pod that the drain has interrupted and that does not restart, as the kubelet does. Its work is
     /// not done, even if it answers SIGTERM with exit code 0.
-    pub(crate) fn fail_if_interrupted(&mut self, pod: &Object, sandbox: Option<&Sandbox>) {
+    pub(super) fn fail_if_interrupted(&mut self, pod: &Object, sandbox: Option<&Sandbox>) {
         if !self.is_stopped_by_drain() || self.failure.is_some() || pod::is_terminal(pod) {
             return;
         }

@@ -27,12 +27,12 @@ pub(crate) fn has_restart_all_rule(pod: &Object) -> bool {
 impl PodHistory {
     /// Marks the latest run of every container if an exit has matched the rule. Returns the container that
     /// exited.
-    pub(crate) fn record_restart_of_all<'a>(
+    pub(super) fn record_restart_of_all<'a>(
         &mut self,
         pod: &'a Object,
         sandbox: &Sandbox,
     ) -> Option<&'a str> {
-        if !pod::is_active(pod) || self.failure.is_some() || !has_restart_all_rule(pod) {
+        if !has_restart_all_rule(pod) {
             return None;
         }
         let with_run = |container: &'a Container| {

@@ -122,15 +122,16 @@ impl PodWorker {
             .clone()
             .or_else(|| self.node.sandbox_specs.find_rejection(&bound.object))
             .or_else(|| host_ports::find_conflict(&bound.object, &self.node.pods))
-            .or_else(|| self.awaits_room.then(|| self.node.allocator.admit(&bound.object))?);
+            .or_else(|| self.history.awaits_room.then(|| self.node.allocator.admit(&bound.object))?);
         if let Some(PodRejection { reason, message }) = rejection {
             if isolation::must_delay_rejection(&bound.object, self.node.clock.now()) {
                 return Err(RuntimeError::Invalid(message));
             }
-            self.reject(bound, reason, message);
+            let event = self.history.reject(reason, message);
+            self.apply(Some(bound), None, [event]);
             return Ok(());
         }
-        self.awaits_room = false;
+        self.history.awaits_room = false;
         isolation::check_user_namespace(&bound.object).map_err(RuntimeError::Invalid)?;
         runtime_class::check(&self.node.client, &bound.object).await.map_err(RuntimeError::Invalid)?;
         let prepared = self.node.volumes.prepare_sandbox(bound);

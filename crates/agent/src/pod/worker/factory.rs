@@ -75,10 +75,6 @@ impl WorkerFactory {
             reporter,
             last_reported: LastReportedStatus::default(),
             recorded_backoffs: BTreeMap::new(),
-            volumes_removed: false,
-            admission_checked: false,
-            awaits_room: false,
-            address_checked: false,
         }
     }
 }

@@ -6,15 +6,14 @@ use std::task::Poll;
 
 use tokio::task::{AbortHandle, JoinSet};
 use tracing::Instrument as _;
-use xebec_model::{PullPolicy, Volume, container, pod, volume};
+use xebec_model::{PullPolicy, container, volume};
 use xebec_runtime::image::ImageName;
 use xebec_runtime::{ContainerSpec, MountSource};
 
 use super::PodWorker;
 use crate::pod::images::pull_policy::{self, ImageDecision};
 use crate::pod::images::pull_task::PullTask;
-use crate::pod::machine::history::ImagePull;
-use crate::pod::model::BoundPod;
+use crate::pod::model::{BoundPod, find_image_volume};
 use crate::pod::runtime_spec::start_error::StartError;
 
 /// The running pulls of a pod, at most one for each container.
@@ -32,7 +31,7 @@ impl RunningPulls {
     }
 
     /// Cancels the pulls of all other containers.
-    fn retain(&mut self, keep: impl Fn(&str) -> bool) {
+    pub(super) fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         for (_, task) in self.by_container.extract_if(.., |container, _| !keep(container)) {
             task.abort();
         }
@@ -64,8 +63,8 @@ impl PodWorker {
     ) -> Result<Poll<()>, StartError> {
         for mount in &spec.mounts {
             let MountSource::Image { image, .. } = &mount.source else { continue };
-            let policy =
-                find_image_volume(bound, image).and_then(|volume| volume::image::PULL_POLICY.find(volume));
+            let policy = find_image_volume(&bound.object, image)
+                .and_then(|volume| volume::image::PULL_POLICY.find(volume));
             if self.ensure_image(bound, container, image, policy).await?.is_pending() {
                 return Ok(Poll::Pending);
             }
@@ -122,20 +121,4 @@ impl PodWorker {
             normalized_name,
         });
     }
-
-    /// Cancels a pull, and forgets its back-off, when the pod ends or the container gets another image.
-    pub(super) fn cancel_obsolete_pulls(&mut self, bound: Option<&BoundPod>) {
-        let active = bound.filter(|bound| pod::is_active(&bound.object) && self.history.failure.is_none());
-        self.history.pulls.retain(|pull| active.is_some_and(|bound| is_needed(bound, pull)));
-        self.tasks.pulls.retain(|container| self.history.is_pulling(container));
-    }
-}
-
-fn is_needed(bound: &BoundPod, pull: &ImagePull) -> bool {
-    bound.container(&pull.container).is_some_and(|container| container::IMAGE.get(container) == pull.image)
-        || find_image_volume(bound, &pull.image).is_some()
-}
-
-fn find_image_volume<'a>(bound: &'a BoundPod, image: &str) -> Option<&'a Volume> {
-    bound.volumes().find(|volume| volume::image::REFERENCE.find(volume) == Some(image))
 }

@@ -100,7 +100,8 @@ impl PodWorker {
                 self.sizing.record_run(run, &bound.object, container);
             }
             ResizeStep::Restart { container, run } => {
-                self.replace(bound, container::NAME.get(container), run, "was resized")
+                let event = self.history.replace(container::NAME.get(container), run, "was resized");
+                self.apply(Some(bound), None, event);
             }
         }
         Ok(())
