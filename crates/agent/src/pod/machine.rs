@@ -1,13 +1,14 @@
-//! Decides what happens to a pod, from the pod as the API has it, its sandbox as the runtime has it, the state
-//! of the node, what the worker remembers ([`PodHistory`]) and the time. It does no I/O.
+//! Decides what happens to a pod, from the pod as the API has it, its sandbox as the runtime has it, the
+//! state of the node, what the worker remembers ([`PodHistory`]) and the time. It does no I/O.
 //!
 //! ```text
 //!   facts ───► review ───┬─► history ──► plan_pod ──► steps
 //!   message ─► messages ─┴─► effects: events, probes to start, volumes to remove
 //! ```
 //!
-//! The pod's worker executes effects and steps in order and asks again, until no steps are left. It asks again
-//! at [`PodPlan::wake_at`] at the latest, and earlier when the pod, the runtime or a probe changes something.
+//! The pod's worker executes effects and steps in order and asks again, until no steps are left. It asks
+//! again at [`PodPlan::wake_at`] at the latest, and earlier when the pod, the runtime or a probe changes
+//! something.
 //!
 //! # Pod states
 //! The state is derived on each call and stored nowhere, so that an agent that restarts continues where the

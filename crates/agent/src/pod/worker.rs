@@ -1,7 +1,7 @@
-//! One pod's worker. In each round it gathers facts, asks the [`machine`] what they mean, executes its effects
-//! and steps, and reports the status. Then it waits for a change of the pod, an event of the runtime, a message
-//! or a timer. It does not wait for a master while there are steps to execute. A panic ends only its round: see
-//! [`faults`].
+//! One pod's worker. In each round it gathers facts, asks the [`machine`] what they mean, executes its
+//! effects and steps, and reports the status. Then it waits for a change of the pod, an event of the runtime,
+//! a message or a timer. It does not wait for a master while there are steps to execute. A panic ends only
+//! its round: see [`faults`].
 
 mod endpoint_drain;
 mod execute;
@@ -231,8 +231,8 @@ impl PodWorker {
     }
 
     /// The address of the pod.
-    fn address(&self, bound: Option<&BoundPod>, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
-        if bound.is_some_and(|bound| pod::is_host_network(&bound.object)) {
+    fn address(&self, bound: &BoundPod, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
+        if pod::is_host_network(&bound.object) {
             return Some(self.node.node_address);
         }
         sandbox.and_then(|sandbox| sandbox.ips.first().copied())

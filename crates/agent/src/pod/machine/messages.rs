@@ -38,14 +38,10 @@ impl PodHistory {
             WorkerMessage::ReadinessChanged { run, ready } => *self.readiness.get_mut(run)? = *ready,
             WorkerMessage::ProbeFailed { run, message } => {
                 let container = parse_run_id(run).map_or("", |(name, _)| name);
-                return Some(Effect::Warning { container, reason: "Unhealthy", message: message.clone() });
+                return Some(Effect::Warning(container, "Unhealthy", message.clone()));
             }
             WorkerMessage::VolumesNotUpdated { message } => {
-                return Some(Effect::Warning {
-                    container: "",
-                    reason: "FailedMount",
-                    message: message.clone(),
-                });
+                return Some(Effect::Warning("", "FailedMount", message.clone()));
             }
             WorkerMessage::RunFailed { run, check, grace_seconds } => {
                 return self.stop_failed_run(pod?, run, check, *grace_seconds);
@@ -77,7 +73,7 @@ impl PodHistory {
         entry.insert(PendingStop { grace_seconds, requested_at: None });
         let suffix = if restarts_on_failure(pod, container) { ", will be restarted" } else { "" };
         let message = format!("Container {container} failed {check}{suffix}");
-        Some(Effect::Normal { container, reason: "Killing", message })
+        Some(Effect::Normal(container, "Killing", message))
     }
 
     fn evict(
@@ -98,6 +94,6 @@ impl PodHistory {
         }
         let (reason, message) = ("Evicted", message.to_owned());
         self.failure = Some(PodFailure { reason, message: message.clone(), grace_seconds, is_disruption });
-        Some(Effect::Warning { container: "", reason, message })
+        Some(Effect::Warning("", reason, message))
     }
 }

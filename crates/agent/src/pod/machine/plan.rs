@@ -16,14 +16,14 @@ pub(super) const KILL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between SIGTERM and SIGKILL for a run whose `preStop` hook used up the grace period.
 const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
 
-/// An action that cannot fail. The worker notes in the history which of the last three it has carried out, and
-/// the machine asks again until then: a round that panics loses only events.
+/// An action that cannot fail. The worker notes in the history which of the last three it has carried out,
+/// and the machine asks again until then: a round that panics loses only events.
 #[derive(Debug)]
 pub(crate) enum Effect<'a> {
-    /// Record a normal event. The container `""` stands for the pod.
-    Normal { container: &'a str, reason: &'static str, message: String },
-    /// Record a warning.
-    Warning { container: &'a str, reason: &'static str, message: String },
+    /// Record a normal event: its container (`""` for the pod), its reason and its message.
+    Normal(&'a str, &'static str, String),
+    /// Record a warning with the same parts.
+    Warning(&'a str, &'static str, String),
     /// Start the probes of a run. `is_ready` holds until their first result.
     StartProbes { run: &'a str, container: &'a Container, initial: InitialProbeState, is_ready: bool },
     /// Read the termination message of a run that has ended.

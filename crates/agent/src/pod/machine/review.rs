@@ -51,19 +51,14 @@ impl PodHistory {
         self.follow_runs(sandbox);
         let mut effects = Vec::new();
         let Some(pod) = facts.pod else { return effects };
-        if let Some(live) = live {
-            if is_first_review {
-                self.replace_runs_with_old_address(pod, live, facts.node_address, &mut effects);
-            }
-            effects
-                .extend(live.containers.iter().filter_map(|run| self.plan_probes(pod, live, run, facts.now)));
+        if let Some(live) = live.filter(|_| is_first_review) {
+            self.replace_runs_with_old_address(pod, live, facts.node_address, &mut effects);
         }
-        let ended =
-            sandbox.into_iter().flat_map(|sandbox| &sandbox.containers).filter(|run| !is_running(run));
-        effects.extend(
-            ended.filter(|run| !self.termination_messages.contains_key(&run.id)).map(Effect::ReadMessage),
-        );
-        // The last exit of a canceled drain ends the pod's stop, so it is judged before the order.
+        let runs = sandbox.map_or(&[][..], |sandbox| &sandbox.containers);
+        effects.extend(runs.iter().filter_map(|run| self.plan_probes(pod, live?, run, facts.now)));
+        let unread = runs.iter().filter(|run| !self.termination_messages.contains_key(&run.id));
+        effects.extend(unread.filter(|run| !is_running(run)).map(Effect::ReadMessage));
+        // The last exit of a canceled drain ends the pod's stop, so it is judged before the drain is dropped.
         self.fail_if_interrupted(pod, sandbox);
         self.record_drain(facts.drain_order.filter(|_| !facts.lacks_lists), drain_stage(pod), sandbox);
         // Restarts come last: a pod that the drain has just failed gets none.
@@ -73,15 +68,12 @@ impl PodHistory {
         if let Some(container) = self.record_restart_of_all(pod, live) {
             let message =
                 format!("Container {container} matched a restart rule, all containers will be restarted");
-            effects.push(Effect::Normal { container, reason: "Killing", message });
+            effects.push(Effect::Normal(container, "Killing", message));
         }
         for container in pod::long_running_containers(pod) {
             let name = container::NAME.get(container);
-            if let Some((_, run)) =
-                newest_run(Some(live), name).filter(|(_, run)| is_outdated(container, run))
-            {
-                effects.extend(self.replace(name, &run.id, "definition changed"));
-            }
+            let outdated = newest_run(Some(live), name).filter(|(_, run)| is_outdated(container, run));
+            effects.extend(outdated.and_then(|(_, run)| self.replace(name, &run.id, "definition changed")));
         }
         effects
     }
@@ -89,9 +81,9 @@ impl PodHistory {
     /// Decides whether the pod fails or waits, and what it no longer needs.
     pub(crate) fn review_pod(&mut self, facts: &PodFacts<'_>) -> Vec<Effect<'static>> {
         let mut effects = Vec::new();
-        // A pod that was admitted, also by an earlier agent, stays until it is evicted.
         let is_first_review = !std::mem::replace(&mut self.admission_checked, true);
         if let Some(pod) = facts.pod {
+            // A pod that was admitted, also by an earlier agent, stays until it is evicted.
             let is_new = !pod::status::START_TIME.is_set(pod) && facts.sandbox.is_none();
             if is_first_review && is_new && pod::is_active(pod) {
                 self.awaits_room = !is_placed(pod) && !is_critical(pod);
@@ -197,14 +189,14 @@ impl PodHistory {
         let pending_stop = PendingStop { grace_seconds: None, requested_at: None };
         self.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
         let message = format!("Container {container} {cause}, will be restarted");
-        Some(Effect::Normal { container, reason: "Killing", message })
+        Some(Effect::Normal(container, "Killing", message))
     }
 
     /// Rejects the pod: it fails, and none of its containers run.
     pub(crate) fn reject(&mut self, reason: &'static str, cause: String) -> Effect<'static> {
         let message = shorten(format!("Pod was rejected: {cause}"), MAX_MESSAGE_BYTES);
         self.failure = Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
-        Effect::Warning { container: "", reason, message: cause }
+        Effect::Warning("", reason, cause)
     }
 
     /// Fails a pod that exceeds its `activeDeadlineSeconds`.
@@ -216,7 +208,7 @@ impl PodHistory {
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
         self.failure =
             Some(PodFailure { reason, message: message.clone(), grace_seconds: None, is_disruption: false });
-        Some(Effect::Normal { container: "", reason, message })
+        Some(Effect::Normal("", reason, message))
     }
 }
 

@@ -8,10 +8,11 @@ use tracing::Instrument as _;
 use xebec_api::excerpt::shorten;
 use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason};
-use xebec_model::{LifecycleHandler, container, pod};
+use xebec_model::field::Field;
+use xebec_model::{Container, LifecycleHandler, container, pod};
 use xebec_runtime::{Runtime, RuntimeError};
 
-use super::hooks::HookTarget;
+use super::hooks::Hook;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
 use crate::pod::admission::isolation::{self, PodRejection};
@@ -50,16 +51,10 @@ async fn wait_until_abandoned(mut desired: watch::Receiver<DesiredPod>) {
     tokio::time::sleep(SET_UP_GRACE).await;
 }
 
-async fn run_pre_stop(
-    hook_target: &HookTarget,
-    hook: &LifecycleHandler,
-    object: &Object,
-    events: &EventRecorder,
-) {
-    if let Err(error) = hook_target.run_hook(hook, MAX_HOOK_DURATION).await {
-        let (name, message) =
-            (container::NAME.get(&hook_target.container), format!("PreStopHook failed: {error}"));
-        events.warning(object, name, "FailedPreStopHook", message);
+async fn run_pre_stop(hook: &Hook, object: &Object, events: &EventRecorder) {
+    if let Err(error) = hook.execute(MAX_HOOK_DURATION).await {
+        let message = format!("PreStopHook failed: {error}");
+        events.warning(object, container::NAME.get(&hook.container), "FailedPreStopHook", message);
     }
 }
 
@@ -171,8 +166,7 @@ impl PodWorker {
         let drain_delay = bound.map_or(Duration::ZERO, |bound| {
             endpoint_drain::drain_delay(&self.node.services, bound, &self.history)
         });
-        let hook_target = self.hook_target(bound, id);
-        let hook = hook_target.and_then(|target| Some((target.clone(), target.pre_stop()?)));
+        let hook = bound.and_then(|bound| self.find_hook(bound, id, container::lifecycle::PRE_STOP));
         if drain_delay.is_zero() && hook.is_none() {
             return self.signal(id, libc::SIGTERM).await;
         }
@@ -181,8 +175,8 @@ impl PodWorker {
         let events = self.node.events.clone();
         let stop = async move {
             let pre_stop = async {
-                if let (Some((hook_target, hook)), Some(object)) = (hook, object) {
-                    run_pre_stop(&hook_target, &hook, &object, &events).await;
+                if let (Some(hook), Some(object)) = (hook, object) {
+                    run_pre_stop(&hook, &object, &events).await;
                 }
             };
             tokio::join!(tokio::time::sleep(drain_delay), pre_stop);
@@ -200,29 +194,19 @@ impl PodWorker {
     /// Starts the `postStart` hook of a run. The run counts as running when the hook succeeds, and stops when
     /// it fails.
     fn start_post_start_hook(&mut self, bound: &BoundPod, id: &str) {
-        let hook_target = self.hook_target(Some(bound), id);
-        let Some((hook_target, hook)) =
-            hook_target.and_then(|target| Some((target.clone(), target.post_start()?)))
-        else {
-            return;
-        };
+        let Some(hook) = self.find_hook(bound, id, container::lifecycle::POST_START) else { return };
         let (object, messages) = (bound.object.clone(), self.tasks.messages.clone());
         let events = self.node.events.clone();
         self.history.post_start_pending.insert(id.to_owned());
         self.tasks.hooks.spawn(async move {
-            let worker_message = match hook_target.run_hook(&hook, MAX_HOOK_DURATION).await {
-                Ok(()) => WorkerMessage::PostStartSucceeded { run: hook_target.run },
+            let worker_message = match hook.execute(MAX_HOOK_DURATION).await {
+                Ok(()) => WorkerMessage::PostStartSucceeded { run: hook.run },
                 Err(error) => {
-                    let (name, message) = (
-                        container::NAME.get(&hook_target.container),
-                        format!("PostStartHook failed: {error}"),
-                    );
+                    let (name, message) =
+                        (container::NAME.get(&hook.container), format!("PostStartHook failed: {error}"));
                     events.warning(&object, name, "FailedPostStartHook", message);
-                    WorkerMessage::RunFailed {
-                        run: hook_target.run,
-                        check: "its postStart hook",
-                        grace_seconds: None,
-                    }
+                    let check = "its postStart hook";
+                    WorkerMessage::RunFailed { run: hook.run, check, grace_seconds: None }
                 }
             };
             // The worker may have ended.
@@ -230,16 +214,20 @@ impl PodWorker {
         });
     }
 
-    fn hook_target(&self, bound: Option<&BoundPod>, id: &str) -> Option<HookTarget> {
-        let container = find_regular_container(&bound?.object, parse_run_id(id)?.0)?;
-        container::LIFECYCLE.find(container)?;
-        let ip = self.address(bound, self.node.runtime.sandbox(&self.uid).as_ref());
-        Some(HookTarget {
+    fn find_hook(
+        &self,
+        bound: &BoundPod,
+        id: &str,
+        kind: Field<Container, LifecycleHandler>,
+    ) -> Option<Hook> {
+        let container = find_regular_container(&bound.object, parse_run_id(id)?.0)?;
+        Some(Hook {
+            handler: kind.find(container)?.clone(),
             runtime: self.node.runtime.clone(),
             pod_uid: self.uid.clone(),
             run: id.to_owned(),
             container: container.clone(),
-            ip,
+            ip: self.address(bound, self.node.runtime.sandbox(&self.uid).as_ref()),
         })
     }
 

@@ -5,43 +5,35 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use xebec_model::{Container, LifecycleHandler, container, exec_action, lifecycle_handler, sleep_action};
+use xebec_model::{Container, LifecycleHandler, exec_action, lifecycle_handler, sleep_action};
 use xebec_runtime::{Runtime, RuntimeError};
 
 use crate::pod::probe;
 
-/// The run that a hook belongs to, and the pod's address.
-#[derive(Clone)]
-pub(super) struct HookTarget {
+/// A hook, the run that it belongs to, and the pod's address.
+pub(super) struct Hook {
     pub(super) runtime: Arc<dyn Runtime>,
     pub(super) pod_uid: String,
     pub(super) run: String,
     pub(super) container: Container,
+    pub(super) handler: LifecycleHandler,
     pub(super) ip: Option<IpAddr>,
 }
 
-impl HookTarget {
-    pub(super) fn post_start(&self) -> Option<LifecycleHandler> {
-        container::lifecycle::POST_START.find(&self.container).cloned()
-    }
-
-    pub(super) fn pre_stop(&self) -> Option<LifecycleHandler> {
-        container::lifecycle::PRE_STOP.find(&self.container).cloned()
-    }
-
-    /// Runs a hook until it ends or times out.
+impl Hook {
+    /// Runs the hook until it ends or times out.
     ///
     /// # Errors
     /// Why the hook failed, as the event shows it.
-    pub(super) async fn run_hook(&self, hook: &LifecycleHandler, timeout: Duration) -> Result<(), String> {
+    pub(super) async fn execute(&self, timeout: Duration) -> Result<(), String> {
         let call = async {
-            if let Some(exec) = lifecycle_handler::EXEC.find(hook) {
+            if let Some(exec) = lifecycle_handler::EXEC.find(&self.handler) {
                 return self.exec(exec_action::COMMAND.get(exec).map(str::to_owned).collect(), timeout).await;
             }
-            if let Some(action) = lifecycle_handler::HTTP_GET.find(hook) {
+            if let Some(action) = lifecycle_handler::HTTP_GET.find(&self.handler) {
                 return probe::http_get(action, &self.container, self.ip).await;
             }
-            if let Some(sleep) = lifecycle_handler::SLEEP.find(hook) {
+            if let Some(sleep) = lifecycle_handler::SLEEP.find(&self.handler) {
                 let seconds = sleep_action::SECONDS.get(sleep).max(0).unsigned_abs();
                 tokio::time::sleep(Duration::from_secs(seconds)).await;
                 return Ok(());

@@ -56,7 +56,7 @@ impl PodWorker {
         self.apply(bound, None, event);
     }
 
-    /// Carries out effects in order. Only probes need the sandbox. A pod that the API no longer has gets no events.
+    /// Carries out effects in order. Only probes need the sandbox. A pod that is gone gets no events.
     pub(super) fn apply<'a>(
         &mut self,
         bound: Option<&BoundPod>,
@@ -64,18 +64,16 @@ impl PodWorker {
         effects: impl IntoIterator<Item = Effect<'a>>,
     ) {
         let Some(bound) = bound else { return };
-        let (pod, node) = (&bound.object, &self.node);
+        let (pod, node, events) = (&bound.object, &self.node, &self.node.events);
         for effect in effects {
             match effect {
-                Effect::Normal { container, reason, message } => {
-                    node.events.normal(pod, container, reason, message)
-                }
-                Effect::Warning { container, reason, message } => {
-                    node.events.warning(pod, container, reason, message)
+                Effect::Normal(container, reason, message) => events.normal(pod, container, reason, message),
+                Effect::Warning(container, reason, message) => {
+                    events.warning(pod, container, reason, message)
                 }
                 Effect::StartProbes { run, container, initial, is_ready } => {
                     self.history.readiness.insert(run.to_owned(), is_ready);
-                    let (runtime, ip) = (node.runtime.clone(), self.address(Some(bound), sandbox));
+                    let (runtime, ip) = (node.runtime.clone(), self.address(bound, sandbox));
                     let target = ProbeTarget { runtime, pod_uid: self.uid.clone(), run: run.to_owned(), ip };
                     self.tasks.probes.start(target, container, initial, self.tasks.messages.clone());
                 }
