@@ -7,8 +7,12 @@ use xebec_runtime::{ContainerPhase, ContainerState};
 
 use super::backoff::backoff;
 use super::history::{FailedStart, PendingStop, PodFailure, PreStopState};
+use super::plan::Effect;
+use super::review::PodFacts;
 use super::start_failure::StartFailure;
 use super::*;
+use crate::node::drain_order::{DrainOrder, DrainStage};
+use crate::node::pressure::PressureKind;
 use crate::pod::container_run::{is_outdated, run_id};
 
 fn pod(policy: &str) -> Object {
@@ -348,4 +352,106 @@ fn new_sandbox_continues_the_restart_count() {
         "image": "x", "imageID": "", "ready": true}]});
     reported.set(&["status"], status);
     assert_eq!(plan_pod(Some(&reported), Some(&sandbox(&[])), &PodHistory::default(), at(0)).steps, start(5));
+}
+
+fn facts<'a>(pod: &'a Object, sandbox: Option<&'a Sandbox>) -> PodFacts<'a> {
+    PodFacts {
+        pod: Some(pod),
+        stored: None,
+        sandbox,
+        now: at(200),
+        node_address: [192, 0, 2, 1].into(),
+        pressure: Default::default(),
+        lacks_lists: false,
+        drain_order: None,
+        has_permit: true,
+    }
+}
+
+/// The effects of both halves of a review, one a line.
+fn review(history: &mut PodHistory, facts: &PodFacts<'_>) -> Vec<String> {
+    let effects = history.review_runs(facts).into_iter().chain(history.review_pod(facts));
+    let describe = |effect| match effect {
+        Effect::Normal(_, reason, message) | Effect::Warning(_, reason, message) => {
+            format!("{reason}: {message}")
+        }
+        Effect::StartProbes { run, .. } => format!("probe {run}"),
+        Effect::ReadMessage(run) => format!("read {}", run.id),
+        Effect::RemoveVolumes => "remove volumes".to_owned(),
+    };
+    effects.map(describe).collect()
+}
+
+fn pod_with_new_image(policy: &str) -> Object {
+    let mut pod = pod(policy);
+    pod.set(&["spec", "containers"], json!([{"name": "web", "image": "new"}]));
+    pod
+}
+
+#[test]
+fn run_is_replaced_for_its_first_cause() {
+    let mut pod = pod_with_new_image("Always");
+    pod.set(&["spec", "hostNetwork"], json!(true));
+    pod.set(&["status"], json!({"podIP": "192.0.2.2"}));
+    let up = sandbox(&[(0, ContainerPhase::Running)]);
+    assert_eq!(
+        review(&mut PodHistory::default(), &facts(&pod, Some(&up))),
+        ["Killing: Container web uses the node's previous address, will be restarted", "probe web.0"]
+    );
+}
+
+#[test]
+fn last_exit_of_a_canceled_drain_fails_the_pod() {
+    let (pod, mut history) = (pod("OnFailure"), PodHistory::default());
+    let (up, down) = (sandbox(&[(0, ContainerPhase::Running)]), sandbox(&[(0, exited(0, 110))]));
+    let drain_order = Some(DrainOrder { stage: DrainStage::Ordinary, window: None });
+    review(&mut history, &PodFacts { drain_order, ..facts(&pod, Some(&up)) });
+    assert_eq!(history.failure, None);
+    assert_eq!(review(&mut history, &facts(&pod, Some(&down))), ["read web.0"]);
+    assert_eq!(history.failure.map(|failure| failure.reason), Some("Terminated"));
+    assert!(history.drain.is_none());
+}
+
+#[test]
+fn interruption_comes_before_replacements_and_the_deadline() {
+    let mut pod = pod_with_new_image("Never");
+    pod.set(&["spec", "activeDeadlineSeconds"], json!(60));
+    pod.set(&["status"], json!({"startTime": at(100)}));
+    let (up, mut history) = (sandbox(&[(0, ContainerPhase::Running)]), PodHistory::default());
+    history.record_drain(
+        Some(DrainOrder { stage: DrainStage::Ordinary, window: None }),
+        DrainStage::Ordinary,
+        Some(&up),
+    );
+    assert_eq!(review(&mut history, &facts(&pod, Some(&up))), ["probe web.0"]);
+    assert_eq!(history.failure.map(|failure| failure.reason), Some("Terminated"));
+}
+
+#[test]
+fn deadline_cancels_pulls_in_the_same_review() {
+    let (mut pod, mut history) = (pod("Always"), PodHistory::default());
+    pod.set(&["spec", "activeDeadlineSeconds"], json!(60));
+    pod.set(&["status"], json!({"startTime": at(100)}));
+    history.record_pull_start("web", "x");
+    review(&mut history, &PodFacts { now: at(159), ..facts(&pod, None) });
+    assert!(history.is_pulling("web"));
+    assert_eq!(
+        review(&mut history, &PodFacts { now: at(160), ..facts(&pod, None) }),
+        ["DeadlineExceeded: Pod was active on the node longer than the specified deadline"]
+    );
+    assert!(!history.is_pulling("web"));
+}
+
+#[test]
+fn pressure_rejects_a_pod_only_in_its_first_review() {
+    let pod = pod("Always");
+    let pressed = PodFacts { pressure: [PressureKind::Disk].into_iter().collect(), ..facts(&pod, None) };
+    assert_eq!(
+        review(&mut PodHistory::default(), &pressed),
+        ["Evicted: The node had condition: [DiskPressure]. "]
+    );
+    let mut history = PodHistory::default();
+    review(&mut history, &facts(&pod, None));
+    review(&mut history, &pressed);
+    assert_eq!(history.failure, None);
 }
