@@ -3,7 +3,8 @@
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::{
-    MatchResources, RuleWithOperations, Webhook, match_resources, object, rule_with_operations, webhook,
+    MatchPolicy, MatchResources, RuleWithOperations, Webhook, match_resources, object, rule_with_operations,
+    webhook,
 };
 
 use crate::{AdmissionRequest, ServedVersion};
@@ -46,7 +47,7 @@ impl RequestMatcher {
         Self {
             rules: Some(webhook::RULES.get(hook).map(ResourceRule::new).collect()),
             exclusions: Vec::new(),
-            matches_equivalent: webhook::MATCH_POLICY.get(hook) != "Exact",
+            matches_equivalent: !webhook::MATCH_POLICY.is(hook, MatchPolicy::Exact),
             namespace_selector: webhook::NAMESPACE_SELECTOR.get(hook).parse(),
             object_selector: webhook::OBJECT_SELECTOR.get(hook).parse(),
         }
@@ -59,7 +60,7 @@ impl RequestMatcher {
                 .get(resources)
                 .map(ResourceRule::new)
                 .collect(),
-            matches_equivalent: match_resources::MATCH_POLICY.get(resources) != "Exact",
+            matches_equivalent: !match_resources::MATCH_POLICY.is(resources, MatchPolicy::Exact),
             namespace_selector: match_resources::NAMESPACE_SELECTOR.get(resources).parse(),
             object_selector: match_resources::OBJECT_SELECTOR.get(resources).parse(),
         }

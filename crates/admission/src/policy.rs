@@ -11,7 +11,8 @@ use xebec_cel::{Activation, Environment, Type};
 use xebec_model::admission_policy::spec;
 use xebec_model::field::{Field, FieldType, List};
 use xebec_model::{
-    FailurePolicy, Variable, mutating_admission_policy, param_kind, validating_admission_policy, variable,
+    FailurePolicy, ReinvocationPolicy, Variable, mutating_admission_policy, param_kind,
+    validating_admission_policy, variable,
 };
 
 use self::mutation::Mutation;
@@ -68,7 +69,7 @@ impl Policy {
             param_kind: param_kind
                 .map(|kind| (param_kind::API_VERSION.get(kind).into(), param_kind::KIND.get(kind).into())),
             ignores_failures: spec::FAILURE_POLICY.is(policy, FailurePolicy::Ignore),
-            is_reinvoked: REINVOCATION_POLICY.get(policy) == "IfNeeded",
+            is_reinvoked: REINVOCATION_POLICY.is(policy, ReinvocationPolicy::IfNeeded),
             mutations: compile_list(policy, MUTATIONS, |path, item| {
                 Mutation::compile(&environment, path, item)
             }),

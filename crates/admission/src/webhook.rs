@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_cel::Type;
-use xebec_model::{FailurePolicy, webhook, webhook_configuration};
+use xebec_model::{FailurePolicy, ReinvocationPolicy, webhook, webhook_configuration};
 
 use crate::expression::{MatchConditions, request_environment};
 use crate::{ExpressionInput, RequestMatcher, ReviewVersion};
@@ -60,7 +60,7 @@ impl Webhook {
                         .find_map(ReviewVersion::parse),
                     timeout: Duration::from_secs(seconds.clamp(1, MAX_TIMEOUT_SECONDS)),
                     ignores_failures: webhook::FAILURE_POLICY.is(webhook, FailurePolicy::Ignore),
-                    is_reinvoked: webhook::REINVOCATION_POLICY.get(webhook) == "IfNeeded",
+                    is_reinvoked: webhook::REINVOCATION_POLICY.is(webhook, ReinvocationPolicy::IfNeeded),
                     supports_dry_run: matches!(webhook::SIDE_EFFECTS.get(webhook), "None" | "NoneOnDryRun"),
                     conditions: MatchConditions::compile(
                         &environment,

@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_model::object::{self, metadata};
 
 use crate::comparison::{FieldChanges, compare};
 use crate::conflicts::Conflicts;
@@ -22,22 +23,22 @@ use crate::typed_value::TypedValue;
 /// The fields that name an object or that only the server sets.
 pub(crate) static UNOWNED_FIELDS: LazyLock<FieldSet> = LazyLock::new(|| {
     let mut set = FieldSet::default();
-    for name in ["apiVersion", "kind", "metadata"] {
-        set.insert(&[name]);
-    }
-    for name in [
-        "name",
-        "namespace",
-        "uid",
-        "selfLink",
-        "creationTimestamp",
-        "deletionTimestamp",
-        "deletionGracePeriodSeconds",
-        "generation",
-        "resourceVersion",
-        "managedFields",
+    for path in [
+        object::API_VERSION.path(),
+        object::KIND.path(),
+        object::METADATA.path(),
+        metadata::NAME.path(),
+        metadata::NAMESPACE.path(),
+        metadata::UID.path(),
+        metadata::SELF_LINK.path(),
+        metadata::CREATION_TIMESTAMP.path(),
+        metadata::DELETION_TIMESTAMP.path(),
+        metadata::DELETION_GRACE_PERIOD_SECONDS.path(),
+        metadata::GENERATION.path(),
+        metadata::RESOURCE_VERSION.path(),
+        metadata::MANAGED_FIELDS.path(),
     ] {
-        set.insert(&["metadata", name]);
+        set.insert(path);
     }
     set
 });

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::endpoint_conditions::{READY, SERVING, TERMINATING};
 use xebec_model::well_known::SERVICE_NAME;
-use xebec_model::{EndpointConditions, endpoint, endpoint_port, endpoint_slice, object};
+use xebec_model::{AddressType, EndpointConditions, endpoint, endpoint_port, endpoint_slice, object};
 
 /// The protocol of a port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -59,7 +59,9 @@ impl<'a> SlicesByService<'a> {
     pub(crate) fn new<O: Borrow<Object>>(slices: &'a [O]) -> Self {
         let mut by_service: BTreeMap<_, Vec<&Object>> = BTreeMap::new();
         let slices = slices.iter().map(Borrow::borrow);
-        for slice in slices.filter(|slice: &&Object| endpoint_slice::ADDRESS_TYPE.get(slice) == "IPv4") {
+        for slice in
+            slices.filter(|slice: &&Object| endpoint_slice::ADDRESS_TYPE.is(slice, AddressType::IPv4))
+        {
             by_service.entry((slice.namespace(), service_name(slice))).or_default().push(slice);
         }
         Self(by_service)

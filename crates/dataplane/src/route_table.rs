@@ -17,7 +17,7 @@ use ipnet::Ipv4Net;
 use xebec_api::object::Object;
 use xebec_model::field::Field;
 use xebec_model::service::{spec, status};
-use xebec_model::{ServiceType, TrafficPolicy, load_balancer_ingress, service_port};
+use xebec_model::{ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ingress, service_port};
 
 use crate::address_claims::AddressClaims;
 use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
@@ -238,7 +238,7 @@ fn compile_port(
 fn affinity(service: &Object) -> Option<Duration> {
     let timeout = spec::session_affinity_config::client_ip::TIMEOUT_SECONDS.find(service);
     let seconds = timeout.and_then(|seconds| u64::try_from(seconds).ok()).unwrap_or(DEFAULT_AFFINITY_SECONDS);
-    (spec::SESSION_AFFINITY.get(service) == "ClientIP").then(|| Duration::from_secs(seconds))
+    (spec::SESSION_AFFINITY.is(service, SessionAffinity::ClientIp)).then(|| Duration::from_secs(seconds))
 }
 
 #[cfg(test)]

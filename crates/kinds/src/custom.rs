@@ -19,9 +19,9 @@ use std::sync::Arc;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::{
-    CustomResourceDefinitionNames, CustomResourceDefinitionVersion, custom_resource_definition as crd,
-    custom_resource_definition_names as names, custom_resource_definition_version as version,
-    selectable_field,
+    CustomResourceDefinitionNames, CustomResourceDefinitionVersion, ResourceScope,
+    custom_resource_definition as crd, custom_resource_definition_names as names,
+    custom_resource_definition_version as version, selectable_field,
 };
 
 use self::custom_strategy::CustomStrategy;
@@ -138,7 +138,7 @@ fn version_row(
     let has_status = version::subresources::STATUS.json(version).is_some_and(Value::is_object);
     Some(Resource {
         names,
-        namespaced: crd::spec::SCOPE.get(object) == "Namespaced",
+        namespaced: crd::spec::SCOPE.is(object, ResourceScope::Namespaced),
         subresources: match (has_status, custom.scale.is_some()) {
             (true, true) => &["status", "scale"],
             (true, false) => &["status"],

@@ -18,7 +18,7 @@ mod volume_paths;
 
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_model::{ObjectMeta, PodSpec, cron_job, object, pod, pod_template, pod_template_spec, workload};
+use xebec_model::{ObjectMeta, PodSpec, object, pod, pod_template_spec};
 
 use crate::field_ref::FieldRef;
 use crate::resource::Resource;
@@ -61,19 +61,11 @@ pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
 }
 
 fn pod_parts<'a>(kind: &str, object: &'a Object) -> Option<PodParts<'a>> {
-    let template = match kind {
-        "Pod" => {
-            let (metadata, spec) = (FieldRef::of(object, object::METADATA), FieldRef::of(object, pod::SPEC));
-            return Some(PodParts { metadata, spec });
-        }
-        "PodTemplate" => pod_template::TEMPLATE,
-        "CronJob" => cron_job::spec::job_template::spec::TEMPLATE,
-        "DaemonSet" | "Deployment" | "Job" | "ReplicaSet" | "ReplicationController" | "StatefulSet" => {
-            workload::spec::TEMPLATE
-        }
-        _ => return None,
-    };
-    let template = FieldRef::of(object, template);
+    if kind == pod::KIND.name {
+        let (metadata, spec) = (FieldRef::of(object, object::METADATA), FieldRef::of(object, pod::SPEC));
+        return Some(PodParts { metadata, spec });
+    }
+    let template = FieldRef::of(object, pod::template_field(kind)?);
     Some(PodParts {
         metadata: template.at(pod_template_spec::METADATA),
         spec: template.at(pod_template_spec::SPEC),

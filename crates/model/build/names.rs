@@ -46,7 +46,10 @@ pub(crate) const KIND_GROUPS: &[(&str, &[&str])] = &[
 /// Values that no code tells apart need no enum.
 pub(crate) const ENUMS: &[(&str, &str, &str)] = &[
     ("AccessMode", "PersistentVolumeSpec", "accessModes"),
+    ("AddressType", "EndpointSlice", "addressType"),
+    ("AllocationMode", "ExactDeviceRequest", "allocationMode"),
     ("ClaimPhase", "PersistentVolumeClaimStatus", "phase"),
+    ("ClaimRetention", "StatefulSetPersistentVolumeClaimRetentionPolicy", "whenDeleted"),
     ("CompletionMode", "JobSpec", "completionMode"),
     ("ConcurrencyPolicy", "CronJobSpec", "concurrencyPolicy"),
     ("ConditionStatus", "Condition", "status"),
@@ -54,30 +57,50 @@ pub(crate) const ENUMS: &[(&str, &str, &str)] = &[
     ("DeploymentUpdateType", "DeploymentStrategy", "type"),
     ("DnsPolicy", "PodSpec", "dnsPolicy"),
     ("FailurePolicy", "Webhook", "failurePolicy"),
+    ("MatchPolicy", "Webhook", "matchPolicy"),
     ("MountPropagation", "VolumeMount", "mountPropagation"),
     ("NamespacePhase", "NamespaceStatus", "phase"),
+    ("NodeInclusionPolicy", "TopologySpreadConstraint", "nodeTaintsPolicy"),
     ("NodeSelectorOperator", "NodeSelectorRequirement", "operator"),
+    ("PathType", "HttpIngressPath", "pathType"),
     ("PodFailureAction", "PodFailurePolicyRule", "action"),
     ("PodManagementPolicy", "StatefulSetSpec", "podManagementPolicy"),
     ("PodPhase", "PodStatus", "phase"),
+    ("PodReplacementPolicy", "JobSpec", "podReplacementPolicy"),
+    ("PreemptionPolicy", "PodSpec", "preemptionPolicy"),
     ("ProfileType", "SeccompProfile", "type"),
     ("Protocol", "ContainerPort", "protocol"),
     ("PullPolicy", "Container", "imagePullPolicy"),
     ("QosClass", "PodStatus", "qosClass"),
     ("ReclaimPolicy", "StorageClass", "reclaimPolicy"),
+    ("ReinvocationPolicy", "Webhook", "reinvocationPolicy"),
+    ("ResourceScope", "CustomResourceDefinitionSpec", "scope"),
     ("RestartPolicy", "PodSpec", "restartPolicy"),
     ("ServiceType", "ServiceSpec", "type"),
+    ("SessionAffinity", "ServiceSpec", "sessionAffinity"),
     ("StatefulSetUpdateType", "StatefulSetUpdateStrategy", "type"),
     ("TaintEffect", "TaintSpec", "effect"),
+    ("TerminationMessagePolicy", "Container", "terminationMessagePolicy"),
     ("TrafficPolicy", "ServiceSpec", "externalTrafficPolicy"),
+    ("UnhealthyPodPolicy", "PodDisruptionBudgetSpec", "unhealthyPodEvictionPolicy"),
+    ("UriScheme", "HttpGetAction", "scheme"),
     ("VolumeBindingMode", "StorageClass", "volumeBindingMode"),
     ("VolumeMode", "PersistentVolumeSpec", "volumeMode"),
     ("VolumePhase", "PersistentVolumeStatus", "phase"),
+    ("WhenUnsatisfiable", "TopologySpreadConstraint", "whenUnsatisfiable"),
 ];
 
 /// The values of fields for which the schema lists none.
-pub(crate) const UNLISTED_VALUES: [(&str, &str, &str); 2] =
-    [("Condition", "status", "False|True|Unknown"), ("Container", "restartPolicy", "Always|Never|OnFailure")];
+pub(crate) const UNLISTED_VALUES: &[(&str, &str, &str)] = &[
+    ("Condition", "status", "False|True|Unknown"),
+    ("Container", "restartPolicy", "Always|Never|OnFailure"),
+    ("CustomResourceDefinitionSpec", "scope", "Cluster|Namespaced"),
+    ("EndpointSlice", "addressType", "FQDN|IPv4|IPv6"),
+    ("ExactDeviceRequest", "allocationMode", "All|ExactCount"),
+    ("HttpIngressPath", "pathType", "Exact|ImplementationSpecific|Prefix"),
+    ("StatefulSetPersistentVolumeClaimRetentionPolicy", "whenDeleted", "Delete|Retain"),
+    ("StatefulSetPersistentVolumeClaimRetentionPolicy", "whenScaled", "Delete|Retain"),
+];
 
 /// The name of a type, given its name in the schema, such as `api.core.v1.Pod`.
 pub(crate) fn type_name(schema_name: &str) -> String {

@@ -86,7 +86,7 @@ impl Table {
     }
 
     fn name_enums(&mut self) {
-        for (owner, name, values) in UNLISTED_VALUES {
+        for &(owner, name, values) in UNLISTED_VALUES {
             let field = self.types.get_mut(owner).and_then(|entry| entry.fields.get_mut(name));
             field.expect("the schema has the field").values = Some(values);
         }

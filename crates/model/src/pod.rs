@@ -2,10 +2,11 @@
 
 use xebec_api::object::Object;
 
+use crate::field::Field;
 pub use crate::generated::pod::*;
 use crate::{
-    Container, PodPhase, RestartPolicy, condition, container, container_status, pod_resource_claim,
-    pod_resource_claim_status,
+    Container, PodPhase, PodTemplateSpec, RestartPolicy, condition, container, container_status, cron_job,
+    pod_resource_claim, pod_resource_claim_status, pod_template, workload,
 };
 
 /// The built-in PriorityClasses and their values, for components that the cluster or a node depends on.
@@ -50,6 +51,19 @@ pub fn device_claims(pod: &Object) -> impl Iterator<Item = DeviceClaimEntry<'_>>
         })
     });
     entries.chain(extended)
+}
+
+/// Where a built-in kind has its pod template, if it has one.
+#[must_use]
+pub fn template_field(kind: &str) -> Option<Field<Object, PodTemplateSpec>> {
+    match kind {
+        "PodTemplate" => Some(pod_template::TEMPLATE),
+        "CronJob" => Some(cron_job::spec::job_template::spec::TEMPLATE),
+        "DaemonSet" | "Deployment" | "Job" | "ReplicaSet" | "ReplicationController" | "StatefulSet" => {
+            Some(workload::spec::TEMPLATE)
+        }
+        _ => None,
+    }
 }
 
 /// The phase, which is `Pending` until one is set.

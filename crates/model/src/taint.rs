@@ -3,7 +3,7 @@
 
 use xebec_api::object::Object;
 
-use crate::{node, pod, taint_spec, toleration_spec};
+use crate::{TaintEffect, TaintSpec, node, pod, taint_spec, toleration_spec};
 
 /// The taint of a node that reports that it is not ready.
 pub const NOT_READY: &str = "node.kubernetes.io/not-ready";
@@ -19,8 +19,8 @@ pub struct Taint {
     pub key: String,
     /// The value, which is often empty.
     pub value: String,
-    /// `NoSchedule`, `PreferNoSchedule` or `NoExecute`.
-    pub effect: String,
+    /// What happens to pods that do not tolerate it.
+    pub effect: TaintEffect,
     /// When the taint was added (RFC 3339), if known.
     pub time_added: Option<String>,
 }
@@ -28,25 +28,30 @@ pub struct Taint {
 impl Taint {
     /// A taint without a value.
     #[must_use]
-    pub fn new(key: &str, effect: &str) -> Self {
-        Self { key: key.to_owned(), value: String::new(), effect: effect.to_owned(), time_added: None }
+    pub fn new(key: &str, effect: TaintEffect) -> Self {
+        Self { key: key.to_owned(), value: String::new(), effect, time_added: None }
+    }
+}
+
+impl TaintSpec {
+    /// `None` if the taint has no effect.
+    #[must_use]
+    pub fn to_taint(&self) -> Option<Taint> {
+        Some(Taint {
+            key: taint_spec::KEY.get(self).to_owned(),
+            value: taint_spec::VALUE.get(self).to_owned(),
+            effect: taint_spec::EFFECT.find(self)?,
+            time_added: taint_spec::TIME_ADDED
+                .is_set(self)
+                .then(|| taint_spec::TIME_ADDED.text(self).to_owned()),
+        })
     }
 }
 
 /// The taints of a node.
 #[must_use]
 pub fn taints(node: &Object) -> Vec<Taint> {
-    node::spec::TAINTS
-        .get(node)
-        .map(|taint| Taint {
-            key: taint_spec::KEY.get(taint).to_owned(),
-            value: taint_spec::VALUE.get(taint).to_owned(),
-            effect: taint_spec::EFFECT.text(taint).to_owned(),
-            time_added: taint_spec::TIME_ADDED
-                .is_set(taint)
-                .then(|| taint_spec::TIME_ADDED.text(taint).to_owned()),
-        })
-        .collect()
+    node::spec::TAINTS.get(node).filter_map(TaintSpec::to_taint).collect()
 }
 
 /// A toleration of a pod.
@@ -68,7 +73,7 @@ impl Toleration {
     /// Whether this toleration matches a taint.
     #[must_use]
     pub fn tolerates(&self, taint: &Taint) -> bool {
-        let effect = self.effect.is_empty() || self.effect == taint.effect;
+        let effect = self.effect.is_empty() || self.effect == taint.effect.as_str();
         let key = self.key.is_empty() || self.key == taint.key;
         let value = match self.operator.as_str() {
             "Exists" => true,
@@ -83,7 +88,7 @@ impl Toleration {
     pub fn is_default(&self) -> bool {
         matches!(self.key.as_str(), NOT_READY | UNREACHABLE)
             && self.operator == "Exists"
-            && self.effect == "NoExecute"
+            && self.effect == TaintEffect::NoExecute.as_str()
             && self.seconds == Some(DEFAULT_TOLERATION_SECONDS)
     }
 }
@@ -114,7 +119,7 @@ mod tests {
 
     #[test]
     fn tolerations_match_taints() {
-        let taint = Taint { value: "db".to_owned(), ..Taint::new("role", "NoSchedule") };
+        let taint = Taint { value: "db".to_owned(), ..Taint::new("role", TaintEffect::NoSchedule) };
         let answers = [
             toleration("", "Exists", "", ""),
             toleration("role", "Exists", "", "NoSchedule"),

@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use xebec_api::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
 use xebec_model::node_affinity::NodeAffinity;
-use xebec_model::object;
 use xebec_model::pod::spec::affinity::node_affinity;
 use xebec_model::pod::{is_terminal, node_name, spec, status};
 use xebec_model::resources::Resources;
 use xebec_model::taint::{Toleration, tolerations};
+use xebec_model::{PreemptionPolicy, WhenUnsatisfiable, object};
 
 use crate::devices::PodDeviceClaims;
 use crate::held_requests::held_requests;
 use crate::pod_affinity_term::{AFFINITY, ANTI_AFFINITY, PodAffinityTerm};
 use crate::pod_selector::PodSelector;
-use crate::spread_constraint::{SpreadConstraint, WhenUnsatisfiable};
+use crate::spread_constraint::SpreadConstraint;
 use crate::volumes::ClaimUse;
 use crate::{NamespacedName, OversizedPod};
 
@@ -103,7 +103,7 @@ impl PodInfo {
             ports,
             owner_uid: pod.controller_uid().unwrap_or_default().to_owned(),
             is_terminating: pod.is_terminating(),
-            may_preempt: spec::PREEMPTION_POLICY.get(pod) != "Never",
+            may_preempt: !spec::PREEMPTION_POLICY.is(pod, PreemptionPolicy::Never),
             nominated_node: status::NOMINATED_NODE_NAME.get(pod).to_owned(),
             is_placeholder: false,
         }

@@ -10,7 +10,7 @@ use xebec_model::topology_spread_constraint::{
     LABEL_SELECTOR, MATCH_LABEL_KEYS, MAX_SKEW, MIN_DOMAINS, NODE_AFFINITY_POLICY, NODE_TAINTS_POLICY,
     TOPOLOGY_KEY, WHEN_UNSATISFIABLE,
 };
-use xebec_model::{TopologySpreadConstraint, pod};
+use xebec_model::{NodeInclusionPolicy, TopologySpreadConstraint, WhenUnsatisfiable, pod};
 
 use crate::filter::is_tolerated;
 use crate::pod_selector::PodSelector;
@@ -36,13 +36,6 @@ pub(crate) struct SpreadConstraint {
     tolerations: Option<Arc<[Toleration]>>,
 }
 
-/// Whether a constraint is a filter or a score.
-#[derive(Clone, Copy)]
-pub(crate) enum WhenUnsatisfiable {
-    DoNotSchedule,
-    ScheduleAnyway,
-}
-
 /// What the constraints of a pod share.
 struct SharedRules {
     keys: Arc<[String]>,
@@ -53,13 +46,8 @@ struct SharedRules {
 impl SpreadConstraint {
     /// The pod's constraints of one kind.
     pub(crate) fn from_pod(pod: &Object, kind: WhenUnsatisfiable) -> Vec<Self> {
-        let written = match kind {
-            WhenUnsatisfiable::DoNotSchedule => "DoNotSchedule",
-            WhenUnsatisfiable::ScheduleAnyway => "ScheduleAnyway",
-        };
         let all = pod::spec::TOPOLOGY_SPREAD_CONSTRAINTS.get(pod);
-        let matching: Vec<_> =
-            all.filter(|constraint| WHEN_UNSATISFIABLE.get(constraint) == written).collect();
+        let matching: Vec<_> = all.filter(|constraint| WHEN_UNSATISFIABLE.is(constraint, kind)).collect();
         if matching.is_empty() {
             return Vec::new();
         }
@@ -84,8 +72,10 @@ impl SpreadConstraint {
             selector: selector.map(|selector| PodSelector::narrowed(selector, pod, same, [])),
             namespace: pod.namespace().to_owned(),
             required_keys: shared.keys.clone(),
-            affinity: (NODE_AFFINITY_POLICY.get(constraint) != "Ignore").then(|| shared.affinity.clone()),
-            tolerations: (NODE_TAINTS_POLICY.get(constraint) == "Honor").then(|| shared.tolerations.clone()),
+            affinity: (!NODE_AFFINITY_POLICY.is(constraint, NodeInclusionPolicy::Ignore))
+                .then(|| shared.affinity.clone()),
+            tolerations: (NODE_TAINTS_POLICY.is(constraint, NodeInclusionPolicy::Honor))
+                .then(|| shared.tolerations.clone()),
         }
     }
 

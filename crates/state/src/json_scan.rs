@@ -3,6 +3,8 @@
 //! The input is canonical: sorted keys and no whitespace. So a lookup skips values without decoding them.
 //! Other input gives meaningless results, but no panic.
 
+use xebec_model::object::metadata::LABELS;
+
 /// The string at a path. `None` if there is none, or if it has escapes.
 #[must_use]
 pub fn plain_text<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<&str> {
@@ -12,7 +14,7 @@ pub fn plain_text<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> O
 
 /// The labels of an object. Valid labels need no escapes.
 pub fn labels(json: &[u8]) -> impl Iterator<Item = (&str, &str)> {
-    let mut rest = find(json, ["metadata", "labels"]).unwrap_or_default();
+    let mut rest = find(json, LABELS.path().iter().copied()).unwrap_or_default();
     std::iter::from_fn(move || {
         let (key, value) = split_key(rest)?;
         rest = skip_value(value);

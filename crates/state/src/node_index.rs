@@ -6,6 +6,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use imbl::OrdSet;
+use xebec_model::pod::spec::NODE_NAME;
 
 use crate::{Key, ObjectEntry, State, json_scan};
 
@@ -38,7 +39,7 @@ impl NodeIndex {
 }
 
 fn node_name(pod: &[u8]) -> Option<&str> {
-    json_scan::plain_text(pod, ["spec", "nodeName"]).filter(|name| !name.is_empty())
+    json_scan::plain_text(pod, NODE_NAME.path().iter().copied()).filter(|name| !name.is_empty())
 }
 
 impl State {

@@ -7,7 +7,7 @@ use std::fs;
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 
-use xebec_model::{Container, container, pod};
+use xebec_model::{Container, TerminationMessagePolicy, container, pod};
 use xebec_runtime::{ContainerPhase, ContainerState, Mount};
 
 use super::container_run::parse_run_id;
@@ -56,7 +56,8 @@ pub(super) fn read_message(data_dir: &DataDir, bound: &BoundPod, state: &Contain
         let _ = file.take(MAX_FILE_BYTES.min(share_bytes) as u64).read_to_end(&mut message);
     }
     let failed = matches!(state.phase, ContainerPhase::Exited { code, .. } if code != 0);
-    let falls_back = container::TERMINATION_MESSAGE_POLICY.get(container) == "FallbackToLogsOnError";
+    let falls_back =
+        container::TERMINATION_MESSAGE_POLICY.is(container, TerminationMessagePolicy::FallbackToLogsOnError);
     if message.is_empty() && failed && falls_back {
         let log = data_dir.run_log(bound.object.uid(), name, attempt);
         return logs::read_tail(&log, LOG_WINDOW_BYTES, MAX_LOG_LINES, MAX_LOG_BYTES.min(share_bytes));

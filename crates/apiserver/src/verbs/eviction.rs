@@ -9,7 +9,7 @@ use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
 use xebec_model::pod::{is_active, is_ready, is_terminal, phase};
-use xebec_model::{PodPhase, eviction, pod_disruption_budget};
+use xebec_model::{PodPhase, UnhealthyPodPolicy, eviction, pod_disruption_budget};
 use xebec_state::{Key, Precondition, State};
 
 use super::{delete, read, revision};
@@ -116,7 +116,8 @@ fn matching_objects(
 
 /// Whether an unhealthy pod may be evicted without checking the budget.
 fn may_evict_unready(budget: &Object, status: &DisruptionBudgetStatus) -> bool {
-    let always = pod_disruption_budget::spec::UNHEALTHY_POD_EVICTION_POLICY.get(budget) == "AlwaysAllow";
+    let always = pod_disruption_budget::spec::UNHEALTHY_POD_EVICTION_POLICY
+        .is(budget, UnhealthyPodPolicy::AlwaysAllow);
     always || status.desired > 0 && status.healthy >= status.desired
 }
 

@@ -5,8 +5,8 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::custom::{self, CLEANUP_FINALIZER, DEFINITIONS};
 use xebec_model::ConditionStatus::{False, True};
-use xebec_model::custom_resource_definition as crd;
 use xebec_model::object::metadata;
+use xebec_model::{ResourceScope, custom_resource_definition as crd};
 
 use crate::api::garbage_collector::without_finalizer;
 use crate::conditions::{self, NewCondition};
@@ -53,7 +53,8 @@ fn clean_up(view: &dyn ClusterView, old: &Object, now: Timestamp, plan: &mut Pla
     let resource = custom::storage_name(old).unwrap_or_default();
     let mut remaining = view.list(&resource, None);
     // An earlier definition that was removed by force can leave objects that no request reaches.
-    remaining.retain(|object| object.namespace().is_empty() == (crd::spec::SCOPE.get(old) == "Cluster"));
+    remaining
+        .retain(|object| object.namespace().is_empty() == (crd::spec::SCOPE.is(old, ResourceScope::Cluster)));
     let (status, reason, message) = if remaining.is_empty() {
         (False, "InstanceDeletionCompleted", "removed all instances")
     } else {

@@ -31,7 +31,6 @@ const EVICTOR: Evictor = Evictor {
     event_reason: "DeviceTaintManagerEviction",
     event_message: |_| "Marking for deletion".to_owned(),
 };
-const NO_EXECUTE: &str = TaintEffect::NoExecute.as_str();
 /// No index leads from a claim to the taints of its devices, so each taint looks for new claims.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -116,7 +115,7 @@ fn evicting_taints<'a>(resource: &str, source: &'a Object) -> Vec<EvictingTaint<
             .collect(),
         _ => Vec::new(),
     };
-    taints.retain(|it| device_taint::EFFECT.get(it.taint) == NO_EXECUTE);
+    taints.retain(|it| device_taint::EFFECT.get(it.taint) == TaintEffect::NoExecute.as_str());
     taints
 }
 
@@ -143,7 +142,7 @@ fn limiting_taints<'a>(claim: &Object, taints: &[EvictingTaint<'a>]) -> Vec<(&'a
 /// `None` means forever. The shortest time of the matching tolerations counts, unless one has no limit.
 fn tolerated_seconds(allocated: &DeviceRequestAllocationResult, taint: &DeviceTaint) -> Option<i64> {
     let value = device_taint::VALUE.get(taint).to_owned();
-    let taint = Taint { value, ..Taint::new(device_taint::KEY.get(taint), NO_EXECUTE) };
+    let taint = Taint { value, ..Taint::new(device_taint::KEY.get(taint), TaintEffect::NoExecute) };
     let parse = |toleration: &DeviceToleration| Toleration {
         key: device_toleration::KEY.get(toleration).to_owned(),
         operator: device_toleration::OPERATOR.get(toleration).to_owned(),

@@ -124,10 +124,9 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
     };
     let same = |a: &Taint, b: &Taint| a.key == b.key && a.effect == b.effect;
     let mut list: Vec<_> = node::spec::TAINTS.get(node).cloned().collect();
-    let mut stored = taints(node).into_iter();
-    list.retain(|_| {
-        stored
-            .next()
+    list.retain(|entry| {
+        entry
+            .to_taint()
             .is_none_or(|taint| !is_managed(&taint) || desired.iter().any(|other| same(other, &taint)))
     });
     let stored = taints(node);
@@ -143,22 +142,21 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
 /// The taints that follow from the node's status. A node that has not reported its status gets no
 /// new pods. A node that is not ready or not reachable also loses its pods after some time.
 fn expected_taints(node: &Object) -> Vec<Taint> {
-    let taint = |key, effect: TaintEffect| Taint::new(key, effect.as_str());
-    let both = |key| vec![taint(key, TaintEffect::NoSchedule), taint(key, TaintEffect::NoExecute)];
+    let both = |key| vec![Taint::new(key, TaintEffect::NoSchedule), Taint::new(key, TaintEffect::NoExecute)];
     let ready = condition::get(node, "Ready");
     let mut desired = match condition::STATUS.find(ready) {
         Some(True) => Vec::new(),
         Some(False) => both(NOT_READY),
         _ if condition::STATUS.is_set(ready) => both(UNREACHABLE),
-        _ => vec![taint(NOT_READY, TaintEffect::NoSchedule)],
+        _ => vec![Taint::new(NOT_READY, TaintEffect::NoSchedule)],
     };
     for (condition, key) in CONDITION_TAINTS {
         if condition::is_true(node, condition) {
-            desired.push(taint(key, TaintEffect::NoSchedule));
+            desired.push(Taint::new(key, TaintEffect::NoSchedule));
         }
     }
     if node::spec::UNSCHEDULABLE.get(node) {
-        desired.push(taint(UNSCHEDULABLE, TaintEffect::NoSchedule));
+        desired.push(Taint::new(UNSCHEDULABLE, TaintEffect::NoSchedule));
     }
     desired
 }

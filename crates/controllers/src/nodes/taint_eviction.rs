@@ -77,7 +77,7 @@ impl Controller for TaintEviction {
 }
 
 fn evicting_taints(node: &Object) -> Vec<Taint> {
-    taints(node).into_iter().filter(|taint| taint.effect == TaintEffect::NoExecute.as_str()).collect()
+    taints(node).into_iter().filter(|taint| taint.effect == TaintEffect::NoExecute).collect()
 }
 
 /// What the eviction of each pod needs to know about its node.

@@ -131,7 +131,7 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
     }
     spec::EXTERNAL_IPS.set_or_omit(&mut service, json!(args.external_ip));
     if let Some(affinity) = &args.session_affinity {
-        spec::SESSION_AFFINITY.set(&mut service, affinity);
+        spec::SESSION_AFFINITY.set(&mut service, json!(affinity));
     }
     spec::SELECTOR.set(&mut service, selector);
     if args.r#type != ServiceType::ClusterIp {

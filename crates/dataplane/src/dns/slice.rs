@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
-use xebec_model::{Endpoint, endpoint, endpoint_port, endpoint_slice};
+use xebec_model::{AddressType, Endpoint, endpoint, endpoint_port, endpoint_slice};
 
 use super::service::DnsPort;
 use crate::endpoints::service_name;
@@ -35,7 +35,7 @@ impl DnsSlice {
     #[must_use]
     pub fn from_object(slice: &Object) -> Option<Self> {
         let service = service_name(slice);
-        if service.is_empty() || endpoint_slice::ADDRESS_TYPE.get(slice) == "FQDN" {
+        if service.is_empty() || endpoint_slice::ADDRESS_TYPE.is(slice, AddressType::Fqdn) {
             return None;
         }
         let ports = endpoint_slice::PORTS.get(slice).filter_map(|port| {

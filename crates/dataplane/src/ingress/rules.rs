@@ -4,6 +4,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use xebec_model::PathType;
+
 use super::backend::IngressBackend;
 use super::path_guard::{PathGuard, literal_start};
 use super::path_normalization::normalize_path;
@@ -11,14 +13,6 @@ use super::prefix_map::PrefixMap;
 
 /// An exact rule counts as longer than every pattern. Only the guard of a whole host reaches it.
 const EXACT_LENGTH: usize = usize::MAX;
-
-/// How a rule's path is matched.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PathType {
-    Exact,
-    /// Also used for `ImplementationSpecific`.
-    Prefix,
-}
 
 /// The rules of one host.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +55,9 @@ impl HostRules {
         let path = normalize_path(path);
         let entry = match kind {
             PathType::Exact => self.exact.entry(path.into_owned()),
-            PathType::Prefix => self.prefixes.entry(path.trim_end_matches('/').to_owned()),
+            PathType::Prefix | PathType::ImplementationSpecific => {
+                self.prefixes.entry(path.trim_end_matches('/').to_owned())
+            }
         };
         entry.or_default().claim(backend)
     }

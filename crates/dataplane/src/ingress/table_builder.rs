@@ -9,7 +9,7 @@ use std::sync::Arc;
 use xebec_api::object::Object;
 use xebec_model::ingress::spec;
 use xebec_model::well_known::INGRESS_CLASS;
-use xebec_model::{HttpIngressPath, http_ingress_path, ingress_rule, ingress_tls, object};
+use xebec_model::{HttpIngressPath, PathType, http_ingress_path, ingress_rule, ingress_tls, object};
 
 use super::annotations::{
     ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,
@@ -20,7 +20,6 @@ use super::ingress_table::{IngressTable, SecretName};
 use super::own_service::trusted_proxies;
 use super::path_guard::is_pattern;
 use super::problem::{CONFLICT, IngressProblem, REFUSED_BY_OTHER};
-use super::rules::PathType;
 
 /// How many problems of one Ingress are reported. Each becomes an event.
 const MAX_PROBLEMS: usize = 16;
@@ -153,7 +152,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
             // For other controllers, `ImplementationSpecific` also matches inside a path element.
             if has_patterns
                 || is_pattern(path)
-                || http_ingress_path::PATH_TYPE.get(rule) == "ImplementationSpecific"
+                || http_ingress_path::PATH_TYPE.is(rule, PathType::ImplementationSpecific)
             {
                 table.rules_mut(&host).guard_pattern(path, Arc::clone(&refusal));
             }
@@ -162,11 +161,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 
     fn add_path(&mut self, host: &str, rule: &'a HttpIngressPath) {
         let path = path_of(rule);
-        let kind = if http_ingress_path::PATH_TYPE.get(rule) == "Exact" {
-            PathType::Exact
-        } else {
-            PathType::Prefix
-        };
+        let kind = http_ingress_path::PATH_TYPE.find(rule).unwrap_or(PathType::Prefix);
         let description = format!("{} ({kind:?})", describe_rule(host, path));
         let backend = self.backend(&description, http_ingress_path::BACKEND.get(rule));
         if let Some(first) = self.shared.table.rules_mut(host).add(kind, path, backend) {

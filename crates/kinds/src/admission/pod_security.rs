@@ -6,9 +6,7 @@ mod baseline;
 mod restricted;
 
 use xebec_api::object::Object;
-use xebec_model::{
-    Container, PodTemplateSpec, SecurityContext, container, object, pod, pod_spec, pod_template_spec,
-};
+use xebec_model::{Container, SecurityContext, container, object, pod, pod_spec, pod_template_spec};
 
 /// The prefix of the namespace labels. The mode follows, such as `enforce`.
 const LABEL_PREFIX: &str = "pod-security.kubernetes.io/";
@@ -89,14 +87,13 @@ pub struct PodSpec<'a> {
 }
 
 impl<'a> PodSpec<'a> {
-    /// The pod template at a path of an object. With an empty path, the object is a pod.
+    /// The spec of a pod, or of the pod template in an object of a built-in kind.
     #[must_use]
-    #[allow(clippy::disallowed_methods, reason = "the caller gives the path of the template")]
-    pub fn at(object: &'a Object, path: &[&str]) -> Option<Self> {
-        let (spec, annotations) = if path.is_empty() {
+    pub fn find(kind: &str, object: &'a Object) -> Option<Self> {
+        let (spec, annotations) = if kind == pod::KIND.name {
             (pod::SPEC.find(object)?, object::metadata::ANNOTATIONS.get(object))
         } else {
-            let template = PodTemplateSpec::from_json(object.get(path)?);
+            let template = pod::template_field(kind)?.find(object)?;
             (pod_template_spec::SPEC.find(template)?, pod_template_spec::metadata::ANNOTATIONS.get(template))
         };
         Some(Self {

@@ -9,14 +9,12 @@ mod webhooks;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::{
-    FailurePolicy, MatchResources, RuleWithOperations, Webhook, admission_policy, admission_policy_binding,
-    admission_policy_binding_spec, match_resources, rule_with_operations, service_reference, webhook,
-    webhook_configuration,
+    FailurePolicy, MatchPolicy, MatchResources, ReinvocationPolicy, RuleWithOperations, Webhook,
+    admission_policy, admission_policy_binding, admission_policy_binding_spec, match_resources,
+    rule_with_operations, service_reference, webhook, webhook_configuration,
 };
 
 use crate::resource::Strategy;
-
-const REINVOCATION_POLICIES: &[&str] = &["IfNeeded", "Never"];
 
 /// The strategy of MutatingWebhookConfigurations.
 pub(crate) struct MutatingWebhookConfiguration;
@@ -25,7 +23,7 @@ impl Strategy for MutatingWebhookConfiguration {
     fn default_fields(&self, object: &mut Object) {
         for webhook in webhook_configuration::WEBHOOKS.items_mut(object) {
             default_webhook(webhook);
-            webhook::REINVOCATION_POLICY.set_default(webhook, "Never");
+            webhook::REINVOCATION_POLICY.set_default(webhook, ReinvocationPolicy::Never);
         }
     }
 
@@ -116,7 +114,7 @@ fn default_binding(binding: &mut Object) {
 fn default_webhook(webhook: &mut Webhook) {
     webhook::FAILURE_POLICY.set_default(webhook, FailurePolicy::Fail);
     webhook::TIMEOUT_SECONDS.set_default(webhook, 10);
-    webhook::MATCH_POLICY.set_default(webhook, "Equivalent");
+    webhook::MATCH_POLICY.set_default(webhook, MatchPolicy::Equivalent);
     // Missing selectors match everything.
     webhook::NAMESPACE_SELECTOR.ensure(webhook);
     webhook::OBJECT_SELECTOR.ensure(webhook);
@@ -127,7 +125,7 @@ fn default_webhook(webhook: &mut Webhook) {
 }
 
 fn default_match_resources(resources: &mut MatchResources) {
-    match_resources::MATCH_POLICY.set_default(resources, "Equivalent");
+    match_resources::MATCH_POLICY.set_default(resources, MatchPolicy::Equivalent);
     match_resources::NAMESPACE_SELECTOR.ensure(resources);
     match_resources::OBJECT_SELECTOR.ensure(resources);
     match_resources::RESOURCE_RULES.items_mut(resources).for_each(default_rule);

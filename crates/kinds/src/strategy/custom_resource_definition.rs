@@ -44,7 +44,7 @@ impl Strategy for CustomResourceDefinition {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::of(object, crd::SPEC);
         let mut errors = Vec::new();
-        spec.at(spec::SCOPE).require_one_of(&["Cluster", "Namespaced"], &mut errors);
+        spec.at(spec::SCOPE).require_choice(&mut errors);
         defined_names::validate(object, &mut errors);
         defined_versions::validate(&spec.at(spec::VERSIONS), &mut errors);
         stored_versions::validate(object, &mut errors);

@@ -30,7 +30,7 @@ impl Strategy for EndpointSlice {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let kind = FieldRef::of(object, endpoint_slice::ADDRESS_TYPE);
-        kind.require_one_of(&["FQDN", "IPv4", "IPv6"], &mut errors);
+        kind.require_choice(&mut errors);
         let endpoints = FieldRef::of(object, endpoint_slice::ENDPOINTS);
         endpoints.validate_max_items(MAX_ENDPOINTS, &mut errors);
         for endpoint in &endpoints.elements() {
@@ -64,7 +64,7 @@ impl Strategy for EndpointSlice {
             .flat_map(|endpoint| endpoint::ADDRESSES.get(endpoint))
             .map(str::to_owned);
         vec![
-            endpoint_slice::ADDRESS_TYPE.get(object).to_owned(),
+            endpoint_slice::ADDRESS_TYPE.text(object).to_owned(),
             truncated_list(ports, "<unset>"),
             truncated_list(addresses, "<unset>"),
         ]

@@ -10,7 +10,7 @@ use xebec_api::object::Object;
 use xebec_api::{name, time};
 use xebec_model::field::{Field, Json, Map, Text};
 use xebec_model::job::{self, spec, status};
-use xebec_model::{CompletionMode, condition, object};
+use xebec_model::{CompletionMode, PodReplacementPolicy, condition, object};
 
 use super::pod_template::{self, wide_cells};
 use crate::field_ref::FieldRef;
@@ -142,7 +142,11 @@ fn default_spec(job: &mut Object) {
     spec::COMPLETION_MODE.set_default(job, CompletionMode::NonIndexed);
     spec::SUSPEND.set_default(job, false);
     spec::MANUAL_SELECTOR.set_default(job, false);
-    let replacement = if spec::POD_FAILURE_POLICY.is_set(job) { "Failed" } else { "TerminatingOrFailed" };
+    let replacement = if spec::POD_FAILURE_POLICY.is_set(job) {
+        PodReplacementPolicy::Failed
+    } else {
+        PodReplacementPolicy::TerminatingOrFailed
+    };
     spec::POD_REPLACEMENT_POLICY.set_default(job, replacement);
     job_spec::default_fields(job::SPEC.ensure(job));
 }

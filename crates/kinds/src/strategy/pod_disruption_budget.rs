@@ -29,8 +29,7 @@ impl Strategy for PodDisruptionBudget {
             validate_at_most_all(&amount, &mut errors);
         }
         validate_label_selector(&spec.at(spec::SELECTOR), &mut errors);
-        spec.at(spec::UNHEALTHY_POD_EVICTION_POLICY)
-            .validate_one_of(&["AlwaysAllow", "IfHealthyBudget"], &mut errors);
+        spec.at(spec::UNHEALTHY_POD_EVICTION_POLICY).validate_choice(&mut errors);
         errors
     }
 

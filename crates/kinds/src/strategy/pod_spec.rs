@@ -20,10 +20,11 @@ mod volumes;
 use xebec_model::field::Field;
 use xebec_model::{
     Container, ContainerPort, DnsPolicy, DownwardApiVolumeFile, HttpGetAction, LifecycleHandler,
-    ObjectFieldSelector, PodSpec, Probe, Protocol, PullPolicy, ResourceRequirements, RestartPolicy, Volume,
-    VolumeMode, container, container_port, downward_api_volume_file, env_var, file_key_selector,
-    http_get_action, lifecycle_handler, object_field_selector, persistent_volume_claim_spec, pod_spec, probe,
-    resource_requirements, volume, volume_projection,
+    ObjectFieldSelector, PodSpec, Probe, Protocol, PullPolicy, ResourceRequirements, RestartPolicy,
+    TerminationMessagePolicy, UriScheme, Volume, VolumeMode, container, container_port,
+    downward_api_volume_file, env_var, file_key_selector, http_get_action, lifecycle_handler,
+    object_field_selector, persistent_volume_claim_spec, pod_spec, probe, resource_requirements, volume,
+    volume_projection,
 };
 
 use super::defaults::set_default_if_zero;
@@ -63,7 +64,7 @@ fn default_container(container: &mut Container) {
     let policy = pull_policy(container::IMAGE.get(container));
     container::IMAGE_PULL_POLICY.set_default(container, policy);
     container::TERMINATION_MESSAGE_PATH.set_default(container, "/dev/termination-log");
-    container::TERMINATION_MESSAGE_POLICY.set_default(container, "File");
+    container::TERMINATION_MESSAGE_POLICY.set_default(container, TerminationMessagePolicy::File);
     container::RESOURCES.ensure(container);
     for port in container::PORTS.items_mut(container) {
         container_port::PROTOCOL.set_default(port, Protocol::Tcp);
@@ -110,7 +111,7 @@ fn default_probe(probe: &mut Probe) {
 fn default_http_get(action: Option<&mut HttpGetAction>) {
     if let Some(action) = action {
         http_get_action::PATH.set_default(action, "/");
-        http_get_action::SCHEME.set_default(action, "HTTP");
+        http_get_action::SCHEME.set_default(action, UriScheme::Http);
     }
 }
 

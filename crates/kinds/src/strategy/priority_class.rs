@@ -3,7 +3,7 @@
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::pod::SYSTEM_PRIORITIES;
-use xebec_model::{object, priority_class};
+use xebec_model::{PreemptionPolicy, object, priority_class};
 
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
@@ -20,7 +20,7 @@ impl Strategy for PriorityClass {
     fn default_fields(&self, object: &mut Object) {
         // A missing value is zero.
         priority_class::VALUE.set_default(object, 0);
-        priority_class::PREEMPTION_POLICY.set_default(object, "PreemptLowerPriority");
+        priority_class::PREEMPTION_POLICY.set_default(object, PreemptionPolicy::PreemptLowerPriority);
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
@@ -39,8 +39,7 @@ impl Strategy for PriorityClass {
             let why = format!("maximum allowed value of a user defined priority is {MAX_VALUE}");
             errors.push(value.forbidden(&why));
         }
-        FieldRef::of(object, priority_class::PREEMPTION_POLICY)
-            .validate_one_of(&["Never", "PreemptLowerPriority"], &mut errors);
+        FieldRef::of(object, priority_class::PREEMPTION_POLICY).validate_choice(&mut errors);
         errors
     }
 
@@ -73,7 +72,7 @@ impl Strategy for PriorityClass {
             priority_class::VALUE.get(object).to_string(),
             priority_class::GLOBAL_DEFAULT.get(object).to_string(),
             age(object, now),
-            priority_class::PREEMPTION_POLICY.get(object).to_owned(),
+            priority_class::PREEMPTION_POLICY.text(object).to_owned(),
         ]
     }
 }

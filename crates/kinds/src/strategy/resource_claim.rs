@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use xebec_model::field::{Field, Part, Text};
 use xebec_model::resource_slice::spec as slice;
 use xebec_model::{
-    DeviceToleration, ExactDeviceRequest, ResourceClaimSpec, device_class, device_request,
+    AllocationMode, DeviceToleration, ExactDeviceRequest, ResourceClaimSpec, device_class, device_request,
     device_request_allocation_result, device_toleration, exact_device_request, object, resource_claim,
     resource_claim_spec, resource_claim_template, resource_claim_template_spec,
 };
@@ -136,8 +136,8 @@ fn default_spec(spec: &mut ResourceClaimSpec) {
 }
 
 fn default_request(request: &mut ExactDeviceRequest) {
-    exact_device_request::ALLOCATION_MODE.set_default(request, "ExactCount");
-    let is_counted = exact_device_request::ALLOCATION_MODE.get(request) == "ExactCount";
+    exact_device_request::ALLOCATION_MODE.set_default(request, AllocationMode::ExactCount);
+    let is_counted = exact_device_request::ALLOCATION_MODE.is(request, AllocationMode::ExactCount);
     if is_counted && exact_device_request::COUNT.get(request) == 0 {
         exact_device_request::COUNT.set(request, 1);
     }

@@ -8,7 +8,9 @@ use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_model::service::{spec, status};
-use xebec_model::{Protocol, ServicePort, ServiceType, TrafficPolicy, load_balancer_ingress, service_port};
+use xebec_model::{
+    Protocol, ServicePort, ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ingress, service_port,
+};
 
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
@@ -27,7 +29,7 @@ impl Strategy for Service {
 
     fn default_fields(&self, object: &mut Object) {
         spec::TYPE.set_default(object, ServiceType::ClusterIp);
-        spec::SESSION_AFFINITY.set_default(object, "None");
+        spec::SESSION_AFFINITY.set_default(object, SessionAffinity::None);
         spec::PORTS.items_mut(object).for_each(default_port);
         default_affinity(object);
         default_policies(object);
@@ -77,7 +79,7 @@ fn default_port(port: &mut ServicePort) {
 }
 
 fn default_affinity(service: &mut Object) {
-    if spec::SESSION_AFFINITY.get(service) == "ClientIP" {
+    if spec::SESSION_AFFINITY.is(service, SessionAffinity::ClientIp) {
         spec::session_affinity_config::client_ip::TIMEOUT_SECONDS.set_default(service, 10_800);
     } else {
         spec::SESSION_AFFINITY_CONFIG.remove(service);

@@ -13,8 +13,8 @@ use xebec_model::stateful_set::spec::{
 };
 use xebec_model::stateful_set::{self, spec, status};
 use xebec_model::{
-    ClaimPhase, PersistentVolumeClaimTemplate, PodManagementPolicy, StatefulSetUpdateType, Volume,
-    VolumeMode, pod_spec, volume,
+    ClaimPhase, ClaimRetention, PersistentVolumeClaimTemplate, PodManagementPolicy, StatefulSetUpdateType,
+    Volume, VolumeMode, pod_spec, volume,
 };
 use xebec_schema::equality::without_zeros;
 
@@ -49,8 +49,8 @@ impl Strategy for StatefulSet {
         spec::POD_MANAGEMENT_POLICY.set_default(object, PodManagementPolicy::OrderedReady);
         spec::REVISION_HISTORY_LIMIT.set_default(object, 10);
         spec::SERVICE_NAME.set_default(object, "");
-        retention_policy::WHEN_DELETED.set_default(object, "Retain");
-        retention_policy::WHEN_SCALED.set_default(object, "Retain");
+        retention_policy::WHEN_DELETED.set_default(object, ClaimRetention::Retain);
+        retention_policy::WHEN_SCALED.set_default(object, ClaimRetention::Retain);
         default_update(object);
         pod_template::default_fields(object, spec::TEMPLATE);
         spec::VOLUME_CLAIM_TEMPLATES.items_mut(object).for_each(default_claim);

@@ -4,10 +4,10 @@ use xebec_api::object::Object;
 use xebec_model::tls_secret;
 use xebec_model::well_known::INGRESS_CLASS;
 use xebec_model::{
-    ReclaimPolicy, api_service, endpoint, endpoint_address, endpoint_slice, endpoint_subset, endpoints,
-    ingress, network_policy, network_policy_egress_rule, network_policy_ingress_rule, network_policy_peer,
-    node, persistent_volume, persistent_volume_claim, persistent_volume_claim_template, resource_quota,
-    runtime_class, secret, stateful_set, storage_class, topology_selector_label_requirement,
+    AddressType, ReclaimPolicy, api_service, endpoint, endpoint_address, endpoint_slice, endpoint_subset,
+    endpoints, ingress, network_policy, network_policy_egress_rule, network_policy_ingress_rule,
+    network_policy_peer, node, persistent_volume, persistent_volume_claim, persistent_volume_claim_template,
+    resource_quota, runtime_class, secret, stateful_set, storage_class, topology_selector_label_requirement,
     topology_selector_term,
 };
 
@@ -78,7 +78,7 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         }
         "NetworkPolicy" => check_peers(object, warnings),
         "EndpointSlice" => {
-            if is_new && endpoint_slice::ADDRESS_TYPE.get(object) == "FQDN" {
+            if is_new && endpoint_slice::ADDRESS_TYPE.is(object, AddressType::Fqdn) {
                 warnings.push("addressType: FQDN is deprecated, and such endpoints are ignored".to_owned());
             }
             let endpoints = FieldRef::of(object, endpoint_slice::ENDPOINTS).elements();

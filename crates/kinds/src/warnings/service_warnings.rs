@@ -1,9 +1,9 @@
 //! Warnings for Services.
 
 use xebec_api::object::Object;
-use xebec_model::ServiceType;
 use xebec_model::field::{Field, Json};
 use xebec_model::service::spec;
+use xebec_model::{ServiceType, SessionAffinity};
 
 use super::address_form;
 use crate::field_ref::FieldRef;
@@ -27,7 +27,7 @@ pub(super) fn check(service: &Object, warnings: &mut Vec<String>) {
                 warn_ignored(field, "for a headless Service");
             }
         }
-        if spec::SESSION_AFFINITY.get(service) == "ClientIP" {
+        if spec::SESSION_AFFINITY.is(service, SessionAffinity::ClientIp) {
             warn_ignored(spec::SESSION_AFFINITY.untyped(), "for a headless Service");
         }
     }

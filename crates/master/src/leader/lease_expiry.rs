@@ -102,7 +102,7 @@ mod tests {
 
     fn lost_node(taint_time: &str) -> Object {
         Object::from_typed(&json!({"metadata": {"uid": "u", "annotations": {FENCE_DELAY: "90"}},
-            "spec": {"taints": [{"key": UNREACHABLE, "timeAdded": taint_time}]}}))
+            "spec": {"taints": [{"key": UNREACHABLE, "effect": "NoExecute", "timeAdded": taint_time}]}}))
     }
 
     /// The first second at which the node counts as fenced. `observe` gives the node if it is silent, and the

@@ -28,7 +28,7 @@ pub struct DeviceInventory {
     slices_by_node: BTreeMap<String, BTreeSet<String>>,
     slices_by_pool: BTreeMap<PoolId, BTreeSet<String>>,
     /// The `deviceSelector` and the taint of each rule.
-    taint_rules: BTreeMap<String, (Option<DeviceTaintSelector>, Taint)>,
+    taint_rules: BTreeMap<String, (Option<DeviceTaintSelector>, Option<Taint>)>,
     claims: BTreeMap<(String, String), Arc<Object>>,
     /// The names of the claims that hold each device, with their namespaces.
     holders: BTreeMap<DeviceId, BTreeSet<String>>,
@@ -127,7 +127,7 @@ impl DeviceInventory {
         };
         let from_rules =
             self.taint_rules.values().filter(move |(selector, _)| selector.as_ref().is_some_and(selects));
-        device.taints.iter().chain(from_rules.map(|(_, taint)| taint))
+        device.taints.iter().chain(from_rules.filter_map(|(_, taint)| taint.as_ref()))
     }
 
     /// Only the newest generation of a pool counts, and only once all its slices are there.

@@ -8,7 +8,9 @@ use xebec_model::exact_device_request::{
 use xebec_model::field::{Items, Text};
 use xebec_model::resource_claim::spec;
 use xebec_model::taint::{Taint, Toleration};
-use xebec_model::{DeviceRequest, ExactDeviceRequest, device_request, device_sub_request, device_toleration};
+use xebec_model::{
+    AllocationMode, DeviceRequest, ExactDeviceRequest, device_request, device_sub_request, device_toleration,
+};
 
 use super::device_selector::DeviceSelector;
 use super::inventory::{DeviceClass, DeviceInventory};
@@ -66,7 +68,7 @@ impl<'a> RequestOption<'a> {
         let class =
             inventory.class(class_name).ok_or_else(|| format!("device class {class_name} does not exist"))?;
         let count = COUNT.find(spec).and_then(|count| usize::try_from(count).ok()).unwrap_or(1);
-        let count = (ALLOCATION_MODE.get(spec) != "All").then_some(count);
+        let count = (!ALLOCATION_MODE.is(spec, AllocationMode::All)).then_some(count);
         Ok(Self { name, spec, class, count, selector: DeviceSelector::parse(SELECTORS.get(spec))? })
     }
 

@@ -8,7 +8,7 @@ use xebec_model::field::{Entries, Json};
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::resource_slice::spec;
 use xebec_model::taint::Taint;
-use xebec_model::{Device, DeviceTaint, NodeSelector, device, device_taint};
+use xebec_model::{Device, DeviceTaint, NodeSelector, TaintSpec, device};
 
 /// The driver and the name of a pool.
 pub(super) type PoolId = (String, String);
@@ -96,7 +96,7 @@ impl PublishedDevice {
             },
             binds_to_node: device::BINDS_TO_NODE.get(device) || matches!(reach, DeviceReach::Node(_)),
             reach,
-            taints: device::TAINTS.get(device).map(parse_taint).collect(),
+            taints: device::TAINTS.get(device).filter_map(parse_taint).collect(),
             unsupported_field: unsupported.into_iter().find_map(|(field, is_used)| is_used.then_some(field)),
             properties: json!({"driver": driver, "allowMultipleAllocations": is_shareable,
                 "attributes": by_domain(device::ATTRIBUTES.get(device).untyped(), driver),
@@ -134,11 +134,9 @@ impl DeviceReach {
     }
 }
 
-pub(super) fn parse_taint(taint: &DeviceTaint) -> Taint {
-    Taint {
-        value: device_taint::VALUE.get(taint).to_owned(),
-        ..Taint::new(device_taint::KEY.get(taint), device_taint::EFFECT.get(taint))
-    }
+/// `None` for a taint that only informs. The taint of a device has the fields of a node's.
+pub(super) fn parse_taint(taint: &DeviceTaint) -> Option<Taint> {
+    TaintSpec::from_json(taint.json()).to_taint()
 }
 
 /// Groups attributes or capacities by the domain of their names. The default is the driver's.

@@ -16,7 +16,7 @@ pub(crate) fn is_tolerated(tolerations: &[Toleration], node: &NodeInfo) -> bool 
 
 /// Whether a taint keeps away the pods that do not tolerate it.
 pub(crate) fn blocks_scheduling(taint: &Taint) -> bool {
-    matches!(TaintEffect::parse(&taint.effect), Some(TaintEffect::NoSchedule | TaintEffect::NoExecute))
+    taint.effect != TaintEffect::PreferNoSchedule
 }
 
 fn find_untolerated<'a>(tolerations: &[Toleration], node: &'a NodeInfo) -> Option<&'a Taint> {

@@ -9,10 +9,7 @@ use crate::{NodeInfo, PodInfo};
 pub(super) fn scores(pod: &PodInfo, nodes: &[NodeInfo], candidates: &[usize]) -> Vec<i128> {
     let tolerated = |taint: &Taint| pod.tolerations.iter().any(|toleration| toleration.tolerates(taint));
     let untolerated = |index: &usize| {
-        let soft = nodes[*index]
-            .taints
-            .iter()
-            .filter(|taint| taint.effect == TaintEffect::PreferNoSchedule.as_str());
+        let soft = nodes[*index].taints.iter().filter(|taint| taint.effect == TaintEffect::PreferNoSchedule);
         i128::try_from(soft.filter(|taint| !tolerated(taint)).count()).unwrap_or(i128::MAX)
     };
     let untolerated: Vec<i128> = candidates.iter().map(untolerated).collect();

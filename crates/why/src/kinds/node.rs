@@ -123,8 +123,7 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
         )
         .fix(format!("Make it schedulable again with `xctl uncordon {}`.", node.name()));
     }
-    let blocking =
-        taints(node).into_iter().filter(|taint| taint.effect != TaintEffect::PreferNoSchedule.as_str());
+    let blocking = taints(node).into_iter().filter(|taint| taint.effect != TaintEffect::PreferNoSchedule);
     let blocking: Vec<String> = blocking.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
     let restriction = (!blocking.is_empty()).then(|| {
         format!(

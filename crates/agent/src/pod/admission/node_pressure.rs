@@ -1,9 +1,9 @@
 //! Decides whether a node under pressure admits a pod, with the rules of the kubelet. Pure.
 
 use xebec_api::object::Object;
-use xebec_model::QosClass;
 use xebec_model::resources::qos_class;
 use xebec_model::taint::{Taint, tolerations};
+use xebec_model::{QosClass, TaintEffect};
 
 use crate::node::pressure::NodePressure;
 use crate::pod::priority::is_critical;
@@ -22,7 +22,7 @@ pub(crate) fn pressure_rejection(pod: &Object, pressure: NodePressure) -> Option
 }
 
 fn tolerates_memory_pressure(pod: &Object) -> bool {
-    let taint = Taint::new("node.kubernetes.io/memory-pressure", "NoSchedule");
+    let taint = Taint::new("node.kubernetes.io/memory-pressure", TaintEffect::NoSchedule);
     tolerations(pod).iter().any(|toleration| toleration.tolerates(&taint))
 }
 

@@ -8,14 +8,14 @@ use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use xebec_model::{HttpGetAction, http_get_action, http_header};
+use xebec_model::{HttpGetAction, UriScheme, http_get_action, http_header};
 
 use super::tls;
 
 pub(super) async fn probe_http(action: &HttpGetAction, host: &str, port: u16) -> Result<(), String> {
     let request = build_request(action, host, port)?;
     let unreachable = |error| format!("Get {host}:{port}: {error}");
-    if http_get_action::SCHEME.get(action) == "HTTPS" {
+    if http_get_action::SCHEME.is(action, UriScheme::Https) {
         let stream = tls::connect(&tls::HTTP1, host, port).await.map_err(unreachable)?;
         return send_http1(stream, request).await;
     }

@@ -7,27 +7,10 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_security::{PodSpec, violation};
-use xebec_model::{cron_job, pod_template, workload};
 use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
 use crate::store::codec;
-
-/// The path of the pod template in a kind, if it has one.
-fn path(storage_name: &str) -> Option<&'static [&'static str]> {
-    Some(match storage_name {
-        "pods" => &[],
-        "podtemplates" => pod_template::TEMPLATE.path(),
-        "replicationcontrollers"
-        | "apps/daemonsets"
-        | "apps/deployments"
-        | "apps/replicasets"
-        | "apps/statefulsets"
-        | "batch/jobs" => workload::spec::TEMPLATE.path(),
-        "batch/cronjobs" => cron_job::spec::job_template::spec::TEMPLATE.path(),
-        _ => return None,
-    })
-}
 
 /// Refuses a pod, or warns about it; for workloads only warns. A template is checked again when it
 /// changes, and a pod when it is to run something else.
@@ -37,12 +20,12 @@ pub(crate) fn check(
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
     let row = &admission.target.row;
-    let Some(path) = path(&row.storage_name()) else { return Ok(()) };
-    let (Some(pod), is_pod) = (PodSpec::at(new, path), path.is_empty()) else { return Ok(()) };
+    let Some(pod) = PodSpec::find(row.kind(), new).filter(|_| row.custom.is_none()) else { return Ok(()) };
+    let is_pod = row.kind() == "Pod";
     // Validation fixes all that a level restricts in a pod's containers. So a pod that predates its
     // namespace's level can still be resized, or lose a scheduling gate.
     let is_unchanged = |old: PodSpec<'_>| if is_pod { pod.runs_the_same_as(&old) } else { pod == old };
-    if old.and_then(|old| PodSpec::at(old, path)).is_some_and(is_unchanged) {
+    if old.and_then(|old| PodSpec::find(row.kind(), old)).is_some_and(is_unchanged) {
         return Ok(());
     }
     let Some(entry) = admission.state.get(&Key::new("namespaces", "", &admission.target.namespace)) else {

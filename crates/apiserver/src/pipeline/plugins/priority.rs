@@ -4,7 +4,7 @@
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_model::pod::{SYSTEM_PRIORITIES, spec};
-use xebec_model::priority_class;
+use xebec_model::{PreemptionPolicy, priority_class};
 use xebec_state::Key;
 
 use crate::pipeline::AdmissionContext;
@@ -12,13 +12,13 @@ use crate::store::codec;
 
 const CLASSES: &str = "scheduling.k8s.io/priorityclasses";
 /// The default preemption policy.
-const DEFAULT_PREEMPTION_POLICY: &str = "PreemptLowerPriority";
+const DEFAULT_PREEMPTION_POLICY: PreemptionPolicy = PreemptionPolicy::PreemptLowerPriority;
 
 /// The priority that a class gives its pods.
 struct PodPriority {
     name: String,
     value: i64,
-    policy: String,
+    policy: PreemptionPolicy,
 }
 
 /// Sets the priority of a new pod from its class, or from the default class.
@@ -34,7 +34,7 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
         }
     };
     let (value, policy) =
-        class.as_ref().map_or((0, DEFAULT_PREEMPTION_POLICY), |class| (class.value, class.policy.as_str()));
+        class.as_ref().map_or((0, DEFAULT_PREEMPTION_POLICY), |class| (class.value, class.policy));
     let given = spec::PRIORITY.find(pod);
     if let Some(given) = given.filter(|given| *given != value) {
         return Err(refused(format!(
@@ -42,14 +42,13 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
              computed {value} from the given PriorityClass name"
         )));
     }
-    let given = spec::PREEMPTION_POLICY.get(pod);
-    if !given.is_empty() && given != policy {
+    let given = spec::PREEMPTION_POLICY.text(pod);
+    if !given.is_empty() && given != policy.as_str() {
         return Err(refused(format!(
             "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority admission \
              controller computed {policy} from the given PriorityClass name"
         )));
     }
-    let policy = policy.to_owned();
     spec::PRIORITY.set(pod, value);
     spec::PREEMPTION_POLICY.set(pod, policy);
     if let Some(class) = class {
@@ -60,11 +59,7 @@ pub(crate) fn resolve(admission: &AdmissionContext<'_>, pod: &mut Object) -> Res
 
 fn find_class(admission: &AdmissionContext<'_>, name: &str) -> Option<PodPriority> {
     if let Some((name, value)) = SYSTEM_PRIORITIES.into_iter().find(|(known, _)| *known == name) {
-        return Some(PodPriority {
-            name: name.to_owned(),
-            value,
-            policy: DEFAULT_PREEMPTION_POLICY.to_owned(),
-        });
+        return Some(PodPriority { name: name.to_owned(), value, policy: DEFAULT_PREEMPTION_POLICY });
     }
     let entry = admission.state.get(&Key::new(CLASSES, "", name))?;
     codec::decode(entry).ok().map(|class| from_class(&class))
@@ -81,9 +76,6 @@ fn from_class(class: &Object) -> PodPriority {
     PodPriority {
         name: class.name().to_owned(),
         value: priority_class::VALUE.get(class),
-        policy: priority_class::PREEMPTION_POLICY
-            .non_empty(class)
-            .unwrap_or(DEFAULT_PREEMPTION_POLICY)
-            .to_owned(),
+        policy: priority_class::PREEMPTION_POLICY.find(class).unwrap_or(DEFAULT_PREEMPTION_POLICY),
     }
 }

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use xebec_model::AddressType;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum IpFamily {
     V4,
@@ -19,9 +21,13 @@ impl IpFamily {
     }
 
     pub(super) fn as_str(self) -> &'static str {
+        self.address_type().as_str()
+    }
+
+    pub(super) fn address_type(self) -> AddressType {
         match self {
-            Self::V4 => "IPv4",
-            Self::V6 => "IPv6",
+            Self::V4 => AddressType::IPv4,
+            Self::V6 => AddressType::IPv6,
         }
     }
 }

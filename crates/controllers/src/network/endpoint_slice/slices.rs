@@ -75,7 +75,7 @@ impl SliceSet<'_> {
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
-                endpoint_slice::ADDRESS_TYPE.set(&mut new, family.as_str());
+                endpoint_slice::ADDRESS_TYPE.set(&mut new, family.address_type());
                 endpoint_slice::PORTS.set(&mut new, ports.clone());
                 endpoint_slice::ENDPOINTS.set(&mut new, endpoints);
                 match old {

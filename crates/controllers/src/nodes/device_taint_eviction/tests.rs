@@ -6,6 +6,8 @@ use xebec_model::pod;
 use super::*;
 use crate::tests::TestCluster;
 
+const NO_EXECUTE: &str = "NoExecute";
+
 /// A pod, a claim and a device of one name.
 fn put_user(cluster: &mut TestCluster, name: &str, tolerations: Value) {
     let metadata = json!({"namespace": "default", "name": name});

@@ -21,7 +21,7 @@ impl<'a> DestinationNodes<'a> {
     pub(super) fn admit(&mut self, pod: &Object) -> bool {
         let (affinity, tolerations) = (NodeAffinity::from_pod(pod), tolerations(pod));
         let is_tolerated = |taint: &Taint| {
-            taint.effect == TaintEffect::PreferNoSchedule.as_str()
+            taint.effect == TaintEffect::PreferNoSchedule
                 || tolerations.iter().any(|toleration| toleration.tolerates(taint))
         };
         let admits = |node: &Object| affinity.matches_node(node) && taints(node).iter().all(is_tolerated);

@@ -67,11 +67,9 @@ impl PlacementRules {
             if self.tolerations.iter().any(|toleration| toleration.tolerates(&taint)) {
                 continue;
             }
-            match TaintEffect::parse(&taint.effect) {
-                Some(TaintEffect::NoExecute) => return Placement::Evict,
-                Some(TaintEffect::NoSchedule) if !is_readiness_taint(&taint.key) => {
-                    placement = Placement::Keep
-                }
+            match taint.effect {
+                TaintEffect::NoExecute => return Placement::Evict,
+                TaintEffect::NoSchedule if !is_readiness_taint(&taint.key) => placement = Placement::Keep,
                 _ => {}
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use xebec_api::object::Object;
 use xebec_model::job::{spec, status};
-use xebec_model::{PodPhase, pod};
+use xebec_model::{PodPhase, PodReplacementPolicy, pod};
 
 use super::failure_policy::{self, FailureAction};
 use super::{indexed_pods, tracking};
@@ -65,7 +65,7 @@ impl<'a> JobPod<'a> {
 
 /// A force-deleted pod has failed in any phase: it may have no node that could report its end.
 fn outcome(job: &Object, pod: &Object) -> PodOutcome {
-    let waits_for_end = spec::POD_REPLACEMENT_POLICY.get(job) == "Failed"
+    let waits_for_end = spec::POD_REPLACEMENT_POLICY.is(job, PodReplacementPolicy::Failed)
         || !spec::pod_failure_policy::RULES.get(job).is_empty();
     if pod::status::PHASE.is(pod, PodPhase::Succeeded) {
         PodOutcome::Succeeded

@@ -11,7 +11,7 @@ use xebec_model::object::metadata;
 use xebec_model::ordinals::split_ordinal;
 use xebec_model::stateful_set::spec;
 use xebec_model::{
-    PersistentVolumeClaimTemplate, Volume, persistent_volume_claim as pvc,
+    ClaimRetention, PersistentVolumeClaimTemplate, Volume, persistent_volume_claim as pvc,
     persistent_volume_claim_template as claim_template, pod, volume, workload,
 };
 
@@ -99,13 +99,14 @@ pub(super) fn find_expiring(view: &dyn ClusterView, set: &Object, pod: &Object) 
 }
 
 fn owns_claims(set: &Object) -> bool {
-    spec::persistent_volume_claim_retention_policy::WHEN_DELETED.get(set) == "Delete"
+    spec::persistent_volume_claim_retention_policy::WHEN_DELETED.is(set, ClaimRetention::Delete)
 }
 
 /// Gives each claim the owner that the retention policy asks for, unless it has a foreign controller.
 pub(super) fn apply_retention(view: &dyn ClusterView, members: &SetMembers<'_>, plan: &mut Plan) {
     let set = members.set;
-    let deletes_surplus = spec::persistent_volume_claim_retention_policy::WHEN_SCALED.get(set) == "Delete";
+    let deletes_surplus =
+        spec::persistent_volume_claim_retention_policy::WHEN_SCALED.is(set, ClaimRetention::Delete);
     for (ordinal, pod) in &members.pods {
         let ends_with_pod = deletes_surplus && !members.desired.contains(ordinal);
         let owner = if ends_with_pod { Some(pod) } else { owns_claims(set).then_some(set) };

@@ -3,7 +3,7 @@
 use xebec_model::field::{Boolean, Field, Integer, Text};
 use xebec_model::{
     Container, ContainerPort, ContainerState, ContainerStatus, EnvFromSource, EnvVar, Probe,
-    ResourceRequirements, SeccompProfile, VolumeDevice, VolumeMount, container, container_port,
+    ResourceRequirements, SeccompProfile, UriScheme, VolumeDevice, VolumeMount, container, container_port,
     container_state, container_state_terminated as terminated, container_status, env_from_source, env_var,
     probe, resource_requirements, seccomp_profile, volume_device, volume_mount,
 };
@@ -94,7 +94,8 @@ fn describe_state(name: &str, state: &ContainerState, page: &mut DescriptionPage
 
 fn format_probe(spec: &Probe) -> String {
     let action = if probe::HTTP_GET.is_set(spec) {
-        let scheme = probe::http_get::SCHEME.non_empty(spec).unwrap_or("http").to_ascii_lowercase();
+        let scheme =
+            probe::http_get::SCHEME.find(spec).unwrap_or(UriScheme::Http).as_str().to_ascii_lowercase();
         let (host, port) = (probe::http_get::HOST.get(spec), scalar(probe::http_get::PORT.json(spec)));
         format!("http-get {scheme}://{host}:{port}{}", probe::http_get::PATH.get(spec))
     } else if probe::TCP_SOCKET.is_set(spec) {

@@ -56,7 +56,7 @@ pub(super) fn describe(ingress: &Object, backends: &Backends, page: &mut Descrip
             rows.push(vec![
                 std::mem::take(&mut host),
                 http_ingress_path::PATH.get(path).to_owned(),
-                http_ingress_path::PATH_TYPE.get(path).to_owned(),
+                http_ingress_path::PATH_TYPE.text(path).to_owned(),
                 backend_line(http_ingress_path::BACKEND.get(path), backends),
             ]);
         }

@@ -100,7 +100,7 @@ fn spread(constraint: &TopologySpreadConstraint) -> String {
     let pairs = join(selector.exact().map(|(key, value)| format!("{key}={value}")), ",");
     let scope = if pairs.is_empty() { pairs } else { format!(" for {pairs}") };
     let key = topology_spread_constraint::TOPOLOGY_KEY.get(constraint);
-    let policy = topology_spread_constraint::WHEN_UNSATISFIABLE.get(constraint);
+    let policy = topology_spread_constraint::WHEN_UNSATISFIABLE.text(constraint);
     let skew = scalar(topology_spread_constraint::MAX_SKEW.json(constraint));
     format!("{key}: {policy} when max skew {skew} is exceeded{scope}")
 }

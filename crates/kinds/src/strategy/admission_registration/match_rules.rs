@@ -40,7 +40,7 @@ pub(super) fn validate_match_resources(
 }
 
 pub(super) fn validate_selectors(parent: &FieldRef<'_, MatchResources>, errors: &mut Vec<FieldError>) {
-    parent.at(match_resources::MATCH_POLICY).validate_one_of(&["Equivalent", "Exact"], errors);
+    parent.at(match_resources::MATCH_POLICY).validate_choice(errors);
     validate_label_selector(&parent.at(match_resources::NAMESPACE_SELECTOR), errors);
     validate_label_selector(&parent.at(match_resources::OBJECT_SELECTOR), errors);
 }

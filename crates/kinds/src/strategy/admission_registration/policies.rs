@@ -11,7 +11,6 @@ use xebec_model::{
     match_resources, mutation, param_kind, validation, variable,
 };
 
-use super::REINVOCATION_POLICIES;
 use super::match_rules::{
     ALL_OPERATIONS, MUTATING_OPERATIONS, validate_match_conditions, validate_match_resources, validate_unique,
 };
@@ -45,7 +44,7 @@ pub(super) fn validate_mutating(policy: &Object) -> Vec<FieldError> {
         errors.push(mutations.required("mutations must contain at least one item"));
     }
     mutations.elements().iter().for_each(|mutation| validate_mutation(mutation, &mut errors));
-    FieldRef::of(policy, mutating::REINVOCATION_POLICY).require_one_of(REINVOCATION_POLICIES, &mut errors);
+    FieldRef::of(policy, mutating::REINVOCATION_POLICY).require_choice(&mut errors);
     errors
 }
 

@@ -5,7 +5,6 @@ use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::{Webhook, webhook, webhook_configuration};
 
-use super::REINVOCATION_POLICIES;
 use super::match_rules::{
     ALL_OPERATIONS, validate_match_conditions, validate_rule, validate_selectors, validate_unique,
 };
@@ -26,7 +25,7 @@ fn validate_webhook(webhook: &FieldRef<'_, Webhook>, errors: &mut Vec<FieldError
     validate_selectors(&webhook.cast(), errors);
     validate_match_conditions(&webhook.at(webhook::MATCH_CONDITIONS), errors);
     webhook.at(webhook::FAILURE_POLICY).validate_choice(errors);
-    webhook.at(webhook::REINVOCATION_POLICY).validate_one_of(REINVOCATION_POLICIES, errors);
+    webhook.at(webhook::REINVOCATION_POLICY).validate_choice(errors);
     let side_effects = webhook.at(webhook::SIDE_EFFECTS);
     if side_effects.is_empty() {
         errors.push(side_effects.required("must specify one of None, NoneOnDryRun"));

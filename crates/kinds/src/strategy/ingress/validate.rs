@@ -8,9 +8,9 @@ use xebec_api::object::Object;
 use xebec_model::field::Text;
 use xebec_model::well_known::INGRESS_CLASS;
 use xebec_model::{
-    HttpIngressPath, IngressBackend, ServiceBackendPort, http_ingress_path, http_ingress_rule_value, ingress,
-    ingress_backend, ingress_rule, ingress_service_backend, ingress_spec, ingress_tls, object,
-    service_backend_port, typed_local_object_reference,
+    HttpIngressPath, IngressBackend, PathType, ServiceBackendPort, http_ingress_path,
+    http_ingress_rule_value, ingress, ingress_backend, ingress_rule, ingress_service_backend, ingress_spec,
+    ingress_tls, object, service_backend_port, typed_local_object_reference,
 };
 
 use crate::field_ref::FieldRef;
@@ -79,12 +79,12 @@ fn validate_host(host: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
 fn validate_path(path: &FieldRef<'_, HttpIngressPath>, errors: &mut Vec<FieldError>) {
     let kind = path.at(http_ingress_path::PATH_TYPE);
     let path_field = path.at(http_ingress_path::PATH);
-    match kind.text() {
-        "" => return errors.push(kind.required("pathType must be specified")),
-        "Exact" | "Prefix" => validate_exact_or_prefix(&path_field, errors),
-        "ImplementationSpecific" if path_field.is_empty() => {}
-        "ImplementationSpecific" => require_absolute(&path_field, errors),
-        _ => kind.validate_one_of(&["Exact", "ImplementationSpecific", "Prefix"], errors),
+    match PathType::parse(kind.text()) {
+        None if kind.text().is_empty() => return errors.push(kind.required("pathType must be specified")),
+        Some(PathType::Exact | PathType::Prefix) => validate_exact_or_prefix(&path_field, errors),
+        Some(PathType::ImplementationSpecific) if path_field.is_empty() => {}
+        Some(PathType::ImplementationSpecific) => require_absolute(&path_field, errors),
+        None => kind.validate_choice(errors),
     }
     validate_backend(&path.at(http_ingress_path::BACKEND), errors);
 }

@@ -61,8 +61,7 @@ pub(in crate::strategy) fn validate(spec: &FieldRef<'_, JobSpec>) -> Vec<FieldEr
     if spec.has(job_spec::POD_FAILURE_POLICY) {
         outcome_policies::validate_failure_policy(spec, &mut errors);
     } else {
-        spec.at(job_spec::POD_REPLACEMENT_POLICY)
-            .validate_one_of(&["Failed", "TerminatingOrFailed"], &mut errors);
+        spec.at(job_spec::POD_REPLACEMENT_POLICY).validate_choice(&mut errors);
     }
     errors.extend(pod_template::validate(&spec.at(job_spec::TEMPLATE), PodOwner::Job));
     errors

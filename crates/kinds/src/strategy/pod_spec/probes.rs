@@ -3,7 +3,7 @@
 use xebec_api::error::FieldError;
 use xebec_model::field::{Field, Json, Part};
 use xebec_model::{
-    Container, HttpGetAction, LifecycleHandler, Probe, container, http_get_action, http_header,
+    Container, HttpGetAction, LifecycleHandler, Probe, UriScheme, container, http_get_action, http_header,
     lifecycle_handler, probe,
 };
 
@@ -99,10 +99,10 @@ fn validate_action(handler: &FieldRef<'_, Probe>, errors: &mut Vec<FieldError>) 
 fn validate_http_get(action: &FieldRef<'_, HttpGetAction>, errors: &mut Vec<FieldError>) {
     action.at(http_get_action::PATH).require_value(errors);
     action.at(http_get_action::PORT).validate_port_or_name(errors);
-    action.at(http_get_action::SCHEME).require_one_of(&["HTTP", "HTTPS"], errors);
+    action.at(http_get_action::SCHEME).require_choice(errors);
     let protocol = action.at(http_get_action::PROTOCOL);
     protocol.validate_one_of(&["HTTP1", "HTTP2"], errors);
-    if protocol.text() == "HTTP2" && action.get(http_get_action::SCHEME) != "HTTP" {
+    if protocol.text() == "HTTP2" && !action.at(http_get_action::SCHEME).is(UriScheme::Http) {
         errors.push(protocol.invalid("is only supported with HTTP (H2C)"));
     } else if protocol.text() == "HTTP2" && !action.get(http_get_action::HOST).is_empty() {
         errors.push(action.at(http_get_action::HOST).invalid("must be empty when `protocol` is \"HTTP2\""));

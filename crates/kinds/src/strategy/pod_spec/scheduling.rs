@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
+use xebec_model::field::Choice as _;
 use xebec_model::{
     NodeSelectorOperator, NodeSelectorRequirement, PodSchedulingGate, PodSpec, TaintEffect, TolerationSpec,
-    TopologySpreadConstraint, node_selector_requirement, pod_scheduling_gate, pod_spec, toleration_spec,
-    topology_spread_constraint,
+    TopologySpreadConstraint, WhenUnsatisfiable, node_selector_requirement, pod_scheduling_gate, pod_spec,
+    toleration_spec, topology_spread_constraint,
 };
 
 use super::affinity;
@@ -49,7 +50,7 @@ fn validate_topology_spread(
     let identities = constraints.iter().map(|it| {
         (
             it.get(topology_spread_constraint::TOPOLOGY_KEY),
-            it.get(topology_spread_constraint::WHEN_UNSATISFIABLE),
+            it.text_of(topology_spread_constraint::WHEN_UNSATISFIABLE),
         )
     });
     let last_positions: BTreeMap<_, usize> = identities.zip(0..).collect();
@@ -65,9 +66,8 @@ fn validate_topology_spread(
             errors.push(key.required("can not be empty"));
         }
         let action = constraint.at(topology_spread_constraint::WHEN_UNSATISFIABLE);
-        let actions = ["DoNotSchedule", "ScheduleAnyway"];
-        if !actions.contains(&action.text()) {
-            errors.push(action.not_supported(&actions));
+        if WhenUnsatisfiable::parse(action.text()).is_none() {
+            errors.push(action.not_supported(WhenUnsatisfiable::NAMES));
         }
         if last_positions[&(key.text(), action.text())] > i {
             let path = format!("{}.{{topologyKey, whenUnsatisfiable}}", constraint.path);

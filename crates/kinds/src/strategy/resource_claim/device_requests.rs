@@ -61,7 +61,7 @@ fn add_name(prefix: &str, field: &FieldRef<'_, Text>, names: &mut Vec<String>, e
 
 fn validate_request(request: &FieldRef<'_, ExactDeviceRequest>, errors: &mut Vec<FieldError>) {
     request.at(exact::DEVICE_CLASS_NAME).require(name::dns_subdomain, errors);
-    request.at(exact::ALLOCATION_MODE).validate_one_of(&["All", "ExactCount"], errors);
+    request.at(exact::ALLOCATION_MODE).validate_choice(errors);
     request.at(exact::COUNT).validate_not_negative(errors);
     validate_selectors(&request.at(exact::SELECTORS), errors);
     if request.get(exact::ADMIN_ACCESS) {

@@ -27,7 +27,7 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
     validate_addresses(object, &spec, &mut errors);
     validate_ports(&spec, &mut errors);
     metadata::validate_labels(&spec.at(spec::SELECTOR), &mut errors);
-    spec.at(spec::SESSION_AFFINITY).require_one_of(&["ClientIP", "None"], &mut errors);
+    spec.at(spec::SESSION_AFFINITY).require_choice(&mut errors);
     let timeout = spec.at(spec::session_affinity_config::client_ip::TIMEOUT_SECONDS);
     if timeout.int().is_some_and(|seconds| !(1..=86_400).contains(&seconds)) {
         errors.push(timeout.invalid("must be greater than 0 and less than 86400"));
