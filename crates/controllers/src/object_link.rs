@@ -5,14 +5,14 @@ use ipnet::Ipv4Net;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::taint::{UNREACHABLE, taints};
-use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb};
+use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb, resource_slice};
 
 use crate::network::node_ipam::pod_cidrs;
 use crate::nodes::node_health;
 use crate::owner::{controller_name, owner_selector};
 use crate::resources::{
     DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
-    REPLICATION_CONTROLLERS, STATEFUL_SETS,
+    REPLICATION_CONTROLLERS, RESOURCE_SLICES, STATEFUL_SETS,
 };
 use crate::view::ClusterView;
 use crate::workloads::daemon_set::target_node;
@@ -39,6 +39,8 @@ pub enum ObjectLink {
     NodesWithPodCidr(Ipv4Net),
     /// The nodes that have a pod CIDR with this prefix length.
     NodesWithPrefixLength(u8),
+    /// The ResourceSlices of this driver and pool.
+    SlicesOfPool(String, String),
 }
 
 impl ObjectLink {
@@ -49,6 +51,7 @@ impl ObjectLink {
         match resource {
             PODS => daemon_pod_link(object).into_iter().collect(),
             NODES => node_links(object),
+            RESOURCE_SLICES => vec![pool_link(object)],
             EVENTS if event::TYPE.get(object) != "Normal" => {
                 vec![Self::WarningsOfObject(event::involved_object::UID.get(object).into())]
             }
@@ -69,6 +72,13 @@ impl ObjectLink {
 pub(crate) fn candidate_selectors(view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<Object> {
     let labels = object.labels().map(Some).chain([None]);
     labels.flat_map(|label| view.related(&selectors_link(resource, object, label))).collect()
+}
+
+/// The set of the slices in the same pool as this one.
+pub(crate) fn pool_link(slice: &Object) -> ObjectLink {
+    let (driver, pool) =
+        (resource_slice::spec::DRIVER.get(slice), resource_slice::spec::pool::NAME.get(slice));
+    ObjectLink::SlicesOfPool(driver.into(), pool.into())
 }
 
 fn selectors_link(resource: &str, object: &Object, label: Option<(&str, &str)>) -> ObjectLink {

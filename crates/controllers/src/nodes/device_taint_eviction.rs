@@ -19,6 +19,7 @@ use xebec_model::{
 use crate::conditions;
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::eviction::{EvictionTime, Evictor, stamp_taint, toleration_start};
+use crate::object_link::pool_link;
 use crate::plan::Plan;
 use crate::resources::{DEVICE_TAINT_RULES, PODS, RESOURCE_CLAIMS, RESOURCE_SLICES};
 use crate::view::ClusterView;
@@ -86,11 +87,8 @@ impl Controller for DeviceTaintEviction {
 
 /// Whether the driver has published a newer generation of the slice's pool. The scheduler reads only that.
 fn is_outdated(view: &dyn ClusterView, slice: &Object) -> bool {
-    view.list(RESOURCE_SLICES, None).iter().any(|other| {
-        spec::DRIVER.get(other) == spec::DRIVER.get(slice)
-            && spec::pool::NAME.get(other) == spec::pool::NAME.get(slice)
-            && spec::pool::GENERATION.get(other) > spec::pool::GENERATION.get(slice)
-    })
+    let generation = spec::pool::GENERATION.get(slice);
+    view.related(&pool_link(slice)).iter().any(|other| spec::pool::GENERATION.get(other) > generation)
 }
 
 /// A `NoExecute` taint and its devices.

@@ -47,8 +47,8 @@ pub trait CsiView {
     /// Returns one object.
     fn find(&self, resource: &str, namespace: &str, name: &str) -> Option<Object>;
 
-    /// The keys of all objects of a resource, in their order. Decodes nothing.
-    fn keys(&self, resource: &str) -> Vec<ObjectKey>;
+    /// The keys of the objects in a namespace, or of all, in their order. Decodes nothing.
+    fn keys(&self, resource: &str, namespace: Option<&str>) -> Vec<ObjectKey>;
 
     /// Whether a VolumeAttachment names this volume.
     fn has_attachment(&self, volume: &str) -> bool;
@@ -66,10 +66,10 @@ pub enum CsiWork {
 pub fn affected_keys(view: &dyn CsiView, resource: &str, object: &Object) -> Vec<ObjectKey> {
     let related = match resource {
         CSI_DRIVERS => {
-            return [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|all| view.keys(all)).concat();
+            return [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|all| view.keys(all, None)).concat();
         }
         VOLUME_ATTACHMENTS => volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)),
-        STORAGE_CLASSES => return view.keys(VOLUME_CLAIMS),
+        STORAGE_CLASSES => return view.keys(VOLUME_CLAIMS, None),
         VOLUME_CLAIMS => clone_source::key(object),
         VOLUMES => Some(claim_key(object)),
         _ => None,

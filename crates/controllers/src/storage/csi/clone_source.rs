@@ -33,7 +33,7 @@ pub(super) fn is_protected(source: &Object) -> bool {
 pub(super) fn find_work(view: &dyn CsiView, source: &Object) -> Option<CsiWork> {
     is_protected(source).then_some(())?;
     let source_key = Some(ObjectKey::from_object(VOLUME_CLAIMS, source));
-    let neighbors = view.keys(VOLUME_CLAIMS).into_iter().filter(|key| key.namespace == source.namespace());
+    let neighbors = view.keys(VOLUME_CLAIMS, Some(source.namespace())).into_iter();
     let has_waiting_clone = neighbors
         .filter_map(|key| view.find(VOLUME_CLAIMS, &key.namespace, &key.name))
         .any(|clone| key(&clone) == source_key && pvc::spec::VOLUME_NAME.get(&clone).is_empty());

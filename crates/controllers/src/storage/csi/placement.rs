@@ -43,7 +43,7 @@ pub(super) fn class_affinity(class: &Object) -> Option<NodeAffinity> {
 
 /// All nodes, lazily. Each volume starts at another, so that calls and new volumes spread.
 pub(super) fn nodes_for(view: &dyn CsiView, volume_name: &str) -> impl Iterator<Item = Object> {
-    let mut keys = view.keys(NODES);
+    let mut keys = view.keys(NODES, None);
     let start = volume_name.bytes().map(usize::from).sum::<usize>().checked_rem(keys.len());
     keys.rotate_left(start.unwrap_or_default());
     keys.into_iter().filter_map(move |key| view.find(NODES, "", &key.name))

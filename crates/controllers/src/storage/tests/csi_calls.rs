@@ -25,8 +25,8 @@ impl CsiView for TestCluster {
         self.get(resource, namespace, name)
     }
 
-    fn keys(&self, resource: &str) -> Vec<ObjectKey> {
-        object_keys(resource, &self.list(resource, None))
+    fn keys(&self, resource: &str, namespace: Option<&str>) -> Vec<ObjectKey> {
+        object_keys(resource, &self.list(resource, namespace))
     }
 
     fn has_attachment(&self, volume: &str) -> bool {
@@ -63,7 +63,8 @@ fn with_claim(class: &Value, claim: &Value) -> TestCluster {
 /// Makes the writes that need no driver, and returns the task that is due then.
 fn next_task(cluster: &mut TestCluster) -> Option<CsiTask> {
     settle(cluster);
-    let keys = [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|resource| CsiView::keys(cluster, resource));
+    let keys =
+        [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|resource| CsiView::keys(cluster, resource, None));
     let work = keys.concat().iter().find_map(|key| csi::find_work(cluster, key))?;
     match work {
         CsiWork::Task(task) => Some(*task),

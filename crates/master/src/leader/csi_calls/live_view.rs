@@ -47,10 +47,10 @@ impl CsiView for LiveView<'_> {
         self.term.objects.read(self.term.context.api.state().get(&Key::new(resource, namespace, name))?)
     }
 
-    fn keys(&self, resource: &str) -> Vec<ObjectKey> {
+    fn keys(&self, resource: &str, namespace: Option<&str>) -> Vec<ObjectKey> {
         let state = self.term.context.api.state();
         state
-            .list(resource, None)
+            .list(resource, namespace)
             .map(|(namespace, name, _)| ObjectKey::new(resource, &**namespace, &**name))
             .collect()
     }
