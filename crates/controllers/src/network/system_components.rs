@@ -74,7 +74,7 @@ impl Controller for SystemComponents {
         ensure(view, ENDPOINTS, manifests::kubernetes_endpoints(&masters), &mut plan);
         ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
-        ensure(view, SERVICE_ACCOUNTS, manifests::proxy_account(), &mut plan);
+        ensure(view, SERVICE_ACCOUNTS, manifests::account(manifests::PROXY), &mut plan);
         ensure(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
         let proxy_metrics = manifests::metrics_service(manifests::PROXY, manifests::PROXY_METRICS_PORT);
         ensure(view, SERVICES, proxy_metrics, &mut plan);

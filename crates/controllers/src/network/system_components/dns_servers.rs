@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 
-use super::manifests::{KUBE_SYSTEM, metrics_port};
+use super::manifests::{KUBE_SYSTEM, account, metrics_port, spread_deployment};
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -34,7 +34,8 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     if let Some(service) = service(settings) {
         ensure(view, SERVICES, service, plan);
     }
-    ensure(view, SERVICE_ACCOUNTS, account(), plan);
+    // The built-in role `system:kube-dns` is bound to it.
+    ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
     ensure(view, DEPLOYMENTS, deployment(settings), plan);
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
 }
@@ -57,16 +58,9 @@ fn service(settings: &ClusterSettings) -> Option<Object> {
     })))
 }
 
-/// Bound to the built-in role `system:kube-dns`.
-fn account() -> Object {
-    let metadata = json!({"namespace": KUBE_SYSTEM, "name": NAME});
-    object(json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}))
-}
-
 /// The pods reach the masters through the Service `kubernetes`, so that a change of the masters
 /// does not restart them.
 fn deployment(settings: &ClusterSettings) -> Object {
-    let labels = json!({"k8s-app": NAME});
     let probe = |path: &str| json!({"path": path, "port": HEALTH_PORT, "scheme": "HTTP"});
     let container = json!({
         "name": "dns", "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
@@ -85,26 +79,14 @@ fn deployment(settings: &ClusterSettings) -> Object {
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "256Mi"}},
         "securityContext": privileges::server_container_context(),
     });
-    object(json!({
-        "apiVersion": "apps/v1", "kind": "Deployment",
-        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": labels},
-        "spec": {
-            "replicas": REPLICAS,
-            "selector": {"matchLabels": labels},
-            "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": "25%"}},
-            "template": {
-                "metadata": {"labels": labels},
-                "spec": {
-                    "serviceAccountName": NAME, "dnsPolicy": "Default", "securityContext": privileges::server_pod_context(),
-                    "priorityClassName": "system-cluster-critical", "terminationGracePeriodSeconds": 10,
-                    "tolerations": [
-                        {"key": "CriticalAddonsOnly", "operator": "Exists"},
-                        {"key": "node-role.kubernetes.io/control-plane", "operator": "Exists", "effect": "NoSchedule"},
-                    ],
-                    "topologySpreadConstraints": node_spread::spread_constraints(NAME),
-                    "containers": [container],
-                },
-            },
-        },
-    }))
+    let spec = json!({
+        "serviceAccountName": NAME, "dnsPolicy": "Default", "securityContext": privileges::server_pod_context(),
+        "priorityClassName": "system-cluster-critical", "terminationGracePeriodSeconds": 10,
+        "tolerations": [
+            {"key": "CriticalAddonsOnly", "operator": "Exists"},
+            {"key": "node-role.kubernetes.io/control-plane", "operator": "Exists", "effect": "NoSchedule"},
+        ],
+        "containers": [container],
+    });
+    spread_deployment(NAME, REPLICAS, &json!("25%"), spec.into())
 }

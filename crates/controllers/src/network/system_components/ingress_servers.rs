@@ -5,12 +5,13 @@
 //! node that a client connects to sees its address.
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
+use xebec_model::{PodSpec, pod_spec};
 
-use super::manifests::{KUBE_SYSTEM, metrics_service};
+use super::manifests::{KUBE_SYSTEM, account, metrics_service, spread_deployment};
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -45,10 +46,15 @@ pub(super) fn is_managed(resource: &str, object: &Object) -> bool {
 /// Creates missing objects and corrects changed ones.
 pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan) {
     ensure(view, INGRESS_CLASSES, class(), plan);
-    ensure(view, SERVICE_ACCOUNTS, account(), plan);
+    ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
     ensure(view, SERVICES, service(), plan);
     ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
-    ensure(view, DEPLOYMENTS, deployment(view.settings()), plan);
+    ensure(
+        view,
+        DEPLOYMENTS,
+        spread_deployment(NAME, REPLICAS, &json!(1), server_spec(view.settings())),
+        plan,
+    );
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
     if ingress_service(view).is_some_and(|service| needs_true_peers(&service)) {
         ensure(view, DAEMON_SETS, daemon_set(view.settings()), plan);
@@ -70,12 +76,6 @@ fn class() -> Object {
     }))
 }
 
-fn account() -> Object {
-    object(
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": KUBE_SYSTEM, "name": NAME}}),
-    )
-}
-
 fn service() -> Object {
     let port = |name: &str, port: u16, node_port: u16| json!({"name": name, "port": port, "protocol": "TCP", "targetPort": name, "nodePort": node_port});
     object(json!({
@@ -88,26 +88,11 @@ fn service() -> Object {
     }))
 }
 
-/// The pods run on different nodes if possible.
-fn deployment(settings: &ClusterSettings) -> Object {
-    let labels = json!({"k8s-app": NAME});
-    let spec = pod_spec(settings, ("topologySpreadConstraints", node_spread::spread_constraints(NAME)));
-    object(json!({
-        "apiVersion": "apps/v1", "kind": "Deployment",
-        "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": labels},
-        "spec": {
-            "replicas": REPLICAS,
-            "selector": {"matchLabels": labels},
-            "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": 1}},
-            "template": {"metadata": {"labels": labels}, "spec": spec},
-        },
-    }))
-}
-
 /// A pod on every node. An update starts the new pod first, as no other node can stand in.
 fn daemon_set(settings: &ClusterSettings) -> Object {
     let labels = json!({"k8s-app": NAME, "component": PER_NODE});
-    let spec = pod_spec(settings, ("tolerations", json!([{"operator": "Exists"}])));
+    let mut spec = server_spec(settings);
+    pod_spec::TOLERATIONS.push(&mut spec, json!({"operator": "Exists"}));
     object(json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet",
         "metadata": {"namespace": KUBE_SYSTEM, "name": PER_NODE, "labels": labels},
@@ -121,7 +106,7 @@ fn daemon_set(settings: &ClusterSettings) -> Object {
 
 /// The pods reach the masters through the Service `kubernetes`, so that a change of the masters
 /// does not restart them.
-fn pod_spec(settings: &ClusterSettings, (placement_field, placement): (&str, Value)) -> Value {
+fn server_spec(settings: &ClusterSettings) -> PodSpec {
     let container = json!({
         "name": NAME, "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
         "command": ["/xebec", "ingress"],
@@ -138,7 +123,7 @@ fn pod_spec(settings: &ClusterSettings, (placement_field, placement): (&str, Val
     json!({
         "serviceAccountName": NAME, "priorityClassName": "system-cluster-critical",
         "terminationGracePeriodSeconds": GRACE_SECONDS, "securityContext": privileges::server_pod_context(),
-        placement_field: placement,
         "containers": [container],
     })
+    .into()
 }

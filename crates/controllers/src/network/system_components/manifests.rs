@@ -1,4 +1,5 @@
-//! The manifests of the system namespaces, the Service `kubernetes` and the proxy.
+//! The manifests of the system namespaces, the Service `kubernetes` and the proxy, and the parts that all
+//! components share.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +7,9 @@ use ipnet::{IpAdd as _, Ipv4Net};
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{PodSpec, pod_spec};
 
-use super::privileges;
+use super::{node_spread, privileges};
 use crate::ensure::object;
 use crate::network::endpoint_slice::MANAGED_BY;
 use crate::network::endpoint_slice::mirroring::SKIP_LABEL;
@@ -114,11 +116,31 @@ pub(super) fn metrics_service(component: &str, port: u16) -> Object {
     }))
 }
 
-/// Bound to the built-in role `system:node-proxier`.
-pub(super) fn proxy_account() -> Object {
-    object(
-        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"namespace": KUBE_SYSTEM, "name": PROXY}}),
-    )
+/// The ServiceAccount of a component.
+pub(super) fn account(component: &str) -> Object {
+    let metadata = json!({"namespace": KUBE_SYSTEM, "name": component});
+    object(json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}))
+}
+
+/// The Deployment of a component whose pods run on different nodes if possible.
+pub(super) fn spread_deployment(
+    component: &str,
+    replicas: u32,
+    max_surge: &Value,
+    mut spec: PodSpec,
+) -> Object {
+    let labels = json!({"k8s-app": component});
+    pod_spec::TOPOLOGY_SPREAD_CONSTRAINTS.set(&mut spec, node_spread::spread_constraints(component));
+    object(json!({
+        "apiVersion": "apps/v1", "kind": "Deployment",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": component, "labels": labels},
+        "spec": {
+            "replicas": replicas,
+            "selector": {"matchLabels": labels},
+            "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1, "maxSurge": max_surge}},
+            "template": {"metadata": {"labels": labels}, "spec": spec},
+        },
+    }))
 }
 
 /// The addresses of the masters, for the proxy, which starts before the Service `kubernetes` works.
