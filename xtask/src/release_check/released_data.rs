@@ -21,13 +21,13 @@ use crate::commands::{WorkspaceDirs, read_output, run_checked};
 
 struct EarlierRelease {
     commit: &'static str,
-    /// The highest that it supports. Level 2 came with encryption, backups and custom resources.
-    feature_level: u32,
+    /// Whether it has encryption, backups and custom resources, which need samples of their own.
+    has_more_formats: bool,
 }
 
 const RELEASES: [EarlierRelease; 2] = [
-    EarlierRelease { commit: "2ec7fc9", feature_level: 1 },
-    EarlierRelease { commit: "2b98a48", feature_level: 2 },
+    EarlierRelease { commit: "2ec7fc9", has_more_formats: false },
+    EarlierRelease { commit: "2b98a48", has_more_formats: true },
 ];
 
 const ARCHIVE_SUFFIX: &str = "-data.tar.zst";

@@ -13,7 +13,7 @@ use crate::commands::run_checked;
 /// Fills `dir` with the files of `inputs`, and with data folders and a backup that have their objects.
 pub(super) fn write(release: &EarlierRelease, binary: &Path, inputs: &Path, dir: &Path) -> Result<()> {
     run_checked(Command::new("cp").arg("--recursive").arg(inputs.join(".")).arg(dir))?;
-    if release.feature_level < 2 {
+    if !release.has_more_formats {
         fs::remove_file(dir.join("more-objects.yaml"))?;
     }
     let path = |name: &str| dir.join(name).display().to_string();
@@ -22,7 +22,7 @@ pub(super) fn write(release: &EarlierRelease, binary: &Path, inputs: &Path, dir:
         let master = TrialMaster::start(binary, &dir.join(name))?;
         master.xctl(&["apply", "--filename", &path("objects.yaml")])?;
         master.xctl(&["set", "image", NAMESPACE, "deployment/crane", "main=xebec.local/busybox:2"])?;
-        if release.feature_level >= 2 {
+        if release.has_more_formats {
             master.xctl(&["wait", "crd/boats.sea.example", "--for=condition=Established"])?;
             master.xctl(&[
                 "apply",
@@ -36,7 +36,7 @@ pub(super) fn write(release: &EarlierRelease, binary: &Path, inputs: &Path, dir:
     };
     start_with_objects("stopped")?.end_and_save("TERM", &dir.join("stopped"))?;
     start_with_objects("killed")?.end_and_save("KILL", &dir.join("killed"))?;
-    if release.feature_level >= 2 {
+    if release.has_more_formats {
         let master = start_with_objects(ENCRYPTED)?;
         master.xctl(&[
             "cluster",
