@@ -36,7 +36,7 @@ use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::error::AgentError;
 use crate::node::start_permit::StartPermit;
-use crate::pod::volumes::VolumeStore;
+use crate::pod::volumes::{VolumeError, VolumeStore};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How long an agent that stops waits for its pods' volumes, and for a master.
@@ -189,8 +189,8 @@ impl SelfFencing {
         Ok(())
     }
 
-    async fn stop_pod(&self, uid: &str) -> Result<(), String> {
-        self.runtime.stop_sandbox(uid).await.map_err(|error| error.to_string())?;
+    async fn stop_pod(&self, uid: &str) -> Result<(), VolumeError> {
+        self.runtime.stop_sandbox(uid).await?;
         self.volumes.release(uid).await
     }
 }

@@ -108,8 +108,8 @@ impl<'a> PodGuard<'a> {
     /// Gives up in time for a renewal, which may still spare the host.
     async fn stop_pod(&self, uid: &str) -> bool {
         let stopped = timeout(self.config().lease_length() / 3, self.node.stop_pod(uid)).await;
-        let log = |error: &String| tracing::error!(uid, error, "failed to stop a pod of a StatefulSet");
-        stopped.unwrap_or_else(|_| Err("timed out".to_owned())).inspect_err(log).is_ok()
+        let log = |error: &_| tracing::error!(uid, %error, "failed to stop a pod of a StatefulSet");
+        stopped.unwrap_or_else(|elapsed| Err(std::io::Error::from(elapsed).into())).inspect_err(log).is_ok()
     }
 
     pub(super) fn disarm(mut self) -> Result<(), AgentError> {

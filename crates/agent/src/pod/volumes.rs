@@ -39,7 +39,7 @@ use xebec_runtime::{BlockDevice, Mount, Runtime};
 
 use self::api_contents::ApiContents;
 use self::bounded_files::ContentsError;
-use self::error::VolumeError;
+pub(crate) use self::error::VolumeError;
 pub(crate) use self::external::{CsiDrivers, ExternalVolumes};
 use self::mounts::ContainerVolumes;
 pub(crate) use self::mounts::is_recursively_read_only;
@@ -121,19 +121,19 @@ impl VolumeStore {
         bound: &BoundPod,
         container: &Container,
         sources: &mut SourceReader<'_>,
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         let mounted = container::VOLUME_MOUNTS.get(container).map(|mount| volume_mount::NAME.get(mount));
         let devices = container::VOLUME_DEVICES.get(container).map(|device| volume_device::NAME.get(device));
         let (mut names, mut seen): (Vec<&str>, _) = (mounted.chain(devices).collect(), BTreeSet::new());
         names.retain(|name| seen.insert(*name));
         let deadline = Instant::now() + UPDATE_TIMEOUT;
         for name in names {
-            let volume = mounts::find_volume(bound, name).map_err(|error| error.to_string())?;
+            let volume = mounts::find_volume(bound, name)?;
             let outcome = self.set_up_volume(bound, volume, sources, deadline).await;
-            outcome.map_err(|cause| format!("MountVolume.SetUp failed for volume {name:?} : {cause}"))?;
+            outcome.map_err(|cause| VolumeError::SetUp { name: name.to_owned(), source: Box::new(cause) })?;
         }
-        self.container_volumes(bound, container).check_modes().map_err(|error| error.to_string())?;
-        self.set_up_service_account(bound, container, deadline).await.map_err(|error| error.to_string())
+        self.container_volumes(bound, container).check_modes()?;
+        self.set_up_service_account(bound, container, deadline).await
     }
 
     async fn set_up_service_account(
@@ -217,9 +217,8 @@ impl VolumeStore {
         bound: &BoundPod,
         container: &Container,
         env: &mut ContainerEnvironment,
-    ) -> Result<Vec<Mount>, String> {
-        let mut mounts =
-            self.container_volumes(bound, container).mounts(env).map_err(|error| error.to_string())?;
+    ) -> Result<Vec<Mount>, VolumeError> {
+        let mut mounts = self.container_volumes(bound, container).mounts(env)?;
         if self.service_account.is_mounted(bound, container) {
             let source = self.data_dir.volume(bound.object.uid(), TOKEN_VOLUME);
             mounts.push(Mount { takes_mount_points: true, ..Mount::bind(source, TOKEN_MOUNT_PATH, true) });
@@ -237,12 +236,11 @@ impl VolumeStore {
         bound: &BoundPod,
         container: &Container,
         mounts: &mut [Mount],
-    ) -> Result<(), String> {
+    ) -> Result<(), VolumeError> {
         let volumes = self.container_volumes(bound, container);
         let mut own = container::VOLUME_MOUNTS.get(container);
         for mount in mounts {
-            let relabel = own.next().map_or(Ok(true), |own| volumes.is_relabeled(own));
-            mount.relabel = relabel.map_err(|error| error.to_string())?;
+            mount.relabel = own.next().map_or(Ok(true), |own| volumes.is_relabeled(own))?;
         }
         Ok(())
     }
@@ -255,8 +253,8 @@ impl VolumeStore {
         &self,
         bound: &BoundPod,
         container: &Container,
-    ) -> Result<Vec<BlockDevice>, String> {
-        self.container_volumes(bound, container).devices().map_err(|error| error.to_string())
+    ) -> Result<Vec<BlockDevice>, VolumeError> {
+        self.container_volumes(bound, container).devices()
     }
 
     fn container_volumes<'a>(
@@ -276,8 +274,8 @@ impl VolumeStore {
     ///
     /// # Errors
     /// Which volume is still mounted, and why. The call can be repeated.
-    pub(crate) async fn release(&self, uid: &str) -> Result<(), String> {
-        Box::pin(self.external.release(uid)).await.map_err(|error| error.to_string())
+    pub(crate) async fn release(&self, uid: &str) -> Result<(), VolumeError> {
+        Box::pin(self.external.release(uid)).await
     }
 
     /// Removes a pod's volumes and logs from the node's disk.

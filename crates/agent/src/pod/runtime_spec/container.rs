@@ -47,7 +47,7 @@ impl ContainerSpecBuilder {
     ) -> Result<ContainerSpec, StartError> {
         let pod = &*bound.object;
         let container =
-            bound.container(name).ok_or_else(|| StartError::invalid_config("no such container".into()))?;
+            bound.container(name).ok_or_else(|| StartError::invalid_config("no such container"))?;
         let pid_namespace_of =
             ephemeral::target_run(pod, sandbox, name).map_err(StartError::invalid_config)?;
         resources::check_memory_limits(pod, container).map_err(StartError::invalid_config)?;

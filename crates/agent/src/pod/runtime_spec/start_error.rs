@@ -15,16 +15,16 @@ pub(crate) struct StartError {
 }
 
 impl StartError {
-    pub(crate) fn invalid_config(message: String) -> Self {
-        Self { cause: StartFailure::InvalidConfig, message }
+    pub(crate) fn invalid_config(error: impl ToString) -> Self {
+        Self { cause: StartFailure::InvalidConfig, message: error.to_string() }
     }
 
     pub(super) fn cannot_create(message: String) -> Self {
         Self { cause: StartFailure::CannotCreate, message }
     }
 
-    pub(crate) fn volume_not_ready(message: String) -> Self {
-        Self { cause: StartFailure::VolumeNotReady, message }
+    pub(crate) fn volume_not_ready(error: impl ToString) -> Self {
+        Self { cause: StartFailure::VolumeNotReady, message: error.to_string() }
     }
 
     pub(super) fn devices_not_ready(message: String) -> Self {

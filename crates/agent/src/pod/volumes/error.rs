@@ -29,6 +29,8 @@ pub(crate) enum VolumeError {
     NoSandbox,
     #[error("{0}")]
     SelinuxPolicy(String),
+    #[error("MountVolume.SetUp failed for volume {name:?} : {source}")]
+    SetUp { name: String, source: Box<Self> },
     #[error("UnmountVolume.TearDown failed for volume {name:?} : {source}")]
     TearDown { name: String, source: Box<Self> },
 

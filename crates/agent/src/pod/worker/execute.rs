@@ -353,7 +353,11 @@ impl PodWorker {
     /// Removes what is left of a pod without a sandbox: its files, and its object if the API still has one.
     pub(super) async fn forget(&mut self, pod: Option<&Object>) -> Result<(), RuntimeError> {
         self.tasks.stop_refresher().await;
-        self.node.volumes.release(&self.uid).await.map_err(RuntimeError::Invalid)?;
+        self.node
+            .volumes
+            .release(&self.uid)
+            .await
+            .map_err(|error| RuntimeError::Invalid(error.to_string()))?;
         self.node.volumes.remove_pod_files(&self.uid);
         match pod.filter(|_| !is_static_uid(&self.uid)) {
             Some(pod) => self.delete_from_api(pod).await,
