@@ -50,7 +50,7 @@ impl ApiServer {
             Err(error) if error.reason == Reason::NotFound => {}
             found => return found,
         }
-        self.barrier().await?;
+        self.store().barrier().await?;
         find(&self.kinds(&self.state()))
     }
 

@@ -33,11 +33,11 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_kinds::warnings::deprecated_version;
 
-pub(crate) use authorization::{Selectors, refused};
+pub(crate) use authorization::{AccessControl, Selectors, refused};
 pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use plugins::token_volume;
-pub(crate) use propose::WriteDecision;
+pub(crate) use propose::{Proposer, WriteDecision};
 pub(crate) use received_body::ReceivedBody;
 pub(crate) use user_slots::UserSlots;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
@@ -177,7 +177,7 @@ impl ApiServer {
             }
             let attributes = authorization::attributes(verb.as_str(), target, &resource, selectors);
             ctx.audit.record_target(&attributes, target.row.version());
-            self.check_access(ctx, &attributes).await?;
+            self.access_control().check_access(ctx, &attributes).await?;
             if let Some(detail) = deprecated_version(&target.row).filter(|_| ctx.wants_warnings()) {
                 ctx.warnings.add(detail);
             }

@@ -12,7 +12,7 @@ use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::compilation_cache::CompilationCache;
 use crate::pagination::history::RevisionHistory;
-use crate::pipeline::{AdmissionRegistry, UserSlots};
+use crate::pipeline::{AccessControl, AdmissionRegistry, Proposer, UserSlots};
 use crate::pod_streams::NodeDialer;
 use crate::priority_levels::FairnessPolicy;
 use crate::prometheus_metrics::PrometheusMetrics;
@@ -101,6 +101,14 @@ impl ApiServer {
     #[must_use]
     pub fn state(&self) -> Arc<State> {
         self.store.state()
+    }
+
+    pub(crate) fn access_control(&self) -> AccessControl<'_> {
+        AccessControl { store: &*self.store, authorizer: &self.authorizer, user_slots: &self.user_slots }
+    }
+
+    pub(crate) fn proposer(&self) -> Proposer<'_> {
+        Proposer { store: &*self.store, ids: &*self.settings.ids }
     }
 
     /// When the server started. Periodic work of all watches is aligned to it, so that it happens

@@ -31,7 +31,7 @@ impl ApiServer {
     /// # Errors
     /// The first write that failed. The other writes are made anyway, and the call can be repeated.
     pub async fn reconcile_system_objects(&self, ctx: &RequestContext) -> Result<(), ApiError> {
-        self.barrier().await?;
+        self.store().barrier().await?;
         let mut namespaces = all();
         let contents = namespaces.split_off(NAMESPACES.len());
         let mut outcomes = Vec::new();

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use http::{Method, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
+use xebec_api::error::ApiError;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
@@ -88,7 +89,7 @@ impl RemoteContent<'_> {
     }
 
     async fn delete(&self, path: &str) -> Result<DeleteAnswer, OutboundError> {
-        self.server.barrier().await?;
+        self.server.store().barrier().await.map_err(ApiError::from)?;
         if !self.namespace.is_terminating(self.server) {
             return Err(OutboundError::new("the namespace is gone"));
         }

@@ -9,7 +9,8 @@ use xebec_api::error::{ApiError, Reason};
 
 use crate::authentication::node_key::NODE_KEY;
 use crate::authentication::{account_groups, account_name};
-use crate::{AUTHENTICATED_GROUP, AccessRequest, ApiServer, RequestContext, User};
+use crate::pipeline::AccessControl;
+use crate::{AUTHENTICATED_GROUP, AccessRequest, RequestContext, User};
 
 const EXTRA_PREFIX: &str = "impersonate-extra-";
 const AUTHENTICATION_API: &str = "authentication.k8s.io";
@@ -32,7 +33,7 @@ fn is_impersonation_header(name: &HeaderName) -> bool {
 /// # Errors
 /// `Forbidden`, or `BadRequest` for invalid headers.
 pub(crate) async fn impersonate(
-    server: &ApiServer,
+    access: AccessControl<'_>,
     context: RequestContext,
     headers: &HeaderMap,
 ) -> Result<RequestContext, ApiError> {
@@ -40,7 +41,7 @@ pub(crate) async fn impersonate(
         return Ok(context);
     }
     let mut user = requested_user(headers).map_err(|message| ApiError::new(Reason::BadRequest, message))?;
-    authorize(server, &context, &user).await?;
+    authorize(access, &context, &user).await?;
     add_implied_groups(&mut user);
     tracing::info!(
         by = context.user.name,
@@ -52,7 +53,7 @@ pub(crate) async fn impersonate(
     Ok(RequestContext { user, impersonator: Some(Arc::new(context.user)), ..context })
 }
 
-async fn authorize(server: &ApiServer, context: &RequestContext, user: &User) -> Result<(), ApiError> {
+async fn authorize(access: AccessControl<'_>, context: &RequestContext, user: &User) -> Result<(), ApiError> {
     let extra: Vec<_> =
         user.extra.iter().map(|(key, values)| (format!("userextras/{key}"), values)).collect();
     let request = |group, resource, name| AccessRequest::new("impersonate", group, resource, "", name);
@@ -66,7 +67,7 @@ async fn authorize(server: &ApiServer, context: &RequestContext, user: &User) ->
         requests.extend(values.iter().map(|value| request(AUTHENTICATION_API, resource, value)));
     }
     for request in &requests {
-        server.check_access(context, request).await?;
+        access.check_access(context, request).await?;
     }
     Ok(())
 }

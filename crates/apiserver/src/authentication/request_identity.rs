@@ -58,7 +58,7 @@ pub(crate) async fn identify(
     if let Some(IdentityObserver(observe)) = extensions.get() {
         observe();
     }
-    impersonation::impersonate(server, context, headers).await
+    impersonation::impersonate(server.access_control(), context, headers).await
 }
 
 /// The context of the sender of a request with these extensions and headers.

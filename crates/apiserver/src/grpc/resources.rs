@@ -127,7 +127,10 @@ impl ResourcesService {
     ) -> Result<v1::DiscoverResponse, ApiError> {
         let (ctx, request) = self.open(request)?;
         if !request.schemas_of.is_empty() {
-            self.server.check_access(&ctx, &AccessRequest::for_path("get", "/openapi/v3")).await?;
+            self.server
+                .access_control()
+                .check_access(&ctx, &AccessRequest::for_path("get", "/openapi/v3"))
+                .await?;
         }
         let kinds = self.server.kinds(&self.server.state());
         Ok(v1::DiscoverResponse {

@@ -6,7 +6,8 @@
 
 use xebec_api::error::{ApiError, Reason};
 
-use crate::{AccessRequest, ApiServer, RequestContext, Target, Verb};
+use super::UserSlots;
+use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, Verb};
 
 /// The selectors of a list or watch. A node agent may read only its own pods.
 #[derive(Clone, Copy, Debug, Default)]
@@ -27,7 +28,15 @@ pub(super) fn attributes<'a>(
     AccessRequest { field_selector: selectors.field, label_selector: selectors.label, ..request }
 }
 
-impl ApiServer {
+/// Decides what a user may do, by the roles in the store.
+#[derive(Clone, Copy)]
+pub(crate) struct AccessControl<'a> {
+    pub(crate) store: &'a dyn Store,
+    pub(crate) authorizer: &'a Authorizer,
+    pub(crate) user_slots: &'a UserSlots,
+}
+
+impl AccessControl<'_> {
     /// Authorizes a further verb that a request turns out to need.
     pub(crate) async fn authorize_request(
         &self,
@@ -39,41 +48,20 @@ impl ApiServer {
         self.check_access(ctx, &attributes(verb.as_str(), target, &target.resource(), selectors)).await
     }
 
-    /// Authorizes a request by this master's own state, for services such as logs and exec.
-    ///
-    /// # Errors
-    /// `Forbidden`, logged, with the message of Kubernetes.
-    pub fn authorize(&self, ctx: &RequestContext, verb: &str, target: &Target) -> Result<(), ApiError> {
-        let resource = target.resource();
-        let attributes = attributes(verb, target, &resource, Selectors::default());
-        if self.authorizer().allows(&self.state(), &ctx.user, &attributes) {
-            return Ok(());
-        }
-        Err(refused(ctx, &attributes))
-    }
-
-    /// Authorizes a request for a path that is not a resource.
-    ///
-    /// # Errors
-    /// `Forbidden`, logged, with the message of Kubernetes.
-    pub async fn authorize_path(&self, ctx: &RequestContext, verb: &str, path: &str) -> Result<(), ApiError> {
-        self.check_access(ctx, &AccessRequest::for_path(verb, path)).await
-    }
-
-    /// Like [`ApiServer::authorize`], but decides a refusal again behind a barrier.
+    /// Authorizes a request. A refusal is decided again behind a barrier.
     ///
     /// # Errors
     /// `Forbidden`, logged, with the message of Kubernetes; `TooManyRequests` if too many refusals of
     /// this user are being decided again.
-    pub async fn check_access(
+    pub(crate) async fn check_access(
         &self,
         ctx: &RequestContext,
         attributes: &AccessRequest<'_>,
     ) -> Result<(), ApiError> {
-        let is_allowed = || self.authorizer().allows(&self.state(), &ctx.user, attributes);
+        let is_allowed = || self.authorizer.allows(&self.store.state(), &ctx.user, attributes);
         if !is_allowed() {
-            let _slot = self.user_slots().acquire_recheck_slot(ctx).await?;
-            self.barrier().await?;
+            let _slot = self.user_slots.acquire_recheck_slot(ctx).await?;
+            self.store.barrier().await?;
             if !is_allowed() {
                 return Err(refused(ctx, attributes));
             }

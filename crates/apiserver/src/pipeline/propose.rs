@@ -21,7 +21,8 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_state::{ProposalId, RefusalReason, State, Transaction, TransactionReply};
 
 use super::proposal_outcome::{ProposalOutcome, find_outcome};
-use crate::{ApiServer, RequestContext, StoreError};
+use crate::clock::IdGenerator;
+use crate::{RequestContext, Store, StoreError};
 
 /// How often a write is decided before the caller gets a conflict.
 const MAX_ATTEMPTS: usize = 32;
@@ -64,15 +65,17 @@ enum ProposalResult<T> {
     Unknown(PendingProposal<T>, String),
 }
 
-impl ApiServer {
-    /// Waits until this master has applied all writes that were acknowledged anywhere.
-    pub(crate) async fn barrier(&self) -> Result<(), ApiError> {
-        Ok(self.store().barrier().await?)
-    }
+/// Turns the decisions of a verb into entries of the log.
+#[derive(Clone, Copy)]
+pub(crate) struct Proposer<'a> {
+    pub(crate) store: &'a dyn Store,
+    pub(crate) ids: &'a dyn IdGenerator,
+}
 
+impl Proposer<'_> {
     /// Decides and proposes until the write is applied or fails permanently.
     pub(crate) async fn commit<T, D>(
-        &self,
+        self,
         ctx: &RequestContext,
         mut decide: impl FnMut(Arc<State>) -> D + Send,
     ) -> Result<T, ApiError>
@@ -82,7 +85,7 @@ impl ApiServer {
         let mut unknown: Vec<PendingProposal<T>> = Vec::new();
         let mut fresh = false;
         for _ in 0..MAX_ATTEMPTS {
-            let state = self.state();
+            let state = self.store.state();
             if let Some(response) = find_applied(&state, &mut unknown)? {
                 return Ok(response);
             }
@@ -90,9 +93,9 @@ impl ApiServer {
                 Ok(decision) if !ctx.dry_run && !decision.transaction.operations.is_empty() => decision,
                 unproposed => {
                     if !fresh {
-                        self.barrier().await.map_err(|error| still_unknown(error, &unknown))?;
+                        self.store.barrier().await.map_err(|error| still_unknown(error.into(), &unknown))?;
                         fresh = true;
-                        if self.state().revision() != state.revision() {
+                        if self.store.state().revision() != state.revision() {
                             continue;
                         }
                     }
@@ -104,10 +107,10 @@ impl ApiServer {
             match result {
                 ProposalResult::Done(response) => return Ok(response),
                 ProposalResult::StateChanged => {
-                    self.barrier().await.map_err(|error| still_unknown(error, &unknown))?
+                    self.store.barrier().await.map_err(|error| still_unknown(error.into(), &unknown))?
                 }
                 ProposalResult::Unknown(attempt, detail) => {
-                    self.store().barrier().await.map_err(|_| unknown_outcome(&detail))?;
+                    self.store.barrier().await.map_err(|_| unknown_outcome(&detail))?;
                     unknown.push(attempt);
                 }
             }
@@ -128,9 +131,9 @@ impl ApiServer {
     ) -> Result<ProposalResult<T>, ApiError> {
         debug_assert!(!ctx.dry_run, "a dry run is never proposed");
         debug_assert!(!decision.transaction.preconditions.is_empty(), "a proposal cannot be applied twice");
-        let id = self.settings().ids.proposal();
+        let id = self.ids.proposal();
         let transaction = Transaction { fence: ctx.fence, id: Some(id), ..decision.transaction };
-        match self.store().propose(transaction.clone()).await {
+        match self.store.propose(transaction.clone()).await {
             Ok(TransactionReply::Applied { revisions }) => {
                 Ok(ProposalResult::Done((decision.finish)(&revisions)))
             }

@@ -30,7 +30,7 @@ impl ApiServer {
         let resource = target.resource();
         let attributes = AccessRequest::new(verb, "", &resource, namespace, name);
         ctx.audit.record_target(&attributes, target.row.version());
-        self.check_access(ctx, &attributes).await?;
+        self.access_control().check_access(ctx, &attributes).await?;
         tracing::info!(audit_id = ctx.audit_id, user = ctx.user.name, verb, ?target, "opening a pod stream");
         self.get(&RequestContext::internal("streams"), &target.subresource("")).await
     }

@@ -25,7 +25,7 @@ pub(super) async fn serve(
     let access = AccessRequest { field_selector: query.get("fieldSelector"), ..info.attributes() };
     // `caller` has authorized a path without a resource.
     if access.path.is_empty() {
-        server.check_access(ctx, &access).await?;
+        server.access_control().check_access(ctx, &access).await?;
     }
     if let Some(outage) = &remote.outage {
         return Err(unavailable(format!(

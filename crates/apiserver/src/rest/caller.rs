@@ -62,7 +62,8 @@ async fn serve(
     if let Some(context) = context {
         if !attributes.path.is_empty() {
             if !is_public(attributes.path) {
-                api.server.authorize_path(&context, attributes.verb, attributes.path).await?;
+                let path = AccessRequest::for_path(attributes.verb, attributes.path);
+                api.server.access_control().check_access(&context, &path).await?;
             }
             _seat = api.server.acquire_seat(&context, attributes).await?;
         }

@@ -46,7 +46,9 @@ impl HealthCheck {
     async fn passes(self, server: &ApiServer) -> bool {
         match self {
             Self::Ping => true,
-            Self::Raft => matches!(tokio::time::timeout(CHECK_TIMEOUT, server.barrier()).await, Ok(Ok(()))),
+            Self::Raft => {
+                matches!(tokio::time::timeout(CHECK_TIMEOUT, server.store().barrier()).await, Ok(Ok(())))
+            }
             Self::TokenKeys => server.token_keys().is_some(),
             Self::Shutdown => !server.settings().shutdown.is_cancelled(),
         }

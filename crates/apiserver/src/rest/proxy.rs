@@ -87,6 +87,7 @@ async fn authorized_object<'a>(
     // As in Kubernetes, `resourceNames` include the scheme and the port.
     let (target, resource) = (&path.target, path.target.resource());
     server
+        .access_control()
         .check_access(ctx, &AccessRequest::new(verb, "", &resource, &target.namespace, &target.name))
         .await?;
     let address = ProxyAddress::parse(&target.name)?;

@@ -446,11 +446,11 @@ async fn repeated_refusals_do_not_delay_other_users() {
         held.push(api.0.user_slots().acquire_recheck_slot(&eve).await.expect("within the share"));
     }
     let output = async |context: &RequestContext| {
-        api.0.check_access(context, &secret).await.expect_err("refused").reason
+        api.0.access_control().check_access(context, &secret).await.expect_err("refused").reason
     };
     assert_eq!(output(&eve).await, Reason::TooManyRequests);
     assert_eq!(output(&jane).await, Reason::Forbidden, "other users are not throttled");
-    let discovery = api.0.check_access(&eve, &AccessRequest::for_path("get", "/api")).await;
+    let discovery = api.0.access_control().check_access(&eve, &AccessRequest::for_path("get", "/api")).await;
     assert!(discovery.is_ok(), "allowed requests need no second decision");
     held.clear();
     assert_eq!(output(&eve).await, Reason::Forbidden);

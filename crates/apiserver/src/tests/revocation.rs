@@ -86,7 +86,9 @@ async fn impersonation_does_not_outlive_the_senders_token() {
     let (fixture, api, token) = with_pod_token().await;
     let mut headers = HeaderMap::new();
     headers.insert("impersonate-user", "system:serviceaccount:default:bot".parse().expect("ASCII"));
-    let disguised = impersonate(&api.0, context(&fixture, &token), &headers).await.expect("an editor may");
+    let disguised = impersonate(api.0.access_control(), context(&fixture, &token), &headers)
+        .await
+        .expect("an editor may");
     let mut watch = watch(&api, &disguised).await;
     assert!(!ends(&mut watch, LONG).await);
     hold_and_delete(&api, "pods", "web").await;

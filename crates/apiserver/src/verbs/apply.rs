@@ -15,7 +15,9 @@ use crate::object_rules::managed_fields::{FieldOwners, WrittenKind};
 use crate::object_rules::metadata::NewIdentity;
 use crate::object_rules::{depth, size};
 use crate::pipeline::decode::{self, BodyKind};
-use crate::pipeline::{AdmissionContext, ReceivedBody, Selectors, WriteDecision, WriteRequest};
+use crate::pipeline::{
+    AccessControl, AdmissionContext, ReceivedBody, Selectors, WriteDecision, WriteRequest,
+};
 use crate::request::option_parsing;
 use crate::{ApiServer, RequestContext, Target, Verb};
 
@@ -62,10 +64,11 @@ impl ApiServer {
         let scope = subresource::write_scope(&target.row, part);
         let configuration = read_configuration(target, body)?;
         let identity = NewIdentity::generate(&*self.settings().ids, &configuration);
-        let request = &ApplyRequest { target, configuration, scope, force, identity };
+        let request =
+            &ApplyRequest { access: self.access_control(), target, configuration, scope, force, identity };
         let write = &WriteRequest::new(self, ctx, target);
         let decide = |state| async move { request.decide(&write.on(&state)).await };
-        let applied = self.commit(ctx, decide).await?;
+        let applied = self.proposer().commit(ctx, decide).await?;
         Ok(AppliedObject { object: stored_form::decode(target, applied.object), ..applied })
     }
 }
@@ -93,6 +96,7 @@ fn read_configuration(target: &Target, mut body: Object) -> Result<Object, ApiEr
 
 /// What stays the same when an apply is decided again.
 struct ApplyRequest<'a> {
+    access: AccessControl<'a>,
     /// The target in the version of the request.
     target: &'a Target,
     configuration: Object,
@@ -115,10 +119,7 @@ impl ApplyRequest<'_> {
     }
 
     async fn create(&self, admission: &AdmissionContext<'_>) -> Result<WriteDecision<Object>, ApiError> {
-        admission
-            .server
-            .authorize_request(admission.ctx, Verb::Create, self.target, Selectors::default())
-            .await?;
+        self.access.authorize_request(admission.ctx, Verb::Create, self.target, Selectors::default()).await?;
         let uid = self.configuration.uid();
         if !uid.is_empty() {
             return Err(self.target.conflict(&format!(

@@ -83,19 +83,20 @@ impl ApiServer {
         ctx: &RequestContext,
         bindings: &[Binding],
     ) -> Result<Vec<BindResult>, ApiError> {
-        self.commit(ctx, |state| async move {
-            let state = &state;
-            let decision = self.decide_bindings(ctx, bindings, state);
-            // A failure on a stale state is not final: the bindings are decided again.
-            let stale = decision.failed && decision.decision.transaction.operations.is_empty();
-            if stale && bindings.len() == 1 {
-                let mut outcomes = (decision.decision.finish)(&[]);
-                return Err(outcomes.remove(0).expect_err("the only binding failed"));
-            }
-            Ok(decision.decision)
-        })
-        .await
-        .or_else(|error| if bindings.len() == 1 { Ok(vec![Err(error)]) } else { Err(error) })
+        self.proposer()
+            .commit(ctx, |state| async move {
+                let state = &state;
+                let decision = self.decide_bindings(ctx, bindings, state);
+                // A failure on a stale state is not final: the bindings are decided again.
+                let stale = decision.failed && decision.decision.transaction.operations.is_empty();
+                if stale && bindings.len() == 1 {
+                    let mut outcomes = (decision.decision.finish)(&[]);
+                    return Err(outcomes.remove(0).expect_err("the only binding failed"));
+                }
+                Ok(decision.decision)
+            })
+            .await
+            .or_else(|error| if bindings.len() == 1 { Ok(vec![Err(error)]) } else { Err(error) })
     }
 
     fn decide_bindings(

@@ -74,7 +74,7 @@ impl ApiServer {
         let target = &Target { name: object.name().to_owned(), ..requested.clone() };
         let identity = &NewIdentity::generate(&*self.settings().ids, object);
         let write = &WriteRequest::new(self, ctx, target);
-        let created = self.commit(ctx, |state| async move {
+        let created = self.proposer().commit(ctx, |state| async move {
             let state = &state;
             let admission = write.on(state);
             decide(&admission, object.clone(), identity, FieldOwners::Compared).await

@@ -74,7 +74,7 @@ impl ApiServer {
             return Err(method_not_allowed(target, "delete"));
         }
         let write = &WriteRequest::new(self, ctx, target);
-        let deleted = self.commit(ctx, |state| async move {
+        let deleted = self.proposer().commit(ctx, |state| async move {
             let state = &state;
             let admission = write.on(state);
             let old = read_converted(self, state, admission.target).await?;

@@ -40,7 +40,7 @@ impl ApiServer {
         };
         let handler = move |(matcher, (options, dry_run)): (ObjectFilter, (DeleteOptions, bool))| async move {
             let ctx = &RequestContext { dry_run, ..ctx.clone() };
-            self.barrier().await?;
+            self.store().barrier().await?;
             let limit = PageLimit { bytes: usize::MAX, ..PageLimit::new(selection.limit) };
             let page = self.read_page(&self.state(), &matcher, None, limit).await?;
             let mut items = Vec::with_capacity(page.items.len());

@@ -34,28 +34,29 @@ impl ApiServer {
         let ctx = &RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
         let (pod, options) = (&target.clone().subresource(""), &options);
         let write = &WriteRequest::new(self, ctx, pod);
-        self.commit(ctx, |state| async move {
-            let state = &state;
-            let admission = write.on(state);
-            let mut old = read(state, pod)?;
-            let updated_budget = update_budget(state, &old)?;
-            if is_active(&old) {
-                disruption::mark_target(
-                    &mut old,
-                    "EvictionByEvictionAPI",
-                    "Eviction API: evicting",
-                    admission.now,
-                );
-            }
-            let mut decision = delete::decide(&admission, &old, options).await?;
-            if let Some((key, budget)) = updated_budget {
-                let transaction = &mut decision.transaction;
-                transaction.preconditions.push(Precondition::AtRevision(key.clone(), revision(&budget)));
-                transaction.operations.push(codec::put(key, &budget));
-            }
-            Ok(decision)
-        })
-        .await?;
+        self.proposer()
+            .commit(ctx, |state| async move {
+                let state = &state;
+                let admission = write.on(state);
+                let mut old = read(state, pod)?;
+                let updated_budget = update_budget(state, &old)?;
+                if is_active(&old) {
+                    disruption::mark_target(
+                        &mut old,
+                        "EvictionByEvictionAPI",
+                        "Eviction API: evicting",
+                        admission.now,
+                    );
+                }
+                let mut decision = delete::decide(&admission, &old, options).await?;
+                if let Some((key, budget)) = updated_budget {
+                    let transaction = &mut decision.transaction;
+                    transaction.preconditions.push(Precondition::AtRevision(key.clone(), revision(&budget)));
+                    transaction.operations.push(codec::put(key, &budget));
+                }
+                Ok(decision)
+            })
+            .await?;
         let success =
             json!({"apiVersion": "v1", "kind": "Status", "metadata": {}, "status": "Success", "code": 201});
         let Value::Object(map) = success else { unreachable!("a literal map") };

@@ -17,7 +17,7 @@ impl ApiServer {
         let handler = async {
             target.check_scope(true)?;
             target.check_name()?;
-            self.barrier().await?;
+            self.store().barrier().await?;
             let object = read_converted(self, &self.state(), &target.stored()).await?;
             match target.part() {
                 None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),

@@ -146,8 +146,9 @@ impl ApiServer {
         }
         let token = ContinueToken::decode(&options.continue_token)?;
         let Some(revision) = token.revision else { return Ok((self.state_for("").await?, Some(token))) };
-        if token.is_too_old(self.settings().clock.now()) {
-            expiry_marker::advance_past(self, revision).await?;
+        let now = self.settings().clock.now();
+        if token.is_too_old(now) {
+            expiry_marker::advance_past(&**self.store(), revision, now).await?;
             return Err(token.expired());
         }
         match self.state_at(target, revision).await? {
@@ -174,7 +175,7 @@ impl ApiServer {
     /// other value is a minimum revision.
     pub(super) async fn state_for(&self, version: &str) -> Result<Arc<State>, ApiError> {
         match version {
-            "" => self.barrier().await?,
+            "" => self.store().barrier().await?,
             "0" => {}
             version => self.wait_for(parse_revision(version)?).await?,
         }

@@ -53,7 +53,7 @@ impl ApiServer {
             ctx.audit.record_patch(patch.borrow());
             let patch = patch.borrow();
             let write = &WriteRequest::new(self, ctx, target);
-            let patched = self.commit(ctx, |state| async move {
+            let patched = self.proposer().commit(ctx, |state| async move {
                 let state = &state;
                 let admission = write.on(state);
                 let old = read_converted(self, state, admission.target).await?;

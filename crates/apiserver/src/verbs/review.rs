@@ -25,16 +25,16 @@ impl ApiServer {
     ) -> Result<Object, ApiError> {
         decode::run(ctx, &mut review, target, decode::BodyKind::Whole)?;
         size::check_unstored(&review)?;
-        self.barrier().await?;
+        self.store().barrier().await?;
         let state = self.state();
         let status = match target.row.kind() {
             "SelfSubjectReview" => json!({"userInfo": ctx.user.to_user_info()}),
-            "SelfSubjectAccessReview" => access::evaluate(self, &state, &ctx.user, &review)?,
+            "SelfSubjectAccessReview" => access::evaluate(self.authorizer(), &state, &ctx.user, &review)?,
             "SubjectAccessReview" | "LocalSubjectAccessReview" => {
                 let user = access::subject(target, &review)?;
-                access::evaluate(self, &state, &user, &review)?
+                access::evaluate(self.authorizer(), &state, &user, &review)?
             }
-            "SelfSubjectRulesReview" => rules::evaluate(self, &state, &ctx.user, &review)?,
+            "SelfSubjectRulesReview" => rules::evaluate(self.authorizer(), &state, &ctx.user, &review)?,
             "TokenReview" => Box::pin(token::evaluate(self, &state, &review)).await?,
             _ => return Err(method_not_allowed(target, "create")),
         };

@@ -25,7 +25,7 @@ impl ApiServer {
         let targets: Vec<Target> =
             names.map(|(namespace, name, _)| Target::object(row, namespace, name)).collect();
         for target in targets {
-            self.commit(ctx, |state| ready(decide(&state, &target))).await?;
+            self.proposer().commit(ctx, |state| ready(decide(&state, &target))).await?;
         }
         Ok(())
     }

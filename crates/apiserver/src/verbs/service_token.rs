@@ -36,7 +36,7 @@ impl ApiServer {
         })?;
         // The token is created from this master's own state, which must include a pod that was just
         // bound.
-        self.barrier().await?;
+        self.store().barrier().await?;
         self.sign(ctx, target, request, &keys)
     }
 
@@ -71,7 +71,7 @@ impl ApiServer {
                 .as_ref()
                 .map(|pod| ObjectClaim { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
         };
-        node_request::check(self, &state, &ctx.user, &claims, pod.as_ref(), &account)?;
+        node_request::check(self.authorizer(), &state, &ctx.user, &claims, pod.as_ref(), &account)?;
         let mut response = request.clone();
         object::metadata::CREATION_TIMESTAMP.set(&mut response, now);
         spec::AUDIENCES.set(&mut response, audiences);

@@ -53,7 +53,7 @@ impl ApiServer {
             check_body(ctx, &mut object, target, BodyKind::Whole)?;
             let object = &object;
             let write = &WriteRequest::new(self, ctx, target);
-            let updated = self.commit(ctx, |state| async move {
+            let updated = self.proposer().commit(ctx, |state| async move {
                 let state = &state;
                 let admission = write.on(state);
                 let old = read_converted(self, state, admission.target).await?;

@@ -52,7 +52,7 @@ impl ApiServer {
             return Ok(());
         }
         // No precondition protects this decision, so it needs a current state.
-        self.barrier().await?;
+        self.store().barrier().await?;
         let (write, state) = (WriteRequest::new(self, ctx, target), self.state());
         let Some(mut dynamic) = DynamicAdmission::new(&write.on(&state), operation) else { return Ok(()) };
         dynamic.mutate(object, None, check).await?;

@@ -7,11 +7,11 @@ use xebec_api::object::Object;
 use xebec_model::subject_access_review::spec::{self, non_resource_attributes, resource_attributes};
 use xebec_state::State;
 
-use crate::{AccessRequest, ApiServer, Target, User};
+use crate::{AccessRequest, Authorizer, Target, User};
 
 /// Whether a user has the requested access.
 pub(super) fn evaluate(
-    server: &ApiServer,
+    authorizer: &Authorizer,
     state: &State,
     user: &User,
     review: &Object,
@@ -30,12 +30,12 @@ pub(super) fn evaluate(
                 };
                 let mut attributes = AccessRequest::new(verb, group, &resource, namespace, name);
                 attributes.field_selector = field_selector::RAW_SELECTOR.get(review);
-                server.authorizer().allows(state, user, &attributes)
+                authorizer.allows(state, user, &attributes)
             }
             (false, true) => {
                 let (verb, path) =
                     (non_resource_attributes::VERB.get(review), non_resource_attributes::PATH.get(review));
-                server.authorizer().allows(state, user, &AccessRequest::for_path(verb, path))
+                authorizer.allows(state, user, &AccessRequest::for_path(verb, path))
             }
             _ => {
                 let detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified";

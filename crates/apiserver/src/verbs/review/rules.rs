@@ -7,7 +7,7 @@ use xebec_model::{resource_rule, self_subject_rules_review, subject_rules_review
 use xebec_state::State;
 
 use crate::authorizer::{PolicyRule, RuleValues};
-use crate::{ApiServer, MASTERS_GROUP, User};
+use crate::{Authorizer, MASTERS_GROUP, User};
 
 /// The maximum size of the listed rules. A user can hold far more, and the request is tiny.
 const MAX_LISTED_BYTES: usize = 2 << 20;
@@ -16,7 +16,7 @@ const RULE_OVERHEAD_BYTES: usize = 64;
 const VALUE_OVERHEAD_BYTES: usize = 3;
 
 pub(super) fn evaluate(
-    server: &ApiServer,
+    authorizer: &Authorizer,
     state: &State,
     user: &User,
     review: &Object,
@@ -34,7 +34,7 @@ pub(super) fn evaluate(
     let mut omission =
         user.node().map(|_| "the node authorizer decides per object and cannot list its rules");
     let mut listed_bytes = 0;
-    for rule in server.authorizer().grants(state).rules_for_user(user, namespace) {
+    for rule in authorizer.grants(state).rules_for_user(user, namespace) {
         listed_bytes += json_bytes(rule);
         if listed_bytes > MAX_LISTED_BYTES {
             omission = Some("the user has too many rules: only the first ones are listed");

@@ -18,14 +18,14 @@ use crate::authentication::service_account::TokenClaims;
 use crate::authorizer::bound_volume;
 use crate::pipeline::token_volume;
 use crate::store::codec;
-use crate::{AccessRequest, ApiServer, User};
+use crate::{AccessRequest, Authorizer, User};
 
 /// The verb with which RBAC allows a node more. The resource is the audience, and the name the account's.
 const AUDIENCE_VERB: &str = "request-serviceaccounts-token-audience";
 
 /// Refuses a token that a node may not have. Other users always pass.
 pub(super) fn check(
-    server: &ApiServer,
+    authorizer: &Authorizer,
     state: &State,
     user: &User,
     claims: &TokenClaims,
@@ -45,7 +45,7 @@ pub(super) fn check(
     let names: &[&str] = if is_for_api { &["", requested] } else { &[requested] };
     let is_granted = |audience: &&str| {
         let request = AccessRequest::new(AUDIENCE_VERB, "", audience, &claims.namespace, &claims.account);
-        server.authorizer().allows(state, user, &request)
+        authorizer.allows(state, user, &request)
     };
     if names_audience(state, pod, names)
         || is_for_api && has_implied_token(pod, account)

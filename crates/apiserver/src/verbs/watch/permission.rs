@@ -7,7 +7,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::authentication::revocation::{REVOCATION_CHECK_INTERVAL, StreamCredentials};
-use crate::{AccessRequest, ApiServer, RequestContext, Target, User, Verb, WatchOptions};
+use crate::clock::Clock;
+use crate::pipeline::AccessControl;
+use crate::{AccessRequest, RequestContext, Target, User, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -38,10 +40,10 @@ impl WatchPermission {
     }
 
     /// Whether the user has lost the permission, by this master's own state. Checks only at intervals.
-    pub(super) fn is_lost(&mut self, server: &ApiServer, now: Instant) -> bool {
+    pub(super) fn is_lost(&mut self, access: AccessControl<'_>, clock: &dyn Clock, now: Instant) -> bool {
         if now >= self.next_revocation_check {
             self.next_revocation_check = now + REVOCATION_CHECK_INTERVAL;
-            if self.credentials.check(&server.state(), server.settings().clock.now()).is_err() {
+            if self.credentials.check(&access.store.state(), clock.now()).is_err() {
                 return true;
             }
         }
@@ -56,6 +58,6 @@ impl WatchPermission {
             label_selector: &self.label_selector,
             ..AccessRequest::new(verb, target.row.group(), &resource, namespace, &target.name)
         };
-        !server.authorizer().allows(&server.state(), &self.user, &attributes)
+        !access.authorizer.allows(&access.store.state(), &self.user, &attributes)
     }
 }

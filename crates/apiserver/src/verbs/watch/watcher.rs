@@ -59,7 +59,7 @@ impl Watcher {
         let now = Instant::now();
         self.server.settings().shutdown.is_cancelled()
             || self.end <= now
-            || self.permission.is_lost(&self.server, now)
+            || self.permission.is_lost(self.server.access_control(), &*self.server.settings().clock, now)
     }
 
     async fn step(&mut self) -> WatchStep {
