@@ -24,10 +24,15 @@ use xebec_state::State;
 
 pub use front_proxy::FrontProxy;
 pub(crate) use front_proxy::add_identity;
+pub use metric_queries::query_metric;
+pub use registration::maintain_api_services;
+#[cfg(test)]
+pub(crate) use registration::sync_api_services;
 pub(crate) use remote_api::{ExternalVersion, RemoteApi, RemoteDocument};
 
-use crate::ApiServer;
+use crate::Store;
 use crate::compilation_cache::CompilationCache;
+use crate::outbound::Outbound;
 use crate::store::codec;
 
 const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
@@ -35,26 +40,32 @@ const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
 /// The remote APIs by the name of their APIService, `VERSION.GROUP`.
 type RemoteApis = BTreeMap<String, Arc<RemoteApi>>;
 
-/// What a server keeps for aggregated APIs.
-#[derive(Default)]
-pub(crate) struct ApiAggregator {
+/// Knows the aggregated APIs, and calls their servers in the master's own name.
+pub struct ApiAggregator {
+    store: Arc<dyn Store>,
+    outbound: Arc<Outbound>,
     front_proxy: OnceLock<FrontProxy>,
     remotes: CompilationCache<RemoteApis>,
     sweeps: namespace_sweep::SweepQueue,
 }
 
-impl ApiServer {
+impl ApiAggregator {
+    pub(crate) fn new(store: Arc<dyn Store>, outbound: Arc<Outbound>) -> Self {
+        let (front_proxy, remotes, sweeps) = Default::default();
+        Self { store, outbound, front_proxy, remotes, sweeps }
+    }
+
     /// Sets the identity of this master toward aggregated API servers. Call it before the first request.
     pub fn set_front_proxy(&self, front_proxy: FrontProxy) {
         // Only the first call has an effect: connections keep the identity that they began with.
-        let _ = self.aggregator().front_proxy.set(front_proxy);
+        let _ = self.front_proxy.set(front_proxy);
     }
 
     /// The remote API that serves a path: `/apis/GROUP/VERSION` and everything below it.
     pub(crate) fn remote_api(&self, path: &str) -> Option<Arc<RemoteApi>> {
         let mut segments = path.strip_prefix("/apis/")?.split('/');
         let (group, version) = (segments.next()?, segments.next()?);
-        let remotes = self.remote_apis(&self.state());
+        let remotes = self.remote_apis(&self.store.state());
         remotes
             .values()
             .find(|remote| remote.group == group && remote.version == version && remote.is_in_charge())
@@ -63,15 +74,20 @@ impl ApiServer {
 
     /// The group versions of all remote APIs, for discovery.
     pub(crate) async fn external_versions(&self) -> Vec<ExternalVersion> {
-        let remotes = self.remote_apis(&self.state());
-        join_all(remotes.values().filter(|remote| remote.is_in_charge()).map(|remote| remote.describe(self)))
-            .await
+        let remotes = self.remote_apis(&self.store.state());
+        join_all(
+            remotes
+                .values()
+                .filter(|remote| remote.is_in_charge())
+                .map(|remote| remote.describe(&self.outbound)),
+        )
+        .await
     }
 
     /// The OpenAPI 3 documents of the remote APIs that have one, by a path such as `apis/example.com/v1`.
     pub(crate) async fn remote_openapi_documents(&self) -> BTreeMap<String, RemoteDocument> {
-        let remotes = self.remote_apis(&self.state());
-        let documents = join_all(remotes.values().map(|remote| remote.openapi(self))).await;
+        let remotes = self.remote_apis(&self.store.state());
+        let documents = join_all(remotes.values().map(|remote| remote.openapi(&self.outbound))).await;
         remotes
             .values()
             .zip(documents)
@@ -80,14 +96,13 @@ impl ApiServer {
     }
 
     fn remote_apis(&self, state: &State) -> Arc<RemoteApis> {
-        let aggregator = self.aggregator();
-        aggregator.remotes.get(state, &[API_SERVICES], |previous| {
+        self.remotes.get(state, &[API_SERVICES], |previous| {
             let compile = |service: Object| {
                 let known = previous.and_then(|previous| previous.get(service.name()));
                 let remote = match known.filter(|known| known.resource_version == service.resource_version())
                 {
                     Some(unchanged) => unchanged.clone(),
-                    None => Arc::new(RemoteApi::from_service(&service, aggregator.front_proxy.get())?),
+                    None => Arc::new(RemoteApi::from_service(&service, self.front_proxy.get())?),
                 };
                 Some((service.name().to_owned(), remote))
             };

@@ -19,14 +19,28 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_state::State;
 
-use crate::ApiServer;
+use crate::Store;
+use crate::clock::IdGenerator;
+use crate::compilation_cache::CompilationCache;
+use crate::outbound::Outbound;
 use crate::store::codec;
 
-impl ApiServer {
+/// Looks up the kinds that the cluster serves, and converts objects between their versions.
+pub struct ServedKinds {
+    store: Arc<dyn Store>,
+    ids: Arc<dyn IdGenerator>,
+    outbound: Arc<Outbound>,
+    compiled: CompilationCache<KindRegistry>,
+}
+
+impl ServedKinds {
+    pub(crate) fn new(store: Arc<dyn Store>, ids: Arc<dyn IdGenerator>, outbound: Arc<Outbound>) -> Self {
+        Self { store, ids, outbound, compiled: CompilationCache::default() }
+    }
+
     /// The kinds of a state. The result is the same `Arc` until a definition changes.
-    #[must_use]
-    pub fn kinds(&self, state: &State) -> Arc<KindRegistry> {
-        self.compiled_kinds().get(state, &[DEFINITIONS], |previous| compile(state, previous))
+    pub(crate) fn registry(&self, state: &State) -> Arc<KindRegistry> {
+        self.compiled.get(state, &[DEFINITIONS], |previous| compile(state, previous))
     }
 
     /// Looks up the target of a request. Requests for built-in kinds never wait for the registry.
@@ -46,18 +60,18 @@ impl ApiServer {
         &self,
         find: impl Fn(&KindRegistry) -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
-        match find(&self.kinds(&self.state())) {
+        match find(&self.registry(&self.store.state())) {
             Err(error) if error.reason == Reason::NotFound => {}
             found => return found,
         }
-        self.store().barrier().await?;
-        find(&self.kinds(&self.state()))
+        self.store.barrier().await?;
+        find(&self.registry(&self.store.state()))
     }
 
     /// Whether the definition of `row` is gone in `state`, or serves its objects differently.
     pub(crate) fn is_outdated(&self, state: &State, row: &Resource) -> bool {
         row.custom.as_ref().is_some_and(|custom| {
-            let kinds = self.kinds(state);
+            let kinds = self.registry(state);
             let current = kinds.custom_kind(row.group(), row.plural());
             current.is_none_or(|current| current.definition().fingerprint != custom.definition.fingerprint)
         })

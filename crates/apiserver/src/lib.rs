@@ -44,11 +44,13 @@ pub mod system_objects;
 mod verbs;
 mod watch_hub;
 
-pub use aggregation::FrontProxy;
+pub use aggregation::{ApiAggregator, FrontProxy, maintain_api_services, query_metric};
 pub use authentication::request_identity::IdentityObserver;
 pub use authentication::{node_key, node_lock, service_account};
 pub use authorizer::{AccessRequest, Authorizer};
-pub use pipeline::WebhookFailure;
+pub use custom_kinds::ServedKinds;
+pub use outbound::{NodeDialer, Outbound};
+pub use pipeline::{AdmissionControl, Authentication, WebhookFailure};
 pub use request::context::{
     AUTHENTICATED_GROUP, DEFAULT_TIMEOUT, FieldValidation, MASTERS_GROUP, NODE_USER_PREFIX, NODES_GROUP,
     RequestContext, User, Warnings,

@@ -13,12 +13,16 @@ mod destination;
 mod service_endpoints;
 mod webhook_client;
 
+use std::sync::{Arc, OnceLock};
+
 use bytes::Bytes;
 use http::Response;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::Incoming;
-use xebec_api::error::ApiError;
+use tonic::transport::Channel;
+use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
+use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_state::{Key, State};
 
 pub(crate) use client_tls::{ClientCredentials, ServerTrust};
@@ -27,7 +31,7 @@ pub(crate) use destination::Destination;
 pub(crate) use service_endpoints::{EndpointError, ServiceReference};
 pub(crate) use webhook_client::WebhookClient;
 
-use crate::ApiServer;
+use crate::Store;
 use crate::store::codec;
 
 /// The maximum size of an answer that a master reads into memory.
@@ -58,6 +62,63 @@ impl From<ApiError> for OutboundError {
     }
 }
 
+/// Connects to node agents.
+#[tonic::async_trait]
+pub trait NodeDialer: Send + Sync + 'static {
+    /// A channel to the agent of a node.
+    ///
+    /// # Errors
+    /// Why the node cannot be reached.
+    async fn dial(&self, node: &str) -> Result<Channel, String>;
+}
+
+/// A master's way into the cluster: the endpoints of Services, and the tunnels to nodes.
+pub struct Outbound {
+    store: Arc<dyn Store>,
+    dialer: OnceLock<Arc<dyn NodeDialer>>,
+}
+
+impl Outbound {
+    pub(crate) fn new(store: Arc<dyn Store>) -> Self {
+        Self { store, dialer: OnceLock::new() }
+    }
+
+    /// Sets the dialer for node agents. Without it, no pod can be reached.
+    pub fn set_dialer(&self, dialer: Arc<dyn NodeDialer>) {
+        // Only the first call has an effect: a server has one connection to its nodes.
+        let _ = self.dialer.set(dialer);
+    }
+
+    /// A random endpoint of a Service, by this master's own state.
+    pub(crate) fn resolve(&self, service: &ServiceReference) -> Result<Destination, EndpointError> {
+        service.resolve(&self.store.state(), rand::random())
+    }
+
+    /// A client for the agent of a node, over a new tunnel.
+    pub(crate) async fn node_client(&self, node: &str) -> Result<NodeClient<Channel>, ApiError> {
+        self.node_channel(node).await.map(NodeClient::new)
+    }
+
+    /// A new tunnel to the agent of a node.
+    ///
+    /// # Errors
+    /// `ServiceUnavailable` if the node cannot be reached.
+    pub async fn node_channel(&self, node: &str) -> Result<Channel, ApiError> {
+        let dialer = self.dialer.get().ok_or_else(|| {
+            ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
+        })?;
+        dialer.dial(node).await.map_err(|detail| unreachable_node(node, detail))
+    }
+}
+
+/// The error for an unreachable node. The details name the node, so that nobody suspects the masters.
+fn unreachable_node(node: &str, detail: String) -> ApiError {
+    let mut error = ApiError::new(Reason::ServiceUnavailable, detail);
+    error.details.insert("kind".to_owned(), "nodes".into());
+    error.details.insert("name".to_owned(), node.into());
+    error
+}
+
 /// The body of a successful answer. A redirect is a failure.
 pub(crate) async fn read_answer(response: Response<Incoming>) -> Result<Bytes, OutboundError> {
     let status = response.status();
@@ -75,9 +136,9 @@ pub(crate) async fn read_answer(response: Response<Incoming>) -> Result<Bytes, O
     Err(OutboundError(format!("the server answered {status}: {:?}", quote.trim())))
 }
 
-/// Services and tunnels need the server, which a task that outlives its request does not have.
-fn require_cluster(server: Option<&ApiServer>) -> Result<&ApiServer, OutboundError> {
-    server.ok_or_else(|| OutboundError::new("this call cannot reach a Service: use a URL"))
+/// Services and tunnels need [`Outbound`], which a task that outlives its request does not have.
+fn require_cluster(outbound: Option<&Outbound>) -> Result<&Outbound, OutboundError> {
+    outbound.ok_or_else(|| OutboundError::new("this call cannot reach a Service: use a URL"))
 }
 
 pub(crate) fn stored_object(state: &State, resource: &str, namespace: &str, name: &str) -> Option<Object> {

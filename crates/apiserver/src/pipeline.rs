@@ -33,6 +33,7 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_kinds::warnings::deprecated_version;
 
+pub use authentication::Authentication;
 pub(crate) use authorization::{AccessControl, Selectors, refused};
 pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
@@ -40,6 +41,7 @@ pub(crate) use plugins::token_volume;
 pub(crate) use propose::{Proposer, WriteDecision};
 pub(crate) use received_body::ReceivedBody;
 pub(crate) use user_slots::UserSlots;
+pub use write_request::AdmissionControl;
 pub(crate) use write_request::{AdmissionContext, WriteRequest};
 
 use self::plugins::{

@@ -9,8 +9,6 @@ mod pod;
 mod ports;
 mod requests;
 
-use std::sync::Arc;
-
 use futures::StreamExt;
 use futures::stream::BoxStream;
 use jiff::Timestamp;
@@ -30,28 +28,12 @@ use permission::{input_until, responses_until};
 pub use ports::{PodPorts, PortResponseStream};
 pub(crate) use requests::RequestStream;
 
-/// Connects to node agents.
-#[tonic::async_trait]
-pub trait NodeDialer: Send + Sync + 'static {
-    /// A channel to the agent of a node.
-    ///
-    /// # Errors
-    /// Why the node cannot be reached.
-    async fn dial(&self, node: &str) -> Result<Channel, String>;
-}
-
 /// The log of a container, in chunks.
 pub type LogStream = BoxStream<'static, Result<bytes::Bytes, ApiError>>;
 /// The output of a process. The exit code comes last, unless only the attachment ended.
 pub type ProcessOutputStream = BoxStream<'static, Result<exec_response::Message, ApiError>>;
 
 impl ApiServer {
-    /// Sets the dialer for node agents. Without it, no pod can be reached.
-    pub fn set_dialer(&self, dialer: Arc<dyn NodeDialer>) {
-        // Only the first call has an effect: a server has one connection to its nodes.
-        let _ = self.dialer_slot().set(dialer);
-    }
-
     /// The log of a container.
     ///
     /// # Errors
@@ -177,33 +159,8 @@ impl ApiServer {
             let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
             ApiError::new(Reason::BadRequest, detail)
         })?;
-        self.node_client(node).await
+        self.outbound().node_client(node).await
     }
-
-    /// A client for the agent of a node, over a new tunnel.
-    pub(crate) async fn node_client(&self, node: &str) -> Result<NodeClient<Channel>, ApiError> {
-        self.node_channel(node).await.map(NodeClient::new)
-    }
-
-    /// A new tunnel to the agent of a node.
-    ///
-    /// # Errors
-    /// `ServiceUnavailable` if the node cannot be reached.
-    pub async fn node_channel(&self, node: &str) -> Result<Channel, ApiError> {
-        let unavailable = |detail: String| ApiError::new(Reason::ServiceUnavailable, detail);
-        let dialer = self.dialer_slot().get();
-        let dialer =
-            dialer.ok_or_else(|| unavailable("this server has no connection to the nodes".into()))?;
-        dialer.dial(node).await.map_err(|detail| unreachable_node(node, detail))
-    }
-}
-
-/// The error for an unreachable node. The details name the node, so that nobody suspects the masters.
-fn unreachable_node(node: &str, detail: String) -> ApiError {
-    let mut error = ApiError::new(Reason::ServiceUnavailable, detail);
-    error.details.insert("kind".to_owned(), "nodes".into());
-    error.details.insert("name".to_owned(), node.into());
-    error
 }
 
 fn outputs(responses: Streaming<v1::ExecResponse>) -> ProcessOutputStream {

@@ -12,19 +12,21 @@ use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
 use crate::compilation_cache::CompilationCache;
 use crate::pagination::history::RevisionHistory;
-use crate::pipeline::{AccessControl, AdmissionRegistry, Proposer, UserSlots};
-use crate::pod_streams::NodeDialer;
+use crate::pipeline::{
+    AccessControl, AdmissionControl, AdmissionRegistry, Authentication, Proposer, UserSlots,
+};
 use crate::priority_levels::FairnessPolicy;
 use crate::prometheus_metrics::PrometheusMetrics;
 use crate::resource_usage::{NodeUsage, UsageCache};
 use crate::watch_hub::WatchHub;
-use crate::{ApiServerSettings, Store};
+use crate::{ApiServerSettings, Outbound, ServedKinds, Store};
 
 /// Serves requests from a [`Store`].
 pub struct ApiServer {
     store: Arc<dyn Store>,
     settings: ApiServerSettings,
-    kinds: CompilationCache<KindRegistry>,
+    outbound: Arc<Outbound>,
+    kinds: ServedKinds,
     admission: AdmissionRegistry,
     authorizer: Authorizer,
     user_slots: UserSlots,
@@ -35,7 +37,6 @@ pub struct ApiServer {
     aggregator: ApiAggregator,
     usage_cache: UsageCache,
     token_keys: ArcSwapOption<TokenKeys>,
-    dialer: OnceLock<Arc<dyn NodeDialer>>,
     usage: OnceLock<Arc<dyn NodeUsage>>,
     started_at: Instant,
 }
@@ -52,23 +53,23 @@ impl ApiServer {
         let (authorizer, history) = (Authorizer::default(), RevisionHistory::default());
         let usage_cache = UsageCache::default();
         let token_keys = ArcSwapOption::new(settings.token_keys.take().map(Arc::new));
-        let (dialer, usage) = (OnceLock::new(), OnceLock::new());
+        let (outbound, usage) = (Arc::new(Outbound::new(store.clone())), OnceLock::new());
         let started_at = Instant::now();
         Self {
             watch_hub: WatchHub::start(store.clone()),
             prometheus_metrics: PrometheusMetrics::default(),
+            kinds: ServedKinds::new(store.clone(), settings.ids.clone(), outbound.clone()),
+            admission: AdmissionRegistry::new(outbound.clone()),
+            aggregator: ApiAggregator::new(store.clone(), outbound.clone()),
             store,
             settings,
-            kinds: CompilationCache::default(),
-            admission: AdmissionRegistry::default(),
             authorizer,
             user_slots,
             fairness: CompilationCache::default(),
             history,
-            aggregator: ApiAggregator::default(),
             usage_cache,
             token_keys,
-            dialer,
+            outbound,
             usage,
             started_at,
         }
@@ -103,22 +104,56 @@ impl ApiServer {
         self.store.state()
     }
 
+    /// The kinds of a state. The result is the same `Arc` until a definition changes.
+    #[must_use]
+    pub fn kinds(&self, state: &State) -> Arc<KindRegistry> {
+        self.kinds.registry(state)
+    }
+
+    /// The stage that identifies the sender of a request.
+    #[must_use]
+    pub fn authentication(&self) -> Authentication<'_> {
+        let Self { store, settings, token_keys, outbound, .. } = self;
+        Authentication { store, settings, token_keys, outbound }
+    }
+
     pub(crate) fn access_control(&self) -> AccessControl<'_> {
         AccessControl { store: &*self.store, authorizer: &self.authorizer, user_slots: &self.user_slots }
+    }
+
+    /// The stage that changes or refuses a write: plugins, webhooks and policies.
+    #[must_use]
+    pub fn admission_control(&self) -> AdmissionControl<'_> {
+        let Self { store, settings, authorizer, kinds, admission, token_keys, .. } = self;
+        AdmissionControl { store: &**store, settings, authorizer, kinds, registry: admission, token_keys }
     }
 
     pub(crate) fn proposer(&self) -> Proposer<'_> {
         Proposer { store: &*self.store, ids: &*self.settings.ids }
     }
 
+    /// The connections to Services and nodes.
+    #[must_use]
+    pub fn outbound(&self) -> &Outbound {
+        &self.outbound
+    }
+
+    /// The lookup of kinds, and the conversion between their versions.
+    #[must_use]
+    pub fn served_kinds(&self) -> &ServedKinds {
+        &self.kinds
+    }
+
+    /// The aggregated APIs.
+    #[must_use]
+    pub fn aggregator(&self) -> &ApiAggregator {
+        &self.aggregator
+    }
+
     /// When the server started. Periodic work of all watches is aligned to it, so that it happens
     /// together.
     pub(crate) fn started_at(&self) -> Instant {
         self.started_at
-    }
-
-    pub(crate) fn admission_registry(&self) -> &AdmissionRegistry {
-        &self.admission
     }
 
     pub(crate) fn user_slots(&self) -> &UserSlots {
@@ -133,10 +168,6 @@ impl ApiServer {
         &self.history
     }
 
-    pub(crate) fn compiled_kinds(&self) -> &CompilationCache<KindRegistry> {
-        &self.kinds
-    }
-
     pub(crate) fn watch_hub(&self) -> &WatchHub {
         &self.watch_hub
     }
@@ -145,16 +176,8 @@ impl ApiServer {
         &self.prometheus_metrics
     }
 
-    pub(crate) fn aggregator(&self) -> &ApiAggregator {
-        &self.aggregator
-    }
-
     pub(crate) fn usage_cache(&self) -> &UsageCache {
         &self.usage_cache
-    }
-
-    pub(crate) fn dialer_slot(&self) -> &OnceLock<Arc<dyn NodeDialer>> {
-        &self.dialer
     }
 
     pub(crate) fn usage_slot(&self) -> &OnceLock<Arc<dyn NodeUsage>> {

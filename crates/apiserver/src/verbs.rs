@@ -30,7 +30,7 @@ use crate::custom_kinds::custom_storage;
 use crate::object_rules::allocation::{self, Allocation};
 use crate::pipeline::{AdmissionContext, WriteDecision, quota};
 use crate::store::codec;
-use crate::{ApiServer, Target};
+use crate::{ServedKinds, Target};
 
 pub(crate) use patch::operations as json_patch_operations;
 pub(crate) use watch::permission::PERMISSION_CHECK_INTERVAL;
@@ -42,8 +42,8 @@ fn read(state: &State, target: &Target) -> Result<Object, ApiError> {
 }
 
 /// Like [`read`], with a custom object converted to the target's version.
-async fn read_converted(server: &ApiServer, state: &State, target: &Target) -> Result<Object, ApiError> {
-    server.convert_one(&target.row, read(state, target)?).await
+async fn read_converted(kinds: &ServedKinds, state: &State, target: &Target) -> Result<Object, ApiError> {
+    kinds.convert_one(&target.row, read(state, target)?).await
 }
 
 /// The revision of an object that was read by [`read`].
@@ -59,8 +59,8 @@ fn allocate(
 ) -> Result<Allocation, ApiError> {
     let mut allocation = Allocation::default();
     if admission.target.row.storage_name() == "services" {
-        let seed = admission.settings().ids.random();
-        allocation = allocation::plan(admission.state, admission.settings(), old, new.as_deref_mut(), seed)?;
+        let seed = admission.settings.ids.random();
+        allocation = allocation::plan(admission.state, admission.settings, old, new.as_deref_mut(), seed)?;
     }
     if let Some(new) = new {
         let charged = quota::charge(admission, new, old)?;

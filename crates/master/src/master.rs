@@ -175,8 +175,8 @@ async fn start(
         stop: stop.clone(),
         config: Arc::new(config),
     });
-    shared.api.set_dialer(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
-    shared.api.set_front_proxy(crate::pki::issue_front_proxy(&shared.keys.authority)?);
+    shared.api.outbound().set_dialer(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
+    shared.api.aggregator().set_front_proxy(crate::pki::issue_front_proxy(&shared.keys.authority)?);
     shared.api.set_usage(Arc::new(AgentUsageClient(Arc::downgrade(&shared))));
     // The receiver is gone only during shutdown.
     let _ = context_sender.send(shared.clone());

@@ -7,43 +7,43 @@ use xebec_api::name;
 use xebec_kinds::metric_query::{MetricAnswer, MetricQuery, MetricSubject};
 
 use super::RemoteApi;
+use crate::outbound::Outbound;
 use crate::resource_usage::usage_lists::pod_metrics_list;
 use crate::{ApiServer, RequestContext};
 
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'*');
 
-impl ApiServer {
-    /// The current samples of a metric. It takes at most a few seconds.
-    ///
-    /// # Errors
-    /// Why the metric's API is missing or did not answer.
-    pub async fn query_metric(&self, ctx: &RequestContext, query: &MetricQuery) -> MetricAnswer {
-        let (group, versions) = query.api();
-        let remotes =
-            versions.iter().filter_map(|version| self.remote_api(&format!("/apis/{group}/{version}")));
-        let list = match (remotes.min_by_key(|remote| remote.outage.is_some()), &query.subject) {
-            (Some(remote), _) => Box::pin(self.ask_remote(&remote, query)).await?,
-            (None, MetricSubject::PodUsage { pods, .. }) => {
-                let list = Box::pin(pod_metrics_list(self, ctx, [query.namespace.as_str(), ""], pods));
-                list.await.map_err(|error| error.message)?
-            }
-            (None, _) => return Err(format!("no APIService serves {group}: install a metrics adapter")),
-        };
-        Ok(query.samples(&list))
-    }
-
-    async fn ask_remote(&self, remote: &RemoteApi, query: &MetricQuery) -> Result<Value, String> {
-        let service = format!("APIService \"{}.{}\"", remote.version, remote.group);
-        if let Some(outage) = &remote.outage {
-            return Err(format!("{service} is not available: {outage}"));
+/// The current samples of a metric. It takes at most a few seconds.
+///
+/// # Errors
+/// Why the metric's API is missing or did not answer.
+pub async fn query_metric(server: &ApiServer, ctx: &RequestContext, query: &MetricQuery) -> MetricAnswer {
+    let (group, versions) = query.api();
+    let remotes = versions
+        .iter()
+        .filter_map(|version| server.aggregator().remote_api(&format!("/apis/{group}/{version}")));
+    let list = match (remotes.min_by_key(|remote| remote.outage.is_some()), &query.subject) {
+        (Some(remote), _) => Box::pin(ask_remote(server.outbound(), &remote, query)).await?,
+        (None, MetricSubject::PodUsage { pods, .. }) => {
+            let list = Box::pin(pod_metrics_list(server, ctx, [query.namespace.as_str(), ""], pods));
+            list.await.map_err(|error| error.message)?
         }
-        let path = format!("/{}/{}", remote.path(), relative_uri(query)?);
-        let destination = remote.service.resolve(&self.state(), rand::random());
-        let destination = destination.map_err(|error| format!("{service}: {error}"))?;
-        let body =
-            remote.fetch(self, destination, &path).await.map_err(|error| format!("{service}: {error}"))?;
-        serde_json::from_slice(&body).map_err(|error| format!("{service} sent no JSON: {error}"))
+        (None, _) => return Err(format!("no APIService serves {group}: install a metrics adapter")),
+    };
+    Ok(query.samples(&list))
+}
+
+async fn ask_remote(outbound: &Outbound, remote: &RemoteApi, query: &MetricQuery) -> Result<Value, String> {
+    let service = format!("APIService \"{}.{}\"", remote.version, remote.group);
+    if let Some(outage) = &remote.outage {
+        return Err(format!("{service} is not available: {outage}"));
     }
+    let path = format!("/{}/{}", remote.path(), relative_uri(query)?);
+    let destination = outbound.resolve(&remote.service);
+    let destination = destination.map_err(|error| format!("{service}: {error}"))?;
+    let body =
+        remote.fetch(outbound, destination, &path).await.map_err(|error| format!("{service}: {error}"))?;
+    serde_json::from_slice(&body).map_err(|error| format!("{service} sent no JSON: {error}"))
 }
 
 /// Users choose the names, and the request has the master's rights. So no name may lead out of the namespace.

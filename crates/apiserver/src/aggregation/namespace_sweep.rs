@@ -13,10 +13,10 @@ use tokio::sync::Notify;
 use xebec_api::object::Object;
 use xebec_kinds::remaining_content::RemainingContent;
 
-use super::RemoteApi;
 use super::remote_content::{NamespaceId, RemoteContent};
 use super::resource_list::deletable_plural;
-use crate::ApiServer;
+use super::{ApiAggregator, RemoteApi};
+use crate::Store;
 
 /// The time between the sweeps of a namespace that is not empty yet.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3);
@@ -39,22 +39,22 @@ impl SweepQueue {
         self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn unfinished(&self, server: &ApiServer) -> Vec<NamespaceId> {
+    fn unfinished(&self, store: &dyn Store) -> Vec<NamespaceId> {
         let mut results = self.results();
-        results.retain(|namespace, _| namespace.is_terminating(server));
+        results.retain(|namespace, _| namespace.is_terminating(store));
         let unfinished = results.iter().filter(|(_, result)| result.as_ref().is_none_or(|it| !it.is_empty()));
         unfinished.map(|(namespace, _)| namespace.clone()).collect()
     }
 }
 
-impl ApiServer {
+impl ApiAggregator {
     /// Requests the deletion of the aggregated objects in a terminating namespace. Returns what the last
     /// sweep left, or `None` before the first.
     pub fn request_sweep(&self, namespace: &Object) -> Option<RemainingContent> {
-        if self.remote_apis(&self.state()).is_empty() {
+        if self.remote_apis(&self.store.state()).is_empty() {
             return Some(RemainingContent::default());
         }
-        let sweeps = &self.aggregator().sweeps;
+        let sweeps = &self.sweeps;
         let wake = || {
             sweeps.requested.notify_one();
             None
@@ -62,13 +62,13 @@ impl ApiServer {
         sweeps.results().entry(NamespaceId::new(namespace)).or_insert_with(wake).clone()
     }
 
-    /// Serves [`ApiServer::request_sweep`] until the future is dropped. Only the leader runs it.
+    /// Serves [`ApiAggregator::request_sweep`] until the future is dropped. Only the leader runs it.
     pub fn sweep_namespaces(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             loop {
                 let had_work = self.sweep_unfinished().await;
                 tokio::select! {
-                    () = self.aggregator().sweeps.requested.notified() => {}
+                    () = self.sweeps.requested.notified() => {}
                     () = tokio::time::sleep(SWEEP_INTERVAL), if had_work => {}
                 }
             }
@@ -77,15 +77,15 @@ impl ApiServer {
 
     /// One pass. Returns whether any namespace needed it.
     pub(crate) async fn sweep_unfinished(&self) -> bool {
-        let namespaces = self.aggregator().sweeps.unfinished(self);
+        let namespaces = self.sweeps.unfinished(&*self.store);
         if namespaces.is_empty() {
             return false;
         }
-        let remotes = self.remote_apis(&self.state());
+        let remotes = self.remote_apis(&self.store.state());
         // The versions of a kind share their objects, so one of them is enough.
         let (mut apis, mut seen) = (Vec::new(), BTreeSet::new());
         for remote in remotes.values().filter(|remote| remote.is_in_charge()) {
-            let version = remote.describe(self).await;
+            let version = remote.describe(&self.outbound).await;
             let kinds = version.resources.iter().filter_map(deletable_plural);
             let kinds = kinds.filter(|plural| seen.insert((&remote.group, plural.clone())));
             apis.push((&**remote, (!version.stale).then(|| kinds.collect())));
@@ -100,11 +100,13 @@ impl ApiServer {
         let mut remaining = RemainingContent::default();
         for (remote, kinds) in apis {
             if let Some(kinds) = kinds {
-                RemoteContent { server: self, remote, namespace }.delete_all(kinds, &mut remaining).await;
+                RemoteContent { store: &*self.store, outbound: &self.outbound, remote, namespace }
+                    .delete_all(kinds, &mut remaining)
+                    .await;
             } else {
                 remaining.stale_versions.insert(format!("{}/{}", remote.group, remote.version));
             }
         }
-        self.aggregator().sweeps.results().insert(namespace.clone(), Some(remaining));
+        self.sweeps.results().insert(namespace.clone(), Some(remaining));
     }
 }

@@ -15,7 +15,7 @@ use super::availability::Availability;
 use super::front_proxy::config_map_key;
 use super::{API_SERVICES, RemoteApi, api_services, local_services};
 use crate::store::codec;
-use crate::{ApiServer, DeleteOptions, RequestContext, Target};
+use crate::{ApiServer, DeleteOptions, RequestContext, Store, Target};
 
 /// The time between the probes of remote APIs, and before a failed write is repeated.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
@@ -28,89 +28,92 @@ const MAX_CONCURRENT_STEPS: usize = 32;
 
 type RegistrationStep<'a> = BoxFuture<'a, Result<(), ApiError>>;
 
-impl ApiServer {
-    /// Keeps the APIServices current until the future is dropped. Only the leader runs it.
-    pub fn maintain_api_services<'a>(&'a self, ctx: &'a RequestContext) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            loop {
-                let seen = input_revisions(&self.state());
-                let is_settled = self.sync_api_services(ctx).await;
-                if !is_settled {
-                    tokio::time::sleep(MIN_PROBE_INTERVAL).await;
-                }
-                tokio::select! {
-                    () = self.inputs_changed(seen) => {}
-                    () = tokio::time::sleep(PROBE_INTERVAL), if !is_settled => {}
-                }
-            }
-        })
-    }
-
-    async fn inputs_changed(&self, seen: [u64; 3]) {
-        let mut revisions = self.store().revisions();
+/// Keeps the APIServices current until the future is dropped. Only the leader runs it.
+pub fn maintain_api_services<'a>(server: &'a ApiServer, ctx: &'a RequestContext) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
         loop {
-            tokio::time::sleep(CHANGE_INTERVAL).await;
-            if input_revisions(&self.state()) != seen || revisions.changed().await.is_err() {
-                return;
+            let seen = input_revisions(&server.state());
+            let is_settled = sync_api_services(server, ctx).await;
+            if !is_settled {
+                tokio::time::sleep(MIN_PROBE_INTERVAL).await;
+            }
+            tokio::select! {
+                () = inputs_changed(&**server.store(), seen) => {}
+                () = tokio::time::sleep(PROBE_INTERVAL), if !is_settled => {}
             }
         }
-    }
+    })
+}
 
-    /// One pass. Returns whether nothing is left to probe or to repeat.
-    pub(crate) async fn sync_api_services(&self, ctx: &RequestContext) -> bool {
-        let state = self.state();
-        let (remotes, mut missing) = (self.remote_apis(&state), local_services::desired(&self.kinds(&state)));
-        let mut steps: Vec<RegistrationStep<'_>> = vec![self.sync_config_map(ctx, &state).boxed()];
-        for service in api_services(&state) {
-            if missing.remove(service.name()).is_none() && local_services::follows_definition(&service) {
-                steps.push(self.delete_api_service(ctx, service).boxed());
-            } else {
-                let remote = remotes.get(service.name()).map(AsRef::as_ref);
-                steps.push(self.sync_availability(ctx, service, remote).boxed());
-            }
-        }
-        steps.extend(missing.into_values().map(|service| self.apply_missing(ctx, service).boxed()));
-        run_steps(steps).await && remotes.is_empty()
-    }
-
-    async fn sync_config_map(&self, ctx: &RequestContext, state: &State) -> Result<(), ApiError> {
-        let Some(front_proxy) = self.aggregator().front_proxy.get() else { return Ok(()) };
-        let stored = state.get(&config_map_key()).map(codec::decode).transpose()?;
-        let desired = front_proxy.config_map(stored.clone());
-        match stored {
-            None => self.apply_missing(ctx, desired).await,
-            Some(stored) if stored == desired => Ok(()),
-            Some(_) => self.update(ctx, &target("configmaps", &desired), desired).await.map(drop),
+async fn inputs_changed(store: &dyn Store, seen: [u64; 3]) {
+    let mut revisions = store.revisions();
+    loop {
+        tokio::time::sleep(CHANGE_INTERVAL).await;
+        if input_revisions(&store.state()) != seen || revisions.changed().await.is_err() {
+            return;
         }
     }
+}
 
-    async fn delete_api_service(&self, ctx: &RequestContext, service: Object) -> Result<(), ApiError> {
-        let options = DeleteOptions {
-            resource_version: Some(service.resource_version().to_owned()),
-            ..DeleteOptions::default()
-        };
-        self.delete(ctx, &target(API_SERVICES, &service), &options).await.map(drop)
+/// One pass. Returns whether nothing is left to probe or to repeat.
+pub(crate) async fn sync_api_services(server: &ApiServer, ctx: &RequestContext) -> bool {
+    let state = server.state();
+    let (remotes, mut missing) =
+        (server.aggregator().remote_apis(&state), local_services::desired(&server.kinds(&state)));
+    let mut steps: Vec<RegistrationStep<'_>> = vec![sync_config_map(server, ctx, &state).boxed()];
+    for service in api_services(&state) {
+        if missing.remove(service.name()).is_none() && local_services::follows_definition(&service) {
+            steps.push(delete_api_service(server, ctx, service).boxed());
+        } else {
+            let remote = remotes.get(service.name()).map(AsRef::as_ref);
+            steps.push(sync_availability(server, ctx, service, remote).boxed());
+        }
     }
+    steps.extend(missing.into_values().map(|service| server.apply_missing(ctx, service).boxed()));
+    run_steps(steps).await && remotes.is_empty()
+}
 
-    async fn sync_availability(
-        &self,
-        ctx: &RequestContext,
-        service: Object,
-        remote: Option<&RemoteApi>,
-    ) -> Result<(), ApiError> {
-        let availability = match remote {
-            // One lost probe must not take an API away from all of its users.
-            Some(remote) if remote.outage.is_none() && remote.probe(self).await.is_ok() => {
-                Availability::passed()
-            }
-            Some(remote) => remote.probe(self).await.err().unwrap_or_else(Availability::passed),
-            None => Availability::from_violations(&service).unwrap_or_else(Availability::local),
-        };
-        let Some(changed) = availability.applied_to(&service, self.settings().clock.now()) else {
-            return Ok(());
-        };
-        self.update(ctx, &target(API_SERVICES, &service).subresource("status"), changed).await.map(drop)
+async fn sync_config_map(server: &ApiServer, ctx: &RequestContext, state: &State) -> Result<(), ApiError> {
+    let Some(front_proxy) = server.aggregator().front_proxy.get() else { return Ok(()) };
+    let stored = state.get(&config_map_key()).map(codec::decode).transpose()?;
+    let desired = front_proxy.config_map(stored.clone());
+    match stored {
+        None => server.apply_missing(ctx, desired).await,
+        Some(stored) if stored == desired => Ok(()),
+        Some(_) => server.update(ctx, &target("configmaps", &desired), desired).await.map(drop),
     }
+}
+
+async fn delete_api_service(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    service: Object,
+) -> Result<(), ApiError> {
+    let options = DeleteOptions {
+        resource_version: Some(service.resource_version().to_owned()),
+        ..DeleteOptions::default()
+    };
+    server.delete(ctx, &target(API_SERVICES, &service), &options).await.map(drop)
+}
+
+async fn sync_availability(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    service: Object,
+    remote: Option<&RemoteApi>,
+) -> Result<(), ApiError> {
+    let availability = match remote {
+        // One lost probe must not take an API away from all of its users.
+        Some(remote) if remote.outage.is_none() && remote.probe(server.outbound()).await.is_ok() => {
+            Availability::passed()
+        }
+        Some(remote) => remote.probe(server.outbound()).await.err().unwrap_or_else(Availability::passed),
+        None => Availability::from_violations(&service).unwrap_or_else(Availability::local),
+    };
+    let Some(changed) = availability.applied_to(&service, server.settings().clock.now()) else {
+        return Ok(());
+    };
+    server.update(ctx, &target(API_SERVICES, &service).subresource("status"), changed).await.map(drop)
 }
 
 /// Returns whether all steps succeeded.

@@ -18,9 +18,10 @@ use super::availability::Availability;
 use super::cached_answer::CachedAnswer;
 use super::{FrontProxy, add_identity, resource_list};
 use crate::outbound::{
-    ConnectionPool, DEADLINE_EXCEEDED, Destination, OutboundError, ServerTrust, ServiceReference, read_answer,
+    ConnectionPool, DEADLINE_EXCEEDED, Destination, Outbound, OutboundError, ServerTrust, ServiceReference,
+    read_answer,
 };
-use crate::{ApiServer, MASTERS_GROUP, User};
+use crate::{MASTERS_GROUP, User};
 
 /// How long a server may take to list its resources, as in Kubernetes.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -106,10 +107,11 @@ impl RemoteApi {
     }
 
     /// The server's OpenAPI 3 document, if it is up and has one.
-    pub(crate) async fn openapi(&self, server: &ApiServer) -> Option<RemoteDocument> {
+    pub(crate) async fn openapi(&self, outbound: &Outbound) -> Option<RemoteDocument> {
         let fetch = async {
-            let destination = self.service.resolve(&server.state(), rand::random()).ok()?;
-            let body = self.fetch(server, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
+            let destination = outbound.resolve(&self.service).ok()?;
+            let body =
+                self.fetch(outbound, destination, &format!("/openapi/v3/{}", self.path())).await.ok()?;
             // Some clients read every document, and fail if one is broken.
             #[allow(clippy::disallowed_methods, reason = "an OpenAPI document is no Kubernetes object")]
             let is_valid = serde_json::from_slice::<Value>(&body).ok()?.get("openapi")?.is_string();
@@ -119,9 +121,9 @@ impl RemoteApi {
     }
 
     /// The entry in discovery. It does not wait for a server that is known to be down.
-    pub(super) async fn describe(&self, server: &ApiServer) -> ExternalVersion {
+    pub(super) async fn describe(&self, outbound: &Outbound) -> ExternalVersion {
         let fetch = async {
-            let list = self.probe(server).await.ok()?;
+            let list = self.probe(outbound).await.ok()?;
             Some(resource_list::aggregated(&list, &self.group, &self.version))
         };
         let resources = if self.outage.is_none() { self.discovery.get(Box::pin(fetch)).await } else { None };
@@ -136,10 +138,10 @@ impl RemoteApi {
     }
 
     /// Asks one endpoint for its `APIResourceList`.
-    pub(super) async fn probe(&self, server: &ApiServer) -> Result<Value, Availability> {
-        let destination = self.service.resolve(&server.state(), rand::random())?;
+    pub(super) async fn probe(&self, outbound: &Outbound) -> Result<Value, Availability> {
+        let destination = outbound.resolve(&self.service)?;
         let path = format!("/{}", self.path());
-        let body = self.fetch(server, destination, &path).await.map_err(|error| {
+        let body = self.fetch(outbound, destination, &path).await.map_err(|error| {
             let message = format!(
                 "failing or missing response from https://{}{path}: {error}",
                 self.service.authority()
@@ -152,11 +154,11 @@ impl RemoteApi {
 
     pub(super) async fn fetch(
         &self,
-        server: &ApiServer,
+        outbound: &Outbound,
         destination: Destination,
         path: &str,
     ) -> Result<Bytes, OutboundError> {
-        let answer = async { read_answer(self.send(server, destination, Method::GET, path).await?).await };
+        let answer = async { read_answer(self.send(outbound, destination, Method::GET, path).await?).await };
         tokio::time::timeout(PROBE_TIMEOUT, answer)
             .await
             .map_err(|_| OutboundError::new(DEADLINE_EXCEEDED))?
@@ -165,7 +167,7 @@ impl RemoteApi {
     /// Sends a request in the master's own name.
     pub(super) async fn send(
         &self,
-        server: &ApiServer,
+        outbound: &Outbound,
         destination: Destination,
         method: Method,
         path: &str,
@@ -180,6 +182,6 @@ impl RemoteApi {
         };
         add_identity(request.headers_mut(), &user)?;
         let pool = self.pool.as_ref().map_err(Clone::clone)?;
-        pool.send(server, destination, request).await
+        pool.send(outbound, destination, request).await
     }
 }

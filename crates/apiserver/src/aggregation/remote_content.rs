@@ -16,8 +16,8 @@ use xebec_kinds::remaining_content::RemainingContent;
 use xebec_model::list::ITEMS;
 
 use super::RemoteApi;
-use crate::ApiServer;
-use crate::outbound::{DEADLINE_EXCEEDED, OutboundError, read_answer, stored_object};
+use crate::Store;
+use crate::outbound::{DEADLINE_EXCEEDED, Outbound, OutboundError, read_answer, stored_object};
 
 /// The time for all kinds of one API in one namespace. The next sweep deletes the rest.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,8 +37,8 @@ impl NamespaceId {
         Self { name: namespace.name().to_owned(), uid: namespace.uid().to_owned() }
     }
 
-    pub(super) fn is_terminating(&self, server: &ApiServer) -> bool {
-        stored_object(&server.state(), "namespaces", "", &self.name)
+    pub(super) fn is_terminating(&self, store: &dyn Store) -> bool {
+        stored_object(&store.state(), "namespaces", "", &self.name)
             .is_some_and(|stored| stored.uid() == self.uid && stored.is_terminating())
     }
 }
@@ -53,7 +53,8 @@ enum DeleteAnswer {
 
 /// The objects of one API in one namespace.
 pub(super) struct RemoteContent<'a> {
-    pub(super) server: &'a ApiServer,
+    pub(super) store: &'a dyn Store,
+    pub(super) outbound: &'a Outbound,
     pub(super) remote: &'a RemoteApi,
     pub(super) namespace: &'a NamespaceId,
 }
@@ -89,8 +90,8 @@ impl RemoteContent<'_> {
     }
 
     async fn delete(&self, path: &str) -> Result<DeleteAnswer, OutboundError> {
-        self.server.store().barrier().await.map_err(ApiError::from)?;
-        if !self.namespace.is_terminating(self.server) {
+        self.store.barrier().await.map_err(ApiError::from)?;
+        if !self.namespace.is_terminating(self.store) {
             return Err(OutboundError::new("the namespace is gone"));
         }
         let body = self.call(Method::DELETE, &format!("{path}?propagationPolicy=Background")).await?;
@@ -105,12 +106,8 @@ impl RemoteContent<'_> {
 
     /// As in Kubernetes, an unknown path or method is no failure. It yields `None`.
     async fn call(&self, method: Method, path: &str) -> Result<Option<Bytes>, OutboundError> {
-        let destination = self
-            .remote
-            .service
-            .resolve(&self.server.state(), rand::random())
-            .map_err(OutboundError::from_cause)?;
-        let response = Box::pin(self.remote.send(self.server, destination, method, path)).await?;
+        let destination = self.outbound.resolve(&self.remote.service).map_err(OutboundError::from_cause)?;
+        let response = Box::pin(self.remote.send(self.outbound, destination, method, path)).await?;
         if matches!(response.status(), StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED) {
             return Ok(None);
         }

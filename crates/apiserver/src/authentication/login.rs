@@ -17,15 +17,15 @@ pub use self::token_webhook::{TokenWebhook, TokenWebhookConfig};
 use super::impersonation::{ANONYMOUS_USER, UNAUTHENTICATED_GROUP};
 use super::{claimed_issuer, secret_token, service_account, unauthorized};
 use crate::settings::read_configured_file;
-use crate::{AUTHENTICATED_GROUP, ApiServer, NODES_GROUP, User};
+use crate::{AUTHENTICATED_GROUP, Authentication, NODES_GROUP, User};
 
 /// How long a provider or a webhook may take to answer.
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 
-impl ApiServer {
+impl Authentication<'_> {
     /// The user of a foreign token. `None` if no configured login is responsible for the token.
     pub(crate) async fn log_in(&self, token: &str) -> Option<Result<User, ApiError>> {
-        let settings = self.settings();
+        let settings = self.settings;
         if settings.oidc.is_none() && settings.token_webhook.is_none() {
             return None;
         }
@@ -35,8 +35,10 @@ impl ApiServer {
         }
         // The boxes keep these rare futures out of that of every request.
         let user = match settings.oidc.as_ref().filter(|provider| provider.issuer() == issuer) {
-            Some(provider) => Box::pin(provider.authenticate(self, token)).await,
-            None => Box::pin(settings.token_webhook.as_ref()?.authenticate(self, token)).await,
+            Some(provider) => Box::pin(provider.authenticate(&settings.clock, token)).await,
+            None => {
+                Box::pin(settings.token_webhook.as_ref()?.authenticate(settings, self.outbound, token)).await
+            }
         };
         Some(user.and_then(complete_user).map_err(|why| unauthorized(format!("invalid bearer token: {why}"))))
     }

@@ -12,7 +12,8 @@ use xebec_api::error::ApiError;
 
 use crate::audit::AuditTrail;
 use crate::authentication::{Credentials, bearer_token, impersonation};
-use crate::{ApiServer, RequestContext};
+use crate::pipeline::AccessControl;
+use crate::{Authentication, RequestContext};
 
 /// The client's certificate chain, as a request extension. Servers that terminate TLS themselves must
 /// set it; with tonic's TLS this is not necessary.
@@ -39,26 +40,27 @@ type TlsInfo = TlsConnectInfo<TcpConnectInfo>;
 /// # Errors
 /// `Unauthorized`, logged; `Forbidden` if the sender may not impersonate that user.
 pub(crate) async fn identify(
-    server: &ApiServer,
+    authentication: Authentication<'_>,
+    access: AccessControl<'_>,
     extensions: &Extensions,
     headers: &HeaderMap,
     timeout: Option<Duration>,
     audit: &AuditTrail,
 ) -> Result<RequestContext, ApiError> {
     let login = match headers.get("authorization").and_then(|header| bearer_token(header.to_str().ok()?)) {
-        Some(token) => server.log_in(token).await,
+        Some(token) => authentication.log_in(token).await,
         None => None,
     };
     let mut context = match login {
-        Some(user) => server.open_context(user, &peer_text(extensions), timeout)?,
-        None => authenticate(server, extensions, headers, timeout)?,
+        Some(user) => authentication.open_context(user, &peer_text(extensions), timeout)?,
+        None => authenticate(authentication, extensions, headers, timeout)?,
     };
     audit.record_sender(&context);
     context.audit = audit.clone();
     if let Some(IdentityObserver(observe)) = extensions.get() {
         observe();
     }
-    impersonation::impersonate(server.access_control(), context, headers).await
+    impersonation::impersonate(access, context, headers).await
 }
 
 /// The context of the sender of a request with these extensions and headers.
@@ -66,7 +68,7 @@ pub(crate) async fn identify(
 /// # Errors
 /// `Unauthorized`, logged.
 pub(crate) fn authenticate(
-    server: &ApiServer,
+    authentication: Authentication<'_>,
     extensions: &Extensions,
     headers: &HeaderMap,
     timeout: Option<Duration>,
@@ -74,7 +76,8 @@ pub(crate) fn authenticate(
     let chain = certificates(extensions);
     let certificate = chain.as_ref().and_then(|chain| chain.first()).map(AsRef::as_ref);
     let authorization = headers.get("authorization").map(|value| value.to_str().unwrap_or("not ASCII"));
-    server.authenticate(&Credentials { certificate, authorization, peer: &peer_text(extensions) }, timeout)
+    authentication
+        .authenticate(&Credentials { certificate, authorization, peer: &peer_text(extensions) }, timeout)
 }
 
 fn peer_text(extensions: &Extensions) -> String {

@@ -16,7 +16,7 @@ use super::node_lock::NodeLock;
 use super::{
     NODE_NAME, POD_NAME, POD_UID, SECRET_NAME, SECRET_UID, account_name, extra_key, node_key, unauthorized,
 };
-use crate::{ApiServer, RequestContext, User};
+use crate::{Authentication, RequestContext, User};
 
 /// How long a token outlives `deletionTimestamp`, as in Kubernetes. It covers the skew between clocks, and a
 /// pod's last requests.
@@ -71,7 +71,7 @@ impl StreamCredentials {
     }
 }
 
-impl ApiServer {
+impl Authentication<'_> {
     /// Completes with the refusal once the credentials of a request are revoked, by this master's own state.
     #[must_use]
     pub fn credentials_revoked(&self, ctx: &RequestContext) -> BoxFuture<'static, ApiError> {
@@ -80,7 +80,7 @@ impl ApiServer {
             return Box::pin(std::future::pending());
         }
         // A stream must not keep the store of a stopped master open.
-        let (store, clock) = (Arc::downgrade(self.store()), Arc::clone(&self.settings().clock));
+        let (store, clock) = (Arc::downgrade(self.store), Arc::clone(&self.settings.clock));
         Box::pin(async move {
             loop {
                 tokio::time::sleep(REVOCATION_CHECK_INTERVAL).await;

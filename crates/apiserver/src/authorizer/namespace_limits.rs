@@ -28,7 +28,7 @@ pub(crate) fn check(
     if row.group() != RBAC_GROUP || !row.namespaced || admission.ctx.user.is_in(MASTERS_GROUP) {
         return Ok(());
     }
-    let grants = admission.server.authorizer().grants(admission.state);
+    let grants = admission.authorizer.grants(admission.state);
     let weight = |count: usize| count.max(1);
     let (rules, subjects) = (role::RULES.untyped(), role_binding::SUBJECTS.untyped());
     let (field, limit, used): (_, _, usize) = match row.plural() {

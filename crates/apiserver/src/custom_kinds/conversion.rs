@@ -11,7 +11,7 @@ use xebec_kinds::custom::{CustomVersion, KindDefinition};
 use xebec_kinds::resource::Resource;
 use xebec_model::{object, webhook_conversion};
 
-use crate::ApiServer;
+use super::ServedKinds;
 use crate::outbound::WebhookClient;
 
 /// How long a webhook may take, as in Kubernetes.
@@ -19,7 +19,7 @@ const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum number of objects in one call of a webhook.
 const MAX_REVIEW_OBJECTS: usize = 100;
 
-impl ApiServer {
+impl ServedKinds {
     /// Converts a stored object to the version of `row`. An object of a custom kind may have any
     /// version, and gets the present defaults of that version first.
     ///
@@ -30,7 +30,7 @@ impl ApiServer {
         Ok(object)
     }
 
-    /// Like [`ApiServer::convert_one`], with few calls of the webhook for many objects.
+    /// Like [`ServedKinds::convert_one`], with few calls of the webhook for many objects.
     ///
     /// # Errors
     /// `InternalError` if a conversion webhook fails.
@@ -84,9 +84,11 @@ impl ApiServer {
         let config = webhook_conversion::CLIENT_CONFIG.in_json().get(webhook);
         let client = definition.derived.get(|| WebhookClient::from_client_config(config));
         let objects = batch.iter().map(|object| &**object).collect();
-        let review = ConversionReview { webhook, uid: self.settings().ids.uid(), desired, objects };
-        let answer =
-            client.post(self, review.to_json(), WEBHOOK_TIMEOUT).await.map_err(|error| error.to_string())?;
+        let review = ConversionReview { webhook, uid: self.ids.uid(), desired, objects };
+        let answer = client
+            .post(&self.outbound, review.to_json(), WEBHOOK_TIMEOUT)
+            .await
+            .map_err(|error| error.to_string())?;
         for (converted, slot) in review.read_answer(&answer)?.into_iter().zip(batch) {
             **slot = converted;
         }

@@ -31,8 +31,8 @@ pub(crate) async fn prepare_write(
     object: Object,
     is_new: bool,
 ) -> Result<CustomWrite, ApiError> {
-    let (server, row) = (admission.server, &admission.target.row);
-    let kinds = server.kinds(admission.state);
+    let row = &admission.target.row;
+    let kinds = admission.kinds.registry(admission.state);
     let kind = kinds.by_definition(&admitted_by.name);
     let kind = kind.ok_or_else(|| {
         let message = format!("the CustomResourceDefinition {:?} was deleted", admitted_by.name);
@@ -48,12 +48,12 @@ pub(crate) async fn prepare_write(
         let detail = "create not allowed while custom resource definition is terminating";
         return Err(forbidden(row, object.name(), detail));
     }
-    let mut stored = server.convert_one(kind.storage(), object).await?;
+    let mut stored = admission.kinds.convert_one(kind.storage(), object).await?;
     let response = if row.version() == definition.storage_version {
         stored.clone()
     } else {
         kind.storage().strategy.default_fields(&mut stored);
-        server.convert_one(row, stored.clone()).await?
+        admission.kinds.convert_one(row, stored.clone()).await?
     };
     // Defaults and webhooks can add levels, and the object must stay readable.
     depth::check(&stored)?;

@@ -108,9 +108,16 @@ impl CallGate {
         audit: &AuditTrail,
     ) -> Result<Request, ApiError> {
         let (path, headers) = (parts.uri.path(), &parts.headers);
-        let context =
-            request_identity::identify(&self.server, &parts.extensions, headers, timeout(headers), audit)
-                .await?;
+        let (authentication, access) = (self.server.authentication(), self.server.access_control());
+        let context = request_identity::identify(
+            authentication,
+            access,
+            &parts.extensions,
+            headers,
+            timeout(headers),
+            audit,
+        )
+        .await?;
         if path.starts_with(NODES_SERVICE_PREFIX) && impersonation::is_requested(headers) {
             return Err(ApiError::new(
                 Reason::Forbidden,

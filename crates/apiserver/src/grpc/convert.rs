@@ -31,6 +31,7 @@ const MAX_WHOLE_LIST_BYTES: usize = 64 << 20;
 pub(super) async fn target(server: &ApiServer, target: Option<v1::Target>) -> Result<Target, ApiError> {
     let v1::Target { group, version, resource, namespace, name, subresource } = &target.unwrap_or_default();
     server
+        .served_kinds()
         .find_target(|kinds| {
             Target::in_registry(kinds, group, version, resource, namespace, name, subresource)
         })

@@ -26,7 +26,7 @@ pub fn authenticate<T>(server: &ApiServer, request: &Request<T>) -> Result<Reque
     if impersonation::is_requested(headers) {
         return Err(ApiError::new(Reason::NotImplemented, "impersonation is not supported on this endpoint"));
     }
-    request_identity::authenticate(server, request.extensions(), headers, timeout(headers))
+    request_identity::authenticate(server.authentication(), request.extensions(), headers, timeout(headers))
 }
 
 /// The time for processing the request. The client's deadline started earlier, so part of it is

@@ -125,7 +125,7 @@ impl<'a> WrittenKind<'a> {
         if self.row.custom.is_none() {
             return resource_table::all_versions().find(is_wanted).cloned();
         }
-        let kinds = self.admission.server.kinds(self.admission.state);
+        let kinds = self.admission.kinds.registry(self.admission.state);
         let kind = kinds.custom_kind(self.row.group(), self.row.plural())?;
         kind.served().chain([kind.storage()]).find(is_wanted).cloned()
     }
@@ -135,7 +135,7 @@ impl<'a> WrittenKind<'a> {
             (form.encode)(&mut object);
         }
         let row = self.find_row(to).ok_or_else(|| self.admission.target.not_found())?;
-        self.admission.server.convert_one(&row, object).await
+        self.admission.kinds.convert_one(&row, object).await
     }
 }
 

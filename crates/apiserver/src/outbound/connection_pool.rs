@@ -15,8 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::client_tls::ClientTls;
-use super::{ClientCredentials, Destination, OutboundError, ServerTrust};
-use crate::ApiServer;
+use super::{ClientCredentials, Destination, Outbound, OutboundError, ServerTrust};
 
 /// The maximum number of connections of a pool. An upgraded one counts as a client's connection instead.
 const MAX_CONNECTIONS: usize = 1024;
@@ -65,24 +64,24 @@ impl ConnectionPool {
     /// unfinished answer closes the connection.
     pub(crate) async fn send(
         &self,
-        server: &ApiServer,
+        outbound: &Outbound,
         destination: Destination,
         request: Request<Body>,
     ) -> Result<Response<Incoming>, OutboundError> {
-        self.exchange(Some(server), destination, request).await
+        self.exchange(Some(outbound), destination, request).await
     }
 
-    /// Like [`ConnectionPool::send`]. A direct destination needs no server.
+    /// Like [`ConnectionPool::send`]. A direct destination needs no [`Outbound`].
     pub(super) async fn exchange(
         &self,
-        server: Option<&ApiServer>,
+        outbound: Option<&Outbound>,
         destination: Destination,
         mut request: Request<Body>,
     ) -> Result<Response<Incoming>, OutboundError> {
         loop {
             let (mut sender, is_reused) = match self.idle.take(&destination) {
                 Some(sender) => (sender, true),
-                None => (self.connect(server, &destination).await?, false),
+                None => (self.connect(outbound, &destination).await?, false),
             };
             match sender.try_send_request(request).await {
                 Ok(response) => {
@@ -99,7 +98,7 @@ impl ConnectionPool {
 
     async fn connect(
         &self,
-        server: Option<&ApiServer>,
+        outbound: Option<&Outbound>,
         destination: &Destination,
     ) -> Result<SendRequest<Body>, OutboundError> {
         let permit = self.permits.clone().try_acquire_owned();
@@ -107,7 +106,7 @@ impl ConnectionPool {
             OutboundError(format!("all {MAX_CONNECTIONS} connections are in use: try again later"))
         })?;
         let opening = Box::pin(async {
-            let stream = destination.connect(server).await?;
+            let stream = destination.connect(outbound).await?;
             match &self.tls {
                 Some(tls) => tls.secure(stream).await,
                 None => Ok(stream),

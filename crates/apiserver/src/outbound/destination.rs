@@ -15,8 +15,7 @@ use xebec_rpc::v1::PortForwardRequest;
 use xebec_rpc::v1::port_forward_request::{Message as PortRequest, Start};
 use xebec_rpc::v1::port_forward_response::Message as PortResponse;
 
-use super::OutboundError;
-use crate::ApiServer;
+use super::{Outbound, OutboundError};
 use crate::pod_streams::RequestStream;
 
 /// The buffer for data on its way into a tunnel.
@@ -64,14 +63,14 @@ impl Destination {
 
     pub(super) async fn connect(
         &self,
-        server: Option<&ApiServer>,
+        outbound: Option<&Outbound>,
     ) -> Result<Box<dyn ByteStream>, OutboundError> {
         let connected = match self {
             Self::Direct { host, port } => {
                 connect_directly(host, *port).await.map_err(OutboundError::from_cause)
             }
             Self::Tunneled { node, start } => {
-                connect_through(super::require_cluster(server)?, node, start.clone()).await
+                connect_through(super::require_cluster(outbound)?, node, start.clone()).await
             }
         };
         connected.map_err(|error| OutboundError(format!("dial tcp {}: {error}", self.authority())))
@@ -96,7 +95,7 @@ async fn connect_directly(host: &str, port: u16) -> io::Result<Box<dyn ByteStrea
 
 /// Dropping the returned stream closes the connection and its tunnel.
 async fn connect_through(
-    server: &ApiServer,
+    outbound: &Outbound,
     node: &str,
     start: Start,
 ) -> Result<Box<dyn ByteStream>, OutboundError> {
@@ -106,7 +105,7 @@ async fn connect_through(
         .chain(stream::iter([PortRequest::Closed(true)]));
     let message = |message| PortForwardRequest { message: Some(message) };
     let requests = RequestStream::new(PortRequest::Start(start), input.boxed(), message);
-    let responses = server.node_client(node).await?.port_forward(requests).await;
+    let responses = outbound.node_client(node).await?.port_forward(requests).await;
     let output = responses.map_err(|status| from_status(&status))?.into_inner().scan((), |(), response| {
         ready(match response.map(|response| response.message) {
             Ok(Some(PortResponse::Data(data))) => Some(Ok(data)),

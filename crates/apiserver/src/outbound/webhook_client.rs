@@ -14,10 +14,9 @@ use xebec_model::webhook_client_config::{CA_BUNDLE, SERVICE, URL};
 use xebec_model::{WebhookClientConfig, service_reference};
 
 use super::{
-    ClientCredentials, ConnectionPool, DEADLINE_EXCEEDED, Destination, OutboundError, ServerTrust,
+    ClientCredentials, ConnectionPool, DEADLINE_EXCEEDED, Destination, Outbound, OutboundError, ServerTrust,
     ServiceReference, read_answer, require_cluster,
 };
-use crate::ApiServer;
 
 const JSON: &str = "application/json";
 
@@ -70,7 +69,7 @@ impl WebhookClient {
     /// Posts JSON and returns the body of a successful answer. The query tells the server the timeout.
     pub(crate) async fn post(
         &self,
-        server: &ApiServer,
+        outbound: &Outbound,
         body: Vec<u8>,
         timeout: Duration,
     ) -> Result<Bytes, OutboundError> {
@@ -78,7 +77,7 @@ impl WebhookClient {
         let separator = if endpoint.path.contains('?') { '&' } else { '?' };
         let path = format!("{}{separator}timeout={}s", endpoint.path, timeout.as_millis().div_ceil(1000));
         let request = Request::post(&path).header(CONTENT_TYPE, JSON);
-        let answer = endpoint.call(Some(server), request, body.into(), timeout).await;
+        let answer = endpoint.call(Some(outbound), request, body.into(), timeout).await;
         answer.map_err(|error| endpoint.failure("Post", &path, &error))
     }
 
@@ -133,7 +132,7 @@ impl WebhookEndpoint {
     /// The box keeps this state out of the future of every write that calls no webhook.
     fn call<'a>(
         &'a self,
-        server: Option<&'a ApiServer>,
+        outbound: Option<&'a Outbound>,
         mut request: request::Builder,
         body: Body,
         timeout: Duration,
@@ -147,18 +146,18 @@ impl WebhookEndpoint {
         }
         let exchange = async move {
             let request = request.body(body).map_err(OutboundError::from_cause)?;
-            read_answer(self.pool.exchange(server, self.destination(server)?, request).await?).await
+            read_answer(self.pool.exchange(outbound, self.destination(outbound)?, request).await?).await
         };
         let answer = tokio::time::timeout(timeout, exchange);
         answer.map(|answer| answer.unwrap_or_else(|_| Err(OutboundError::new(DEADLINE_EXCEEDED)))).boxed()
     }
 
-    fn destination(&self, server: Option<&ApiServer>) -> Result<Destination, OutboundError> {
+    fn destination(&self, outbound: Option<&Outbound>) -> Result<Destination, OutboundError> {
         match &self.location {
             WebhookLocation::Url(destination) => Ok(destination.clone()),
-            WebhookLocation::Service(service) => service
-                .resolve(&require_cluster(server)?.state(), rand::random())
-                .map_err(OutboundError::from_cause),
+            WebhookLocation::Service(service) => {
+                require_cluster(outbound)?.resolve(service).map_err(OutboundError::from_cause)
+            }
         }
     }
 

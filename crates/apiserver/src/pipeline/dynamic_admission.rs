@@ -44,6 +44,7 @@ use super::{AdmissionContext, forbidden};
 use crate::authentication;
 use crate::compilation_cache::CompilationCache;
 use crate::long_work;
+use crate::outbound::Outbound;
 use crate::pipeline::received_body::is_long_for_cel;
 use crate::store::codec;
 use crate::{AccessRequest, DeleteOptions};
@@ -52,11 +53,18 @@ use crate::{AccessRequest, DeleteOptions};
 pub(super) const CONFIGURATION_GROUP: &str = "admissionregistration.k8s.io";
 
 /// What all requests of a server share.
-#[derive(Default)]
 pub(crate) struct AdmissionRegistry {
+    outbound: Arc<Outbound>,
     configuration: CompilationCache<AdmissionConfiguration>,
     stalled: StallCounter,
     failures: FailureQueue,
+}
+
+impl AdmissionRegistry {
+    pub(crate) fn new(outbound: Arc<Outbound>) -> Self {
+        let (configuration, stalled, failures) = Default::default();
+        Self { outbound, configuration, stalled, failures }
+    }
 }
 
 /// The webhooks and policies for one attempt of a request.
@@ -74,11 +82,11 @@ pub(crate) struct DynamicAdmission<'a> {
 impl<'a> DynamicAdmission<'a> {
     /// `None` if no rule names the request's resource.
     pub(crate) fn new(admission: &AdmissionContext<'a>, operation: Operation) -> Option<Box<Self>> {
-        let AdmissionContext { server, ctx, requested, state, .. } = *admission;
+        let AdmissionContext { registry, ctx, requested, state, .. } = *admission;
         if ctx.is_internal || requested.row.group() == CONFIGURATION_GROUP {
             return None;
         }
-        let configuration = server.admission_configuration(state);
+        let configuration = registry.configuration(state);
         if !configuration.names_resource(requested.row.plural(), &requested.subresource) {
             return None;
         }
@@ -132,7 +140,7 @@ impl<'a> DynamicAdmission<'a> {
     }
 
     fn authorize(&self, check: &AccessCheck) -> AccessDecision {
-        let AdmissionContext { server, ctx, state, .. } = self.admission;
+        let AdmissionContext { authorizer, ctx, state, .. } = self.admission;
         let account = check.service_account.as_ref();
         let account =
             account.map(|(namespace, name)| authentication::user(namespace, name, "", Default::default()));
@@ -143,7 +151,7 @@ impl<'a> DynamicAdmission<'a> {
             field_selector: &check.field_selector,
             ..AccessRequest::new(&check.verb, &check.group, &resource, &check.namespace, &check.name)
         };
-        let allowed = server.authorizer().allows(state, account.as_ref().unwrap_or(&ctx.user), &access);
+        let allowed = authorizer.allows(state, account.as_ref().unwrap_or(&ctx.user), &access);
         AccessDecision { allowed, reason: String::new() }
     }
 

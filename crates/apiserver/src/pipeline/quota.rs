@@ -40,7 +40,7 @@ pub(crate) fn charge(
         if let Some(detail) = quota::missing_resources(&quota, new).filter(|_| is_new_pod) {
             return Err(forbidden(row, new.name(), &format!("failed quota: {name}: {detail}")));
         }
-        let used = quota::count_usage(&admission.server.kinds(admission.state), &quota, list);
+        let used = quota::count_usage(&admission.kinds.registry(admission.state), &quota, list);
         let updated = quota::charge(&quota, used.clone(), &before, &after)
             .map_err(|detail| forbidden(row, new.name(), &format!("exceeded quota: {name}, {detail}")))?;
         if updated != used {

@@ -1,17 +1,33 @@
-//! What the stages of a write share: [`WriteRequest`] for all attempts, [`AdmissionContext`] for one.
+//! What admission works with: [`AdmissionControl`] for all requests, [`WriteRequest`] for all attempts of
+//! one, [`AdmissionContext`] for one attempt.
+//!
+//! A plugin gets only the context, so it reads one state and cannot write, watch or reach a node.
 
 use std::sync::Arc;
 
+use arc_swap::ArcSwapOption;
 use jiff::Timestamp;
 use xebec_state::State;
 
-use super::dynamic_admission::ResponseCache;
-use crate::{ApiServer, ApiServerSettings, RequestContext, Target};
+use super::dynamic_admission::{AdmissionRegistry, ResponseCache};
+use crate::authentication::service_account::TokenKeys;
+use crate::{ApiServerSettings, Authorizer, RequestContext, ServedKinds, Store, Target};
+
+/// The parts of a server that admission uses.
+#[derive(Clone, Copy)]
+pub struct AdmissionControl<'a> {
+    pub(crate) store: &'a dyn Store,
+    pub(crate) settings: &'a ApiServerSettings,
+    pub(crate) authorizer: &'a Authorizer,
+    pub(crate) kinds: &'a ServedKinds,
+    pub(crate) registry: &'a AdmissionRegistry,
+    pub(crate) token_keys: &'a ArcSwapOption<TokenKeys>,
+}
 
 /// What stays the same when a write is decided again. This includes the time, so that an unchanged
 /// object gives the same input for webhooks, and their earlier responses still apply.
 pub(crate) struct WriteRequest<'a> {
-    server: &'a ApiServer,
+    control: AdmissionControl<'a>,
     ctx: &'a RequestContext,
     requested: &'a Target,
     stored: Target,
@@ -20,22 +36,39 @@ pub(crate) struct WriteRequest<'a> {
 }
 
 impl<'a> WriteRequest<'a> {
-    pub(crate) fn new(server: &'a ApiServer, ctx: &'a RequestContext, requested: &'a Target) -> Self {
-        let (stored, now) = (requested.stored(), server.settings().clock.now());
-        Self { server, ctx, requested, stored, now, responses: ResponseCache::default() }
+    pub(crate) fn new(control: AdmissionControl<'a>, ctx: &'a RequestContext, requested: &'a Target) -> Self {
+        let (stored, now) = (requested.stored(), control.settings.clock.now());
+        Self { control, ctx, requested, stored, now, responses: ResponseCache::default() }
     }
 
     /// The context for deciding the write on a state.
     pub(crate) fn on(&'a self, state: &'a Arc<State>) -> AdmissionContext<'a> {
-        let Self { server, ctx, requested, stored, now, responses } = self;
-        AdmissionContext { server, ctx, target: stored, requested, state, now: *now, responses }
+        let Self { control, ctx, requested, stored, now, responses } = self;
+        let AdmissionControl { settings, authorizer, kinds, registry, token_keys, .. } = *control;
+        AdmissionContext {
+            settings,
+            authorizer,
+            kinds,
+            registry,
+            token_keys,
+            ctx,
+            target: stored,
+            requested,
+            state,
+            now: *now,
+            responses,
+        }
     }
 }
 
 /// One attempt to decide a write.
 #[derive(Clone, Copy)]
 pub(crate) struct AdmissionContext<'a> {
-    pub(crate) server: &'a ApiServer,
+    pub(crate) settings: &'a ApiServerSettings,
+    pub(crate) authorizer: &'a Authorizer,
+    pub(crate) kinds: &'a ServedKinds,
+    pub(super) registry: &'a AdmissionRegistry,
+    token_keys: &'a ArcSwapOption<TokenKeys>,
     pub(crate) ctx: &'a RequestContext,
     /// The target in the form that the stages work on.
     pub(crate) target: &'a Target,
@@ -47,7 +80,7 @@ pub(crate) struct AdmissionContext<'a> {
 }
 
 impl AdmissionContext<'_> {
-    pub(crate) fn settings(&self) -> &ApiServerSettings {
-        self.server.settings()
+    pub(crate) fn token_keys(&self) -> Option<Arc<TokenKeys>> {
+        self.token_keys.load_full()
     }
 }

@@ -63,7 +63,7 @@ impl ApiServer {
                 }
             }
         };
-        let revoked = self.credentials_revoked(ctx);
+        let revoked = self.authentication().credentials_revoked(ctx);
         let lost = async move {
             tokio::select! {
                 refusal = revoked => refusal,

@@ -44,7 +44,9 @@ impl ApiServer {
         kind: &str,
         options: Value,
     ) -> Result<(), ApiError> {
-        self.admit_connect(ctx, &Target::from_object(pod)?.subresource(subresource), kind, options).await
+        self.admission_control()
+            .admit_connect(ctx, &Target::from_object(pod)?.subresource(subresource), kind, options)
+            .await
     }
 
     /// Checks whether a stream could be opened, without opening it.

@@ -33,7 +33,7 @@ pub(super) async fn serve(
             remote.version, remote.group
         )));
     }
-    let destination = remote.service.resolve(&server.state(), rand::random()).map_err(unreachable)?;
+    let destination = server.outbound().resolve(&remote.service).map_err(unreachable)?;
     let mut request = ForwardedRequest::new(request, &remote.service.authority(), uri.path())?;
     add_identity(request.headers_mut(), &ctx.user)?;
     request.send(server, ctx, remote.pool.as_ref().map_err(unreachable)?, destination).await

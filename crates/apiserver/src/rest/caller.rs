@@ -82,8 +82,10 @@ async fn identify(
         return Ok(None);
     }
     let timeout = duration(Query::from_uri(&parts.uri).get("timeout"));
+    let (authentication, access) = (api.server.authentication(), api.server.access_control());
     let mut context =
-        request_identity::identify(&api.server, &parts.extensions, headers, timeout, audit).await?;
+        request_identity::identify(authentication, access, &parts.extensions, headers, timeout, audit)
+            .await?;
     if let Some(manager) = user_agent(headers) {
         context.field_manager = manager;
     }

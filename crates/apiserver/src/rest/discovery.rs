@@ -51,7 +51,7 @@ async fn core(request: Request) -> Response {
 }
 
 async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
-    let external = api.server.external_versions().await;
+    let external = api.server.aggregator().external_versions().await;
     let catalog = Catalog::new(&api.server.kinds(&api.server.state()), external);
     let groups = catalog.named_groups();
     let plain = || {
@@ -62,7 +62,7 @@ async fn groups(State(api): State<Arc<RestApi>>, request: Request) -> Response {
 }
 
 async fn group(State(api): State<Arc<RestApi>>, Path(name): Path<String>, request: Request) -> Response {
-    let external = api.server.external_versions().await;
+    let external = api.server.aggregator().external_versions().await;
     serve_found(&api.server, Reply::for_request(&request), &|kinds| {
         let mut group =
             describe(&name, Catalog::new(kinds, external.clone()).group(&name).filter(|_| !name.is_empty())?);
@@ -87,7 +87,7 @@ async fn resources(
     request: Request,
 ) -> Response {
     let reply = Reply::for_request(&request);
-    if let Some(remote) = api.server.remote_api(request.uri().path())
+    if let Some(remote) = api.server.aggregator().remote_api(request.uri().path())
         && let Some(ctx) = request.extensions().get::<RequestContext>().cloned()
     {
         let answer = aggregated_api::serve(&api.server, &ctx, &remote, request).await;
@@ -102,7 +102,7 @@ async fn serve_found(
     reply: Reply,
     document: &(dyn Fn(&KindRegistry) -> Option<Value> + Sync),
 ) -> Response {
-    match server.find_in_kinds(|kinds| document(kinds).ok_or_else(no_such_resource)).await {
+    match server.served_kinds().find_in_kinds(|kinds| document(kinds).ok_or_else(no_such_resource)).await {
         Ok(document) => reply.send(StatusCode::OK, &document),
         Err(error) => reply.fail(&error),
     }

@@ -76,16 +76,19 @@ impl ForwardedRequest {
         destination: Destination,
     ) -> Result<Response, ApiError> {
         debug_assert!(!self.request.headers().contains_key(AUTHORIZATION), "credentials are never passed on");
-        let mut revoked = server.credentials_revoked(ctx);
+        let mut revoked = server.authentication().credentials_revoked(ctx);
         let mut answer = tokio::select! {
-            answer = pool.send(server, destination, self.request) => answer.map_err(unreachable)?,
+            answer = pool.send(server.outbound(), destination, self.request) => answer.map_err(unreachable)?,
             refusal = &mut revoked => return Err(refusal),
         };
         let is_upgraded = answer.status() == StatusCode::SWITCHING_PROTOCOLS;
         if is_upgraded {
             let caller = self.upgrade.ok_or_else(|| unreachable("the server switched protocols unasked"))?;
-            let copying =
-                copy_upgraded(caller, hyper::upgrade::on(&mut answer), server.credentials_revoked(ctx));
+            let copying = copy_upgraded(
+                caller,
+                hyper::upgrade::on(&mut answer),
+                server.authentication().credentials_revoked(ctx),
+            );
             tokio::spawn(server.settings().shutdown.clone().run_until_cancelled_owned(copying));
         }
         let (mut parts, body) = answer.into_parts();

@@ -30,7 +30,7 @@ async fn serve(
     Extension(ctx): Extension<RequestContext>,
     request: Request,
 ) -> Response {
-    if api.server.remote_api(request.uri().path()).is_some() {
+    if api.server.aggregator().remote_api(request.uri().path()).is_some() {
         return Box::pin(resources::handle(State(api), Extension(ctx), request)).await;
     }
     let reply = Reply::for_request(&request);

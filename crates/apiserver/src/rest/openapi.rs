@@ -43,7 +43,7 @@ async fn v2_document(State(api): State<Arc<RestApi>>, request: Request) -> Respo
     } else {
         (DocumentFormat::V2Json, "application/json")
     };
-    let remote: Vec<_> = api.server.remote_openapi_documents().await.into_values().collect();
+    let remote: Vec<_> = api.server.aggregator().remote_openapi_documents().await.into_values().collect();
     match with_documents(&api, move |cache, kinds| cache.v2(kinds, &remote, format)).await {
         Ok(document) => send(&document, media_type, &request),
         Err(error) => Reply::for_request(&request).fail(&error),
@@ -60,7 +60,7 @@ async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     });
     match paths.await {
         Ok(mut paths) => {
-            for path in api.server.remote_openapi_documents().await.into_keys() {
+            for path in api.server.aggregator().remote_openapi_documents().await.into_keys() {
                 let link = json!({"serverRelativeURL": format!("/openapi/v3/{path}")});
                 paths.insert(path, link);
             }
@@ -71,9 +71,9 @@ async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
 }
 
 async fn document(State(api): State<Arc<RestApi>>, Path(path): Path<String>, request: Request) -> Response {
-    if let Some(remote) = api.server.remote_api(&format!("/{path}"))
+    if let Some(remote) = api.server.aggregator().remote_api(&format!("/{path}"))
         && remote.path() == path.trim_end_matches('/')
-        && let Some(document) = remote.openapi(&api.server).await
+        && let Some(document) = remote.openapi(api.server.outbound()).await
     {
         let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache, private")];
         return build_response(StatusCode::OK, document.json.into(), &headers);

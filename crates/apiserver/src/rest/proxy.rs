@@ -21,7 +21,9 @@ use xebec_model::{container, container_port, pod};
 
 use super::forward::{self, ForwardedRequest, unavailable};
 use super::{Reply, RestApi};
-use crate::outbound::{ClientCredentials, ConnectionPool, Destination, ServerTrust, ServiceReference};
+use crate::outbound::{
+    ClientCredentials, ConnectionPool, Destination, Outbound, ServerTrust, ServiceReference,
+};
 use crate::{AccessRequest, ApiServer, RequestContext, Target};
 use link_rewriter::LinkRewriter;
 use proxy_path::ProxyAddress;
@@ -59,7 +61,7 @@ pub(super) async fn serve(
         let reply = Reply::for_request(&request);
         return node_paths::serve(server, address.name, verb, &path.rest, reply).await;
     }
-    let destination = destination(server, &object, &address)?;
+    let destination = destination(server.outbound(), &object, &address)?;
     debug_assert!(matches!(destination, Destination::Tunneled { .. }), "only an agent connects for a user");
     let host = requested_host(&request).unwrap_or_else(|| destination.authority());
     let (has_body, rest) =
@@ -94,6 +96,7 @@ async fn authorized_object<'a>(
     let target = Target { name: address.name.to_owned(), ..target.clone() };
     let kind = format!("{}ProxyOptions", target.row.kind());
     server
+        .admission_control()
         .admit_connect(
             ctx,
             &target,
@@ -121,12 +124,12 @@ fn requested_host(request: &Request) -> Option<String> {
 }
 
 fn destination(
-    server: &ApiServer,
+    outbound: &Outbound,
     object: &Object,
     address: &ProxyAddress<'_>,
 ) -> Result<Destination, ApiError> {
     let found = match object.kind() {
-        "Service" => return service_destination(server, object, address.port),
+        "Service" => return service_destination(outbound, object, address.port),
         "Node" => Destination::from_node(object, address.port_number()?),
         _ => Destination::from_pod(object, pod_port(object, address)?),
     };
@@ -137,9 +140,9 @@ fn destination(
     })
 }
 
-fn service_destination(server: &ApiServer, service: &Object, port: &str) -> Result<Destination, ApiError> {
+fn service_destination(outbound: &Outbound, service: &Object, port: &str) -> Result<Destination, ApiError> {
     let [namespace, name, port] = [service.namespace(), service.name(), port].map(str::to_owned);
-    match (ServiceReference { namespace, name, port }).resolve(&server.state(), rand::random()) {
+    match outbound.resolve(&ServiceReference { namespace, name, port }) {
         Ok(Destination::Direct { .. }) => Err(unavailable(format!(
             "no endpoints available for service {:?}: the proxy reaches only pods",
             service.name()

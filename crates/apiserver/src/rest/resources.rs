@@ -73,10 +73,11 @@ async fn dispatch(
     if let Some(path) = ProxyPath::parse(path) {
         return Box::pin(proxy::serve(api, &ctx, path, request)).await;
     }
-    if let Some(remote) = api.server.remote_api(path) {
+    if let Some(remote) = api.server.aggregator().remote_api(path) {
         return Box::pin(aggregated_api::serve(&api.server, &ctx, &remote, request)).await;
     }
-    let ResourcePath { target, watch } = api.server.find_target(|kinds| path::parse(kinds, path)).await?;
+    let ResourcePath { target, watch } =
+        api.server.served_kinds().find_target(|kinds| path::parse(kinds, path)).await?;
     let query = Query::from_uri(request.uri());
     if target.row.storage_name() == "pods" && streams::SUBRESOURCES.contains(&target.subresource.as_str()) {
         let stream = StreamRequest { context: ctx, target, query, reply, request };

@@ -8,7 +8,7 @@ use xebec_state::{ObjectEntry, State};
 
 use super::object_filter::ObjectFilter;
 use super::take_batch;
-use crate::ApiServer;
+use crate::ServedKinds;
 use crate::store::codec;
 
 /// A position in the objects of a state. It holds no copy of them.
@@ -39,7 +39,7 @@ impl ObjectScan {
     /// The matches among the next objects, which may be none. `None` at the end.
     pub(crate) async fn next_batch<'a>(
         &'a mut self,
-        server: &ApiServer,
+        kinds: &ServedKinds,
         filter: &'a ObjectFilter,
     ) -> Result<Option<Vec<ScannedObject<'a>>>, ApiError> {
         let is_later_batch = std::mem::replace(&mut self.has_started, true);
@@ -52,7 +52,7 @@ impl ObjectScan {
         }
         let row = &filter.target.row;
         let mut entries = needing_conversion(row, batch.iter_mut().map(|object| &mut object.entry));
-        convert_entries(server, row, &mut entries).await?;
+        convert_entries(kinds, row, &mut entries).await?;
         let mut matches = Vec::with_capacity(batch.len());
         for object in batch {
             if filter.matches(&object.entry)? {
@@ -89,7 +89,7 @@ pub(crate) fn needing_conversion<'a>(
 
 /// Replaces the values of entries by those in the version of `row`.
 pub(crate) async fn convert_entries(
-    server: &ApiServer,
+    kinds: &ServedKinds,
     row: &Resource,
     entries: &mut [&mut ObjectEntry],
 ) -> Result<(), ApiError> {
@@ -97,7 +97,7 @@ pub(crate) async fn convert_entries(
         return Ok(());
     }
     let stored = entries.iter().map(|entry| codec::decode(entry)).collect::<Result<_, _>>()?;
-    let converted = server.convert(row, stored).await?;
+    let converted = kinds.convert(row, stored).await?;
     for (entry, object) in entries.iter_mut().zip(converted) {
         entry.value = codec::encode(&object);
     }

@@ -119,7 +119,7 @@ async fn nodes_are_bound_to_their_key_until_they_are_deleted() {
     let [first, second] = [0, 1].map(|_| certificate("system:node:n1", "system:nodes"));
     let authenticate = |chain: &[tonic::transport::CertificateDer<'static>]| {
         let credentials = Credentials { certificate: Some(&chain[0]), ..Credentials::default() };
-        server.authenticate(&credentials, None)
+        server.authentication().authenticate(&credentials, None)
     };
     let register = async |context: &RequestContext| {
         let claimed = json!({"xebec.io/node-key": "sha256:00"});

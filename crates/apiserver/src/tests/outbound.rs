@@ -41,7 +41,7 @@ pub(super) async fn expose(api: &TestServer, port: u16) {
 }
 
 async fn post(api: &TestServer, client: &WebhookClient) -> String {
-    let answer = client.post(&api.0, b"{}".to_vec(), TIMEOUT).await;
+    let answer = client.post(api.0.outbound(), b"{}".to_vec(), TIMEOUT).await;
     answer.map_or_else(|error| error.to_string(), |body| String::from_utf8_lossy(&body).into_owned())
 }
 
@@ -105,6 +105,7 @@ async fn failed_calls_say_why() {
         assert!(error.contains(expected), "{error}");
     }
     let slow = WebhookClient::from_client_config(&server.client_config("/slow").into());
-    let error = slow.post(&api.0, Vec::new(), Duration::from_millis(20)).await.expect_err("no answer");
+    let error =
+        slow.post(api.0.outbound(), Vec::new(), Duration::from_millis(20)).await.expect_err("no answer");
     assert!(error.to_string().ends_with("/slow?timeout=1s\": context deadline exceeded"), "{error}");
 }

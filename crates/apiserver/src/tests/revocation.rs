@@ -66,7 +66,8 @@ async fn tokens_end_a_minute_after_the_deletion_time() {
             review.get(&["status", "authenticated"]) == Some(&true.into())
         };
         let bot = context(&fixture, &token);
-        let (mut watch, mut revoked) = (watch(&api, &bot).await, api.0.credentials_revoked(&bot));
+        let (mut watch, mut revoked) =
+            (watch(&api, &bot).await, api.0.authentication().credentials_revoked(&bot));
         hold_and_delete(&api, plural, name).await;
         fixture.clock.advance(grace_seconds + 59);
         assert!(authenticate(&fixture, &token).is_ok() && is_reviewed_valid().await, "{kind}");
@@ -101,12 +102,13 @@ async fn a_lock_ends_the_watches_of_a_node_and_the_tokens_of_its_pods() {
     let (fixture, api, token) = with_pod_token().await;
     let chain = certificate("system:node:n1", "system:nodes");
     let credentials = Credentials { certificate: Some(&chain[0]), ..Credentials::default() };
-    let mut watch = watch(&api, &api.0.authenticate(&credentials, None).expect("no lock")).await;
+    let mut watch =
+        watch(&api, &api.0.authentication().authenticate(&credentials, None).expect("no lock")).await;
     assert!(!ends(&mut watch, LONG).await);
     let operations = vec![Operation::Put(NodeLock::key("n1"), "not even readable".into())];
     fixture.store.propose(Transaction { operations, ..Transaction::default() }).await.expect("stored");
     assert!(ends(&mut watch, Duration::from_secs(11)).await);
-    let refusal = api.0.authenticate(&credentials, None).expect_err("locked out");
+    let refusal = api.0.authentication().authenticate(&credentials, None).expect_err("locked out");
     assert!(refusal.message.contains("node \"n1\" is locked out"), "{refusal}");
     let refusal = "Unauthorized: the bearer token's pod is on node \"n1\", which is locked out";
     assert_eq!(authenticate(&fixture, &token), Err(refusal.to_owned()));

@@ -17,8 +17,7 @@ use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 use xebec_rpc::v1::{port_forward_request, port_forward_response};
 
 use super::{TestServer, admin, api, object, target, user};
-use crate::RequestContext;
-use crate::pod_streams::NodeDialer;
+use crate::{NodeDialer, RequestContext};
 
 type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 
@@ -186,7 +185,7 @@ pub(super) async fn cluster() -> (TestServer, FakeAgent) {
     let server = Server::builder().add_service(NodeServer::new(agent.clone()));
     tokio::spawn(server.serve_with_incoming(TcpIncoming::from(listener).with_nodelay(Some(true))));
     let channel = Endpoint::from_shared(address).expect("an address").connect_lazy();
-    api.0.set_dialer(Arc::new(OneNode(channel)));
+    api.0.outbound().set_dialer(Arc::new(OneNode(channel)));
     for (name, node) in [("web", "n1"), ("lost", "n2"), ("new", "")] {
         let mut pod = object(json!({"metadata": {"name": name}, "spec": {"containers": [
             {"name": "a", "image": "b"}, {"name": "c", "image": "d"}]}}));

@@ -31,7 +31,7 @@ pub(super) async fn token(fixture: &FakeApiServer, spec: Value) -> Object {
 pub(super) fn authenticate(fixture: &FakeApiServer, token: &str) -> Result<User, String> {
     let header = format!("Bearer {token}");
     let credentials = Credentials { authorization: Some(&header), ..Credentials::default() };
-    let authenticated = fixture.server.authenticate(&credentials, None);
+    let authenticated = fixture.server.authentication().authenticate(&credentials, None);
     authenticated.map(|context| context.user).map_err(|error| {
         assert_eq!(error.reason, Reason::Unauthorized);
         error.message
@@ -85,10 +85,13 @@ async fn tokens_of_other_clusters_are_refused() {
     let elsewhere = token(&fixture, json!({"audiences": ["somebody-else"]})).await;
     assert!(authenticate(&fixture, elsewhere.text(&["status", "token"])).is_err(), "not for this API");
     let basic = Credentials { authorization: Some("Basic YTpi"), ..Credentials::default() };
-    let error = fixture.server.authenticate(&basic, None).expect_err("no bearer token");
+    let error = fixture.server.authentication().authenticate(&basic, None).expect_err("no bearer token");
     assert_eq!(error.message, "Unauthorized: the authorization header must be `Bearer TOKEN`");
-    let nobody =
-        fixture.server.authenticate(&Credentials::default(), None).expect_err("the identity is unknown");
+    let nobody = fixture
+        .server
+        .authentication()
+        .authenticate(&Credentials::default(), None)
+        .expect_err("the identity is unknown");
     assert_eq!(nobody.reason, Reason::Unauthorized);
 }
 
@@ -201,6 +204,7 @@ async fn a_certificate_names_its_user() {
         let credentials = Credentials { certificate: Some(der), ..Credentials::default() };
         fixture
             .server
+            .authentication()
             .authenticate(&credentials, None)
             .map(|context| context.user)
             .map_err(|error| error.message)

@@ -66,7 +66,7 @@ impl ApiServer {
         let identity = NewIdentity::generate(&*self.settings().ids, &configuration);
         let request =
             &ApplyRequest { access: self.access_control(), target, configuration, scope, force, identity };
-        let write = &WriteRequest::new(self, ctx, target);
+        let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let decide = |state| async move { request.decide(&write.on(&state)).await };
         let applied = self.proposer().commit(ctx, decide).await?;
         Ok(AppliedObject { object: stored_form::decode(target, applied.object), ..applied })
@@ -131,7 +131,7 @@ impl ApplyRequest<'_> {
     }
 
     async fn update(&self, admission: &AdmissionContext<'_>) -> Result<WriteDecision<Object>, ApiError> {
-        let old = read_converted(admission.server, admission.state, admission.target).await?;
+        let old = read_converted(admission.kinds, admission.state, admission.target).await?;
         let (new, owners) = self.merge(admission, Some(&old)).await?;
         update::decide(admission, update::response(admission, new), &old, owners).await
     }

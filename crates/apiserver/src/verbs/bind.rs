@@ -32,7 +32,7 @@ impl ApiServer {
         let mut outcomes = Vec::with_capacity(bindings.len());
         for batch in bindings.chunks(BATCH_SIZE) {
             let (probe, _) = pod_target(&batch[0]);
-            if self.has_dynamic_admission(&probe) {
+            if self.admission_control().has_dynamic_admission(&probe) {
                 let creates: Vec<_> =
                     batch.iter().map(|binding| Box::pin(self.bind_one(ctx, binding))).collect();
                 outcomes.extend(join_all(creates).await);
@@ -110,7 +110,7 @@ impl ApiServer {
         let mut outcomes = Vec::with_capacity(bindings.len());
         for binding in bindings {
             let (target, node) = pod_target(binding);
-            let write = WriteRequest::new(self, ctx, &target);
+            let write = WriteRequest::new(self.admission_control(), ctx, &target);
             let outcome = bind(&write.on(state), binding, &node).map(|(pod, at)| {
                 nodes.insert(&binding.node, node);
                 transaction.preconditions.push(Precondition::AtRevision(target.key(), at));

@@ -48,7 +48,9 @@ impl ApiServer {
             if resource_table::subresource_kind(&target.subresource).is_some() {
                 let check = |body: &mut Object| check_subresource_body(ctx, target, body);
                 check(&mut object)?;
-                self.admit_unstored(ctx, target, Operation::Create, &mut object, &check).await?;
+                self.admission_control()
+                    .admit_unstored(ctx, target, Operation::Create, &mut object, &check)
+                    .await?;
             }
             match target.subresource.as_str() {
                 "" if resource_table::is_review(&target.row) => self.review(ctx, target, object).await,
@@ -73,7 +75,7 @@ impl ApiServer {
         let object = &stored_form::encode(requested, object, None)?;
         let target = &Target { name: object.name().to_owned(), ..requested.clone() };
         let identity = &NewIdentity::generate(&*self.settings().ids, object);
-        let write = &WriteRequest::new(self, ctx, target);
+        let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let created = self.proposer().commit(ctx, |state| async move {
             let state = &state;
             let admission = write.on(state);

@@ -73,11 +73,11 @@ impl ApiServer {
         if !target.subresource.is_empty() {
             return Err(method_not_allowed(target, "delete"));
         }
-        let write = &WriteRequest::new(self, ctx, target);
+        let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let deleted = self.proposer().commit(ctx, |state| async move {
             let state = &state;
             let admission = write.on(state);
-            let old = read_converted(self, state, admission.target).await?;
+            let old = read_converted(admission.kinds, state, admission.target).await?;
             let decision = decide(&admission, &old, options).await?;
             if let Some(mut dynamic) = DynamicAdmission::new(&admission, xebec_admission::Operation::Delete) {
                 dynamic.admit_delete(&old, options).await?;

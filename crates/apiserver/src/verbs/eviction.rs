@@ -33,7 +33,7 @@ impl ApiServer {
             option_parsing::parse_delete_options(eviction::DELETE_OPTIONS.get(eviction))?;
         let ctx = &RequestContext { dry_run: ctx.dry_run || is_dry_run, ..ctx.clone() };
         let (pod, options) = (&target.clone().subresource(""), &options);
-        let write = &WriteRequest::new(self, ctx, pod);
+        let write = &WriteRequest::new(self.admission_control(), ctx, pod);
         self.proposer()
             .commit(ctx, |state| async move {
                 let state = &state;

@@ -18,7 +18,7 @@ impl ApiServer {
             target.check_scope(true)?;
             target.check_name()?;
             self.store().barrier().await?;
-            let object = read_converted(self, &self.state(), &target.stored()).await?;
+            let object = read_converted(self.served_kinds(), &self.state(), &target.stored()).await?;
             match target.part() {
                 None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
                 Some(ObjectPart::Scale) => Ok(scale::from_object(&target.row, &object)),

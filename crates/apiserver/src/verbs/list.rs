@@ -93,7 +93,7 @@ impl ApiServer {
             remaining: 0,
         };
         let (mut bytes, mut last) = (0, (String::new(), String::new()));
-        while let Some(batch) = scan.next_batch(self, filter).await? {
+        while let Some(batch) = scan.next_batch(self.served_kinds(), filter).await? {
             for object in batch {
                 bytes += object.entry.value.len();
                 // Only a further match shows that there is a next page.

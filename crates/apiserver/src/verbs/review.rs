@@ -35,7 +35,7 @@ impl ApiServer {
                 access::evaluate(self.authorizer(), &state, &user, &review)?
             }
             "SelfSubjectRulesReview" => rules::evaluate(self.authorizer(), &state, &ctx.user, &review)?,
-            "TokenReview" => Box::pin(token::evaluate(self, &state, &review)).await?,
+            "TokenReview" => Box::pin(token::evaluate(self.authentication(), &state, &review)).await?,
             _ => return Err(method_not_allowed(target, "create")),
         };
         object::STATUS.set(&mut review, status);

@@ -52,11 +52,11 @@ impl ApiServer {
             ctx.audit.record_request_object(&object);
             check_body(ctx, &mut object, target, BodyKind::Whole)?;
             let object = &object;
-            let write = &WriteRequest::new(self, ctx, target);
+            let write = &WriteRequest::new(self.admission_control(), ctx, target);
             let updated = self.proposer().commit(ctx, |state| async move {
                 let state = &state;
                 let admission = write.on(state);
-                let old = read_converted(self, state, admission.target).await?;
+                let old = read_converted(admission.kinds, state, admission.target).await?;
                 let request = stored_form::encode(target, object.clone(), Some(&old))?;
                 decide(&admission, request, &old, FieldOwners::Compared).await
             });

@@ -8,7 +8,7 @@ use hyper_util::rt::TokioIo;
 use tokio::io::DuplexStream;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::{Channel, Endpoint, Uri};
-use xebec_apiserver::pod_streams::NodeDialer;
+use xebec_apiserver::NodeDialer;
 use xebec_rpc::raft::v1 as raft;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 

@@ -9,6 +9,11 @@ use crate::leader::LeaderTerm;
 pub(crate) async fn run(term: LeaderTerm) {
     let context = RequestContext::system("aggregator", term.number);
     let api = &term.context.api;
-    let both = async { tokio::join!(api.maintain_api_services(&context), api.sweep_namespaces()) };
+    let both = async {
+        tokio::join!(
+            xebec_apiserver::maintain_api_services(api, &context),
+            api.aggregator().sweep_namespaces()
+        )
+    };
     term.cancellation.run_until_cancelled(both).await;
 }

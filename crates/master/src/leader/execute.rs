@@ -105,7 +105,8 @@ async fn resolve(api: &ApiServer, object: Object) -> Result<(Target, Object), Ap
     let kinds = api.kinds(&api.state());
     let row = kinds.stored_by_kind(object.api_version(), object.kind());
     let row = row.ok_or_else(|| unknown_kind_error(object.kind()))?;
-    let object = if row.custom.is_some() { api.convert_one(row, object).await? } else { object };
+    let object =
+        if row.custom.is_some() { api.served_kinds().convert_one(row, object).await? } else { object };
     Ok((Target::object(row, object.namespace(), object.name()), object))
 }
 

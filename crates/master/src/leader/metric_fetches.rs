@@ -67,7 +67,10 @@ impl MetricFetches {
 async fn measure(term: &LeaderTerm, request: MeasurementRequest) -> MetricMeasurement {
     let context = RequestContext::system("horizontal-pod-autoscaler", term.number);
     let api = &term.context.api;
-    let answers = request.queries.iter().map(|query| panics::catch_async(api.query_metric(&context, query)));
+    let answers = request
+        .queries
+        .iter()
+        .map(|query| panics::catch_async(xebec_apiserver::query_metric(api, &context, query)));
     let panicked =
         || Err("the query panicked: report this defect with the log of the leading master".to_owned());
     let answers = join_all(answers).await.into_iter().map(|answer| answer.unwrap_or_else(panicked)).collect();

@@ -81,7 +81,7 @@ impl ClusterView for StateView {
     }
 
     fn aggregated_content(&self, namespace: &Object) -> Option<RemainingContent> {
-        self.term.context.api.request_sweep(namespace)
+        self.term.context.api.aggregator().request_sweep(namespace)
     }
 
     fn autoscalers(&self) -> &BTreeMap<ObjectKey, AutoscalerMemory> {

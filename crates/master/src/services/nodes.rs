@@ -62,7 +62,7 @@ impl v1::nodes_server::Nodes for NodesService {
         request: Request<Streaming<v1::SessionUp>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let NodeCaller { node, key, context } = self.authenticate_node(&request)?;
-        let revoked = self.0.api.credentials_revoked(&context);
+        let revoked = self.0.api.authentication().credentials_revoked(&context);
         let mut inbound = request.into_inner();
         let hello = match inbound.message().await?.and_then(|inbound| inbound.message) {
             Some(Message::Hello(hello)) => hello,
@@ -108,7 +108,8 @@ impl v1::nodes_server::Nodes for NodesService {
         &self,
         request: Request<Streaming<v1::TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
-        let revoked = self.0.api.credentials_revoked(&self.authenticate_node(&request)?.context);
+        let revoked =
+            self.0.api.authentication().credentials_revoked(&self.authenticate_node(&request)?.context);
         let mut frames = request.into_inner();
         let first = frames
             .message()

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use super::provider_keys::ProviderKeys;
 use super::read_optional_file;
-use crate::{ApiServer, User};
+use crate::User;
+use crate::clock::Clock;
 
 /// How far the provider's clock may be ahead.
 const CLOCK_SKEW_SECONDS: f64 = 60.0;
@@ -69,7 +70,7 @@ impl OidcProvider {
         &self.config.issuer_url
     }
 
-    pub(super) async fn authenticate(&self, server: &ApiServer, token: &str) -> Result<User, String> {
+    pub(super) async fn authenticate(&self, clock: &Arc<dyn Clock>, token: &str) -> Result<User, String> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| "it is not a signed JWT")?;
         // The library refuses an algorithm that does not fit the key, and all keys are asymmetric.
         let mut validation = Validation::new(header.alg);
@@ -79,9 +80,9 @@ impl OidcProvider {
         // Expiry is checked below, with the injected clock.
         validation.validate_exp = false;
         let mut refusal = "the provider has no such key, or cannot be reached".to_owned();
-        for key in self.keys.find(&server.settings().clock, header.kid.as_deref()).await {
+        for key in self.keys.find(clock, header.kid.as_deref()).await {
             match jsonwebtoken::decode::<Value>(token, &key, &validation) {
-                Ok(verified) => return self.config.user(&verified.claims, server.settings().clock.now()),
+                Ok(verified) => return self.config.user(&verified.claims, clock.now()),
                 Err(error) => refusal = format!("it is not valid: {error}"),
             }
         }

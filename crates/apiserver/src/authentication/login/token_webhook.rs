@@ -15,8 +15,8 @@ use xebec_model::{TokenReviewStatus, token_review, token_review_status, user_inf
 
 use super::{CALL_TIMEOUT, read_optional_file};
 use crate::authentication::service_account;
-use crate::outbound::{ClientCredentials, WebhookClient};
-use crate::{ApiServer, User};
+use crate::outbound::{ClientCredentials, Outbound, WebhookClient};
+use crate::{ApiServerSettings, User};
 
 const DEFAULT_CACHE_SECONDS: u64 = 120;
 const MAX_CACHED_TOKENS: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
@@ -84,14 +84,18 @@ impl TokenWebhook {
         })
     }
 
-    pub(super) async fn authenticate(&self, server: &ApiServer, token: &str) -> Result<User, String> {
-        let (hash, now) =
-            (xebec_rpc::pinned::hash(token.as_bytes()), server.settings().clock.now().as_second());
+    pub(super) async fn authenticate(
+        &self,
+        settings: &ApiServerSettings,
+        outbound: &Outbound,
+        token: &str,
+    ) -> Result<User, String> {
+        let (hash, now) = (xebec_rpc::pinned::hash(token.as_bytes()), settings.clock.now().as_second());
         let cached = self.answers().get(&hash).cloned();
         let user = match cached.filter(|answer| now.abs_diff(answer.asked_at) < self.cache_seconds) {
             Some(answer) => answer.user,
             None => {
-                let user = self.review(server, token).await.map_err(|error| {
+                let user = self.review(settings, outbound, token).await.map_err(|error| {
                     tracing::warn!(error, "failed to call the token webhook");
                     "the token webhook failed: see the master's log"
                 })?;
@@ -102,13 +106,18 @@ impl TokenWebhook {
         user.ok_or_else(|| "the token webhook refused it".to_owned())
     }
 
-    async fn review(&self, server: &ApiServer, token: &str) -> Result<Option<User>, String> {
+    async fn review(
+        &self,
+        settings: &ApiServerSettings,
+        outbound: &Outbound,
+        token: &str,
+    ) -> Result<Option<User>, String> {
         let _call =
             tokio::time::timeout(CALL_TIMEOUT, self.calls.acquire()).await.map_err(|_| "too many calls")?;
-        let audience = service_account::issuer(&server.settings().cluster_domain);
+        let audience = service_account::issuer(&settings.cluster_domain);
         let spec = json!({"token": token, "audiences": [audience]});
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
-        let answer = self.client.post(server, review.to_string().into(), CALL_TIMEOUT).await;
+        let answer = self.client.post(outbound, review.to_string().into(), CALL_TIMEOUT).await;
         let answer = serde_json::from_slice::<Value>(&answer.map_err(|error| error.to_string())?);
         let answer = answer.map_err(|error| format!("its answer is not JSON: {error}"))?;
         let status = token_review::STATUS.in_json().get(&answer);

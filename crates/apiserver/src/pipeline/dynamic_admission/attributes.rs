@@ -17,7 +17,7 @@ pub(super) fn equivalent_rows(admission: &AdmissionContext<'_>) -> Vec<Arc<Resou
         row.stored_as.map_or((row.plural(), row.group()), |form| (form.plural, form.group))
     }
     let (own, subresource) = (&admission.requested.row, &admission.requested.subresource);
-    let kinds = admission.server.kinds(admission.state);
+    let kinds = admission.kinds.registry(admission.state);
     let others = kinds.all_versions().filter(|row| {
         storage(row) == storage(own)
             && (row.group(), row.version()) != (own.group(), own.version())

@@ -10,10 +10,11 @@ use xebec_api::object::Object;
 use xebec_model::WebhookClientConfig;
 use xebec_state::State;
 
+use super::AdmissionRegistry;
 use super::failure_reports::FailureSubject;
 use super::stalled_calls::StallCounter;
-use crate::ApiServer;
 use crate::outbound::WebhookClient;
+use crate::pipeline::AdmissionControl;
 use crate::store::codec;
 
 const MUTATING: [&str; 3] = [
@@ -54,22 +55,22 @@ pub(super) struct WebhookEndpoint {
     pub(super) failures: FailureSubject,
 }
 
-impl ApiServer {
-    pub(super) fn admission_configuration(&self, state: &State) -> Arc<AdmissionConfiguration> {
-        self.admission_registry().configuration.get(
-            state,
-            [MUTATING, VALIDATING].as_flattened(),
-            |previous| AdmissionConfiguration {
+impl AdmissionRegistry {
+    pub(super) fn configuration(&self, state: &State) -> Arc<AdmissionConfiguration> {
+        self.configuration.get(state, [MUTATING, VALIDATING].as_flattened(), |previous| {
+            AdmissionConfiguration {
                 mutating: AdmissionPhase::compile(state, MUTATING, previous.map(|all| &all.mutating)),
                 validating: AdmissionPhase::compile(state, VALIDATING, previous.map(|all| &all.validating)),
-            },
-        )
+            }
+        })
     }
+}
 
+impl AdmissionControl<'_> {
     /// Whether a write to this resource may have to wait for a webhook.
     #[must_use]
     pub fn has_webhooks(&self, plural: &str, subresource: &str) -> bool {
-        self.admission_configuration(&self.state()).has_webhooks(plural, subresource)
+        self.registry.configuration(&self.store.state()).has_webhooks(plural, subresource)
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use xebec_api::object::Object;
 
 use super::configuration::WebhookEndpoint;
-use crate::ApiServer;
+use crate::pipeline::AdmissionControl;
 
 /// The pause between two reports of one webhook on one master.
 const MIN_INTERVAL: Duration = Duration::from_secs(60);
@@ -59,17 +59,19 @@ impl FailureSubject {
     }
 }
 
-impl ApiServer {
+impl AdmissionControl<'_> {
     /// The webhook calls that fail from now on, at most one a minute for each webhook.
     #[must_use]
     pub fn webhook_failures(&self) -> broadcast::Receiver<WebhookFailure> {
-        self.admission_registry().failures.0.subscribe()
+        self.registry.failures.0.subscribe()
     }
+}
 
-    pub(super) fn report_failed_call(&self, endpoint: &WebhookEndpoint, error: &str) {
+impl FailureQueue {
+    pub(super) fn report(&self, endpoint: &WebhookEndpoint, error: &str) {
         if endpoint.failures.take_turn() {
             // An error means that nobody listens.
-            let _ = self.admission_registry().failures.0.send(WebhookFailure {
+            let _ = self.0.send(WebhookFailure {
                 configuration: Arc::clone(&endpoint.failures.configuration),
                 message: format!("failed calling webhook {:?}: {error}", endpoint.webhook.name),
             });

@@ -46,8 +46,8 @@ impl DynamicAdmission<'_> {
         kind: &str,
         reference: &ParamReference,
     ) -> Result<Vec<Value>, String> {
-        let AdmissionContext { server, state, .. } = self.admission;
-        let row = server.kinds(state).by_kind(api_version, kind).cloned();
+        let AdmissionContext { kinds, state, .. } = self.admission;
+        let row = kinds.registry(state).by_kind(api_version, kind).cloned();
         let row = row.ok_or_else(|| {
             format!("failed to find resource referenced by paramKind: '{api_version}, Kind={kind}'")
         })?;
@@ -59,7 +59,7 @@ impl DynamicAdmission<'_> {
         if found.len() > MAX_PARAMS {
             return Err(format!("paramRef.selector matches more than {MAX_PARAMS} objects: narrow it"));
         }
-        let converted = server.convert(&row, found).await.map_err(|error| error.message)?;
+        let converted = kinds.convert(&row, found).await.map_err(|error| error.message)?;
         Ok(converted.into_iter().map(Object::into_value).collect())
     }
 }

@@ -123,7 +123,7 @@ impl DynamicAdmission<'_> {
     async fn convert(&self, object: Option<&Object>, version: usize) -> Result<Value, ApiError> {
         let Some(mut object) = object.cloned() else { return Ok(Value::Null) };
         if self.needs_conversion(version) && self.is_versioned(&object) {
-            object = self.admission.server.convert_one(&self.rows[version], object).await?;
+            object = self.admission.kinds.convert_one(&self.rows[version], object).await?;
         }
         Ok(object.into_value())
     }
@@ -132,7 +132,7 @@ impl DynamicAdmission<'_> {
         if let Some(form) = self.rows[version].stored_as {
             (form.encode)(&mut object);
         } else if self.needs_conversion(version) {
-            object = self.admission.server.convert_one(&self.admission.target.row, object).await?;
+            object = self.admission.kinds.convert_one(&self.admission.target.row, object).await?;
         }
         Ok(object)
     }

@@ -11,7 +11,7 @@ use tokio::sync::watch;
 use xebec_api::error::{ApiError, Reason};
 
 use super::configuration::WebhookEndpoint;
-use crate::ApiServer;
+use crate::pipeline::AdmissionControl;
 
 /// A call has stalled when it takes longer than this.
 const STALL_THRESHOLD: Duration = Duration::from_millis(250);
@@ -26,25 +26,6 @@ pub(super) struct StallCounter(watch::Sender<usize>);
 struct StalledCall<'a>(&'a StallCounter);
 
 impl StallCounter {
-    fn count_call(&self) -> StalledCall<'_> {
-        self.0.send_modify(|count| *count += 1);
-        StalledCall(self)
-    }
-}
-
-impl Drop for StalledCall<'_> {
-    fn drop(&mut self) {
-        self.0.0.send_modify(|count| *count -= 1);
-    }
-}
-
-impl ApiServer {
-    /// The number of slow webhook calls that the leader's loops are waiting for.
-    #[must_use]
-    pub fn stalled_webhook_calls(&self) -> watch::Receiver<usize> {
-        self.admission_registry().stalled.0.subscribe()
-    }
-
     /// Makes a call for one of the leader's loops.
     pub(super) async fn count_if_stalled<T>(
         &self,
@@ -60,7 +41,26 @@ impl ApiServer {
         if let Ok(result) = tokio::time::timeout(STALL_THRESHOLD, &mut call).await {
             return Ok(result);
         }
-        let _stalled = (endpoint.stalled.count_call(), self.admission_registry().stalled.count_call());
+        let _stalled = (endpoint.stalled.count_call(), self.count_call());
         Ok(call.await)
+    }
+
+    fn count_call(&self) -> StalledCall<'_> {
+        self.0.send_modify(|count| *count += 1);
+        StalledCall(self)
+    }
+}
+
+impl Drop for StalledCall<'_> {
+    fn drop(&mut self) {
+        self.0.0.send_modify(|count| *count -= 1);
+    }
+}
+
+impl AdmissionControl<'_> {
+    /// The number of slow webhook calls that the leader's loops are waiting for.
+    #[must_use]
+    pub fn stalled_webhook_calls(&self) -> watch::Receiver<usize> {
+        self.registry.stalled.0.subscribe()
     }
 }

@@ -8,13 +8,15 @@ use xebec_api::object::Object;
 use xebec_model::object;
 
 use super::DynamicAdmission;
-use crate::pipeline::WriteRequest;
-use crate::{ApiServer, RequestContext, Target};
+use crate::pipeline::{AdmissionControl, WriteRequest};
+use crate::{RequestContext, Target};
 
-impl ApiServer {
+impl AdmissionControl<'_> {
     /// Whether a webhook or policy may want to see requests for this target.
     pub(crate) fn has_dynamic_admission(&self, target: &Target) -> bool {
-        self.admission_configuration(&self.state()).names_resource(target.row.plural(), &target.subresource)
+        self.registry
+            .configuration(&self.store.state())
+            .names_resource(target.row.plural(), &target.subresource)
     }
 
     /// Admits a connection with options of this kind, such as `PodExecOptions`.
@@ -52,8 +54,8 @@ impl ApiServer {
             return Ok(());
         }
         // No precondition protects this decision, so it needs a current state.
-        self.store().barrier().await?;
-        let (write, state) = (WriteRequest::new(self, ctx, target), self.state());
+        self.store.barrier().await?;
+        let (write, state) = (WriteRequest::new(*self, ctx, target), self.store.state());
         let Some(mut dynamic) = DynamicAdmission::new(&write.on(&state), operation) else { return Ok(()) };
         dynamic.mutate(object, None, check).await?;
         dynamic.validate(Some(object.clone()), None).await

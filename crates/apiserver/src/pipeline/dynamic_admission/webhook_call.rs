@@ -91,18 +91,18 @@ impl DynamicAdmission<'_> {
     }
 
     async fn send_unless_cached(&self, call: &WebhookCall<'_>) -> Result<CallResult, ApiError> {
-        let AdmissionContext { server, ctx, responses, .. } = self.admission;
+        let AdmissionContext { registry, ctx, responses, .. } = self.admission;
         let key = (call.endpoint.id.clone(), call.round());
         if let Some(result) = responses.get(&key, &call.view) {
             return Ok(result);
         }
         let sending = Box::pin(self.send(call));
         let result = match ctx.fence {
-            Some(_) => server.count_if_stalled(call.endpoint, sending).await?,
+            Some(_) => registry.stalled.count_if_stalled(call.endpoint, sending).await?,
             None => sending.await,
         };
         if let Err(error) = &result {
-            server.report_failed_call(call.endpoint, error);
+            registry.failures.report(call.endpoint, error);
         }
         responses.insert(key, call.view.clone(), result.clone());
         Ok(result)
@@ -111,9 +111,9 @@ impl DynamicAdmission<'_> {
     async fn send(&self, call: &WebhookCall<'_>) -> CallResult {
         let WebhookEndpoint { webhook, client, .. } = call.endpoint;
         let version = webhook.review_version.ok_or("admissionReviewVersions must include v1 or v1beta1")?;
-        let uid = self.admission.settings().ids.uid();
+        let uid = self.admission.settings.ids.uid();
         let review = version.encode_request(&uid, &call.view);
-        let body = client.post(self.admission.server, review, webhook.timeout).await;
+        let body = client.post(&self.admission.registry.outbound, review, webhook.timeout).await;
         let body = body.map_err(|error| format!("failed to call webhook: {error}"))?;
         let response = version.decode_response(&uid, call.phase != CallPhase::Validating, &body);
         response.map_err(|error| format!("received invalid webhook response: {error}"))

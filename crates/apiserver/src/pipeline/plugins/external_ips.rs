@@ -25,7 +25,7 @@ pub(crate) fn check(
     }
     let stored: HashSet<IpAddr> = old.into_iter().flat_map(addresses).collect();
     let added = addresses(new).filter(|address| !stored.contains(address));
-    match added.filter_map(|address| refusal(admission.settings(), address)).next() {
+    match added.filter_map(|address| refusal(admission.settings, address)).next() {
         Some(detail) => Err(forbidden(row, new.name(), &detail)),
         None => Ok(()),
     }

@@ -35,7 +35,7 @@ pub(crate) fn check(
     let verb = if param_ref::SELECTOR.is_set(new) { "list" } else { "get" };
     let access = AccessRequest::new(verb, &group, &resource, namespace, name);
     let user = &admission.ctx.user;
-    if admission.server.authorizer().allows(admission.state, user, &access) {
+    if admission.authorizer.allows(admission.state, user, &access) {
         return Ok(());
     }
     let detail = format!("Forbidden: the user must be able to read the parameters: {}", access.refusal(user));
@@ -50,7 +50,7 @@ fn bound_policy(admission: &AdmissionContext<'_>, binding: &Object) -> Option<Ob
 /// The group and resource of a policy's parameters. What is not known yet could be anything.
 fn param_resource(admission: &AdmissionContext<'_>, policy: &Object) -> (String, String) {
     let (api_version, kind) = (param_kind::API_VERSION.get(policy), param_kind::KIND.get(policy));
-    match admission.server.kinds(admission.state).by_kind(api_version, kind) {
+    match admission.kinds.registry(admission.state).by_kind(api_version, kind) {
         Some(row) => (row.group().into(), row.plural().into()),
         None => (api_version.split_once('/').map_or("*", |(group, _)| group).into(), "*".into()),
     }

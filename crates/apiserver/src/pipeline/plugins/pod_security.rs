@@ -32,7 +32,7 @@ pub(crate) fn check(
         return Ok(());
     };
     let mut namespace = codec::decode(entry)?;
-    admission.settings().pod_security.fill_in(&mut namespace);
+    admission.settings.pod_security.fill_in(&mut namespace);
     if is_pod && let Some(detail) = violation(&namespace, "enforce", &pod) {
         return Err(forbidden(row, new.name(), &format!("violates {detail}")));
     }

@@ -39,7 +39,7 @@ pub(crate) fn check(
 
 fn record_type_check(admission: &AdmissionContext<'_>, policy: &mut Object, generation: i64) {
     let Policy { matcher, param_kind, .. } = Policy::compile(policy);
-    let kinds = admission.server.kinds(admission.state);
+    let kinds = admission.kinds.registry(admission.state);
     let matched =
         kinds.all_versions().filter(|row| matcher.names_literally(row.group(), row.version(), row.plural()));
     let params = param_kind.and_then(|(api_version, kind)| kinds.by_kind(&api_version, &kind).map(kind_type));

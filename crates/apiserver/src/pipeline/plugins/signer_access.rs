@@ -30,7 +30,7 @@ pub(crate) fn check(
     };
     let allows = |name: &str| {
         let request = AccessRequest::new(verb, GROUP, "signers", "", name);
-        admission.server.authorizer().allows(admission.state, &admission.ctx.user, &request)
+        admission.authorizer.allows(admission.state, &admission.ctx.user, &request)
     };
     if allows(signer) || signer.split_once('/').is_some_and(|(domain, _)| allows(&format!("{domain}/*"))) {
         return Ok(());

@@ -13,6 +13,7 @@ use xebec_model::node::status::daemon_endpoints::kubelet_endpoint;
 use xebec_rpc::node::v1::ScrapeRequest;
 use xebec_rpc::node::v1::stats_client::StatsClient;
 
+use crate::outbound::Outbound;
 use crate::rest::Reply;
 use crate::{ApiServer, ListOptions, RequestContext, Target};
 
@@ -32,7 +33,7 @@ pub(super) async fn serve(
     reply: Reply,
 ) -> Result<Response, ApiError> {
     match (verb, path.trim_end_matches('/')) {
-        ("get", "/healthz") => server.node_client(node).await.map(|_| "ok".into_response()),
+        ("get", "/healthz") => server.outbound().node_client(node).await.map(|_| "ok".into_response()),
         ("get", "/pods") => {
             let pods =
                 Target::collection(resource_table::find("", "pods").expect("pods are in the table"), "");
@@ -45,9 +46,11 @@ pub(super) async fn serve(
                 &json!({"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": items}),
             ))
         }
-        ("get", path) if path.starts_with("/metrics") => {
-            Ok(reply.bytes_response(StatusCode::OK, OPEN_METRICS, scrape(server, node, path).await?.into()))
-        }
+        ("get", path) if path.starts_with("/metrics") => Ok(reply.bytes_response(
+            StatusCode::OK,
+            OPEN_METRICS,
+            scrape(server.outbound(), node, path).await?.into(),
+        )),
         _ => {
             let message = format!(
                 "a node serves GET /healthz, /metrics and /pods; for a server on the node, use nodes/{node}:PORT/proxy"
@@ -57,9 +60,9 @@ pub(super) async fn serve(
     }
 }
 
-async fn scrape(server: &ApiServer, node: &str, path: &str) -> Result<String, ApiError> {
+async fn scrape(outbound: &Outbound, node: &str, path: &str) -> Result<String, ApiError> {
     let mut agent =
-        StatsClient::new(server.node_channel(node).await?).max_decoding_message_size(MAX_PAGE_BYTES);
+        StatsClient::new(outbound.node_channel(node).await?).max_decoding_message_size(MAX_PAGE_BYTES);
     let page = agent.scrape(ScrapeRequest { path: path.to_owned() }).await;
     page.map(|page| page.into_inner().text).map_err(|status| {
         let (reason, cause) = match status.code() {

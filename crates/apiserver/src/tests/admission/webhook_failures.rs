@@ -33,7 +33,7 @@ async fn the_failure_policy_decides_after_the_timeout() {
 #[tokio::test]
 async fn failed_calls_are_reported_once_for_their_configuration() {
     let api = api().await;
-    let mut failures = api.0.webhook_failures();
+    let mut failures = api.0.admission_control().webhook_failures();
     let broken = TlsServer::start(Router::new()).await;
     let mut entry = webhook_entry("a", "*", &broken.client_config("/gone"));
     entry["failurePolicy"] = "Ignore".into();

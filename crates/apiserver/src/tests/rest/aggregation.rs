@@ -11,6 +11,7 @@ use xebec_state::{Key, Operation, Transaction};
 use super::streams::rest;
 use super::*;
 use crate::FrontProxy;
+use crate::aggregation::sync_api_services;
 use crate::tests::admin;
 use crate::tests::outbound::{echo, expose};
 use crate::tests::tls_server::TlsServer;
@@ -38,7 +39,7 @@ async fn registered_with(routes: Router) -> (RestFixture, TlsServer) {
     let [certificate, key] =
         [client.certificate_pem, client.key_pem].map(|pem| String::from_utf8(pem).expect("PEM"));
     let rest = rest().await;
-    rest.api.0.set_front_proxy(FrontProxy {
+    rest.api.0.aggregator().set_front_proxy(FrontProxy {
         client_ca: "users".into(),
         proxy_ca: "proxy".into(),
         certificate,
@@ -52,7 +53,7 @@ async fn registered_with(routes: Router) -> (RestFixture, TlsServer) {
 
 /// The reason of an APIService's first condition after a pass of the leader.
 async fn reason(rest: &RestFixture, name: &str) -> Value {
-    rest.api.0.sync_api_services(&admin()).await;
+    sync_api_services(&rest.api.0, &admin()).await;
     rest.get(&format!("{SERVICES}/{name}")).await.json()["status"]["conditions"][0]["reason"].take()
 }
 
@@ -117,7 +118,7 @@ async fn the_leader_keeps_local_services_and_the_config_map() {
     orphan["spec"].as_object_mut().expect("a map").remove("service");
     orphan["metadata"]["labels"] = json!({"kube-aggregator.kubernetes.io/automanaged": "true"});
     assert_eq!(rest.send("POST", SERVICES, &orphan).await.code, 201);
-    rest.api.0.sync_api_services(&admin()).await;
+    sync_api_services(&rest.api.0, &admin()).await;
     assert_eq!(rest.get(&format!("{SERVICES}/v1.gone.example.com")).await.code, 404);
     assert_eq!(reason(&rest, "v1.").await, "Local");
     let settled = rest.api.0.state().revision();
@@ -130,7 +131,7 @@ async fn the_leader_keeps_local_services_and_the_config_map() {
     assert_eq!(data["requestheader-client-ca-file"], "proxy");
     assert_eq!(data["requestheader-allowed-names"], "[\"front-proxy-client\"]");
     assert_eq!(rest.send("PUT", path, &config_map).await.code, 200);
-    rest.api.0.sync_api_services(&admin()).await;
+    sync_api_services(&rest.api.0, &admin()).await;
     assert_eq!(rest.get(path).await.json()["data"], data);
 }
 

@@ -6,26 +6,30 @@ use xebec_api::object::Object;
 use xebec_model::token_review::spec;
 use xebec_state::State;
 
-use crate::ApiServer;
+use crate::Authentication;
 use crate::authentication::Authenticator;
 use crate::authentication::service_account;
 
-pub(super) async fn evaluate(server: &ApiServer, state: &State, review: &Object) -> Result<Value, ApiError> {
+pub(super) async fn evaluate(
+    authentication: Authentication<'_>,
+    state: &State,
+    review: &Object,
+) -> Result<Value, ApiError> {
     let token = spec::TOKEN.get(review);
     if token.is_empty() {
         let cause = FieldError::required("spec.token", "the token to review");
         return Err(ApiError::invalid("authentication.k8s.io", review.kind(), "", vec![cause]));
     }
-    let issuer = service_account::issuer(&server.settings().cluster_domain);
+    let issuer = service_account::issuer(&authentication.settings.cluster_domain);
     let mut audiences: Vec<&str> = spec::AUDIENCES.get(review).collect();
     if audiences.is_empty() {
         audiences.push(&issuer);
     }
-    let keys = server.token_keys();
-    let now = server.settings().clock.now();
+    let keys = authentication.token_keys.load_full();
+    let now = authentication.settings.clock.now();
     let authenticator = Authenticator { keys: keys.as_deref(), issuer: &issuer, now };
     // A login is valid for the API server only.
-    let login = if audiences.contains(&issuer.as_str()) { server.log_in(token).await } else { None };
+    let login = if audiences.contains(&issuer.as_str()) { authentication.log_in(token).await } else { None };
     let outcome = match login {
         Some(user) => user.map(|user| (user, vec![issuer.clone()])),
         None => authenticator.authenticate_token(token, &audiences, state),

@@ -70,7 +70,7 @@ impl Watcher {
             FeedItem::Events(events) => return self.visible_events(&events).await.map(Some),
             FeedItem::Expired { position, floor } => return Err(too_old(position, floor)),
             FeedItem::CaughtUp(state) => {
-                if self.server.is_outdated(&state, &self.filter.target.row) {
+                if self.server.served_kinds().is_outdated(&state, &self.filter.target.row) {
                     return Ok(None);
                 }
                 if std::mem::take(&mut self.is_bookmark_due) {
@@ -84,7 +84,7 @@ impl Watcher {
 
     async fn initial_events(&mut self, mut scan: ObjectScan) -> Result<Vec<StoredEvent>, ApiError> {
         let revision = scan.revision();
-        let Some(objects) = scan.next_batch(&self.server, &self.filter).await? else {
+        let Some(objects) = scan.next_batch(self.server.served_kinds(), &self.filter).await? else {
             return Ok(Vec::from_iter(self.bookmarks.then(|| bookmark(&self.filter.target, revision, true))));
         };
         let kind = WatchKind::Added;
@@ -103,7 +103,7 @@ impl Watcher {
             entry.value = converted;
             false
         });
-        convert_entries(&self.server, row, &mut entries).await?;
+        convert_entries(self.server.served_kinds(), row, &mut entries).await?;
         entries.iter().for_each(|entry| self.conversions.offer_object(entry.revision, &entry.value));
         changes.into_iter().filter_map(|change| change.into_event(filter).transpose()).collect()
     }

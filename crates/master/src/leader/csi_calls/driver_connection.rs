@@ -51,7 +51,8 @@ impl DriverConnection {
     }
 
     async fn open(api: &ApiServer, driver: &str, node: &str) -> Result<Self, CallFailure> {
-        let channel = api.node_channel(node).await.map_err(|error| CallFailure::uncertain(error.message))?;
+        let channel =
+            api.outbound().node_channel(node).await.map_err(|error| CallFailure::uncertain(error.message))?;
         let (relay, capabilities) = (CsiRelayClient::new(channel), DriverCapabilities::default());
         let mut connection = Self { node: node.to_owned(), capabilities, driver: driver.to_owned(), relay };
         let plugin = connection.relay("Identity/GetPluginCapabilities", Bytes::new()).await?;

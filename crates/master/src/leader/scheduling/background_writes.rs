@@ -43,7 +43,7 @@ impl BackgroundWrites {
     /// Starts the writes of a pass.
     pub(super) fn start(&mut self, writer: &Arc<DecisionWriter>, decisions: Vec<SchedulingDecision>) {
         self.pods_in_flight += decisions.len();
-        let has_webhooks = writer.term.context.api.has_webhooks("pods", "binding");
+        let has_webhooks = writer.term.context.api.admission_control().has_webhooks("pods", "binding");
         let mut batch = Vec::new();
         for decision in decisions {
             changed_objects(&decision).for_each(|key| *self.changing.entry(key).or_default() += 1);

@@ -53,7 +53,7 @@ async fn stalled_plans_do_not_delay_others() {
     deploy_beside_stalled(&cluster, 100).await;
     assert_eq!(cluster.pods(), [r#"web on "n1""#; 2]);
     assert_eq!(cluster.list("apps/replicasets", "kube-public"), []);
-    let stalled = cluster.api.stalled_webhook_calls();
+    let stalled = cluster.api.admission_control().stalled_webhook_calls();
     assert!((64..100).contains(&*stalled.borrow()), "the calls of one webhook are limited");
     cluster.shutdown().await;
     assert_eq!(*stalled.borrow(), 0);

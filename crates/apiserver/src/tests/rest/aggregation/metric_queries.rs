@@ -4,6 +4,7 @@ use expect_test::expect;
 use xebec_kinds::metric_query::{MetricQuery, MetricSubject};
 
 use super::*;
+use crate::aggregation::{query_metric, sync_api_services};
 
 /// Answers with one sample, whose name is the request's URI.
 async fn adapter(uri: http::Uri) -> Json<Value> {
@@ -21,7 +22,7 @@ async fn queries_go_to_the_registered_adapter() {
             series: "verb=GET".into(),
             subject,
         };
-        match rest.api.0.query_metric(&admin(), &query).await {
+        match query_metric(&rest.api.0, &admin(), &query).await {
             Ok(samples) => format!("{} {}\n", samples[0].millis, samples[0].name),
             Err(error) => format!("{error}\n"),
         }
@@ -32,7 +33,7 @@ async fn queries_go_to_the_registered_adapter() {
     }
     answers += &ask("queue", MetricSubject::External).await;
     expose(&rest.api, server.port()).await;
-    rest.api.0.sync_api_services(&admin()).await;
+    sync_api_services(&rest.api.0, &admin()).await;
     let object = MetricSubject::Object { resource: "services".into(), name: "web".into() };
     for subject in
         [MetricSubject::Pods("app=web".into()), object, MetricSubject::Namespace, MetricSubject::External]

@@ -46,13 +46,19 @@ async fn sweeps_report_what_stays_and_what_fails() {
     let deleted = DeletedPaths::default();
     let (rest, server) = registered_with(routes(deleted.clone())).await;
     let (api, namespace) = (&rest.api.0, terminating_namespace(&rest).await);
-    assert_eq!(api.request_sweep(&namespace), None);
-    api.sweep_unfinished().await;
-    assert!(api.request_sweep(&namespace).expect("swept").stale_versions.contains("wardle.example.com/v1"));
+    assert_eq!(api.aggregator().request_sweep(&namespace), None);
+    api.aggregator().sweep_unfinished().await;
+    assert!(
+        api.aggregator()
+            .request_sweep(&namespace)
+            .expect("swept")
+            .stale_versions
+            .contains("wardle.example.com/v1")
+    );
 
     expose(&rest.api, server.port()).await;
     assert_eq!(reason(&rest, NAME).await, "Passed");
-    api.sweep_unfinished().await;
+    api.aggregator().sweep_unfinished().await;
     expect![[r#"
         RemainingContent {
             objects: {
@@ -67,12 +73,12 @@ async fn sweeps_report_what_stays_and_what_fails() {
             },
         }
     "#]]
-    .assert_debug_eq(&api.request_sweep(&namespace).expect("swept"));
+    .assert_debug_eq(&api.aggregator().request_sweep(&namespace).expect("swept"));
     let expected = ["boats", "oars/a%3Fb"].map(|rest| format!("{API}/namespaces/old/{rest}"));
     assert_eq!(*deleted.lock().expect("not poisoned"), expected);
 
     rest.call(TestRequest::new("DELETE", &format!("{SERVICES}/{NAME}"))).await;
-    assert!(api.request_sweep(&namespace).expect("no API is left").is_empty());
+    assert!(api.aggregator().request_sweep(&namespace).expect("no API is left").is_empty());
 }
 
 #[tokio::test]
@@ -81,12 +87,12 @@ async fn sweeps_end_once_a_namespace_is_empty_and_spare_other_namespaces() {
     expose(&rest.api, server.port()).await;
     assert_eq!(reason(&rest, NAME).await, "Passed");
     let (api, mut namespace) = (&rest.api.0, terminating_namespace(&rest).await);
-    api.request_sweep(&namespace);
-    assert!(api.sweep_unfinished().await);
-    assert!(api.request_sweep(&namespace).expect("swept").is_empty());
+    api.aggregator().request_sweep(&namespace);
+    assert!(api.aggregator().sweep_unfinished().await);
+    assert!(api.aggregator().request_sweep(&namespace).expect("swept").is_empty());
 
     namespace.set(&["metadata", "uid"], "earlier");
-    api.request_sweep(&namespace);
-    api.request_sweep(&object(rest.get("/api/v1/namespaces/default").await.json()));
-    assert!(!api.sweep_unfinished().await);
+    api.aggregator().request_sweep(&namespace);
+    api.aggregator().request_sweep(&object(rest.get("/api/v1/namespaces/default").await.json()));
+    assert!(!api.aggregator().sweep_unfinished().await);
 }
