@@ -11,6 +11,10 @@
 //! A write is decided from one applied [`xebec_state::State`], as a transaction with
 //! preconditions. `pipeline/propose.rs` proposes it and decides again if the state changed in
 //! between. A read waits for a barrier and then reads a snapshot.
+//!
+//! [`ApiServer`] owns the parts, and `server.rs` lists what each stage borrows. The server's methods are
+//! the verbs in `verbs/` and their driver in `pipeline.rs`. Only the two APIs and code that calls verbs,
+//! such as [`pod_streams`] and [`system_objects`], take the whole server.
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
@@ -51,6 +55,7 @@ pub use authorizer::{AccessRequest, Authorizer};
 pub use custom_kinds::ServedKinds;
 pub use outbound::{NodeDialer, Outbound};
 pub use pipeline::{AdmissionControl, Authentication, WebhookFailure};
+pub use prometheus_metrics::PrometheusMetrics;
 pub use request::context::{
     AUTHENTICATED_GROUP, DEFAULT_TIMEOUT, FieldValidation, MASTERS_GROUP, NODE_USER_PREFIX, NODES_GROUP,
     RequestContext, User, Warnings,

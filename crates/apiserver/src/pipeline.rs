@@ -197,7 +197,7 @@ impl ApiServer {
             }
             // The queue of the priority level bounds the request from here on.
             drop(body_slot);
-            let _seat = self.acquire_seat(ctx, &attributes).await?;
+            let _seat = self.priority_levels().acquire_seat(ctx, &attributes).await?;
             long_work::drive(is_large, pin!(handler(body))).await
         };
         let timer = self.prometheus_metrics().requests.start(verb);

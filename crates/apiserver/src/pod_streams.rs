@@ -16,15 +16,17 @@ use serde_json::json;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
 use xebec_model::PodPhase;
 use xebec_model::pod::{node_name, phase};
 use xebec_rpc::error::from_status;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 
-use crate::{ApiServer, RequestContext};
+use crate::{ApiServer, Outbound, RequestContext};
 
-use permission::{input_until, responses_until};
+use permission::{input_until, responses_until, watch_permission};
+pub(crate) use pod::check_stream;
 pub use ports::{PodPorts, PortResponseStream};
 pub(crate) use requests::RequestStream;
 
@@ -33,134 +35,130 @@ pub type LogStream = BoxStream<'static, Result<bytes::Bytes, ApiError>>;
 /// The output of a process. The exit code comes last, unless only the attachment ended.
 pub type ProcessOutputStream = BoxStream<'static, Result<exec_response::Message, ApiError>>;
 
-impl ApiServer {
-    /// The log of a container.
-    ///
-    /// # Errors
-    /// `Forbidden` without the permission to get `pods/log`, `BadRequest` for an unknown container.
-    pub async fn pod_logs(
-        &self,
-        ctx: &RequestContext,
-        mut request: v1::LogsRequest,
-    ) -> Result<LogStream, ApiError> {
-        let pod = self.streaming_pod(ctx, "get", &request.namespace, &request.pod, "log").await?;
-        let container = pod::container(&pod, &request.container)?;
-        request.container.clone_from(&container);
-        request.pod_uid = pod::uid(&pod, &request.pod_uid)?;
-        if !request.since_time.is_empty() && request.since_time.parse::<Timestamp>().is_err() {
-            let detail = format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time);
-            return Err(ApiError::new(Reason::BadRequest, detail));
+/// The log of a container.
+///
+/// # Errors
+/// `Forbidden` without the permission to get `pods/log`, `BadRequest` for an unknown container.
+pub async fn logs(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    mut request: v1::LogsRequest,
+) -> Result<LogStream, ApiError> {
+    let pod = pod::streaming_pod(server, ctx, "get", &request.namespace, &request.pod, "log").await?;
+    let container = pod::container(&pod, &request.container)?;
+    request.container.clone_from(&container);
+    request.pod_uid = pod::uid(&pod, &request.pod_uid)?;
+    if !request.since_time.is_empty() && request.since_time.parse::<Timestamp>().is_err() {
+        let detail = format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time);
+        return Err(ApiError::new(Reason::BadRequest, detail));
+    }
+    let mut node = agent_client(server.outbound(), &pod).await?;
+    let previous = request.previous;
+    let chunks = match first_response(ctx, node.logs(request)).await {
+        // The container exists, so the agent's only reason to refuse is a missing log.
+        Err(error) if !previous && error.reason == Reason::BadRequest => {
+            return Err(pod::check_started(&pod, &container).err().unwrap_or(error));
         }
-        let mut node = self.agent_client(&pod).await?;
-        let previous = request.previous;
-        let chunks = match first_response(ctx, node.logs(request)).await {
-            // The container exists, so the agent's only reason to refuse is a missing log.
-            Err(error) if !previous && error.reason == Reason::BadRequest => {
-                return Err(pod::check_started(&pod, &container).err().unwrap_or(error));
-            }
-            chunks => chunks?,
-        };
-        let data = |chunk: Result<v1::LogsResponse, Status>| match chunk {
-            Ok(chunk) => Ok(chunk.data),
-            Err(status) => Err(from_status(&status)),
-        };
-        Ok(responses_until(self.watch_permission(ctx, "get", &pod, "log"), chunks.map(data).boxed()))
-    }
+        chunks => chunks?,
+    };
+    let data = |chunk: Result<v1::LogsResponse, Status>| match chunk {
+        Ok(chunk) => Ok(chunk.data),
+        Err(status) => Err(from_status(&status)),
+    };
+    let lost = watch_permission(server, ctx, "get", &pod, "log");
+    Ok(responses_until(lost, chunks.map(data).boxed()))
+}
 
-    /// Runs a command in a container.
-    ///
-    /// # Errors
-    /// `Forbidden` without the permission to create `pods/exec`, `BadRequest` if the container does not
-    /// run.
-    pub async fn pod_exec(
-        &self,
-        ctx: &RequestContext,
-        mut start: exec_request::Start,
-        input: BoxStream<'static, exec_request::Message>,
-    ) -> Result<ProcessOutputStream, ApiError> {
-        let pod = self.streaming_pod(ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "exec").await?;
-        let options = json!({"container": start.container, "command": start.command,
-            "stdin": start.stdin, "stdout": true, "stderr": !start.tty, "tty": start.tty});
-        self.admit_stream(ctx, &pod, "exec", "PodExecOptions", options).await?;
-        pod::check_not_completed(&pod, "exec into")?;
-        if start.command.is_empty() {
-            return Err(ApiError::new(
-                Reason::BadRequest,
-                "you must specify at least one command for the container",
-            ));
-        }
-        start.container = pod::container(&pod, &start.container)?;
-        start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
-        let mut node = self.agent_client(&pod).await?;
-        let lost = self.watch_permission(ctx, pod::STREAM_VERB, &pod, "exec");
-        let message = |message| v1::ExecRequest { message: Some(message) };
-        let input = input_until(&lost, input);
-        let requests = RequestStream::new(exec_request::Message::Start(start), input, message);
-        Ok(responses_until(lost, outputs(first_response(ctx, node.exec(requests)).await?)))
+/// Runs a command in a container.
+///
+/// # Errors
+/// `Forbidden` without the permission to create `pods/exec`, `BadRequest` if the container does not
+/// run.
+pub async fn exec(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    mut start: exec_request::Start,
+    input: BoxStream<'static, exec_request::Message>,
+) -> Result<ProcessOutputStream, ApiError> {
+    let pod = pod::streaming_pod(server, ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "exec").await?;
+    let options = json!({"container": start.container, "command": start.command,
+        "stdin": start.stdin, "stdout": true, "stderr": !start.tty, "tty": start.tty});
+    pod::admit_stream(server, ctx, &pod, "exec", "PodExecOptions", options).await?;
+    pod::check_not_completed(&pod, "exec into")?;
+    if start.command.is_empty() {
+        return Err(ApiError::new(
+            Reason::BadRequest,
+            "you must specify at least one command for the container",
+        ));
     }
+    start.container = pod::container(&pod, &start.container)?;
+    start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
+    let mut node = agent_client(server.outbound(), &pod).await?;
+    let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "exec");
+    let message = |message| v1::ExecRequest { message: Some(message) };
+    let input = input_until(&lost, input);
+    let requests = RequestStream::new(exec_request::Message::Start(start), input, message);
+    Ok(responses_until(lost, outputs(first_response(ctx, node.exec(requests)).await?)))
+}
 
-    /// Attaches to the streams of a running container.
-    ///
-    /// # Errors
-    /// As for [`ApiServer::pod_exec`].
-    pub async fn pod_attach(
-        &self,
-        ctx: &RequestContext,
-        mut start: attach_request::Start,
-        input: BoxStream<'static, attach_request::Message>,
-    ) -> Result<ProcessOutputStream, ApiError> {
-        let pod = self.streaming_pod(ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "attach").await?;
-        let options =
-            json!({"container": start.container, "stdin": start.stdin, "stdout": true, "stderr": true});
-        self.admit_stream(ctx, &pod, "attach", "PodAttachOptions", options).await?;
-        pod::check_not_completed(&pod, "attach to")?;
-        start.container = pod::container(&pod, &start.container)?;
-        start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
-        let mut node = self.agent_client(&pod).await?;
-        let lost = self.watch_permission(ctx, pod::STREAM_VERB, &pod, "attach");
-        let message = |message| v1::AttachRequest { message: Some(message) };
-        let input = input_until(&lost, input);
-        let requests = RequestStream::new(attach_request::Message::Start(start), input, message);
-        Ok(responses_until(lost, outputs(first_response(ctx, node.attach(requests)).await?)))
-    }
+/// Attaches to the streams of a running container.
+///
+/// # Errors
+/// As for [`exec`].
+pub async fn attach(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    mut start: attach_request::Start,
+    input: BoxStream<'static, attach_request::Message>,
+) -> Result<ProcessOutputStream, ApiError> {
+    let pod =
+        pod::streaming_pod(server, ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "attach").await?;
+    let options = json!({"container": start.container, "stdin": start.stdin, "stdout": true, "stderr": true});
+    pod::admit_stream(server, ctx, &pod, "attach", "PodAttachOptions", options).await?;
+    pod::check_not_completed(&pod, "attach to")?;
+    start.container = pod::container(&pod, &start.container)?;
+    start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
+    let mut node = agent_client(server.outbound(), &pod).await?;
+    let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "attach");
+    let message = |message| v1::AttachRequest { message: Some(message) };
+    let input = input_until(&lost, input);
+    let requests = RequestStream::new(attach_request::Message::Start(start), input, message);
+    Ok(responses_until(lost, outputs(first_response(ctx, node.attach(requests)).await?)))
+}
 
-    /// Access to a pod's ports, for any number of connections. Without a uid, any pod of that name
-    /// matches.
-    ///
-    /// # Errors
-    /// As for [`ApiServer::pod_exec`].
-    pub async fn pod_ports(
-        &self,
-        ctx: &RequestContext,
-        namespace: &str,
-        name: &str,
-        pod_uid: &str,
-    ) -> Result<PodPorts, ApiError> {
-        let pod = self.streaming_pod(ctx, pod::STREAM_VERB, namespace, name, "portforward").await?;
-        self.admit_stream(ctx, &pod, "portforward", "PodPortForwardOptions", json!({})).await?;
-        pod::uid(&pod, pod_uid)?;
-        let phase = phase(&pod);
-        if phase != PodPhase::Running {
-            let detail = format!("unable to forward port because pod is not running. Current status={phase}");
-            return Err(ApiError::new(Reason::BadRequest, detail));
-        }
-        let node = self.agent_client(&pod).await?;
-        let lost = self.watch_permission(ctx, pod::STREAM_VERB, &pod, "portforward");
-        Ok(PodPorts::new(node, ctx.clone(), &pod, lost))
+/// Access to a pod's ports, for any number of connections. Without a uid, any pod of that name
+/// matches.
+///
+/// # Errors
+/// As for [`exec`].
+pub async fn forward_ports(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    namespace: &str,
+    name: &str,
+    pod_uid: &str,
+) -> Result<PodPorts, ApiError> {
+    let pod = pod::streaming_pod(server, ctx, pod::STREAM_VERB, namespace, name, "portforward").await?;
+    pod::admit_stream(server, ctx, &pod, "portforward", "PodPortForwardOptions", json!({})).await?;
+    pod::uid(&pod, pod_uid)?;
+    let phase = phase(&pod);
+    if phase != PodPhase::Running {
+        let detail = format!("unable to forward port because pod is not running. Current status={phase}");
+        return Err(ApiError::new(Reason::BadRequest, detail));
     }
+    let node = agent_client(server.outbound(), &pod).await?;
+    let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "portforward");
+    Ok(PodPorts::new(node, ctx.clone(), &pod, lost))
+}
 
-    /// A client for the agent of a pod's node.
-    pub(super) async fn agent_client(
-        &self,
-        pod: &xebec_api::object::Object,
-    ) -> Result<NodeClient<Channel>, ApiError> {
-        let node = node_name(pod).ok_or_else(|| {
-            let name = pod.name();
-            let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
-            ApiError::new(Reason::BadRequest, detail)
-        })?;
-        self.outbound().node_client(node).await
-    }
+/// A client for the agent of a pod's node.
+async fn agent_client(outbound: &Outbound, pod: &Object) -> Result<NodeClient<Channel>, ApiError> {
+    let node = node_name(pod).ok_or_else(|| {
+        let name = pod.name();
+        let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
+        ApiError::new(Reason::BadRequest, detail)
+    })?;
+    outbound.node_client(node).await
 }
 
 fn outputs(responses: Streaming<v1::ExecResponse>) -> ProcessOutputStream {

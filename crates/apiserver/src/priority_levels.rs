@@ -22,9 +22,10 @@ use xebec_state::State;
 use self::flow_schema::FlowSchema;
 use self::priority_level::PriorityLevel;
 use self::seat_pool::{Seat, SeatPool};
+use crate::compilation_cache::CompilationCache;
 use crate::store::codec;
 use crate::system_objects::default_flows;
-use crate::{AccessRequest, ApiServer, MASTERS_GROUP, RequestContext, User};
+use crate::{AccessRequest, MASTERS_GROUP, RequestContext, Store, User};
 
 const SCHEMAS: &str = "flowcontrol.apiserver.k8s.io/flowschemas";
 const LEVELS: &str = "flowcontrol.apiserver.k8s.io/prioritylevelconfigurations";
@@ -34,7 +35,7 @@ const LEVEL_HEADER: HeaderName = HeaderName::from_static("x-kubernetes-pf-priori
 const WAIT_DIVISOR: u32 = 4;
 
 /// The schemas and levels of a state.
-pub(crate) struct FairnessPolicy {
+struct FairnessPolicy {
     /// In matching order, each with the index of its level.
     schemas: Vec<(FlowSchema, usize)>,
     catch_all: usize,
@@ -75,11 +76,22 @@ fn valid_objects<'a>(state: &'a State, resource: &'a str) -> impl Iterator<Item 
     objects.filter(|object| row.strategy.validate(object).is_empty())
 }
 
-impl ApiServer {
+/// Gives out the seats of this master.
+pub(crate) struct PriorityLevels {
+    store: Arc<dyn Store>,
+    seats: usize,
+    policy: CompilationCache<FairnessPolicy>,
+}
+
+impl PriorityLevels {
+    pub(crate) fn new(store: Arc<dyn Store>, seats: usize) -> Self {
+        Self { store, seats, policy: CompilationCache::default() }
+    }
+
     fn fairness_policy(&self) -> Arc<FairnessPolicy> {
-        let (state, seats) = (self.state(), self.settings().seats);
-        let compile = |previous: Option<&_>| FairnessPolicy::compile(&state, seats, previous);
-        self.compiled_fairness().get(&state, &[SCHEMAS, LEVELS], compile)
+        let state = self.store.state();
+        let compile = |previous: Option<&_>| FairnessPolicy::compile(&state, self.seats, previous);
+        self.policy.get(&state, &[SCHEMAS, LEVELS], compile)
     }
 
     /// The response headers that tell a client how its request was classified.

@@ -14,10 +14,11 @@ use prometheus_client::registry::Registry;
 use xebec_state::State;
 
 use self::request_metrics::{RequestLabels, RequestMetrics};
-use crate::{ApiServer, Verb};
+use crate::Verb;
+use crate::watch_hub::WatchHub;
 
 /// The metrics that are updated as things happen.
-pub(crate) struct PrometheusMetrics {
+pub struct PrometheusMetrics {
     registry: Mutex<Registry>,
     pub(crate) requests: RequestMetrics,
 }
@@ -29,33 +30,32 @@ impl Default for PrometheusMetrics {
     }
 }
 
-impl ApiServer {
+impl PrometheusMetrics {
     /// The registry behind `/metrics`, for the other parts of the master.
-    pub fn metrics_registry(&self) -> MutexGuard<'_, Registry> {
-        self.prometheus_metrics().registry.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn registry(&self) -> MutexGuard<'_, Registry> {
+        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// All metrics in the OpenMetrics text format.
-    #[must_use]
-    pub fn scrape_metrics(&self) -> String {
+    pub(crate) fn scrape(&self, state: &State, watch_hub: &WatchHub) -> String {
         let mut current = Registry::default();
-        register_objects(&mut current, &self.state());
-        self.register_watches(&mut current);
+        register_objects(&mut current, state);
+        register_watches(&mut current, watch_hub);
         xebec_metrics::register_process(&mut current);
         let mut out = String::new();
-        text::encode_registry(&mut out, &self.metrics_registry())
+        text::encode_registry(&mut out, &self.registry())
             .and_then(|()| text::encode(&mut out, &current))
             .expect("a string takes all text");
         out
     }
+}
 
-    fn register_watches(&self, registry: &mut Registry) {
-        let watches = Family::<RequestLabels, Gauge>::default();
-        for filter in self.watch_hub().filters() {
-            watches.get_or_create(&RequestLabels::new(Verb::Watch, &filter.target)).inc();
-        }
-        registry.register("apiserver_longrunning_requests", "Open watches", watches);
+fn register_watches(registry: &mut Registry, watch_hub: &WatchHub) {
+    let watches = Family::<RequestLabels, Gauge>::default();
+    for filter in watch_hub.filters() {
+        watches.get_or_create(&RequestLabels::new(Verb::Watch, &filter.target)).inc();
     }
+    registry.register("apiserver_longrunning_requests", "Open watches", watches);
 }
 
 /// Kubernetes 1.34 gave this metric a new name. Dashboards use both.

@@ -78,101 +78,89 @@ fn cached_result(last: &CachedUsage) -> Option<&UsageResult> {
     last.as_ref().filter(|(at, _)| at.elapsed() < CACHE_LIFETIME).map(|(_, result)| result)
 }
 
-impl ApiServer {
-    /// Sets the access to the node agents. Without it, `metrics.k8s.io` has no data.
-    pub fn set_usage(&self, agents: Arc<dyn NodeUsage>) {
-        // Only the first call has an effect: a server has one connection to its nodes.
-        let _ = self.usage_slot().set(agents);
-    }
-
-    /// The usage of one node, or of all nodes for `""`, sorted by name.
-    ///
-    /// # Errors
-    /// `Forbidden` without the permission to list nodes, `NotFound` for an unknown node.
-    pub async fn node_metrics(
-        &self,
-        ctx: &RequestContext,
-        agents: &dyn NodeUsage,
-        name: &str,
-    ) -> Result<Vec<node_metrics_response::Node>, ApiError> {
-        let nodes = self.measured(ctx, "nodes", "", name, "").await?;
-        let names: Vec<&str> = nodes.iter().map(Object::name).collect();
-        let results = self.usage_cache().nodes_usage(agents, &names, true).await;
-        let reported = names.into_iter().zip(results).map(|(name, result)| {
-            let (usage, error) = match result {
-                Ok(result) => (result.node, String::new()),
-                Err(detail) => (None, detail),
-            };
-            node_metrics_response::Node { name: name.to_owned(), usage, error }
-        });
-        Ok(reported.collect())
-    }
-
-    /// The usage of the containers of running pods, sorted by namespace and name, and the nodes that
-    /// did not answer. `""` selects all namespaces, or all pods.
-    ///
-    /// # Errors
-    /// `Forbidden` without the permission to list pods, `NotFound` for an unknown pod.
-    pub async fn pod_metrics(
-        &self,
-        ctx: &RequestContext,
-        agents: &dyn NodeUsage,
-        namespace: &str,
-        name: &str,
-        label_selector: &str,
-    ) -> Result<(Vec<pod_metrics_response::Pod>, Vec<String>), ApiError> {
-        let pods = self.measured(ctx, "pods", namespace, name, label_selector).await?;
-        let running = pods.iter().filter(|pod| !is_terminal(pod));
-        let mut nodes: Vec<&str> = running.clone().filter_map(node_name).collect();
-        nodes.sort_unstable();
-        nodes.dedup();
-        let results = self.usage_cache().nodes_usage(agents, &nodes, false).await;
-        let mut errors = Vec::new();
-        // The node is part of the key: an older pod of the same name may have run on another node.
-        let mut used: BTreeMap<(&str, &str, &str), Vec<pod_metrics_response::Container>> = BTreeMap::new();
-        for (&node, result) in nodes.iter().zip(&results) {
-            match result {
-                Ok(result) => {
-                    for it in &result.containers {
-                        let (name, usage) = (it.container.clone(), it.usage);
-                        let containers =
-                            used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
-                        containers.push(pod_metrics_response::Container { name, usage });
-                    }
-                }
-                Err(detail) => errors.push(detail.clone()),
-            }
-        }
-        let measured = running.filter_map(|pod| {
-            let containers = used.remove(&(node_name(pod)?, pod.namespace(), pod.name()))?;
-            let (namespace, name) = (pod.namespace().to_owned(), pod.name().to_owned());
-            Some(pod_metrics_response::Pod { namespace, name, containers })
-        });
-        Ok((measured.collect(), errors))
-    }
-
-    /// The requested objects, after the permission check.
-    async fn measured(
-        &self,
-        ctx: &RequestContext,
-        plural: &'static str,
-        namespace: &str,
-        name: &str,
-        label_selector: &str,
-    ) -> Result<Vec<Object>, ApiError> {
-        let row = resource_table::find("", plural).expect("a built-in kind");
-        let field_selector = if name.is_empty() { String::new() } else { format!("metadata.name={name}") };
-        let options = ListOptions {
-            label_selector: label_selector.to_owned(),
-            field_selector,
-            ..ListOptions::default()
+/// The usage of one node, or of all nodes for `""`, sorted by name.
+///
+/// # Errors
+/// `Forbidden` without the permission to list nodes, `NotFound` for an unknown node.
+pub async fn node_metrics(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    agents: &dyn NodeUsage,
+    name: &str,
+) -> Result<Vec<node_metrics_response::Node>, ApiError> {
+    let nodes = measured(server, ctx, "nodes", "", name, "").await?;
+    let names: Vec<&str> = nodes.iter().map(Object::name).collect();
+    let results = server.usage_cache().nodes_usage(agents, &names, true).await;
+    let reported = names.into_iter().zip(results).map(|(name, result)| {
+        let (usage, error) = match result {
+            Ok(result) => (result.node, String::new()),
+            Err(detail) => (None, detail),
         };
-        let found = self.list(ctx, &Target::collection(row, namespace), &options).await?.items;
-        if found.is_empty() && !name.is_empty() {
-            return Err(ApiError::not_found("", plural, name));
+        node_metrics_response::Node { name: name.to_owned(), usage, error }
+    });
+    Ok(reported.collect())
+}
+
+/// The usage of the containers of running pods, sorted by namespace and name, and the nodes that
+/// did not answer. `""` selects all namespaces, or all pods.
+///
+/// # Errors
+/// `Forbidden` without the permission to list pods, `NotFound` for an unknown pod.
+pub async fn pod_metrics(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    agents: &dyn NodeUsage,
+    namespace: &str,
+    name: &str,
+    label_selector: &str,
+) -> Result<(Vec<pod_metrics_response::Pod>, Vec<String>), ApiError> {
+    let pods = measured(server, ctx, "pods", namespace, name, label_selector).await?;
+    let running = pods.iter().filter(|pod| !is_terminal(pod));
+    let mut nodes: Vec<&str> = running.clone().filter_map(node_name).collect();
+    nodes.sort_unstable();
+    nodes.dedup();
+    let results = server.usage_cache().nodes_usage(agents, &nodes, false).await;
+    let mut errors = Vec::new();
+    // The node is part of the key: an older pod of the same name may have run on another node.
+    let mut used: BTreeMap<(&str, &str, &str), Vec<pod_metrics_response::Container>> = BTreeMap::new();
+    for (&node, result) in nodes.iter().zip(&results) {
+        match result {
+            Ok(result) => {
+                for it in &result.containers {
+                    let (name, usage) = (it.container.clone(), it.usage);
+                    let containers = used.entry((node, it.namespace.as_str(), it.pod.as_str())).or_default();
+                    containers.push(pod_metrics_response::Container { name, usage });
+                }
+            }
+            Err(detail) => errors.push(detail.clone()),
         }
-        Ok(found)
     }
+    let measured = running.filter_map(|pod| {
+        let containers = used.remove(&(node_name(pod)?, pod.namespace(), pod.name()))?;
+        let (namespace, name) = (pod.namespace().to_owned(), pod.name().to_owned());
+        Some(pod_metrics_response::Pod { namespace, name, containers })
+    });
+    Ok((measured.collect(), errors))
+}
+
+/// The requested objects, after the permission check.
+async fn measured(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    plural: &'static str,
+    namespace: &str,
+    name: &str,
+    label_selector: &str,
+) -> Result<Vec<Object>, ApiError> {
+    let row = resource_table::find("", plural).expect("a built-in kind");
+    let field_selector = if name.is_empty() { String::new() } else { format!("metadata.name={name}") };
+    let options =
+        ListOptions { label_selector: label_selector.to_owned(), field_selector, ..ListOptions::default() };
+    let found = server.list(ctx, &Target::collection(row, namespace), &options).await?.items;
+    if found.is_empty() && !name.is_empty() {
+        return Err(ApiError::not_found("", plural, name));
+    }
+    Ok(found)
 }
 
 #[cfg(test)]
@@ -228,18 +216,18 @@ mod tests {
             )
             .await;
         }
-        let nodes = server.node_metrics(&admin, &FakeAgents, "").await.expect("measured");
+        let nodes = node_metrics(&server, &admin, &FakeAgents, "").await.expect("measured");
         let output: Vec<(&str, bool, &str)> = nodes
             .iter()
             .map(|node| (node.name.as_str(), node.usage.is_some(), node.error.as_str()))
             .collect();
         assert_eq!(output, [("n1", true, ""), ("n2", false, "node n2 is unreachable")]);
-        let (pods, errors) = server.pod_metrics(&admin, &FakeAgents, "", "", "").await.expect("measured");
+        let (pods, errors) = pod_metrics(&server, &admin, &FakeAgents, "", "", "").await.expect("measured");
         let output: Vec<(&str, usize)> =
             pods.iter().map(|pod| (pod.name.as_str(), pod.containers.len())).collect();
         assert_eq!((output, errors), (vec![("web", 2)], vec!["node n2 is unreachable".to_owned()]));
         let missing =
-            server.pod_metrics(&admin, &FakeAgents, "default", "none", "").await.expect_err("not there");
+            pod_metrics(&server, &admin, &FakeAgents, "default", "none", "").await.expect_err("not there");
         assert_eq!(missing.to_string(), "pods \"none\" not found");
     }
 

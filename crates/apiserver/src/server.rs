@@ -1,4 +1,14 @@
-//! [`ApiServer`]: what all requests share. The verbs are in `verbs/`, the stages of a request in `pipeline/`.
+//! [`ApiServer`]: owns what all requests share, and lends each stage the parts that it uses.
+//!
+//! | Stage | Borrows |
+//! |---|---|
+//! | [`Authentication`] | store, settings, token keys, outbound |
+//! | [`AccessControl`] | store, authorizer, user slots |
+//! | [`AdmissionControl`] | store, settings, authorizer, kinds, webhooks and policies, token keys |
+//! | [`Proposer`] | store, ids |
+//!
+//! A part with state of its own, such as [`Outbound`], [`ServedKinds`], [`ApiAggregator`] or
+//! [`PriorityLevels`], gets what it needs when it is created. No stage or part refers back to the server.
 
 use std::sync::{Arc, OnceLock};
 
@@ -10,12 +20,11 @@ use xebec_state::State;
 use crate::aggregation::ApiAggregator;
 use crate::authentication::service_account::TokenKeys;
 use crate::authorizer::Authorizer;
-use crate::compilation_cache::CompilationCache;
 use crate::pagination::history::RevisionHistory;
 use crate::pipeline::{
     AccessControl, AdmissionControl, AdmissionRegistry, Authentication, Proposer, UserSlots,
 };
-use crate::priority_levels::FairnessPolicy;
+use crate::priority_levels::PriorityLevels;
 use crate::prometheus_metrics::PrometheusMetrics;
 use crate::resource_usage::{NodeUsage, UsageCache};
 use crate::watch_hub::WatchHub;
@@ -30,7 +39,7 @@ pub struct ApiServer {
     admission: AdmissionRegistry,
     authorizer: Authorizer,
     user_slots: UserSlots,
-    fairness: CompilationCache<FairnessPolicy>,
+    priority_levels: PriorityLevels,
     history: RevisionHistory,
     watch_hub: WatchHub,
     prometheus_metrics: PrometheusMetrics,
@@ -49,35 +58,36 @@ impl ApiServer {
     /// Outside a Tokio runtime.
     #[must_use]
     pub fn new(store: Arc<dyn Store>, mut settings: ApiServerSettings) -> Self {
-        let user_slots = UserSlots::new(settings.max_in_flight);
-        let (authorizer, history) = (Authorizer::default(), RevisionHistory::default());
-        let usage_cache = UsageCache::default();
-        let token_keys = ArcSwapOption::new(settings.token_keys.take().map(Arc::new));
-        let (outbound, usage) = (Arc::new(Outbound::new(store.clone())), OnceLock::new());
-        let started_at = Instant::now();
+        let outbound = Arc::new(Outbound::new(store.clone()));
         Self {
-            watch_hub: WatchHub::start(store.clone()),
-            prometheus_metrics: PrometheusMetrics::default(),
             kinds: ServedKinds::new(store.clone(), settings.ids.clone(), outbound.clone()),
             admission: AdmissionRegistry::new(outbound.clone()),
+            authorizer: Authorizer::default(),
+            user_slots: UserSlots::new(settings.max_in_flight),
+            priority_levels: PriorityLevels::new(store.clone(), settings.seats),
+            history: RevisionHistory::default(),
+            watch_hub: WatchHub::start(store.clone()),
+            prometheus_metrics: PrometheusMetrics::default(),
             aggregator: ApiAggregator::new(store.clone(), outbound.clone()),
+            usage_cache: UsageCache::default(),
+            token_keys: ArcSwapOption::new(settings.token_keys.take().map(Arc::new)),
+            usage: OnceLock::new(),
+            started_at: Instant::now(),
             store,
             settings,
-            authorizer,
-            user_slots,
-            fairness: CompilationCache::default(),
-            history,
-            usage_cache,
-            token_keys,
             outbound,
-            usage,
-            started_at,
         }
     }
 
     /// Sets the keys that sign and verify ServiceAccount tokens.
     pub fn set_token_keys(&self, keys: TokenKeys) {
         self.token_keys.store(Some(Arc::new(keys)));
+    }
+
+    /// Sets the access to the node agents. Without it, `metrics.k8s.io` has no data.
+    pub fn set_usage(&self, agents: Arc<dyn NodeUsage>) {
+        // Only the first call has an effect: a server has one connection to its nodes.
+        let _ = self.usage.set(agents);
     }
 
     /// The replicated store.
@@ -92,7 +102,7 @@ impl ApiServer {
         &self.settings
     }
 
-    /// The authorizer, for services such as logs and exec.
+    /// Decides what a user may do in a given state.
     #[must_use]
     pub fn authorizer(&self) -> &Authorizer {
         &self.authorizer
@@ -108,6 +118,12 @@ impl ApiServer {
     #[must_use]
     pub fn kinds(&self, state: &State) -> Arc<KindRegistry> {
         self.kinds.registry(state)
+    }
+
+    /// All metrics in the OpenMetrics text format.
+    #[must_use]
+    pub fn scrape_metrics(&self) -> String {
+        self.prometheus_metrics.scrape(&self.state(), &self.watch_hub)
     }
 
     /// The stage that identifies the sender of a request.
@@ -150,6 +166,12 @@ impl ApiServer {
         &self.aggregator
     }
 
+    /// The metrics behind `/metrics`.
+    #[must_use]
+    pub fn prometheus_metrics(&self) -> &PrometheusMetrics {
+        &self.prometheus_metrics
+    }
+
     /// When the server started. Periodic work of all watches is aligned to it, so that it happens
     /// together.
     pub(crate) fn started_at(&self) -> Instant {
@@ -160,8 +182,8 @@ impl ApiServer {
         &self.user_slots
     }
 
-    pub(crate) fn compiled_fairness(&self) -> &CompilationCache<FairnessPolicy> {
-        &self.fairness
+    pub(crate) fn priority_levels(&self) -> &PriorityLevels {
+        &self.priority_levels
     }
 
     pub(crate) fn history(&self) -> &RevisionHistory {
@@ -172,16 +194,12 @@ impl ApiServer {
         &self.watch_hub
     }
 
-    pub(crate) fn prometheus_metrics(&self) -> &PrometheusMetrics {
-        &self.prometheus_metrics
-    }
-
     pub(crate) fn usage_cache(&self) -> &UsageCache {
         &self.usage_cache
     }
 
-    pub(crate) fn usage_slot(&self) -> &OnceLock<Arc<dyn NodeUsage>> {
-        &self.usage
+    pub(crate) fn node_usage(&self) -> Option<&dyn NodeUsage> {
+        self.usage.get().map(AsRef::as_ref)
     }
 
     pub(crate) fn token_keys(&self) -> Option<Arc<TokenKeys>> {

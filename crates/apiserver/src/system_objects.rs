@@ -25,32 +25,30 @@ pub fn all() -> Vec<Object> {
     NAMESPACES.map(namespace).into_iter().chain(default_roles::all()).chain(default_flows::all()).collect()
 }
 
-impl ApiServer {
-    /// Creates the missing system objects, and adds to the others what they lack.
-    ///
-    /// # Errors
-    /// The first write that failed. The other writes are made anyway, and the call can be repeated.
-    pub async fn reconcile_system_objects(&self, ctx: &RequestContext) -> Result<(), ApiError> {
-        self.store().barrier().await?;
-        let mut namespaces = all();
-        let contents = namespaces.split_off(NAMESPACES.len());
-        let mut outcomes = Vec::new();
-        for objects in [namespaces, contents] {
-            // Concurrent writes share one flush of the log.
-            let writes = objects.into_iter().map(|object| Box::pin(self.reconcile_object(ctx, object)));
-            outcomes.extend(join_all(writes).await);
-        }
-        outcomes.into_iter().collect()
+/// Creates the missing system objects, and adds to the others what they lack.
+///
+/// # Errors
+/// The first write that failed. The other writes are made anyway, and the call can be repeated.
+pub async fn reconcile(server: &ApiServer, ctx: &RequestContext) -> Result<(), ApiError> {
+    server.store().barrier().await?;
+    let mut namespaces = all();
+    let contents = namespaces.split_off(NAMESPACES.len());
+    let mut outcomes = Vec::new();
+    for objects in [namespaces, contents] {
+        // Concurrent writes share one flush of the log.
+        let writes = objects.into_iter().map(|object| Box::pin(reconcile_object(server, ctx, object)));
+        outcomes.extend(join_all(writes).await);
     }
+    outcomes.into_iter().collect()
+}
 
-    async fn reconcile_object(&self, ctx: &RequestContext, default: Object) -> Result<(), ApiError> {
-        let target = Target::from_object(&default)?;
-        let stored = self.state().get(&target.key()).map(codec::decode).transpose()?;
-        let Some(stored) = stored else { return Box::pin(self.apply_missing(ctx, default)).await };
-        let reconciled = reconciliation::reconcile(&stored, &default);
-        if reconciled != stored {
-            Box::pin(self.update(ctx, &target, reconciled)).await?;
-        }
-        Ok(())
+async fn reconcile_object(server: &ApiServer, ctx: &RequestContext, default: Object) -> Result<(), ApiError> {
+    let target = Target::from_object(&default)?;
+    let stored = server.state().get(&target.key()).map(codec::decode).transpose()?;
+    let Some(stored) = stored else { return Box::pin(server.apply_missing(ctx, default)).await };
+    let reconciled = reconciliation::reconcile(&stored, &default);
+    if reconciled != stored {
+        Box::pin(server.update(ctx, &target, reconciled)).await?;
     }
+    Ok(())
 }

@@ -153,8 +153,8 @@ pub(crate) async fn lead(
     mut leadership: watch::Receiver<Leadership>,
     stop: CancellationToken,
 ) {
-    let queue_metrics = QueueMetrics::new(&mut context.api.metrics_registry());
-    let scheduler_metrics = Arc::new(SchedulerMetrics::new(&mut context.api.metrics_registry()));
+    let queue_metrics = QueueMetrics::new(&mut context.api.prometheus_metrics().registry());
+    let scheduler_metrics = Arc::new(SchedulerMetrics::new(&mut context.api.prometheus_metrics().registry()));
     loop {
         let term = tokio::select! {
             biased;

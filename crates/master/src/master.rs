@@ -318,7 +318,7 @@ async fn create_default_objects(shared: &Arc<MasterContext>) -> Result<(), Maste
     let leading = leadership.wait_for(|leadership| leadership.leading.is_some()).await;
     let term = leading.ok().and_then(|leadership| leadership.leading).unwrap_or_default();
     let context = RequestContext::system("bootstrap", term);
-    let created = shared.api.reconcile_system_objects(&context).await;
+    let created = xebec_apiserver::system_objects::reconcile(&shared.api, &context).await;
     created.map_err(|error| MasterError::Refused(format!("bootstrap: {error}")))?;
     write_kubeconfig(shared)
 }

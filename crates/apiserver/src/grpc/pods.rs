@@ -11,7 +11,7 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
 use super::identity::authenticate;
-use crate::pod_streams::ProcessOutputStream;
+use crate::pod_streams::{self, ProcessOutputStream};
 use crate::{ApiServer, RequestContext};
 
 /// The service `xebec.v1.Pods`.
@@ -66,7 +66,7 @@ impl v1::pods_server::Pods for PodsService {
 
     async fn logs(&self, request: Request<v1::LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {
         let ctx = self.context(&request)?;
-        let logs = self.server.pod_logs(&ctx, request.into_inner()).await;
+        let logs = pod_streams::logs(&self.server, &ctx, request.into_inner()).await;
         let pieces = logs.map_err(|error| to_status(&error))?.map(|piece| match piece {
             Ok(data) => Ok(v1::LogsResponse { data }),
             Err(error) => Err(to_status(&error)),
@@ -85,7 +85,7 @@ impl v1::pods_server::Pods for PodsService {
             return Err(missing_start_error("exec"));
         };
         let input = remaining_messages(requests, |request| request.message);
-        process_response(self.server.pod_exec(&ctx, start, input).await)
+        process_response(pod_streams::exec(&self.server, &ctx, start, input).await)
     }
 
     async fn attach(
@@ -99,7 +99,7 @@ impl v1::pods_server::Pods for PodsService {
             return Err(missing_start_error("attach"));
         };
         let input = remaining_messages(requests, |request| request.message);
-        process_response(self.server.pod_attach(&ctx, start, input).await)
+        process_response(pod_streams::attach(&self.server, &ctx, start, input).await)
     }
 
     async fn port_forward(
@@ -115,7 +115,7 @@ impl v1::pods_server::Pods for PodsService {
         let input = remaining_messages(requests, |request| request.message);
         let responses = async {
             let port_forward_request::Start { namespace, pod, pod_uid, .. } = &start;
-            let ports = self.server.pod_ports(&ctx, namespace, pod, pod_uid).await?;
+            let ports = pod_streams::forward_ports(&self.server, &ctx, namespace, pod, pod_uid).await?;
             ports.connect(start.port, input).await
         };
         let responses = responses.await.map_err(|error| to_status(&error))?.map(|response| match response {

@@ -37,41 +37,39 @@ impl StreamPermission {
     }
 }
 
-impl ApiServer {
-    /// Monitors the permission for a stream that was just authorized.
-    pub(super) fn watch_permission(
-        &self,
-        ctx: &RequestContext,
-        verb: &'static str,
-        pod: &Object,
-        subresource: &str,
-    ) -> PermissionLost {
-        let permission = StreamPermission {
-            authorizer: self.authorizer().clone(),
-            store: Arc::clone(self.store()),
-            ctx: ctx.clone(),
-            verb,
-            resource: format!("pods/{subresource}"),
-            namespace: pod.namespace().to_owned(),
-            pod: pod.name().to_owned(),
-        };
-        let forbidden = async move {
-            loop {
-                tokio::time::sleep(PERMISSION_CHECK_INTERVAL).await;
-                if let Some(refusal) = permission.refusal() {
-                    return refusal;
-                }
+/// Monitors the permission for a stream that was just authorized.
+pub(super) fn watch_permission(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    verb: &'static str,
+    pod: &Object,
+    subresource: &str,
+) -> PermissionLost {
+    let permission = StreamPermission {
+        authorizer: server.authorizer().clone(),
+        store: Arc::clone(server.store()),
+        ctx: ctx.clone(),
+        verb,
+        resource: format!("pods/{subresource}"),
+        namespace: pod.namespace().to_owned(),
+        pod: pod.name().to_owned(),
+    };
+    let forbidden = async move {
+        loop {
+            tokio::time::sleep(PERMISSION_CHECK_INTERVAL).await;
+            if let Some(refusal) = permission.refusal() {
+                return refusal;
             }
-        };
-        let revoked = self.authentication().credentials_revoked(ctx);
-        let lost = async move {
-            tokio::select! {
-                refusal = revoked => refusal,
-                refusal = forbidden => refusal,
-            }
-        };
-        lost.boxed().shared()
-    }
+        }
+    };
+    let revoked = server.authentication().credentials_revoked(ctx);
+    let lost = async move {
+        tokio::select! {
+            refusal = revoked => refusal,
+            refusal = forbidden => refusal,
+        }
+    };
+    lost.boxed().shared()
 }
 
 type ResponseStream<T> = BoxStream<'static, Result<T, ApiError>>;

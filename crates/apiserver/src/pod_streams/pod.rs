@@ -7,65 +7,63 @@ use xebec_model::field::{Field, List};
 use xebec_model::pod::{self, spec, status};
 use xebec_model::{Container, ContainerState, container, container_state, container_status};
 
+use super::agent_client;
 use crate::{AccessRequest, ApiServer, RequestContext, Target};
 
 /// The verb that exec, attach and port-forward require. A WebSocket starts with a GET request, but the
 /// permission to read must not allow running commands.
 pub(super) const STREAM_VERB: &str = "create";
 
-impl ApiServer {
-    /// The pod, if the user may open this stream. Opening a stream includes the permission to read the
-    /// pod.
-    pub(super) async fn streaming_pod(
-        &self,
-        ctx: &RequestContext,
-        verb: &str,
-        namespace: &str,
-        name: &str,
-        subresource: &str,
-    ) -> Result<Object, ApiError> {
-        let target = Target::new("", "", "pods", namespace, name, subresource)?;
-        target.check_scope(true)?;
-        target.check_name()?;
-        let resource = target.resource();
-        let attributes = AccessRequest::new(verb, "", &resource, namespace, name);
-        ctx.audit.record_target(&attributes, target.row.version());
-        self.access_control().check_access(ctx, &attributes).await?;
-        tracing::info!(audit_id = ctx.audit_id, user = ctx.user.name, verb, ?target, "opening a pod stream");
-        self.get(&RequestContext::internal("streams"), &target.subresource("")).await
-    }
+/// The pod, if the user may open this stream. Opening a stream includes the permission to read the
+/// pod.
+pub(super) async fn streaming_pod(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    verb: &str,
+    namespace: &str,
+    name: &str,
+    subresource: &str,
+) -> Result<Object, ApiError> {
+    let target = Target::new("", "", "pods", namespace, name, subresource)?;
+    target.check_scope(true)?;
+    target.check_name()?;
+    let resource = target.resource();
+    let attributes = AccessRequest::new(verb, "", &resource, namespace, name);
+    ctx.audit.record_target(&attributes, target.row.version());
+    server.access_control().check_access(ctx, &attributes).await?;
+    tracing::info!(audit_id = ctx.audit_id, user = ctx.user.name, verb, ?target, "opening a pod stream");
+    server.get(&RequestContext::internal("streams"), &target.subresource("")).await
+}
 
-    /// Asks webhooks and policies about a stream, whose options are of the kind `kind`.
-    pub(super) async fn admit_stream(
-        &self,
-        ctx: &RequestContext,
-        pod: &Object,
-        subresource: &str,
-        kind: &str,
-        options: Value,
-    ) -> Result<(), ApiError> {
-        self.admission_control()
-            .admit_connect(ctx, &Target::from_object(pod)?.subresource(subresource), kind, options)
-            .await
-    }
+/// Asks webhooks and policies about a stream, whose options are of the kind `kind`.
+pub(super) async fn admit_stream(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    pod: &Object,
+    subresource: &str,
+    kind: &str,
+    options: Value,
+) -> Result<(), ApiError> {
+    let target = Target::from_object(pod)?.subresource(subresource);
+    server.admission_control().admit_connect(ctx, &target, kind, options).await
+}
 
-    /// Checks whether a stream could be opened, without opening it.
-    ///
-    /// # Errors
-    /// As for the stream itself.
-    pub async fn check_pod_stream(
-        &self,
-        ctx: &RequestContext,
-        target: &Target,
-        requested: &str,
-    ) -> Result<(), ApiError> {
-        let (namespace, name) = (&target.namespace, &target.name);
-        let pod = self.streaming_pod(ctx, STREAM_VERB, namespace, name, &target.subresource).await?;
-        let container = container(&pod, requested)?;
-        check_not_completed(&pod, "exec into")?;
-        self.agent_client(&pod).await?;
-        check_running(&pod, &container)
-    }
+/// Checks whether a stream could be opened, without opening it.
+///
+/// # Errors
+/// As for the stream itself.
+pub(crate) async fn check_stream(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    target: &Target,
+    requested: &str,
+) -> Result<(), ApiError> {
+    let (namespace, name) = (&target.namespace, &target.name);
+    let pod = streaming_pod(server, ctx, STREAM_VERB, namespace, name, &target.subresource).await?;
+    let container = container(&pod, requested)?;
+    check_not_completed(&pod, "exec into")?;
+    agent_client(server.outbound(), &pod).await?;
+    check_running(&pod, &container)
 }
 
 /// The requested container, or the only one.

@@ -1,32 +1,23 @@
 //! The usage of nodes and pods as the lists of `metrics.k8s.io`, for the REST API and for autoscalers.
 
-use std::sync::Arc;
-
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::time::rfc3339;
 use xebec_rpc::v1::{Usage, node_metrics_response, pod_metrics_response};
 
-use super::NodeUsage;
+use super::{node_metrics, pod_metrics};
 use crate::{ApiServer, RequestContext};
 
 pub(crate) const VERSION: &str = "metrics.k8s.io/v1beta1";
 /// The duration of a measurement by the agent.
 const WINDOW: &str = "1s";
 
-fn agents(server: &ApiServer) -> Result<&Arc<dyn NodeUsage>, ApiError> {
-    let agents = server.usage_slot().get();
-    agents.ok_or_else(|| {
-        ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
-    })
+fn no_agents() -> ApiError {
+    ApiError::new(Reason::ServiceUnavailable, "this server has no connection to the nodes")
 }
 
 fn list(kind: &str, items: Vec<Value>) -> Value {
     json!({"kind": kind, "apiVersion": VERSION, "metadata": {}, "items": items})
-}
-
-fn now(server: &ApiServer) -> String {
-    rfc3339(server.settings().clock.now())
 }
 
 /// The usage of nodes. An empty name selects all.
@@ -35,8 +26,8 @@ pub(crate) async fn node_metrics_list(
     ctx: &RequestContext,
     name: &str,
 ) -> Result<Value, ApiError> {
-    let measured = server.node_metrics(ctx, agents(server)?.as_ref(), name).await?;
-    let now = now(server);
+    let measured = node_metrics(server, ctx, server.node_usage().ok_or_else(no_agents)?, name).await?;
+    let now = rfc3339(server.settings().clock.now());
     let items = measured.iter().filter_map(|node: &node_metrics_response::Node| {
         let usage = amounts(node.usage.as_ref()?);
         Some(json!({"metadata": {"name": node.name, "creationTimestamp": now}, "timestamp": now,
@@ -52,9 +43,9 @@ pub(crate) async fn pod_metrics_list(
     [namespace, name]: [&str; 2],
     labels: &str,
 ) -> Result<Value, ApiError> {
-    let agents = agents(server)?.as_ref();
-    let (measured, _) = server.pod_metrics(ctx, agents, namespace, name, labels).await?;
-    let now = now(server);
+    let agents = server.node_usage().ok_or_else(no_agents)?;
+    let (measured, _) = pod_metrics(server, ctx, agents, namespace, name, labels).await?;
+    let now = rfc3339(server.settings().clock.now());
     let items = measured.iter().map(|pod: &pod_metrics_response::Pod| {
         let containers = pod.containers.iter().filter_map(|container| {
             Some(json!({"name": container.name, "usage": amounts(container.usage.as_ref()?)}))

@@ -37,7 +37,8 @@ pub(super) async fn admit(State(api): State<Arc<RestApi>>, request: Request, nex
     audit.record_target(&attributes, &info.version);
     let context = identified.as_ref().ok().and_then(Option::as_ref);
     let audit_id = context.and_then(|context| HeaderValue::from_str(&context.audit_id).ok());
-    let flow = context.and_then(|context| api.server.flow_headers(&context.user, &attributes));
+    let flow =
+        context.and_then(|context| api.server.priority_levels().flow_headers(&context.user, &attributes));
     let served = match identified {
         Ok(context) => serve(&api, context, &attributes, Request::from_parts(parts, body), next).await,
         Err(error) => Err(error),
@@ -65,7 +66,7 @@ async fn serve(
                 let path = AccessRequest::for_path(attributes.verb, attributes.path);
                 api.server.access_control().check_access(&context, &path).await?;
             }
-            _seat = api.server.acquire_seat(&context, attributes).await?;
+            _seat = api.server.priority_levels().acquire_seat(&context, attributes).await?;
         }
         request.extensions_mut().insert(context);
     }

@@ -5,7 +5,7 @@ use xebec_model::cluster_role::RULES;
 
 use super::rbac::{binding, person, put, role};
 use super::{admin, api, object, pod, target, user};
-use crate::{DeleteOptions, Patch};
+use crate::{DeleteOptions, Patch, system_objects};
 
 #[tokio::test]
 async fn reconciliation_restores_defaults_and_keeps_additions() {
@@ -20,7 +20,7 @@ async fn reconciliation_restores_defaults_and_keeps_additions() {
     api.patch(&target("flowschemas", "probes"), json!({"spec": {"matchingPrecedence": 7}})).await;
     let before = api.0.state().revision();
     for _ in 0..2 {
-        api.0.reconcile_system_objects(&admin()).await.expect("reconciled");
+        system_objects::reconcile(&api.0, &admin()).await.expect("reconciled");
         assert_eq!(api.0.state().revision(), before + 3, "two roles and the schema, once");
     }
     for (role, rules) in [(changed, 2), (frozen, 1), (deleted, 2)] {

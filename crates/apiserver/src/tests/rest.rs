@@ -39,7 +39,7 @@ use tower::ServiceExt;
 use super::{TestServer, api, certificate};
 use crate::fake::MemoryStore;
 use crate::rest::router;
-use crate::{ApiServer, ApiServerSettings};
+use crate::{ApiServer, ApiServerSettings, system_objects};
 
 const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
 const METADATA: &str = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
@@ -127,7 +127,7 @@ impl RestFixture {
 
     async fn with_settings(settings: ApiServerSettings) -> Self {
         let server = Arc::new(ApiServer::new(Arc::new(MemoryStore::default()), settings));
-        server.reconcile_system_objects(&super::admin()).await.expect("the system objects are valid");
+        system_objects::reconcile(&server, &super::admin()).await.expect("the system objects are valid");
         Self { router: router(server.clone()), api: TestServer(server) }
     }
 

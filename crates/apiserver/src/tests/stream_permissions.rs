@@ -14,7 +14,7 @@ use xebec_rpc::v1::{self, attach_request, exec_request};
 use super::rbac::{binding, person, put, role};
 use super::streams::cluster;
 use super::{TestServer, admin, object, target, user};
-use crate::{DeleteOptions, RequestContext, Target};
+use crate::{DeleteOptions, RequestContext, Target, pod_streams};
 
 /// The same limit as for watches.
 const BOUND: Duration = Duration::from_secs(10);
@@ -45,22 +45,25 @@ async fn open(
         "exec" => {
             let command = vec!["ls".to_owned()];
             let start = exec_request::Start { namespace, pod, container, command, ..Default::default() };
-            let outputs = api.0.pod_exec(who, start, stream::pending().boxed()).await.expect("opened");
+            let outputs =
+                pod_streams::exec(&api.0, who, start, stream::pending().boxed()).await.expect("opened");
             outputs.map(|output| output.map(drop)).boxed()
         }
         "attach" => {
             let start = attach_request::Start { namespace, pod, container, ..Default::default() };
-            let outputs = api.0.pod_attach(who, start, stream::pending().boxed()).await.expect("opened");
+            let outputs =
+                pod_streams::attach(&api.0, who, start, stream::pending().boxed()).await.expect("opened");
             outputs.map(|output| output.map(drop)).boxed()
         }
         "portforward" => {
-            let ports = api.0.pod_ports(who, "default", "web", "").await.expect("a running pod");
+            let ports =
+                pod_streams::forward_ports(&api.0, who, "default", "web", "").await.expect("a running pod");
             let responses = ports.connect(82, stream::pending().boxed()).await.expect("connected");
             responses.skip(1).map(|response| response.map(drop)).boxed()
         }
         _ => {
             let request = v1::LogsRequest { namespace, pod, container, follow: true, ..Default::default() };
-            let logs = api.0.pod_logs(who, request).await.expect("opened");
+            let logs = pod_streams::logs(&api.0, who, request).await.expect("opened");
             logs.skip(1).map(|piece| piece.map(drop)).boxed()
         }
     }
@@ -116,7 +119,9 @@ async fn streams_end_when_the_service_account_is_deleted() {
 async fn ports_refuse_new_connections_after_the_permission_is_lost() {
     let (api, _) = cluster().await;
     allow(&api, "ports", "create", "portforward", person("jane")).await;
-    let ports = api.0.pod_ports(&user("jane", &[]), "default", "web", "").await.expect("a running pod");
+    let ports = pod_streams::forward_ports(&api.0, &user("jane", &[]), "default", "web", "")
+        .await
+        .expect("a running pod");
     assert!(ports.connect(82, stream::pending().boxed()).await.is_ok());
     delete(&api, "rolebindings", "ports").await;
     tokio::time::advance(BOUND).await;

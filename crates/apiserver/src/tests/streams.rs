@@ -17,7 +17,7 @@ use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 use xebec_rpc::v1::{port_forward_request, port_forward_response};
 
 use super::{TestServer, admin, api, object, target, user};
-use crate::{NodeDialer, RequestContext};
+use crate::{NodeDialer, RequestContext, pod_streams};
 
 type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
 
@@ -210,7 +210,7 @@ fn exec(pod: &str, container: &str) -> exec_request::Start {
 }
 
 async fn refused(api: &TestServer, ctx: &RequestContext, start: exec_request::Start) -> String {
-    let refused = api.0.pod_exec(ctx, start, stream::empty().boxed()).await;
+    let refused = pod_streams::exec(&api.0, ctx, start, stream::empty().boxed()).await;
     refused.err().expect("refused").message
 }
 
@@ -218,7 +218,7 @@ async fn refused(api: &TestServer, ctx: &RequestContext, start: exec_request::St
 async fn streams_reach_the_node_and_return_output() {
     let (api, agent) = cluster().await;
     let input = stream::iter([exec_request::Message::Stdin("text".into())]).boxed();
-    let outputs = api.0.pod_exec(&admin(), exec("web", "a"), input).await.expect("opened");
+    let outputs = pod_streams::exec(&api.0, &admin(), exec("web", "a"), input).await.expect("opened");
     let outputs: Vec<_> = outputs.map(|output| output.expect("no error")).collect().await;
     let (text, code) = (exec_response::Message::Stdout("text".into()), exec_response::Message::ExitCode(3));
     assert_eq!(outputs, [text.clone(), code.clone()]);
@@ -226,12 +226,12 @@ async fn streams_reach_the_node_and_return_output() {
     let (namespace, pod, container) = ("default".into(), "web".into(), "c".into());
     let start = attach_request::Start { namespace, pod, container, stdin: true, ..Default::default() };
     let input = stream::iter([attach_request::Message::Stdin("text".into())]).boxed();
-    let outputs = api.0.pod_attach(&admin(), start, input).await.expect("opened");
+    let outputs = pod_streams::attach(&api.0, &admin(), start, input).await.expect("opened");
     assert_eq!(outputs.map(|output| output.expect("no error")).collect::<Vec<_>>().await, [text, code]);
 
     let (namespace, pod, container) = ("default".into(), "web".into(), "a".into());
     let request = v1::LogsRequest { namespace, pod, container, ..v1::LogsRequest::default() };
-    let pieces: Vec<_> = api.0.pod_logs(&admin(), request).await.expect("opened").collect().await;
+    let pieces: Vec<_> = pod_streams::logs(&api.0, &admin(), request).await.expect("opened").collect().await;
     assert_eq!(pieces[0].as_deref(), Ok(&b"a line\n"[..]));
     assert_eq!(pieces[1].as_ref().expect_err("it broke").message, "the disk is gone");
     let requested = ["[\"ls\"] in default/web a", "attach to default/web c", "logs of default/web a"];
@@ -245,7 +245,7 @@ async fn ports_are_connected_to_one_at_a_time() {
     let (api, agent) = cluster().await;
     let pod_ports = async |name: &str, uid: &str| {
         let ctx = admin();
-        api.0.pod_ports(&ctx, "default", name, uid).await
+        pod_streams::forward_ports(&api.0, &ctx, "default", name, uid).await
     };
     let ports = pod_ports("web", "").await.expect("a running pod");
     let connect = async |port| match ports.connect(port, stream::empty().boxed()).await {
@@ -278,8 +278,10 @@ async fn refused_streams_have_a_reason() {
     assert_eq!(refused(&api, &admin, exec("web", "")).await, choose);
     assert_eq!(refused(&api, &admin, exec("web", "x")).await, "container x is not valid for pod web");
     assert_eq!(refused(&api, &admin, exec("lost", "a")).await, "node n2 has no session");
-    let lost =
-        api.0.pod_exec(&admin, exec("lost", "a"), stream::empty().boxed()).await.err().expect("refused");
+    let lost = pod_streams::exec(&api.0, &admin, exec("lost", "a"), stream::empty().boxed())
+        .await
+        .err()
+        .expect("refused");
     assert_eq!((&lost.details["kind"], &lost.details["name"]), (&json!("nodes"), &json!("n2")));
     let new = refused(&api, &admin, exec("new", "a")).await;
     assert_eq!(new, "pod \"new\" has no node yet: see `xctl describe pod new` for why");
@@ -317,7 +319,7 @@ async fn missing_logs_are_explained_by_the_waiting_reason() {
         let since_time = since_time.to_owned();
         let request =
             v1::LogsRequest { namespace, pod, container, previous, since_time, ..v1::LogsRequest::default() };
-        let refused = api.0.pod_logs(&admin(), request).await.err().expect("refused");
+        let refused = pod_streams::logs(&api.0, &admin(), request).await.err().expect("refused");
         (refused.reason, refused.message)
     };
     let waits = "container \"a\" in pod \"web\" is waiting to start: ContainerCreating".to_owned();

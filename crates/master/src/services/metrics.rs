@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use tonic::{Request, Response, Status};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
-use xebec_apiserver::resource_usage::NodeUsage;
+use xebec_apiserver::resource_usage::{NodeUsage, node_metrics, pod_metrics};
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::{UsageRequest, UsageResponse};
 use xebec_rpc::v1::metrics_server::Metrics;
@@ -50,7 +50,7 @@ impl Metrics for MetricsService {
         request: Request<NodeMetricsRequest>,
     ) -> Result<Response<NodeMetricsResponse>, Status> {
         let context = self.context(&request)?;
-        let nodes = self.0.api.node_metrics(&context, self, &request.into_inner().name).await;
+        let nodes = node_metrics(&self.0.api, &context, self, &request.into_inner().name).await;
         Ok(Response::new(NodeMetricsResponse { nodes: nodes.map_err(|error| to_status(&error))? }))
     }
 
@@ -60,7 +60,7 @@ impl Metrics for MetricsService {
     ) -> Result<Response<PodMetricsResponse>, Status> {
         let context = self.context(&request)?;
         let PodMetricsRequest { namespace, name, label_selector } = request.into_inner();
-        let measured = self.0.api.pod_metrics(&context, self, &namespace, &name, &label_selector).await;
+        let measured = pod_metrics(&self.0.api, &context, self, &namespace, &name, &label_selector).await;
         let (pods, errors) = measured.map_err(|error| to_status(&error))?;
         Ok(Response::new(PodMetricsResponse { pods, errors }))
     }

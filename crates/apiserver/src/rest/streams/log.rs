@@ -14,7 +14,7 @@ use xebec_rpc::v1;
 use super::socket::{self, SocketReader, StreamProtocols};
 use super::{StreamRequest, bad_request};
 use crate::ApiServer;
-use crate::pod_streams::LogStream;
+use crate::pod_streams::{self, LogStream};
 use crate::request::option_parsing::invalid;
 
 const PROTOCOLS: StreamProtocols =
@@ -24,7 +24,7 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
     if stream.request.method() != http::Method::GET {
         return Err(bad_request("logs require the GET method"));
     }
-    let logs = server.pod_logs(&stream.context, options(&stream)?).await?;
+    let logs = pod_streams::logs(server, &stream.context, options(&stream)?).await?;
     if socket::requests(&stream.request, "websocket") {
         let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await?;
         return Ok(upgrade.open(|incoming, outgoing| send_messages(logs, incoming, outgoing).boxed()));

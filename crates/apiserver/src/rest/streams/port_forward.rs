@@ -16,7 +16,7 @@ use xebec_api::error::ApiError;
 
 use super::StreamRequest;
 use super::socket::{self, StreamProtocols};
-use crate::ApiServer;
+use crate::{ApiServer, pod_streams};
 
 const SPDY_IN_WEBSOCKET: &str = "SPDY/3.1+portforward.k8s.io";
 const PROTOCOLS: StreamProtocols = StreamProtocols {
@@ -27,7 +27,7 @@ const PROTOCOLS: StreamProtocols = StreamProtocols {
 pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
     let (ctx, target) = (&stream.context, &stream.target);
     let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await;
-    let ports = server.pod_ports(ctx, &target.namespace, &target.name, "").await?;
+    let ports = pod_streams::forward_ports(server, ctx, &target.namespace, &target.name, "").await?;
     let upgrade = upgrade?;
     if upgrade.is_spdy() || upgrade.protocol == SPDY_IN_WEBSOCKET {
         return Ok(upgrade.open(|incoming, outgoing| session::run(ports, incoming, outgoing).boxed()));

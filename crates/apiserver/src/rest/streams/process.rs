@@ -13,7 +13,7 @@ use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS};
 use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
 use super::{StreamRequest, bad_request, spdy_channels};
-use crate::pod_streams::ProcessOutputStream;
+use crate::pod_streams::{self, ProcessOutputStream};
 use crate::rest::{Query, reply};
 use crate::{ApiServer, RequestContext, Target};
 
@@ -50,8 +50,9 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
     let (ctx, target) = (&stream.context, &stream.target);
     // The pod's status explains a failure better than the agent or a missing header does.
     let container = stream.query.get("container");
-    let explained =
-        |error| async move { server.check_pod_stream(ctx, target, container).await.err().unwrap_or(error) };
+    let explained = |error| async move {
+        pod_streams::check_stream(server, ctx, target, container).await.err().unwrap_or(error)
+    };
     let upgrade = match socket::upgrade(stream.request, &PROTOCOLS).await {
         Ok(upgrade) => upgrade,
         Err(error) => return Err(explained(error).await),
@@ -96,11 +97,11 @@ async fn start(
     let (container, input) = (query.get("container").to_owned(), ReceiverStream::new(input));
     if target.subresource == "attach" {
         let start = attach_request::Start { namespace, pod, container, stdin, ..Default::default() };
-        return server.pod_attach(ctx, start, input.map(attach_message).boxed()).await;
+        return pod_streams::attach(server, ctx, start, input.map(attach_message).boxed()).await;
     }
     let command = query.all("command").map(str::to_owned).collect();
     let start = exec_request::Start { namespace, pod, container, command, stdin, tty, ..Default::default() };
-    server.pod_exec(ctx, start, input.map(exec_message).boxed()).await
+    pod_streams::exec(server, ctx, start, input.map(exec_message).boxed()).await
 }
 
 fn exec_message(input: ClientInput) -> exec_request::Message {

@@ -13,7 +13,7 @@ use crate::fake::FakeApiServer;
 use crate::store::codec;
 use crate::tests::samples::sample;
 use crate::tests::{TestServer, admin, api, config_map, object, pod, target};
-use crate::{Binding, DeleteOptions, RequestContext, Target};
+use crate::{Binding, DeleteOptions, RequestContext, Target, pod_streams};
 
 #[tokio::test]
 async fn a_mutated_pod_is_defaulted_again_and_then_validated() {
@@ -114,9 +114,9 @@ async fn connections_can_be_denied() {
     let attach =
         attach_request::Start { namespace, pod, container: "a".into(), stdin: true, ..Default::default() };
     for error in [
-        api.0.pod_exec(&admin(), exec, futures::stream::empty().boxed()).await.err(),
-        api.0.pod_attach(&admin(), attach, futures::stream::empty().boxed()).await.err(),
-        api.0.pod_ports(&admin(), "default", "web", "").await.err(),
+        pod_streams::exec(&api.0, &admin(), exec, futures::stream::empty().boxed()).await.err(),
+        pod_streams::attach(&api.0, &admin(), attach, futures::stream::empty().boxed()).await.err(),
+        pod_streams::forward_ports(&api.0, &admin(), "default", "web", "").await.err(),
     ] {
         assert_eq!(
             error.expect("denied").message,

@@ -33,7 +33,9 @@ async fn headers_name_the_default_schema_and_level() {
 async fn full_level_leaves_the_others_their_seats() {
     let rest = RestFixture::with_settings(ApiServerSettings { seats: 20, ..Default::default() }).await;
     let (busy, mut seats) = (user("busy", &[AUTHENTICATED_GROUP]), Vec::new());
-    while let Ok(Some(seat)) = rest.api.0.acquire_seat(&busy, &AccessRequest::for_path("get", "/api")).await {
+    while let Ok(Some(seat)) =
+        rest.api.0.priority_levels().acquire_seat(&busy, &AccessRequest::for_path("get", "/api")).await
+    {
         seats.push(seat);
     }
     assert_eq!(seats.len(), 14, "two of its own, and twelve borrowed");
