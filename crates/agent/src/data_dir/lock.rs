@@ -21,7 +21,15 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 /// The lock on a data folder. Dropping it releases the lock.
 #[derive(Debug)]
 pub(crate) struct DataDirLock {
-    _file: File,
+    file: File,
+}
+
+impl Drop for DataDirLock {
+    /// Closing the file is not enough: a child process shares the lock between its fork and its exec.
+    fn drop(&mut self) {
+        // The lock ends with the last copy of the descriptor anyway.
+        let _ = self.file.unlock();
+    }
 }
 
 impl DataDirLock {
@@ -55,7 +63,7 @@ impl DataDirLock {
             // The lock is valid without the pid: a full disk must not stop the pods.
             tracing::warn!(path = %path.display(), %error, "failed to write the pid to the lock file");
         }
-        Ok(Self { _file: file })
+        Ok(Self { file })
     }
 }
 
@@ -87,6 +95,15 @@ mod tests {
         let prefix =
             format!("data_dir = {:?}: in use by another agent with pid {}", dir.path(), std::process::id());
         assert!(refused.starts_with(&prefix), "{refused}");
+        drop(first);
+        DataDirLock::acquire(dir.path()).await.expect("free again");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_inherited_descriptor_does_not_keep_the_lock() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let first = DataDirLock::acquire(dir.path()).await.expect("free");
+        let _inherited = first.file.try_clone().expect("a copy");
         drop(first);
         DataDirLock::acquire(dir.path()).await.expect("free again");
     }
