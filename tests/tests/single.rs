@@ -105,8 +105,12 @@ fn drained_pods_get_their_grace_and_return_after_a_reboot(demo: &Demo) {
     assert_eq!(demo.xctl(&["logs", "graceful"]).expect("the log is available"), "preStop\nSIGTERM\n");
 
     demo.cut_power("single");
-    let error = demo.drain("single", &[]).expect_err("no agent runs").to_string();
-    assert!(error.contains("start the node's service"), "{error}");
+    // A killed agent's socket accepts connections until its last thread has ended.
+    eventually("the agent's socket to close", Duration::from_secs(10), || {
+        let error = demo.drain("single", &[]).expect_err("no agent runs").to_string();
+        ensure!(error.contains("start the node's service"), "{error}");
+        Ok(())
+    });
     fs::write(demo.dir().join("single/data/node/drained"), "an earlier boot").expect("the file is written");
     demo.run_up_script();
     demo.wait_for_all_pods();
