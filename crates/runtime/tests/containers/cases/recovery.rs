@@ -110,6 +110,7 @@ pub(super) async fn killed_shims_leak_nothing() {
     assert!(events.try_recv().is_ok());
     kill(Pid::from_raw(before[1].pid as i32), Signal::SIGKILL).expect("kills a shim");
     node.runtime.close().await;
+    eventually(async || is_dead(before[1].pid).then_some(())).await;
 
     let restarted = TestNode::open(&node.dir).await;
     let list = restarted.runtime.list().await.expect("lists");
