@@ -33,7 +33,7 @@ pub(crate) use remote_api::{ExternalVersion, RemoteApi, RemoteDocument};
 use crate::Store;
 use crate::compilation_cache::CompilationCache;
 use crate::outbound::Outbound;
-use crate::store::codec;
+use crate::store::lookup;
 
 const API_SERVICES: &str = "apiregistration.k8s.io/apiservices";
 
@@ -106,11 +106,7 @@ impl ApiAggregator {
                 };
                 Some((service.name().to_owned(), remote))
             };
-            api_services(state).filter_map(compile).collect()
+            lookup::list(state, API_SERVICES, None).filter_map(compile).collect()
         })
     }
-}
-
-fn api_services(state: &State) -> impl Iterator<Item = Object> {
-    state.list(API_SERVICES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok())
 }

@@ -21,9 +21,7 @@ use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use tonic::transport::Channel;
 use xebec_api::error::{ApiError, Reason};
-use xebec_api::object::Object;
 use xebec_rpc::node::v1::node_client::NodeClient;
-use xebec_state::{Key, State};
 
 pub(crate) use client_tls::{ClientCredentials, ServerTrust};
 pub(crate) use connection_pool::ConnectionPool;
@@ -32,7 +30,6 @@ pub(crate) use service_endpoints::{EndpointError, ServiceReference};
 pub(crate) use webhook_client::WebhookClient;
 
 use crate::Store;
-use crate::store::codec;
 
 /// The maximum size of an answer that a master reads into memory.
 pub(crate) const MAX_ANSWER_BYTES: usize = 32 << 20;
@@ -139,8 +136,4 @@ pub(crate) async fn read_answer(response: Response<Incoming>) -> Result<Bytes, O
 /// Services and tunnels need [`Outbound`], which a task that outlives its request does not have.
 fn require_cluster(outbound: Option<&Outbound>) -> Result<&Outbound, OutboundError> {
     outbound.ok_or_else(|| OutboundError::new("this call cannot reach a Service: use a URL"))
-}
-
-pub(crate) fn stored_object(state: &State, resource: &str, namespace: &str, name: &str) -> Option<Object> {
-    codec::decode(state.get(&Key::new(resource, namespace, name))?).ok()
 }

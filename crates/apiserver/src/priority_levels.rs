@@ -23,7 +23,7 @@ use self::flow_schema::FlowSchema;
 use self::priority_level::PriorityLevel;
 use self::seat_pool::{Seat, SeatPool};
 use crate::compilation_cache::CompilationCache;
-use crate::store::codec;
+use crate::store::lookup;
 use crate::system_objects::default_flows;
 use crate::{AccessRequest, MASTERS_GROUP, RequestContext, Store, User};
 
@@ -72,8 +72,7 @@ impl FairnessPolicy {
 
 fn valid_objects<'a>(state: &'a State, resource: &'a str) -> impl Iterator<Item = Object> + 'a {
     let row = resource_table::by_storage_name(resource).expect("a built-in kind");
-    let objects = state.list(resource, None).filter_map(|(_, _, entry)| codec::decode(entry).ok());
-    objects.filter(|object| row.strategy.validate(object).is_empty())
+    lookup::list(state, resource, None).filter(|object| row.strategy.validate(object).is_empty())
 }
 
 /// Gives out the seats of this master.

@@ -4,6 +4,7 @@
 //! The master implements it with Raft, tests with `fake::MemoryStore`.
 
 pub(crate) mod codec;
+pub(crate) mod lookup;
 pub(crate) mod stored_json;
 
 use std::sync::Arc;

@@ -13,8 +13,8 @@ use xebec_state::State;
 
 use super::availability::Availability;
 use super::front_proxy::config_map_key;
-use super::{API_SERVICES, RemoteApi, api_services, local_services};
-use crate::store::codec;
+use super::{API_SERVICES, RemoteApi, local_services};
+use crate::store::{codec, lookup};
 use crate::{ApiServer, DeleteOptions, RequestContext, Store, Target};
 
 /// The time between the probes of remote APIs, and before a failed write is repeated.
@@ -61,7 +61,7 @@ pub(crate) async fn sync_api_services(server: &ApiServer, ctx: &RequestContext) 
     let (remotes, mut missing) =
         (server.aggregator().remote_apis(&state), local_services::desired(&server.kinds(&state)));
     let mut steps: Vec<RegistrationStep<'_>> = vec![sync_config_map(server, ctx, &state).boxed()];
-    for service in api_services(&state) {
+    for service in lookup::list(&state, API_SERVICES, None) {
         if missing.remove(service.name()).is_none() && local_services::follows_definition(&service) {
             steps.push(delete_api_service(server, ctx, service).boxed());
         } else {

@@ -17,7 +17,8 @@ use xebec_model::list::ITEMS;
 
 use super::RemoteApi;
 use crate::Store;
-use crate::outbound::{DEADLINE_EXCEEDED, Outbound, OutboundError, read_answer, stored_object};
+use crate::outbound::{DEADLINE_EXCEEDED, Outbound, OutboundError, read_answer};
+use crate::store::lookup;
 
 /// The time for all kinds of one API in one namespace. The next sweep deletes the rest.
 const SWEEP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,7 +39,7 @@ impl NamespaceId {
     }
 
     pub(super) fn is_terminating(&self, store: &dyn Store) -> bool {
-        stored_object(&store.state(), "namespaces", "", &self.name)
+        lookup::find(&store.state(), "namespaces", "", &self.name)
             .is_some_and(|stored| stored.uid() == self.uid && stored.is_terminating())
     }
 }

@@ -9,10 +9,10 @@ use serde::{Deserialize, Serialize};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::secret;
-use xebec_state::{Key, State};
+use xebec_state::State;
 
 use crate::authentication::service_account::{TokenError, TokenKeys};
-use crate::store::codec;
+use crate::store::lookup;
 
 /// The issuer, independent of the cluster's name.
 pub(super) const ISSUER: &str = "kubernetes/serviceaccount";
@@ -53,8 +53,7 @@ pub(crate) fn verify(
 ) -> Result<(SecretTokenClaims, String), TokenError> {
     let claims: SecretTokenClaims = keys.verify_non_expiring(token, ISSUER)?;
     let read = |resource: &str, name: &str| {
-        let entry = state.get(&Key::new(resource, &claims.namespace, name))?;
-        codec::decode(entry).ok().filter(|object| !object.is_terminating())
+        lookup::find(state, resource, &claims.namespace, name).filter(|object| !object.is_terminating())
     };
     let secret = read("secrets", &claims.secret);
     let secret = secret.filter(|secret| secret::DATA.get(secret).text("token") == STANDARD.encode(token));

@@ -14,7 +14,7 @@ use xebec_state::{Key, State};
 pub(crate) use self::storage::bound_volume;
 use super::AccessRequest;
 use crate::User;
-use crate::store::codec;
+use crate::store::{codec, lookup};
 
 /// Whether the user is a node agent and the request is one that node agents may make.
 pub(super) fn allows(state: &State, user: &User, request: &AccessRequest<'_>) -> bool {
@@ -106,14 +106,10 @@ fn is_for_node(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     if matches!(request.verb, "list" | "watch" | "deletecollection") {
         return request.required_field("spec.nodeName").as_deref() == Some(node);
     }
-    let object = stored(state, &format!("{}/{}", request.group, request.resource), request);
+    let resource = format!("{}/{}", request.group, request.resource);
+    let object = lookup::find(state, &resource, request.namespace, request.name);
     // VolumeAttachments and PodCertificateRequests have the field in the same place.
     object.is_some_and(|object| resource_slice::spec::NODE_NAME.get(&object) == node)
-}
-
-/// The object that a request names.
-fn stored(state: &State, storage_name: &str, request: &AccessRequest<'_>) -> Option<Object> {
-    codec::decode(state.get(&Key::new(storage_name, request.namespace, request.name))?).ok()
 }
 
 fn uses_resource_claim(pod: &Object, name: &str) -> bool {

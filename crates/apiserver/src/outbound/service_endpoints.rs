@@ -8,9 +8,9 @@ use xebec_model::{
 };
 use xebec_state::State;
 
+use super::Destination;
 use super::destination::routable;
-use super::{Destination, stored_object};
-use crate::store::codec;
+use crate::store::{codec, lookup};
 
 const SLICES: &str = "discovery.k8s.io/endpointslices";
 
@@ -57,7 +57,7 @@ impl ServiceReference {
     /// Picks a ready endpoint by `random`. External names and endpoints without a pod are direct
     /// destinations.
     pub(crate) fn resolve(&self, state: &State, random: u32) -> Result<Destination, EndpointError> {
-        let service = stored_object(state, "services", &self.namespace, &self.name)
+        let service = lookup::find(state, "services", &self.namespace, &self.name)
             .ok_or_else(|| EndpointError::ServiceNotFound(self.name.clone()))?;
         let unknown_port = || EndpointError::UnknownPort { name: self.name.clone(), port: self.port.clone() };
         if service::spec::TYPE.is(&service, ServiceType::ExternalName) {
@@ -100,7 +100,7 @@ impl ServiceReference {
         if endpoint::target_ref::KIND.get(endpoint) != "Pod" {
             return Some(Destination::Direct { host: routable(address)?, port });
         }
-        let pod = stored_object(state, "pods", &self.namespace, endpoint::target_ref::NAME.find(endpoint)?)?;
+        let pod = lookup::find(state, "pods", &self.namespace, endpoint::target_ref::NAME.find(endpoint)?)?;
         Destination::from_pod(&pod, port).filter(|_| pod::status::POD_IP.get(&pod) == address)
     }
 }

@@ -31,7 +31,6 @@ use xebec_admission::{
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
-use xebec_state::Key;
 
 pub use failure_reports::WebhookFailure;
 pub(crate) use response_cache::ResponseCache;
@@ -46,7 +45,7 @@ use crate::compilation_cache::CompilationCache;
 use crate::long_work;
 use crate::outbound::Outbound;
 use crate::pipeline::received_body::is_long_for_cel;
-use crate::store::codec;
+use crate::store::lookup;
 use crate::{AccessRequest, DeleteOptions};
 
 /// The API group of webhook configurations, policies and bindings.
@@ -92,8 +91,7 @@ impl<'a> DynamicAdmission<'a> {
         }
         let rows = attributes::equivalent_rows(admission);
         let request = attributes::describe_request(admission, operation, &rows);
-        let entry = state.get(&Key::new("namespaces", "", &request.namespace));
-        let namespace = entry.and_then(|entry| codec::decode(entry).ok());
+        let namespace = lookup::find(state, "namespaces", "", &request.namespace);
         let namespace_value =
             namespace.clone().filter(|_| request.namespaced).map_or(Value::Null, Object::into_value);
         Some(Box::new(Self {

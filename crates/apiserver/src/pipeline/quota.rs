@@ -11,7 +11,7 @@ use xebec_state::{Key, Precondition};
 
 use super::{AdmissionContext, forbidden};
 use crate::object_rules::allocation::Allocation;
-use crate::store::codec;
+use crate::store::{codec, lookup};
 
 const QUOTAS: &str = "resourcequotas";
 
@@ -28,8 +28,7 @@ pub(crate) fn charge(
         return Ok(charged);
     }
     let list = |resource: &str| -> Vec<Object> {
-        let found = admission.state.list(resource, Some(namespace));
-        found.filter_map(|(_, _, entry)| codec::decode(entry).ok()).collect()
+        lookup::list(admission.state, resource, Some(namespace)).collect()
     };
     for (_, name, entry) in admission.state.list(QUOTAS, Some(namespace)) {
         let mut quota = codec::decode(entry)?;

@@ -15,7 +15,7 @@ use xebec_state::{Key, Precondition, State};
 use super::{delete, read, revision};
 use crate::pipeline::WriteRequest;
 use crate::request::option_parsing;
-use crate::store::codec;
+use crate::store::{codec, lookup};
 use crate::{ApiServer, RequestContext, Target};
 
 const BUDGETS: &str = "policy/poddisruptionbudgets";
@@ -78,10 +78,7 @@ fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, A
         return Err(ApiError::new(Reason::InternalError, detail));
     }
     let pods = matching_objects(state, "pods", pod.namespace(), |pod| disruption::covers(&budget, pod))?;
-    let find = |resource: &str, name: &str| {
-        let entry = state.get(&Key::new(resource, pod.namespace(), name))?;
-        codec::decode(entry).ok()
-    };
+    let find = |resource: &str, name: &str| lookup::find(state, resource, pod.namespace(), name);
     let mut status = disruption::compute_status(&budget, &pods, find).map_err(refused)?;
     if !is_ready(pod) && may_evict_unready(&budget, &status) {
         return Ok(None);

@@ -15,6 +15,7 @@ use xebec_state::State;
 
 use super::read;
 use crate::authentication::service_account::{self, ObjectClaim, TokenClaims, TokenKeys};
+use crate::store::lookup;
 use crate::{ApiServer, RequestContext, Target};
 
 /// The minimum lifetime in seconds, as in Kubernetes.
@@ -85,11 +86,8 @@ impl ApiServer {
 /// The node of a pod. The uid is empty if there is no such Node.
 fn node_claim(state: &State, pod: &Object) -> Option<ObjectClaim> {
     let name = pod::node_name(pod)?;
-    let node = read(state, &Target::object(resource_table::find("", "nodes")?, "", name));
-    Some(ObjectClaim {
-        name: name.to_owned(),
-        uid: node.map(|node| node.uid().to_owned()).unwrap_or_default(),
-    })
+    let uid = lookup::find(state, "nodes", "", name).map(|node| node.uid().to_owned());
+    Some(ObjectClaim { name: name.to_owned(), uid: uid.unwrap_or_default() })
 }
 
 fn invalid(target: &Target, field: &str, detail: String) -> ApiError {

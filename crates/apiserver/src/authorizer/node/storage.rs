@@ -8,10 +8,10 @@ use xebec_model::storage::{LOCAL_PATH_NODE, claim_names, local_path_node_label};
 use xebec_model::{
     ReclaimPolicy, SecretReference, VolumePhase, object, persistent_volume_claim, secret_reference,
 };
-use xebec_state::{Key, State};
+use xebec_state::State;
 
-use super::{AccessRequest, pods, stored};
-use crate::store::codec;
+use super::{AccessRequest, pods};
+use crate::store::{codec, lookup};
 
 const VOLUMES: &str = "persistentvolumes";
 /// The Secrets of a CSI volume that its node needs. The others are for the driver's controller.
@@ -26,7 +26,7 @@ pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str)
 /// Decides a request for PersistentVolumes. A node deletes a volume to report that its folder is gone.
 pub(super) fn allows_volume(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     let label = local_path_node_label(node);
-    let volume = || stored(state, VOLUMES, request);
+    let volume = || lookup::find(state, VOLUMES, request.namespace, request.name);
     let is_own = |volume: &Object| object::metadata::LABELS.get(volume).text(LOCAL_PATH_NODE) == label;
     match request.verb {
         "list" | "watch" => request.requires_label(LOCAL_PATH_NODE, &label),
@@ -54,9 +54,8 @@ pub(super) fn uses_secret(state: &State, node: &str, namespace: &str, name: &str
 
 /// The volume that a claim names, if it names the claim in turn.
 pub(crate) fn bound_volume(state: &State, namespace: &str, name: &str) -> Option<Object> {
-    let claim = codec::decode(state.get(&Key::new("persistentvolumeclaims", namespace, name))?).ok()?;
-    let key = Key::new(VOLUMES, "", persistent_volume_claim::spec::VOLUME_NAME.get(&claim));
-    let volume = codec::decode(state.get(&key)?).ok()?;
+    let claim = lookup::find(state, "persistentvolumeclaims", namespace, name)?;
+    let volume = lookup::find(state, VOLUMES, "", persistent_volume_claim::spec::VOLUME_NAME.get(&claim))?;
     let is_bound = (claim_ref::NAMESPACE.get(&volume), claim_ref::NAME.get(&volume)) == (namespace, name);
     is_bound.then_some(volume)
 }

@@ -5,15 +5,14 @@ use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
 use xebec_model::{condition, object, service_cidr};
 use xebec_state::State;
 
-use crate::outbound::stored_object;
-use crate::store::codec;
+use crate::store::lookup;
 use crate::{ApiServerSettings, ServiceRange};
 
 /// The configured range, and then those of the ServiceCIDRs that are ready. These are decoded only
 /// when the iterator gets to them.
 pub(super) fn usable(state: &State, settings: &ApiServerSettings) -> impl Iterator<Item = ServiceRange> {
-    let stored = state.list("networking.k8s.io/servicecidrs", None);
-    let further = stored.filter_map(|(_, _, entry)| ready_range(&codec::decode(entry).ok()?));
+    let further =
+        lookup::list(state, "networking.k8s.io/servicecidrs", None).filter_map(|cidr| ready_range(&cidr));
     std::iter::once(settings.service_cidr).chain(further)
 }
 
@@ -24,6 +23,6 @@ fn ready_range(cidr: &Object) -> Option<ServiceRange> {
 
 /// Whether someone has set an address aside with an IPAddress of their own.
 pub(super) fn is_taken_by_user(state: &State, ip: &str) -> bool {
-    stored_object(state, "networking.k8s.io/ipaddresses", "", ip)
+    lookup::find(state, "networking.k8s.io/ipaddresses", "", ip)
         .is_some_and(|address| object::metadata::LABELS.get(&address).text(IP_MANAGED_BY) != IP_ALLOCATOR)
 }

@@ -10,7 +10,7 @@ use super::DynamicAdmission;
 use super::request_objects::RequestObjects;
 use crate::Target;
 use crate::pipeline::AdmissionContext;
-use crate::store::codec;
+use crate::store::lookup;
 
 /// The number of parameters that one binding may select.
 const MAX_PARAMS: usize = 1000;
@@ -65,11 +65,10 @@ impl DynamicAdmission<'_> {
 }
 
 fn select(state: &State, target: &Target, reference: &ParamReference) -> Vec<Object> {
-    if !target.name.is_empty() {
-        return state.get(&target.key()).and_then(|entry| codec::decode(entry).ok()).into_iter().collect();
-    }
     let resource = target.row.storage_name();
-    let all =
-        state.list(&resource, Some(&target.namespace)).filter_map(|(_, _, entry)| codec::decode(entry).ok());
+    if !target.name.is_empty() {
+        return Vec::from_iter(lookup::find(state, &resource, &target.namespace, &target.name));
+    }
+    let all = lookup::list(state, &resource, Some(&target.namespace));
     all.filter(|object| reference.selector.matches(object)).take(MAX_PARAMS + 1).collect()
 }

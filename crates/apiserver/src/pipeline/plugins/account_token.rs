@@ -7,11 +7,10 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_model::secret::{DATA, TYPE};
 use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET, ACCOUNT_UID};
-use xebec_state::Key;
 
 use crate::authentication::secret_token;
 use crate::pipeline::AdmissionContext;
-use crate::store::codec;
+use crate::store::lookup;
 
 /// Adds the token to a Secret that is otherwise complete.
 pub(crate) fn add(admission: &AdmissionContext<'_>, secret: &mut Object) -> Result<(), ApiError> {
@@ -22,8 +21,8 @@ pub(crate) fn add(admission: &AdmissionContext<'_>, secret: &mut Object) -> Resu
         return Ok(());
     }
     let name = secret.annotation(ACCOUNT_NAME).unwrap_or_default();
-    let entry = admission.state.get(&Key::new("serviceaccounts", &admission.target.namespace, name));
-    let Some(account) = entry.map(codec::decode).transpose()? else { return Ok(()) };
+    let account = lookup::try_find(admission.state, "serviceaccounts", &admission.target.namespace, name)?;
+    let Some(account) = account else { return Ok(()) };
     if account.is_terminating() || secret.annotation(ACCOUNT_UID) != Some(account.uid()) {
         return Ok(());
     }

@@ -10,7 +10,7 @@ use xebec_model::well_known::{INGRESS_CLASS, IS_DEFAULT_INGRESS_CLASS};
 use xebec_model::{ingress, object};
 
 use crate::pipeline::AdmissionContext;
-use crate::store::codec;
+use crate::store::lookup;
 
 const CLASSES: &str = "networking.k8s.io/ingressclasses";
 
@@ -24,16 +24,10 @@ pub(crate) fn set_default(
     if !is_new || named {
         return Ok(());
     }
-    let mut newest: Option<Object> = None;
-    for (_, _, entry) in admission.state.list(CLASSES, None) {
-        let class = codec::decode(entry)?;
-        // Sorted by name: the first of several classes from the same second is used.
-        let is_newer = newest.as_ref().is_none_or(|newest| created(&class) > created(newest));
-        if class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_newer {
-            newest = Some(class);
-        }
-    }
-    if let Some(class) = newest {
+    let classes = lookup::try_list(admission.state, CLASSES, None)?;
+    let defaults = classes.iter().filter(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true"));
+    // Sorted by name: the first of several classes from the same second is used.
+    if let Some(class) = defaults.min_by(|one, other| created(other).cmp(created(one))) {
         ingress::spec::INGRESS_CLASS_NAME.set(new, class.name());
     }
     Ok(())
@@ -45,8 +39,7 @@ pub(crate) fn warn_about_annotations(admission: &AdmissionContext<'_>, new: &Obj
     if !is_ingress || !admission.target.subresource.is_empty() || !admission.ctx.wants_warnings() {
         return Ok(());
     }
-    let classes = admission.state.list(CLASSES, None).map(|(_, _, entry)| codec::decode(entry));
-    if is_served(new, &classes.collect::<Result<Vec<Object>, _>>()?) {
+    if is_served(new, &lookup::try_list(admission.state, CLASSES, None)?) {
         annotation_warnings(new).into_iter().for_each(|text| admission.ctx.warnings.add(text));
     }
     Ok(())

@@ -9,7 +9,7 @@ use xebec_model::resources::qos_class;
 
 use super::memory_toleration;
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 const RANGES: &str = "limitranges";
 
@@ -55,6 +55,5 @@ pub(crate) fn check(
 
 /// The LimitRanges of the namespace.
 fn ranges(admission: &AdmissionContext<'_>) -> Result<Vec<Object>, ApiError> {
-    let found = admission.state.list(RANGES, Some(admission.target.namespace.as_str()));
-    found.map(|(_, _, entry)| codec::decode(entry)).collect()
+    lookup::try_list(admission.state, RANGES, Some(admission.target.namespace.as_str()))
 }

@@ -6,12 +6,11 @@ use xebec_api::object::Object;
 use xebec_model::admission_policy::spec::{PARAM_KIND, param_kind};
 use xebec_model::admission_policy_binding::spec::{PARAM_REF, POLICY_NAME, param_ref};
 use xebec_model::field::{Field, Json};
-use xebec_state::Key;
 
 use crate::AccessRequest;
 use crate::pipeline::AdmissionContext;
 use crate::pipeline::dynamic_admission::CONFIGURATION_GROUP;
-use crate::store::codec;
+use crate::store::lookup;
 
 pub(crate) fn check(
     admission: &AdmissionContext<'_>,
@@ -44,7 +43,7 @@ pub(crate) fn check(
 
 fn bound_policy(admission: &AdmissionContext<'_>, binding: &Object) -> Option<Object> {
     let policies = admission.target.row.storage_name().replace("policybindings", "policies");
-    codec::decode(admission.state.get(&Key::new(&policies, "", POLICY_NAME.get(binding)))?).ok()
+    lookup::find(admission.state, &policies, "", POLICY_NAME.get(binding))
 }
 
 /// The group and resource of a policy's parameters. What is not known yet could be anything.

@@ -7,10 +7,9 @@ use xebec_model::field::{Field, Text};
 use xebec_model::pod_certificate_request::spec;
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{pod, volume, volume_projection};
-use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 /// Refuses a node's PodCertificateRequest that does not match one of its pods.
 pub(crate) fn check(admission: &AdmissionContext<'_>, request: &Object) -> Result<(), ApiError> {
@@ -26,9 +25,8 @@ pub(crate) fn check(admission: &AdmissionContext<'_>, request: &Object) -> Resul
 fn check_names(admission: &AdmissionContext<'_>, node: &str, request: &Object) -> Result<(), String> {
     let find = |resource: &str, namespace: &str, name: Field<Object, Text>, uid: Field<Object, Text>| {
         let (noun, name) = (name.name().trim_end_matches("Name"), name.get(request));
-        let entry = admission.state.get(&Key::new(resource, namespace, name));
-        let found =
-            entry.and_then(|entry| codec::decode(entry).ok()).filter(|found| found.uid() == uid.get(request));
+        let found = lookup::find(admission.state, resource, namespace, name)
+            .filter(|found| found.uid() == uid.get(request));
         found.ok_or_else(|| format!("{uid} is not the UID of {noun} {name:?}"))
     };
     let pod = find("pods", request.namespace(), spec::POD_NAME, spec::POD_UID)?;

@@ -7,10 +7,9 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::admission::pod_security::{PodSpec, violation};
-use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 /// Refuses a pod, or warns about it; for workloads only warns. A template is checked again when it
 /// changes, and a pod when it is to run something else.
@@ -28,10 +27,8 @@ pub(crate) fn check(
     if old.and_then(|old| PodSpec::find(row.kind(), old)).is_some_and(is_unchanged) {
         return Ok(());
     }
-    let Some(entry) = admission.state.get(&Key::new("namespaces", "", &admission.target.namespace)) else {
-        return Ok(());
-    };
-    let mut namespace = codec::decode(entry)?;
+    let namespace = lookup::try_find(admission.state, "namespaces", "", &admission.target.namespace)?;
+    let Some(mut namespace) = namespace else { return Ok(()) };
     admission.settings.pod_security.fill_in(&mut namespace);
     if is_pod && let Some(detail) = violation(&namespace, "enforce", &pod) {
         return Err(forbidden(row, new.name(), &format!("violates {detail}")));

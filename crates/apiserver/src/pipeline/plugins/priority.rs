@@ -5,10 +5,9 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_model::pod::{SYSTEM_PRIORITIES, spec};
 use xebec_model::{PreemptionPolicy, priority_class};
-use xebec_state::Key;
 
 use crate::pipeline::AdmissionContext;
-use crate::store::codec;
+use crate::store::lookup;
 
 const CLASSES: &str = "scheduling.k8s.io/priorityclasses";
 /// The default preemption policy.
@@ -61,13 +60,12 @@ fn find_class(admission: &AdmissionContext<'_>, name: &str) -> Option<PodPriorit
     if let Some((name, value)) = SYSTEM_PRIORITIES.into_iter().find(|(known, _)| *known == name) {
         return Some(PodPriority { name: name.to_owned(), value, policy: DEFAULT_PREEMPTION_POLICY });
     }
-    let entry = admission.state.get(&Key::new(CLASSES, "", name))?;
-    codec::decode(entry).ok().map(|class| from_class(&class))
+    lookup::find(admission.state, CLASSES, "", name).map(|class| from_class(&class))
 }
 
 /// The default class. If there are several, the one with the lowest value, as in Kubernetes.
 fn default_class(admission: &AdmissionContext<'_>) -> Option<PodPriority> {
-    let all = admission.state.list(CLASSES, None).filter_map(|(_, _, entry)| codec::decode(entry).ok());
+    let all = lookup::list(admission.state, CLASSES, None);
     let defaults = all.filter(|class| priority_class::GLOBAL_DEFAULT.get(class));
     defaults.map(|class| from_class(&class)).min_by_key(|class| class.value)
 }

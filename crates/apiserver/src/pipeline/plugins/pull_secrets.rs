@@ -3,10 +3,9 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::{pod, service_account};
-use xebec_state::Key;
 
 use crate::pipeline::AdmissionContext;
-use crate::store::codec;
+use crate::store::lookup;
 
 pub(crate) fn copy(
     admission: &AdmissionContext<'_>,
@@ -17,11 +16,9 @@ pub(crate) fn copy(
     if !is_new || !pod::spec::IMAGE_PULL_SECRETS.get(new).is_empty() {
         return Ok(());
     }
-    let account = pod::spec::SERVICE_ACCOUNT_NAME.get(new);
-    let Some(entry) = admission.state.get(&Key::new("serviceaccounts", new.namespace(), account)) else {
-        return Ok(());
-    };
-    let account = codec::decode(entry)?;
+    let name = pod::spec::SERVICE_ACCOUNT_NAME.get(new);
+    let account = lookup::try_find(admission.state, "serviceaccounts", new.namespace(), name)?;
+    let Some(account) = account else { return Ok(()) };
     if !service_account::IMAGE_PULL_SECRETS.get(&account).is_empty() {
         service_account::IMAGE_PULL_SECRETS.copy_to(&account, pod::spec::IMAGE_PULL_SECRETS, new);
     }

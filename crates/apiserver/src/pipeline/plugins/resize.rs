@@ -5,10 +5,9 @@ use xebec_api::object::Object;
 use xebec_kinds::admission::pod_resize;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::pod::node_name;
-use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 /// Refuses a size that the node cannot have room for, and keeps the old size counted until the node reports.
 pub(crate) fn admit(
@@ -19,8 +18,8 @@ pub(crate) fn admit(
     let (row, is_resize) = (&admission.target.row, admission.target.part() == Some(ObjectPart::Resize));
     let Some(old) = old.filter(|old| is_resize && row.has_new_content(new, old)) else { return Ok(()) };
     let Some(node) = node_name(old) else { return Ok(()) };
-    if let Some(node) = admission.state.get(&Key::new("nodes", "", node))
-        && let Some(detail) = pod_resize::node_shortage(new, old, &codec::decode(node)?)
+    if let Some(node) = lookup::try_find(admission.state, "nodes", "", node)?
+        && let Some(detail) = pod_resize::node_shortage(new, old, &node)
     {
         return Err(forbidden(row, new.name(), &detail));
     }

@@ -10,7 +10,7 @@ use xebec_model::object;
 
 use crate::long_work;
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 const ROUTED_RESOURCES: [&str; 2] = ["services", "networking.k8s.io/ingresses"];
 /// An object with more list items in its spec is large.
@@ -31,11 +31,9 @@ pub(crate) fn check(
     if growth == 0 {
         return Ok(());
     }
-    let stored = admission.state.list(&row.storage_name(), Some(namespace));
+    let stored = lookup::list(admission.state, &row.storage_name(), Some(namespace));
     // A small request can get here, and the namespace can be large.
-    let used: usize = long_work::run(true, || {
-        stored.filter_map(|(.., entry)| codec::decode(entry).ok()).map(|it| counted_items(&it)).sum()
-    });
+    let used: usize = long_work::run(true, || stored.map(|it| counted_items(&it)).sum());
     if used + growth <= MAX_ITEMS_PER_NAMESPACE {
         return Ok(());
     }

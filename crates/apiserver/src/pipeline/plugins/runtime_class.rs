@@ -14,10 +14,9 @@ use xebec_model::pod::spec;
 use xebec_model::runtime_class::{overhead, scheduling};
 use xebec_model::toleration_spec::{EFFECT, KEY, OPERATOR, TOLERATION_SECONDS, VALUE};
 use xebec_model::{TaintEffect, TolerationSpec};
-use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 const CLASSES: &str = "node.k8s.io/runtimeclasses";
 
@@ -35,8 +34,8 @@ pub(crate) fn apply(
         |pod: &Object, detail: &str| Err(forbidden(row, pod.name(), &format!("pod rejected: {detail}")));
     let class = match spec::RUNTIME_CLASS_NAME.find(pod) {
         None => Object::default(),
-        Some(name) => match admission.state.get(&Key::new(CLASSES, "", name)) {
-            Some(entry) => codec::decode(entry)?,
+        Some(name) => match lookup::try_find(admission.state, CLASSES, "", name)? {
+            Some(class) => class,
             None => return refused(pod, &format!("RuntimeClass {name:?} not found")),
         },
     };

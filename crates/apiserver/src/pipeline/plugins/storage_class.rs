@@ -5,10 +5,9 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::storage::{class_name, default_class, requested_bytes};
 use xebec_model::{persistent_volume_claim, storage_class};
-use xebec_state::Key;
 
 use crate::pipeline::{AdmissionContext, forbidden};
-use crate::store::codec;
+use crate::store::lookup;
 
 const CLASSES: &str = "storage.k8s.io/storageclasses";
 
@@ -24,8 +23,7 @@ pub(crate) fn set_default(
     if !is_claim(admission) || old.is_some() || class_name(new).is_some() {
         return Ok(());
     }
-    let classes = admission.state.list(CLASSES, None).map(|(_, _, entry)| codec::decode(entry));
-    if let Some(class) = default_class(classes.collect::<Result<Vec<_>, _>>()?) {
+    if let Some(class) = default_class(lookup::try_list(admission.state, CLASSES, None)?) {
         persistent_volume_claim::spec::STORAGE_CLASS_NAME.set(new, class.name());
     }
     Ok(())
@@ -39,8 +37,7 @@ pub(crate) fn check_expansion(
     if !is_claim(admission) || old.is_none_or(|old| requested_bytes(new) <= requested_bytes(old)) {
         return Ok(());
     }
-    let key = Key::new(CLASSES, "", class_name(new).unwrap_or_default());
-    let class = admission.state.get(&key).map(codec::decode).transpose()?;
+    let class = lookup::try_find(admission.state, CLASSES, "", class_name(new).unwrap_or_default())?;
     if class.is_some_and(|class| storage_class::ALLOW_VOLUME_EXPANSION.get(&class)) {
         return Ok(());
     }

@@ -9,16 +9,15 @@ use xebec_api::object::Object;
 use xebec_model::pod::spec;
 use xebec_model::well_known::{ROOT_CA_CONFIG_MAP, TOKEN_MOUNT_PATH, TOKEN_SECONDS, TOKEN_VOLUME_PREFIX};
 use xebec_model::{Container, container, service_account, volume, volume_mount};
-use xebec_state::Key;
 
 use crate::clock::suffix;
 use crate::pipeline::AdmissionContext;
-use crate::store::codec;
+use crate::store::lookup;
 
 /// Adds the volume and its mounts, if the pod wants them.
 pub(crate) fn add(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<(), ApiError> {
-    let key = Key::new("serviceaccounts", pod.namespace(), spec::SERVICE_ACCOUNT_NAME.get(pod));
-    let account = admission.state.get(&key).map(codec::decode).transpose()?;
+    let name = spec::SERVICE_ACCOUNT_NAME.get(pod);
+    let account = lookup::try_find(admission.state, "serviceaccounts", pod.namespace(), name)?;
     if is_wanted(pod, account.as_ref()) {
         mount_everywhere(pod);
     }

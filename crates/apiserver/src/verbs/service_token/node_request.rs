@@ -12,12 +12,12 @@ use xebec_model::{
     csi_driver, csi_token_request, persistent_volume, pod, service_account_token_projection, volume,
     volume_projection,
 };
-use xebec_state::{Key, State};
+use xebec_state::State;
 
 use crate::authentication::service_account::TokenClaims;
 use crate::authorizer::bound_volume;
 use crate::pipeline::token_volume;
-use crate::store::codec;
+use crate::store::lookup;
 use crate::{AccessRequest, Authorizer, User};
 
 /// The verb with which RBAC allows a node more. The resource is the audience, and the name the account's.
@@ -74,8 +74,7 @@ fn names_audience(state: &State, pod: &Object, audiences: &[&str]) -> bool {
         .map(|volume| persistent_volume::spec::csi::DRIVER.get(&volume).to_owned())
         .chain(inline)
         .collect();
-    let read =
-        |name: &String| codec::decode(state.get(&Key::new("storage.k8s.io/csidrivers", "", name))?).ok();
+    let read = |name: &String| lookup::find(state, "storage.k8s.io/csidrivers", "", name);
     drivers.iter().filter_map(read).any(|driver| {
         let mut requests = csi_driver::spec::TOKEN_REQUESTS.get(&driver);
         requests.any(|request| audiences.contains(&csi_token_request::AUDIENCE.get(request)))

@@ -7,9 +7,9 @@ use xebec_api::object::Object;
 use xebec_model::owner_reference::{API_VERSION, BLOCK_OWNER_DELETION, CONTROLLER, KIND, NAME, UID};
 use xebec_model::well_known::MIRROR_POD;
 use xebec_model::{object, pod};
-use xebec_state::{Key, State};
+use xebec_state::State;
 
-use crate::store::codec;
+use crate::store::lookup;
 
 /// The fields, at any depth of a pod's spec, that refer to another object. `…SecretRef` does too.
 const REFERENCES: [&str; 18] = [
@@ -50,7 +50,7 @@ pub(super) fn find_violation(state: &State, node: &str, pod: &Object) -> Option<
 
 fn is_owned_by_node(state: &State, node: &str, pod: &Object) -> bool {
     let owners: Vec<_> = object::metadata::OWNER_REFERENCES.get(pod).collect();
-    let stored = state.get(&Key::new("nodes", "", node)).and_then(|entry| codec::decode(entry).ok());
+    let stored = lookup::find(state, "nodes", "", node);
     let ([owner], Some(stored)) = (owners.as_slice(), stored) else { return false };
     let expected = [(API_VERSION, "v1"), (KIND, "Node"), (NAME, node), (UID, stored.uid())];
     expected.iter().all(|(field, value)| field.find(owner) == Some(*value))
