@@ -17,15 +17,14 @@ use std::fmt::Display;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jiff::Timestamp;
 use serde_json::Value;
 use x509_parser::prelude::{FromDer, X509Certificate};
 use xebec_api::error::{ApiError, Reason};
 use xebec_state::State;
 
 use crate::authentication::secret_token::SecretTokenClaims;
-use crate::authentication::service_account::{TokenClaims, TokenError, TokenKeys};
-use crate::{AUTHENTICATED_GROUP, User};
+use crate::authentication::service_account::{TokenClaims, TokenError, TokenObjects};
+use crate::{AUTHENTICATED_GROUP, Authentication, User};
 
 /// The prefix of ServiceAccount user names.
 const ACCOUNT_USER_PREFIX: &str = "system:serviceaccount:";
@@ -49,28 +48,18 @@ pub struct Credentials<'a> {
     pub peer: &'a str,
 }
 
-/// Authenticates credentials.
-pub struct Authenticator<'a> {
-    /// The keys that verify tokens, once this master has them.
-    pub keys: Option<&'a TokenKeys>,
-    /// The issuer of this cluster's tokens.
-    pub issuer: &'a str,
-    /// The current time.
-    pub now: Timestamp,
-}
-
-impl Authenticator<'_> {
+impl Authentication<'_> {
     /// The user of the credentials. A token must be valid if there is one, even if there is also a
     /// certificate.
     ///
     /// # Errors
     /// `Unauthorized`, with the reason.
-    pub fn authenticate(&self, credentials: &Credentials<'_>, state: &State) -> Result<User, ApiError> {
+    pub(crate) fn find_user(&self, credentials: &Credentials<'_>, state: &State) -> Result<User, ApiError> {
         match (credentials.authorization, credentials.certificate) {
             (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
                 let user = certificate(der)?;
-                revocation::check(&user, state, self.now)?;
+                revocation::check(&user, state, self.settings.clock.now())?;
                 Ok(user)
             }
             (None, None) => Err(unauthorized(
@@ -82,33 +71,38 @@ impl Authenticator<'_> {
     fn authenticate_header(&self, header: &str, state: &State) -> Result<User, ApiError> {
         let token = bearer_token(header)
             .ok_or_else(|| unauthorized("the authorization header must be `Bearer TOKEN`"))?;
-        self.authenticate_token(token, &[self.issuer], state).map(|(user, _)| user)
+        let issuer = service_account::issuer(&self.settings.cluster_domain);
+        self.authenticate_token(token, &[issuer.as_str()], state).map(|(user, _)| user)
     }
 
     /// The user of a token, and which of the audiences the token is valid for.
     ///
     /// # Errors
     /// `Unauthorized`, with the reason.
-    pub fn authenticate_token(
+    pub(crate) fn authenticate_token(
         &self,
         token: &str,
         audiences: &[&str],
         state: &State,
     ) -> Result<(User, Vec<String>), ApiError> {
-        let keys = self.keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
+        let keys = self.token_keys.load_full();
+        let keys = keys.ok_or_else(|| unauthorized("this master cannot check tokens yet: try again"))?;
+        let issuer = service_account::issuer(&self.settings.cluster_domain);
+        let now = self.settings.clock.now();
         let refused = |error: TokenError| unauthorized(format!("invalid bearer token: {error}"));
         if claimed_issuer(token).as_deref() == Some(secret_token::ISSUER) {
-            let (claims, secret_uid) = secret_token::verify(keys, token, state).map_err(refused)?;
-            if !audiences.contains(&self.issuer) {
+            let (claims, secret_uid) = secret_token::verify(&keys, token, state).map_err(refused)?;
+            if !audiences.contains(&issuer.as_str()) {
                 return Err(refused(TokenError::OtherAudience));
             }
-            return Ok((secret_user(&claims, secret_uid), vec![self.issuer.to_owned()]));
+            return Ok((secret_user(&claims, secret_uid), vec![issuer]));
         }
-        let mut claims = keys.verify(token, self.issuer, audiences, self.now).map_err(refused)?;
-        let user = account_user(&claims);
-        revocation::check(&user, state, self.now)?;
-        claims.audiences.retain(|audience| audiences.contains(&audience.as_str()));
-        Ok((user, claims.audiences))
+        let mut claims = keys.verify(token, &issuer, audiences, now).map_err(refused)?;
+        let TokenObjects { namespace, account, .. } = &claims.objects;
+        let user = user(namespace, &account.name, &account.uid, extra(&claims));
+        revocation::check(&user, state, now)?;
+        claims.aud.retain(|audience| audiences.contains(&audience.as_str()));
+        Ok((user, claims.aud))
     }
 }
 
@@ -152,6 +146,11 @@ pub fn certificate(der: &[u8]) -> Result<User, ApiError> {
     Ok(user)
 }
 
+/// The user name of a ServiceAccount.
+pub(crate) fn account_user_name(namespace: &str, name: &str) -> String {
+    format!("{ACCOUNT_USER_PREFIX}{namespace}:{name}")
+}
+
 /// The namespace and name in a ServiceAccount's user name.
 pub(crate) fn account_name(user: &str) -> Option<(&str, &str)> {
     user.strip_prefix(ACCOUNT_USER_PREFIX)?.split_once(':')
@@ -159,9 +158,9 @@ pub(crate) fn account_name(user: &str) -> Option<(&str, &str)> {
 
 /// The [`User::extra`] fields of a token.
 fn extra(claims: &TokenClaims) -> BTreeMap<String, Vec<String>> {
-    let (pod, node) = (claims.pod.as_ref(), claims.node.as_ref());
+    let (pod, node) = (claims.objects.pod.as_ref(), claims.objects.node.as_ref());
     let fields = [
-        ("credential-id", Some(format!("JTI={}", claims.id))),
+        ("credential-id", Some(format!("JTI={}", claims.jti))),
         (POD_NAME, pod.map(|pod| pod.name.clone())),
         (POD_UID, pod.map(|pod| pod.uid.clone())),
         (NODE_NAME, node.map(|node| node.name.clone())),
@@ -182,14 +181,10 @@ fn secret_user(claims: &SecretTokenClaims, secret_uid: String) -> User {
     user(&claims.namespace, &claims.account, &claims.account_uid, extra)
 }
 
-fn account_user(claims: &TokenClaims) -> User {
-    user(&claims.namespace, &claims.account, &claims.account_uid, extra(claims))
-}
-
 /// The user of a ServiceAccount.
 pub(crate) fn user(namespace: &str, name: &str, uid: &str, extra: BTreeMap<String, Vec<String>>) -> User {
     User {
-        name: format!("{ACCOUNT_USER_PREFIX}{namespace}:{name}"),
+        name: account_user_name(namespace, name),
         groups: account_groups(namespace),
         uid: uid.to_owned(),
         extra,

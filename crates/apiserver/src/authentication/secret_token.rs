@@ -11,6 +11,7 @@ use xebec_api::object::Object;
 use xebec_model::secret;
 use xebec_state::State;
 
+use crate::authentication::account_user_name;
 use crate::authentication::service_account::{TokenError, TokenKeys};
 use crate::store::lookup;
 
@@ -35,9 +36,9 @@ pub(crate) struct SecretTokenClaims {
 /// Signs the token of an account for a Secret with this name.
 pub(crate) fn sign(keys: &TokenKeys, account: &Object, secret: &str) -> Result<String, ApiError> {
     let (namespace, name) = (account.namespace(), account.name());
-    keys.encode(&SecretTokenClaims {
+    keys.sign(&SecretTokenClaims {
         iss: ISSUER.to_owned(),
-        sub: format!("system:serviceaccount:{namespace}:{name}"),
+        sub: account_user_name(namespace, name),
         namespace: namespace.to_owned(),
         account: name.to_owned(),
         account_uid: account.uid().to_owned(),

@@ -20,14 +20,13 @@ pub fn issuer(cluster_domain: &str) -> String {
     format!("https://kubernetes.default.svc.{cluster_domain}")
 }
 
-/// The key pair that signs tokens, and all keys that verify them.
+/// The key pair that signs and verifies tokens.
 pub struct TokenKeys {
     id: String,
     signing: EncodingKey,
     /// The public key as an uncompressed point: the byte 4, then x and y.
     point: Vec<u8>,
-    /// Key ids and keys. The first one is the signing key's.
-    verifying: Vec<(String, DecodingKey)>,
+    verifying: DecodingKey,
 }
 
 /// An invalid key.
@@ -77,9 +76,8 @@ impl TokenKeys {
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, der, &SystemRandom::new())
             .map_err(|rejected| KeyError(rejected.to_string()))?;
         let public = pair.public_key().as_ref();
-        let id = key_id(public);
-        let verifying = vec![(id.clone(), DecodingKey::from_ec_der(public))];
-        Ok(Self { id, signing: EncodingKey::from_ec_der(der), point: public.to_vec(), verifying })
+        let (signing, verifying) = (EncodingKey::from_ec_der(der), DecodingKey::from_ec_der(public));
+        Ok(Self { id: key_id(public), signing, point: public.to_vec(), verifying })
     }
 
     /// Reads a PKCS#8 private key and its public key, both PEM, on the curve P-256.
@@ -103,12 +101,8 @@ impl TokenKeys {
         json!({"use": "sig", "kty": "EC", "kid": self.id, "crv": "P-256", "alg": "ES256", "x": x, "y": y})
     }
 
-    pub(crate) fn sign(&self, claims: &TokenClaims) -> Result<String, ApiError> {
-        self.encode(&claims.to_wire())
-    }
-
     /// Signs a token with these claims.
-    pub(crate) fn encode(&self, claims: &impl Serialize) -> Result<String, ApiError> {
+    pub(crate) fn sign(&self, claims: &impl Serialize) -> Result<String, ApiError> {
         let mut header = Header::new(Algorithm::ES256);
         header.kid = Some(self.id.clone());
         jsonwebtoken::encode(&header, claims, &self.signing)
@@ -129,11 +123,10 @@ impl TokenKeys {
         Ok(jsonwebtoken::decode(token, self.verifying_key(token)?, &validation)?.claims)
     }
 
-    /// The key that a token names in its header.
+    /// The public key, if the token names it in its header.
     fn verifying_key(&self, token: &str) -> Result<&DecodingKey, TokenError> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Malformed)?;
-        let key = self.verifying.iter().find(|(id, _)| header.kid.as_ref() == Some(id));
-        key.map(|(_, key)| key).ok_or(TokenError::UnknownKey)
+        if header.kid.as_ref() == Some(&self.id) { Ok(&self.verifying) } else { Err(TokenError::UnknownKey) }
     }
 
     /// Verifies a token of this cluster at the current time for one of the audiences, and returns its
@@ -151,15 +144,18 @@ impl TokenKeys {
         validation.validate_exp = false;
         validation.set_audience(audiences);
         validation.set_issuer(&[issuer]);
-        let wire = jsonwebtoken::decode::<WireClaims>(token, key, &validation)?.claims;
+        let claims = jsonwebtoken::decode::<TokenClaims>(token, key, &validation)?.claims;
         let now = now.as_second();
-        if wire.exp <= now {
+        if claims.exp <= now {
             return Err(TokenError::Expired);
         }
-        if wire.nbf > now + 60 {
+        if claims.nbf > now + 60 {
             return Err(TokenError::NotYetValid);
         }
-        TokenClaims::from_wire(wire)
+        if Timestamp::from_second(claims.iat).is_err() || Timestamp::from_second(claims.exp).is_err() {
+            return Err(TokenError::TimeOutOfRange);
+        }
+        Ok(claims)
     }
 }
 
@@ -174,84 +170,36 @@ fn key_id(public: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(ring::digest::digest(&ring::digest::SHA256, public))
 }
 
-/// The claims of a token.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The claims of a token, with the names of RFC 7519. Times are Unix seconds.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct TokenClaims {
-    pub(crate) issuer: String,
-    pub(crate) audiences: Vec<String>,
-    pub(crate) issued: Timestamp,
-    pub(crate) expires: Timestamp,
-    pub(crate) id: String,
+    pub(crate) aud: Vec<String>,
+    pub(crate) exp: i64,
+    pub(crate) iat: i64,
+    pub(crate) iss: String,
+    pub(crate) jti: String,
+    pub(crate) nbf: i64,
+    pub(crate) sub: String,
+    #[serde(rename = "kubernetes.io")]
+    pub(crate) objects: TokenObjects,
+}
+
+/// The objects that a token names.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct TokenObjects {
     pub(crate) namespace: String,
-    pub(crate) account: String,
-    pub(crate) account_uid: String,
+    #[serde(rename = "serviceaccount")]
+    pub(crate) account: ObjectClaim,
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) pod: Option<ObjectClaim>,
     /// The node of that pod. The token outlives the Node, but not a lock of its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) node: Option<ObjectClaim>,
 }
 
-/// An object that a token names.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// One of these objects.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct ObjectClaim {
     pub(crate) name: String,
     pub(crate) uid: String,
-}
-
-#[derive(Serialize, Deserialize)]
-struct WireClaims {
-    aud: Vec<String>,
-    exp: i64,
-    iat: i64,
-    iss: String,
-    jti: String,
-    nbf: i64,
-    sub: String,
-    #[serde(rename = "kubernetes.io")]
-    kubernetes: WireKubernetes,
-}
-
-#[derive(Serialize, Deserialize)]
-struct WireKubernetes {
-    namespace: String,
-    serviceaccount: ObjectClaim,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pod: Option<ObjectClaim>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    node: Option<ObjectClaim>,
-}
-
-impl TokenClaims {
-    fn to_wire(&self) -> WireClaims {
-        WireClaims {
-            aud: self.audiences.clone(),
-            exp: self.expires.as_second(),
-            iat: self.issued.as_second(),
-            iss: self.issuer.clone(),
-            jti: self.id.clone(),
-            nbf: self.issued.as_second(),
-            sub: format!("system:serviceaccount:{}:{}", self.namespace, self.account),
-            kubernetes: WireKubernetes {
-                namespace: self.namespace.clone(),
-                serviceaccount: ObjectClaim { name: self.account.clone(), uid: self.account_uid.clone() },
-                pod: self.pod.clone(),
-                node: self.node.clone(),
-            },
-        }
-    }
-
-    fn from_wire(wire: WireClaims) -> Result<Self, TokenError> {
-        let time = |second| Timestamp::from_second(second).map_err(|_| TokenError::TimeOutOfRange);
-        Ok(Self {
-            issuer: wire.iss,
-            audiences: wire.aud,
-            issued: time(wire.iat)?,
-            expires: time(wire.exp)?,
-            id: wire.jti,
-            namespace: wire.kubernetes.namespace,
-            account: wire.kubernetes.serviceaccount.name,
-            account_uid: wire.kubernetes.serviceaccount.uid,
-            pod: wire.kubernetes.pod,
-            node: wire.kubernetes.node,
-        })
-    }
 }

@@ -16,6 +16,7 @@ use super::AccessRequest;
 use super::decoded_objects::DecodedObjects;
 use super::policy_rule::{PolicyRule, RuleQuery};
 use crate::User;
+use crate::authentication::account_user_name;
 
 const ROLES: &str = "rbac.authorization.k8s.io/roles";
 const CLUSTER_ROLES: &str = "rbac.authorization.k8s.io/clusterroles";
@@ -190,7 +191,7 @@ fn decode_binding(binding: &Object) -> Arc<[RoleGrant]> {
             "Group" => BoundSubject::Group(name.into()),
             "ServiceAccount" => {
                 let own = subject::NAMESPACE.non_empty(subject).unwrap_or(&namespace);
-                BoundSubject::User(format!("system:serviceaccount:{own}:{name}").into())
+                BoundSubject::User(account_user_name(own, name).into())
             }
             _ => return None,
         };

@@ -1,11 +1,11 @@
-//! Stage 1: authentication. The REST and gRPC APIs call [`crate::authentication::Authenticator`]
-//! here to create the [`RequestContext`].
+//! Stage 1: authentication. The REST and gRPC APIs create the [`RequestContext`] here.
+//! [`crate::authentication`] has the rules for each kind of credentials.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::authentication::service_account::{self, TokenKeys};
-use crate::authentication::{Authenticator, Credentials};
+use crate::authentication::Credentials;
+use crate::authentication::service_account::TokenKeys;
 use crate::outbound::Outbound;
 use crate::{ApiServerSettings, DEFAULT_TIMEOUT, RequestContext, Store, User};
 use arc_swap::ArcSwapOption;
@@ -34,16 +34,7 @@ impl Authentication<'_> {
         credentials: &Credentials<'_>,
         timeout: Option<Duration>,
     ) -> Result<RequestContext, ApiError> {
-        let keys = self.token_keys.load_full();
-        let settings = self.settings;
-        let issuer = service_account::issuer(&settings.cluster_domain);
-        let authenticator =
-            Authenticator { keys: keys.as_deref(), issuer: &issuer, now: settings.clock.now() };
-        self.open_context(
-            authenticator.authenticate(credentials, &self.store.state()),
-            credentials.peer,
-            timeout,
-        )
+        self.open_context(self.find_user(credentials, &self.store.state()), credentials.peer, timeout)
     }
 
     /// Creates the context of an authenticated user, or logs the refusal.
@@ -55,7 +46,7 @@ impl Authentication<'_> {
     ) -> Result<RequestContext, ApiError> {
         let user =
             user.inspect_err(|error| tracing::warn!(peer, error = %error, "refused: not authenticated"))?;
-        let context = RequestContext::new(user, self.settings.ids.uid());
-        Ok(context.with_timeout(timeout.unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT)))
+        let timeout = timeout.unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT);
+        Ok(RequestContext { timeout, ..RequestContext::new(user, self.settings.ids.uid()) })
     }
 }

@@ -173,11 +173,4 @@ impl RequestContext {
     pub fn wants_warnings(&self) -> bool {
         self.fence.is_none() && self.user.node().is_none()
     }
-
-    /// The same context with another timeout.
-    #[must_use]
-    pub fn with_timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
-        self
-    }
 }

@@ -14,7 +14,8 @@ use xebec_model::{object, pod};
 use xebec_state::State;
 
 use super::read;
-use crate::authentication::service_account::{self, ObjectClaim, TokenClaims, TokenKeys};
+use crate::authentication::account_user_name;
+use crate::authentication::service_account::{self, ObjectClaim, TokenClaims, TokenKeys, TokenObjects};
 use crate::store::lookup;
 use crate::{ApiServer, RequestContext, Target};
 
@@ -49,28 +50,30 @@ impl ApiServer {
         keys: &TokenKeys,
     ) -> Result<Object, ApiError> {
         let state = self.state();
-        let mut account = target.clone();
-        account.subresource.clear();
-        let account = read(&state, &account)?;
+        let account = read(&state, target)?;
         let pod = find_pod(&state, target, request)?;
         let now = self.settings().clock.now();
         let seconds = lifetime(target, request)?;
         let expires = now.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(now);
         let issuer = service_account::issuer(&self.settings().cluster_domain);
         let audiences = audiences(request, &issuer);
-        let claims = TokenClaims {
-            issuer,
-            audiences: audiences.clone(),
-            issued: now,
-            expires,
-            id: self.settings().ids.uid(),
+        let objects = TokenObjects {
             namespace: target.namespace.clone(),
-            account: target.name.clone(),
-            account_uid: account.uid().to_owned(),
-            node: pod.as_ref().and_then(|pod| node_claim(&state, pod)),
+            account: ObjectClaim { name: target.name.clone(), uid: account.uid().to_owned() },
             pod: pod
                 .as_ref()
                 .map(|pod| ObjectClaim { name: pod.name().to_owned(), uid: pod.uid().to_owned() }),
+            node: pod.as_ref().and_then(|pod| node_claim(&state, pod)),
+        };
+        let claims = TokenClaims {
+            aud: audiences.clone(),
+            exp: expires.as_second(),
+            iat: now.as_second(),
+            iss: issuer,
+            jti: self.settings().ids.uid(),
+            nbf: now.as_second(),
+            sub: account_user_name(&target.namespace, &target.name),
+            objects,
         };
         node_request::check(self.authorizer(), &state, &ctx.user, &claims, pod.as_ref(), &account)?;
         let mut response = request.clone();
@@ -116,24 +119,17 @@ fn audiences(request: &Object, issuer: &str) -> Vec<String> {
 
 /// The pod that the token will be bound to, after validation.
 fn find_pod(state: &State, target: &Target, request: &Object) -> Result<Option<Object>, ApiError> {
-    let Some(name) = bound_pod(target, request)? else { return Ok(None) };
-    let row = resource_table::find("", "pods").expect("pods are in the table");
-    let pod = read(state, &Target::object(row, &target.namespace, &name))?;
-    check_pod(target, request, &pod)?;
-    Ok(Some(pod))
-}
-
-/// The name of the pod that the token will be bound to.
-fn bound_pod(target: &Target, request: &Object) -> Result<Option<String>, ApiError> {
     if !spec::BOUND_OBJECT_REF.is_set(request) {
         return Ok(None);
     }
     let name = bound_object_ref::NAME.get(request);
     if bound_object_ref::KIND.get(request) != "Pod" || name.is_empty() {
-        let detail = "must refer to a Pod by name".to_owned();
-        return Err(invalid(target, "spec.boundObjectRef", detail));
+        return Err(invalid(target, "spec.boundObjectRef", "must refer to a Pod by name".to_owned()));
     }
-    Ok(Some(name.to_owned()))
+    let row = resource_table::find("", "pods").expect("pods are in the table");
+    let pod = read(state, &Target::object(row, &target.namespace, name))?;
+    check_pod(target, request, &pod)?;
+    Ok(Some(pod))
 }
 
 fn check_pod(target: &Target, request: &Object, pod: &Object) -> Result<(), ApiError> {

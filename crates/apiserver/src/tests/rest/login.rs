@@ -106,7 +106,7 @@ async fn id_tokens_log_in_across_a_key_rotation() {
             .await;
     let claims = json!({"iss": provider.url(""), "aud": "xebec", "exp": 4_000_000_000_u64,
         "email": "jane@a.io", "teams": ["dev"], "hd": "a.io"});
-    let sign = |claims: &Value| keys.load().encode(claims).expect("signed");
+    let sign = |claims: &Value| keys.load().sign(claims).expect("signed");
     let (first, jane) =
         (sign(&claims), r#"{"groups":["dev","system:authenticated"],"username":"jane@a.io"}"#);
     assert_eq!(log_in(&rest, &first).await, jane);
@@ -152,7 +152,7 @@ async fn a_fetch_of_keys_outlives_the_client_that_gave_up() {
     let oidc = Some(OidcProvider::new(&serde_json::from_value(config).expect("valid")).expect("valid"));
     let rest = RestFixture::with_settings(ApiServerSettings { oidc, ..Default::default() }).await;
     let claims = json!({"iss": issuer, "aud": "a", "exp": 4_000_000_000_u64, "sub": "admin"});
-    let token = keys.load().encode(&claims).expect("signed");
+    let token = keys.load().sign(&claims).expect("signed");
     tokio::select! {
         answer = log_in(&rest, &token) => panic!("answered without keys: {answer}"),
         _ = calls.changed() => {}
@@ -214,7 +214,7 @@ async fn webhook_reviews_each_foreign_token_once() {
     };
     let (rest, _webhook) = with_webhook(clock.clone(), status).await;
     let own =
-        new_keys().encode(&json!({"iss": "https://kubernetes.default.svc.cluster.local"})).expect("signed");
+        new_keys().sign(&json!({"iss": "https://kubernetes.default.svc.cluster.local"})).expect("signed");
     for expected_calls in [2, 2, 4] {
         assert_eq!(log_in(&rest, "good").await, r#"{"groups":["system:authenticated"],"username":"joe"}"#);
         assert!(log_in(&rest, "bad").await.ends_with("the token webhook refused it"));

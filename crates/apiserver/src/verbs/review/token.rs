@@ -7,7 +7,6 @@ use xebec_model::token_review::spec;
 use xebec_state::State;
 
 use crate::Authentication;
-use crate::authentication::Authenticator;
 use crate::authentication::service_account;
 
 pub(super) async fn evaluate(
@@ -25,14 +24,11 @@ pub(super) async fn evaluate(
     if audiences.is_empty() {
         audiences.push(&issuer);
     }
-    let keys = authentication.token_keys.load_full();
-    let now = authentication.settings.clock.now();
-    let authenticator = Authenticator { keys: keys.as_deref(), issuer: &issuer, now };
     // A login is valid for the API server only.
     let login = if audiences.contains(&issuer.as_str()) { authentication.log_in(token).await } else { None };
     let outcome = match login {
         Some(user) => user.map(|user| (user, vec![issuer.clone()])),
-        None => authenticator.authenticate_token(token, &audiences, state),
+        None => authentication.authenticate_token(token, &audiences, state),
     };
     Ok(match outcome {
         Ok((user, audiences)) => {

@@ -37,14 +37,15 @@ pub(super) fn check(
     let Some(pod) = pod.filter(|pod| pod::spec::NODE_NAME.get(pod) == node) else {
         return refuse("only request tokens bound to a pod of its own");
     };
-    let [requested] = claims.audiences.as_slice() else {
+    let [requested] = claims.aud.as_slice() else {
         return refuse("only request tokens with one audience");
     };
     // Specs and roles name the API server by the empty audience.
-    let is_for_api = *requested == claims.issuer;
+    let is_for_api = *requested == claims.iss;
     let names: &[&str] = if is_for_api { &["", requested] } else { &[requested] };
+    let (namespace, name) = (&claims.objects.namespace, &claims.objects.account.name);
     let is_granted = |audience: &&str| {
-        let request = AccessRequest::new(AUDIENCE_VERB, "", audience, &claims.namespace, &claims.account);
+        let request = AccessRequest::new(AUDIENCE_VERB, "", audience, namespace, name);
         authorizer.allows(state, user, &request)
     };
     if names_audience(state, pod, names)
