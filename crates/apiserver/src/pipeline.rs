@@ -34,7 +34,7 @@ use xebec_kinds::resource_table;
 use xebec_kinds::warnings::deprecated_version;
 
 pub use authentication::Authentication;
-pub(crate) use authorization::{AccessControl, Selectors, refused};
+pub(crate) use authorization::{AccessControl, Selectors, attributes, refused};
 pub use dynamic_admission::WebhookFailure;
 pub(crate) use dynamic_admission::{AdmissionRegistry, DynamicAdmission};
 pub(crate) use plugins::token_volume;
@@ -125,10 +125,13 @@ pub(crate) async fn admit_subresource(
 
 /// The error for a write that admission refuses, as in Kubernetes.
 pub(crate) fn forbidden(row: &Resource, name: &str, detail: &str) -> ApiError {
-    let dot = if row.group().is_empty() { "" } else { "." };
-    let message = format!("{}{dot}{} {name:?} is forbidden: {detail}", row.plural(), row.group());
+    let message = format!("{} {name:?} is forbidden: {detail}", row.qualified_name());
+    forbidden_with_details(message, row.group(), row.plural(), name)
+}
+
+fn forbidden_with_details(message: String, group: &str, resource: &str, name: &str) -> ApiError {
     let mut error = ApiError::new(Reason::Forbidden, message);
-    for (key, value) in [("name", name), ("group", row.group()), ("kind", row.plural())] {
+    for (key, value) in [("name", name), ("group", group), ("kind", resource)] {
         if !value.is_empty() {
             error.details.insert(key.into(), value.into());
         }
@@ -177,7 +180,7 @@ impl ApiServer {
             if resource_table::is_review(&target.row) && verb != Verb::Create {
                 return Err(never_stored_error(target, verb));
             }
-            let attributes = authorization::attributes(verb.as_str(), target, &resource, selectors);
+            let attributes = attributes(verb.as_str(), target, &resource, selectors);
             ctx.audit.record_target(&attributes, target.row.version());
             self.access_control().check_access(ctx, &attributes).await?;
             if let Some(detail) = deprecated_version(&target.row).filter(|_| ctx.wants_warnings()) {

@@ -123,18 +123,6 @@ pub struct Page<T = Object> {
     pub remaining: u64,
 }
 
-impl<T> Page<T> {
-    /// The same page with other items.
-    pub(crate) fn with_items<U>(self, items: Vec<U>) -> Page<U> {
-        Page {
-            items,
-            revision: self.revision,
-            continue_token: self.continue_token,
-            remaining: self.remaining,
-        }
-    }
-}
-
 impl Page<ObjectEntry> {
     /// The size of the objects as JSON.
     pub(crate) fn bytes(&self) -> usize {
@@ -143,7 +131,8 @@ impl Page<ObjectEntry> {
 
     pub(crate) fn decode(self) -> Result<Page, ApiError> {
         let items = self.items.iter().map(codec::decode).collect::<Result<_, _>>()?;
-        Ok(self.with_items(items))
+        let Self { revision, continue_token, remaining, .. } = self;
+        Ok(Page { items, revision, continue_token, remaining })
     }
 }
 

@@ -105,6 +105,19 @@ async fn store_object(
     Ok(WriteDecision { transaction, finish: Box::new(finish) })
 }
 
+/// A transaction that removes the stored object `old` and releases its allocations.
+fn remove_object(
+    admission: &AdmissionContext<'_>,
+    old: &Object,
+    response: Object,
+) -> Result<WriteDecision<Object>, ApiError> {
+    let preconditions = vec![Precondition::AtRevision(admission.target.key(), revision(old))];
+    let mut operations = vec![Operation::Delete(admission.target.key())];
+    operations.extend(allocate(admission, Some(old), None)?.operations);
+    let transaction = Transaction { preconditions, operations, ..Transaction::default() };
+    Ok(WriteDecision { transaction, finish: Box::new(move |_| response) })
+}
+
 /// Checks that the namespace exists and is not terminating. Returns the precondition that it stays unchanged.
 fn require_active_namespace(state: &Arc<State>, target: &Target) -> Result<Option<Precondition>, ApiError> {
     if !target.row.namespaced {

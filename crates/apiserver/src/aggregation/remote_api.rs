@@ -182,6 +182,6 @@ impl RemoteApi {
         };
         add_identity(request.headers_mut(), &user)?;
         let pool = self.pool.as_ref().map_err(Clone::clone)?;
-        pool.send(outbound, destination, request).await
+        pool.send(Some(outbound), destination, request).await
     }
 }

@@ -8,6 +8,7 @@ mod storage;
 
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
 use xebec_state::{Key, State};
 
@@ -143,7 +144,7 @@ fn runs_as(state: &State, node: &str, namespace: &str, account: &str) -> bool {
 /// Whether a pod of this node refers to a Secret or ConfigMap. Every pod may read the CA.
 fn is_used_by_pods(state: &State, node: &str, namespace: &str, resource: &str, name: &str) -> bool {
     pods(state, node, namespace).any(|pod| {
-        (resource, name) == ("configmaps", "kube-root-ca.crt")
+        (resource, name) == ("configmaps", ROOT_CA_CONFIG_MAP)
             || pod::SPEC.json(&pod).is_some_and(|spec| refers_to(spec, resource, name))
     })
 }

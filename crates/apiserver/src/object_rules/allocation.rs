@@ -66,15 +66,10 @@ pub(crate) fn plan(
 
 /// The allocation keys of a stored Service.
 fn allocated_keys(service: &Object) -> BTreeSet<Key> {
-    let mut keys = BTreeSet::new();
+    let mut keys: BTreeSet<Key> = spec::PORTS.get(service).filter_map(node_port).map(port_key).collect();
     let ip = spec::CLUSTER_IP.get(service);
     if ip.parse::<Ipv4Addr>().is_ok() {
         keys.insert(Key::new(CLUSTER_IPS, "", ip));
-    }
-    for port in spec::PORTS.get(service) {
-        if let Some(port) = node_port(port) {
-            keys.insert(port_key(port));
-        }
     }
     keys
 }

@@ -93,7 +93,10 @@ fn free_name(admission: &AdmissionContext<'_>, base: &str, seed: u64) -> String 
 
 /// Restores the fields that an update cannot change.
 pub(crate) fn on_update(admission: &AdmissionContext<'_>, new: &mut Object, old: &Object) {
-    keep_system_fields(new, old);
+    for field in SYSTEM_FIELDS {
+        field.copy(old, new);
+    }
+    metadata::SELF_LINK.remove(new);
     if admission.target.row.has_subresource("status") {
         copy(new, old, object::STATUS.path());
     }
@@ -104,13 +107,6 @@ pub(crate) fn on_mutation(admission: &AdmissionContext<'_>, mutated: &mut Object
     on_update(admission, mutated, before);
     metadata::RESOURCE_VERSION.copy(before, mutated);
     metadata::MANAGED_FIELDS.copy(before, mutated);
-}
-
-fn keep_system_fields(new: &mut Object, old: &Object) {
-    for field in SYSTEM_FIELDS {
-        field.copy(old, new);
-    }
-    metadata::SELF_LINK.remove(new);
 }
 
 /// Makes a field of `to` equal to that of `from`, also if it is missing there. Unlike [`Field::copy`],

@@ -61,18 +61,8 @@ impl ConnectionPool {
     }
 
     /// Sends a request that has a `Host` header and only a path as its URI. Dropping the future or an
-    /// unfinished answer closes the connection.
+    /// unfinished answer closes the connection. A direct destination needs no [`Outbound`].
     pub(crate) async fn send(
-        &self,
-        outbound: &Outbound,
-        destination: Destination,
-        request: Request<Body>,
-    ) -> Result<Response<Incoming>, OutboundError> {
-        self.exchange(Some(outbound), destination, request).await
-    }
-
-    /// Like [`ConnectionPool::send`]. A direct destination needs no [`Outbound`].
-    pub(super) async fn exchange(
         &self,
         outbound: Option<&Outbound>,
         destination: Destination,

@@ -146,7 +146,7 @@ impl WebhookEndpoint {
         }
         let exchange = async move {
             let request = request.body(body).map_err(OutboundError::from_cause)?;
-            read_answer(self.pool.exchange(outbound, self.destination(outbound)?, request).await?).await
+            read_answer(self.pool.send(outbound, self.destination(outbound)?, request).await?).await
         };
         let answer = tokio::time::timeout(timeout, exchange);
         answer.map(|answer| answer.unwrap_or_else(|_| Err(OutboundError::new(DEADLINE_EXCEEDED)))).boxed()

@@ -4,9 +4,9 @@
 //! a request to the leader and runs before flow control. These second decisions therefore have
 //! their own limit, with a share for each user; requests over the limit get 429 instead of 403.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 
-use super::UserSlots;
+use super::{UserSlots, forbidden_with_details};
 use crate::{AccessRequest, Authorizer, RequestContext, Store, Target, Verb};
 
 /// The selectors of a list or watch. A node agent may read only its own pods.
@@ -17,7 +17,7 @@ pub(crate) struct Selectors<'a> {
 }
 
 /// The attributes of a request for a target, whose [`Target::resource`] is `resource`.
-pub(super) fn attributes<'a>(
+pub(crate) fn attributes<'a>(
     verb: &'a str,
     target: &'a Target,
     resource: &'a str,
@@ -76,13 +76,5 @@ pub(crate) fn refused(ctx: &RequestContext, attributes: &AccessRequest<'_>) -> A
     ctx.audit.record_authorization(false);
     let message = attributes.refusal(&ctx.user);
     tracing::warn!(audit_id = ctx.audit_id, user = ctx.user.name, message, "refused: not authorized");
-    let mut error = ApiError::new(Reason::Forbidden, message);
-    for (key, value) in
-        [("name", attributes.name), ("group", attributes.group), ("kind", attributes.resource)]
-    {
-        if !value.is_empty() {
-            error.details.insert(key.into(), value.into());
-        }
-    }
-    error
+    forbidden_with_details(message, attributes.group, attributes.resource, attributes.name)
 }

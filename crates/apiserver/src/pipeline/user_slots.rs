@@ -92,10 +92,11 @@ impl FairShareLimit {
     async fn take(&self, user: &str) -> Result<Option<[OwnedSemaphorePermit; 2]>, ApiError> {
         let (own, all) = (self.user_share(user), self.all.clone());
         // The user's own share comes first: waiting for it does not block others.
-        or_too_many_requests(async {
-            Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?])
+        let slots = async { Some([own.acquire_owned().await.ok()?, all.acquire_owned().await.ok()?]) };
+        tokio::time::timeout(SLOT_TIMEOUT, slots).await.map_err(|_| {
+            let message = "too many concurrent requests on this master: try again, or use another master";
+            ApiError::new(Reason::TooManyRequests, message)
         })
-        .await
     }
 
     fn user_share(&self, user: &str) -> Arc<Semaphore> {
@@ -115,13 +116,6 @@ fn tenant(user: &str) -> &str {
 
 fn is_exempt(ctx: &RequestContext) -> bool {
     ctx.user.is_in(MASTERS_GROUP) || ctx.user.is_in(NODES_GROUP)
-}
-
-async fn or_too_many_requests<T>(slot: impl Future<Output = Option<T>>) -> Result<Option<T>, ApiError> {
-    tokio::time::timeout(SLOT_TIMEOUT, slot).await.map_err(|_| {
-        let message = "too many concurrent requests on this master: try again, or use another master";
-        ApiError::new(Reason::TooManyRequests, message)
-    })
 }
 
 #[cfg(test)]

@@ -68,7 +68,7 @@ pub(crate) struct AdmissionContext<'a> {
     pub(crate) authorizer: &'a Authorizer,
     pub(crate) kinds: &'a ServedKinds,
     pub(super) registry: &'a AdmissionRegistry,
-    token_keys: &'a ArcSwapOption<TokenKeys>,
+    pub(super) token_keys: &'a ArcSwapOption<TokenKeys>,
     pub(crate) ctx: &'a RequestContext,
     /// The target in the form that the stages work on.
     pub(crate) target: &'a Target,
@@ -77,10 +77,4 @@ pub(crate) struct AdmissionContext<'a> {
     pub(crate) state: &'a Arc<State>,
     pub(crate) now: Timestamp,
     pub(crate) responses: &'a ResponseCache,
-}
-
-impl AdmissionContext<'_> {
-    pub(crate) fn token_keys(&self) -> Option<Arc<TokenKeys>> {
-        self.token_keys.load_full()
-    }
 }

@@ -78,7 +78,7 @@ impl ForwardedRequest {
         debug_assert!(!self.request.headers().contains_key(AUTHORIZATION), "credentials are never passed on");
         let mut revoked = server.authentication().credentials_revoked(ctx);
         let mut answer = tokio::select! {
-            answer = pool.send(server.outbound(), destination, self.request) => answer.map_err(unreachable)?,
+            answer = pool.send(Some(server.outbound()), destination, self.request) => answer.map_err(unreachable)?,
             refusal = &mut revoked => return Err(refusal),
         };
         let is_upgraded = answer.status() == StatusCode::SWITCHING_PROTOCOLS;

@@ -7,11 +7,11 @@ use xebec_model::cluster_role_binding::{ROLE_REF, SUBJECTS};
 use xebec_model::object::metadata::{LABELS, NAMESPACE};
 
 use super::role_rules::{AUTHENTICATION_READER, CLUSTER_ROLES, DefaultRule, USER_ROLES};
+use crate::authorizer::RBAC_GROUP;
 use crate::{AUTHENTICATED_GROUP, MASTERS_GROUP};
 
 /// With the value `false`, a master's start leaves the object alone.
 pub(super) const AUTO_UPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
-const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Roles, and the groups that have them.
 const GROUP_BINDINGS: [(&str, &[&str]); 7] = [
@@ -30,7 +30,7 @@ const ACCOUNT_BINDINGS: [(&str, &str); 3] =
 pub(super) fn all() -> Vec<Object> {
     let mut reader = role("Role", "extension-apiserver-authentication-reader", AUTHENTICATION_READER);
     NAMESPACE.set(&mut reader, "kube-system");
-    let group = |name| json!({"kind": "Group", "apiGroup": RBAC, "name": name});
+    let group = |name| json!({"kind": "Group", "apiGroup": RBAC_GROUP, "name": name});
     let account = |name| json!([{"kind": "ServiceAccount", "namespace": "kube-system", "name": name}]);
     let mut objects = vec![reader];
     objects.extend(CLUSTER_ROLES.iter().map(|(name, rules)| role("ClusterRole", name, rules)));
@@ -42,7 +42,7 @@ pub(super) fn all() -> Vec<Object> {
 
 /// The role with the built-in rules, and the role that aggregates it and is itself a part of `parent`.
 fn user_role(name: &str, parent: Option<&str>, rules: &[DefaultRule]) -> [Object; 2] {
-    let label = |role: &str| format!("{RBAC}/aggregate-to-{role}");
+    let label = |role: &str| format!("{RBAC_GROUP}/aggregate-to-{role}");
     let mut built_in = role("ClusterRole", &format!("system:aggregate-to-{name}"), rules);
     LABELS.insert(&mut built_in, &label(name), "true");
     let mut aggregate = object("ClusterRole", name);
@@ -76,7 +76,7 @@ fn policy_rule(rule: &DefaultRule) -> Value {
 
 fn binding(role: &str, subjects: Value) -> Object {
     let mut binding = object("ClusterRoleBinding", role);
-    ROLE_REF.set(&mut binding, json!({"apiGroup": RBAC, "kind": "ClusterRole", "name": role}));
+    ROLE_REF.set(&mut binding, json!({"apiGroup": RBAC_GROUP, "kind": "ClusterRole", "name": role}));
     SUBJECTS.set(&mut binding, subjects);
     binding
 }
@@ -84,5 +84,5 @@ fn binding(role: &str, subjects: Value) -> Object {
 fn object(kind: &str, name: &str) -> Object {
     let labels = json!({"kubernetes.io/bootstrapping": "rbac-defaults"});
     let metadata = json!({"name": name, "labels": labels, "annotations": {AUTO_UPDATE: "true"}});
-    Object::from_typed(&json!({"apiVersion": format!("{RBAC}/v1"), "kind": kind, "metadata": metadata}))
+    Object::from_typed(&json!({"apiVersion": format!("{RBAC_GROUP}/v1"), "kind": kind, "metadata": metadata}))
 }

@@ -5,6 +5,7 @@
 //! it.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 
 use futures::future::join_all;
@@ -17,6 +18,7 @@ use xebec_model::{binding, condition, object, pod};
 use xebec_state::{Key, Precondition, State, Transaction};
 
 use super::{read, revision};
+use crate::object_rules::metadata;
 use crate::pipeline::{AdmissionContext, Selectors, WriteDecision, WriteRequest, audit};
 use crate::store::codec;
 use crate::{ApiServer, Binding, RequestContext, Target, Verb};
@@ -31,7 +33,7 @@ impl ApiServer {
     pub async fn bind_many(&self, ctx: &RequestContext, bindings: &[Binding]) -> Vec<BindResult> {
         let mut outcomes = Vec::with_capacity(bindings.len());
         for batch in bindings.chunks(BATCH_SIZE) {
-            let (probe, _) = pod_target(&batch[0]);
+            let probe = pod_target(&batch[0]);
             if self.admission_control().has_dynamic_admission(&probe) {
                 let creates: Vec<_> =
                     batch.iter().map(|binding| Box::pin(self.bind_one(ctx, binding))).collect();
@@ -51,7 +53,7 @@ impl ApiServer {
     async fn bind_one(&self, ctx: &RequestContext, binding: &Binding) -> BindResult {
         let body =
             json!({"metadata": {"uid": binding.uid}, "target": {"kind": "Node", "name": binding.node}});
-        self.create(ctx, &pod_target(binding).0, Object::from_typed(&body)).await.map(drop)
+        self.create(ctx, &pod_target(binding), Object::from_typed(&body)).await.map(drop)
     }
 
     /// Creates a binding through the subresource `binding`.
@@ -83,20 +85,9 @@ impl ApiServer {
         ctx: &RequestContext,
         bindings: &[Binding],
     ) -> Result<Vec<BindResult>, ApiError> {
-        self.proposer()
-            .commit(ctx, |state| async move {
-                let state = &state;
-                let decision = self.decide_bindings(ctx, bindings, state);
-                // A failure on a stale state is not final: the bindings are decided again.
-                let stale = decision.failed && decision.decision.transaction.operations.is_empty();
-                if stale && bindings.len() == 1 {
-                    let mut outcomes = (decision.decision.finish)(&[]);
-                    return Err(outcomes.remove(0).expect_err("the only binding failed"));
-                }
-                Ok(decision.decision)
-            })
-            .await
-            .or_else(|error| if bindings.len() == 1 { Ok(vec![Err(error)]) } else { Err(error) })
+        let decide = |state| ready(Ok(self.decide_bindings(ctx, bindings, &state)));
+        let outcomes = self.proposer().commit(ctx, decide).await;
+        outcomes.or_else(|error| if bindings.len() == 1 { Ok(vec![Err(error)]) } else { Err(error) })
     }
 
     fn decide_bindings(
@@ -104,12 +95,12 @@ impl ApiServer {
         ctx: &RequestContext,
         bindings: &[Binding],
         state: &Arc<State>,
-    ) -> BindingDecision {
+    ) -> WriteDecision<Vec<BindResult>> {
         let mut transaction = Transaction::default();
         let mut nodes: BTreeMap<&str, Key> = BTreeMap::new();
         let mut outcomes = Vec::with_capacity(bindings.len());
         for binding in bindings {
-            let (target, node) = pod_target(binding);
+            let (target, node) = (pod_target(binding), Key::new("nodes", "", &binding.node));
             let write = WriteRequest::new(self.admission_control(), ctx, &target);
             let outcome = bind(&write.on(state), binding, &node).map(|(pod, at)| {
                 nodes.insert(&binding.node, node);
@@ -122,36 +113,20 @@ impl ApiServer {
             outcomes.push(outcome);
         }
         transaction.preconditions.extend(nodes.into_values().map(Precondition::Exists));
-        let failed = outcomes.iter().any(Result::is_err);
-        BindingDecision {
-            decision: WriteDecision { transaction, finish: Box::new(move |_| outcomes) },
-            failed,
-        }
+        WriteDecision { transaction, finish: Box::new(move |_| outcomes) }
     }
 }
 
-struct BindingDecision {
-    decision: WriteDecision<Vec<BindResult>>,
-    failed: bool,
-}
-
-fn pod_target(binding: &Binding) -> (Target, Key) {
+fn pod_target(binding: &Binding) -> Target {
     let row = resource_table::find("", "pods").expect("pods are in the table");
-    let target = Target::object(row, &binding.namespace, &binding.name).subresource("binding");
-    (target, Key::new("nodes", "", &binding.node))
+    Target::object(row, &binding.namespace, &binding.name).subresource("binding")
 }
 
 /// The bound pod, and the revision at which it was read.
 fn bind(admission: &AdmissionContext<'_>, binding: &Binding, node: &Key) -> Result<(Object, u64), ApiError> {
     let old = read(admission.state, admission.target)?;
     let conflict = |detail: String| Err(admission.target.conflict(&detail));
-    if !binding.uid.is_empty() && binding.uid != old.uid() {
-        return conflict(format!(
-            "Precondition failed: UID in precondition: {}, UID in object meta: {}",
-            binding.uid,
-            old.uid()
-        ));
-    }
+    metadata::check_uid(admission, Some(binding.uid.as_str()).filter(|uid| !uid.is_empty()), &old)?;
     if old.is_terminating() {
         return conflict(format!("pod {} is being deleted, cannot be assigned to a host", old.name()));
     }

@@ -1,14 +1,13 @@
 //! Create: stores a new object under an unused name, in a namespace that is not terminating.
 
 use std::future::ready;
-use std::sync::Arc;
 
 use xebec_admission::Operation;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::object;
-use xebec_state::{Precondition, State};
+use xebec_state::Precondition;
 
 use super::{allocate, method_not_allowed, require_active_namespace, store_object, stored_form};
 use crate::object_rules::managed_fields::FieldOwners;
@@ -77,8 +76,7 @@ impl ApiServer {
         let identity = &NewIdentity::generate(&*self.settings().ids, object);
         let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let created = self.proposer().commit(ctx, |state| async move {
-            let state = &state;
-            let admission = write.on(state);
+            let admission = write.on(&state);
             decide(&admission, object.clone(), identity, FieldOwners::Compared).await
         });
         created.await.map(|created| stored_form::decode(requested, created))
@@ -115,18 +113,13 @@ pub(super) async fn decide(
     pipeline::admit(admission, &mut object, None).await?;
     let row = &admission.target.row;
     let target = Target::object(row, &admission.target.namespace, object.name());
-    check_name_is_free(admission.state, &target)?;
+    if admission.state.get(&target.key()).is_some() {
+        return Err(ApiError::already_exists(row.group(), row.plural(), &target.name));
+    }
     let mut extra = allocate(admission, None, Some(&mut object))?;
     extra.preconditions.extend(namespace);
     size::fit_stored(admission, &mut object, None, is_apply)?;
     store_object(admission, target.key(), object, Precondition::Absent(target.key()), extra).await
-}
-
-fn check_name_is_free(state: &Arc<State>, target: &Target) -> Result<(), ApiError> {
-    match state.get(&target.key()) {
-        Some(_) => Err(ApiError::already_exists(target.row.group(), target.row.plural(), &target.name)),
-        None => Ok(()),
-    }
 }
 
 impl ApiServer {

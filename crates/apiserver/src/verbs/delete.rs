@@ -15,9 +15,9 @@ use xebec_model::object::metadata::{
     DELETION_GRACE_PERIOD_SECONDS, DELETION_TIMESTAMP, FINALIZERS, GENERATION,
 };
 use xebec_model::{NamespacePhase, namespace, pod};
-use xebec_state::{Operation, Precondition, Transaction};
+use xebec_state::Precondition;
 
-use super::{allocate, method_not_allowed, read_converted, revision, store_object, stored_form};
+use super::{method_not_allowed, read_converted, remove_object, revision, store_object, stored_form};
 use crate::custom_kinds::custom_storage;
 use crate::object_rules::metadata;
 use crate::pipeline::{
@@ -75,9 +75,8 @@ impl ApiServer {
         }
         let write = &WriteRequest::new(self.admission_control(), ctx, target);
         let deleted = self.proposer().commit(ctx, |state| async move {
-            let state = &state;
-            let admission = write.on(state);
-            let old = read_converted(admission.kinds, state, admission.target).await?;
+            let admission = write.on(&state);
+            let old = read_converted(admission.kinds, &state, admission.target).await?;
             let decision = decide(&admission, &old, options).await?;
             if let Some(mut dynamic) = DynamicAdmission::new(&admission, xebec_admission::Operation::Delete) {
                 dynamic.admit_delete(&old, options).await?;
@@ -100,18 +99,13 @@ pub(super) async fn decide(
     let mut new = old.clone();
     set_propagation(&mut new, options.propagation, old.is_terminating());
     set_deletion_time(admission, &mut new, old, options);
-    let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     if metadata::is_ready_for_removal(&new) {
-        let mut operations = vec![Operation::Delete(admission.target.key())];
-        operations.extend(allocate(admission, Some(old), None)?.operations);
-        let transaction =
-            Transaction { preconditions: vec![condition], operations, ..Transaction::default() };
-        let gone = old.clone();
-        return Ok(WriteDecision { transaction, finish: Box::new(move |_| gone) });
+        return remove_object(admission, old, old.clone());
     }
     if new == *old {
         return Ok(WriteDecision::without_changes(new));
     }
+    let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     store_object(admission, admission.target.key(), new, condition, Default::default()).await
 }
 

@@ -4,11 +4,11 @@
 //! transaction that deletes the pod also writes them to the budget's status, so the second of two
 //! concurrent evictions is decided again.
 
-use serde_json::{Value, json};
+use serde_json::json;
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_kinds::admission::disruption::{self, DisruptionBudgetStatus};
-use xebec_model::pod::{is_active, is_ready, is_terminal, phase};
+use xebec_model::pod::{is_active, is_ready, phase};
 use xebec_model::{PodPhase, UnhealthyPodPolicy, eviction, pod_disruption_budget};
 use xebec_state::{Key, Precondition, State};
 
@@ -36,10 +36,9 @@ impl ApiServer {
         let write = &WriteRequest::new(self.admission_control(), ctx, pod);
         self.proposer()
             .commit(ctx, |state| async move {
-                let state = &state;
-                let admission = write.on(state);
-                let mut old = read(state, pod)?;
-                let updated_budget = update_budget(state, &old)?;
+                let admission = write.on(&state);
+                let mut old = read(&state, pod)?;
+                let updated_budget = update_budget(&state, &old)?;
                 if is_active(&old) {
                     disruption::mark_target(
                         &mut old,
@@ -59,15 +58,14 @@ impl ApiServer {
             .await?;
         let success =
             json!({"apiVersion": "v1", "kind": "Status", "metadata": {}, "status": "Success", "code": 201});
-        let Value::Object(map) = success else { unreachable!("a literal map") };
-        Ok(Object::from_map(map))
+        Ok(Object::from_typed(&success))
     }
 }
 
 /// The pod's budget, updated for the eviction. `None` if no budget applies.
 fn update_budget(state: &State, pod: &Object) -> Result<Option<(Key, Object)>, ApiError> {
     // These pods do not count as available.
-    if is_terminal(pod) || phase(pod) == PodPhase::Pending || pod.is_terminating() {
+    if !is_active(pod) || phase(pod) == PodPhase::Pending {
         return Ok(None);
     }
     let mut budgets =

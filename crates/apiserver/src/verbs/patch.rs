@@ -54,9 +54,8 @@ impl ApiServer {
             let patch = patch.borrow();
             let write = &WriteRequest::new(self.admission_control(), ctx, target);
             let patched = self.proposer().commit(ctx, |state| async move {
-                let state = &state;
-                let admission = write.on(state);
-                let old = read_converted(admission.kinds, state, admission.target).await?;
+                let admission = write.on(&state);
+                let old = read_converted(admission.kinds, &state, admission.target).await?;
                 let base = match target.subresource.as_str() {
                     "scale" => scale::from_object(&target.row, &old),
                     _ => stored_form::decode(target, old.clone()),

@@ -7,10 +7,11 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_model::object;
-use xebec_state::{Operation, Precondition, Transaction};
+use xebec_state::Precondition;
 
 use super::{
-    allocate, method_not_allowed, read_converted, revision, scale, store_object, stored_form, subresource,
+    allocate, method_not_allowed, read_converted, remove_object, revision, scale, store_object, stored_form,
+    subresource,
 };
 use crate::object_rules::allocation::Allocation;
 use crate::object_rules::managed_fields::FieldOwners;
@@ -54,9 +55,8 @@ impl ApiServer {
             let object = &object;
             let write = &WriteRequest::new(self.admission_control(), ctx, target);
             let updated = self.proposer().commit(ctx, |state| async move {
-                let state = &state;
-                let admission = write.on(state);
-                let old = read_converted(admission.kinds, state, admission.target).await?;
+                let admission = write.on(&state);
+                let old = read_converted(admission.kinds, &state, admission.target).await?;
                 let request = stored_form::encode(target, object.clone(), Some(&old))?;
                 decide(&admission, request, &old, FieldOwners::Compared).await
             });
@@ -162,10 +162,10 @@ async fn replace(
             return Ok(WriteDecision::without_changes(response(admission, new)));
         }
     }
-    let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     if metadata::is_ready_for_removal(&new) {
-        return remove(admission, new, condition, old);
+        return remove_object(admission, old, new);
     }
+    let condition = Precondition::AtRevision(admission.target.key(), revision(old));
     let mut decision = store_object(admission, admission.target.key(), new, condition, extra).await?;
     if admission.target.subresource == "scale" {
         let (inner, row) = (decision.finish, admission.target.row.clone());
@@ -196,17 +196,4 @@ pub(super) fn response(admission: &AdmissionContext<'_>, object: Object) -> Obje
     } else {
         object
     }
-}
-
-/// Removes an object whose last finalizer was removed.
-fn remove(
-    admission: &AdmissionContext<'_>,
-    object: Object,
-    condition: Precondition,
-    old: &Object,
-) -> Result<WriteDecision<Object>, ApiError> {
-    let mut operations = vec![Operation::Delete(admission.target.key())];
-    operations.extend(allocate(admission, Some(old), None)?.operations);
-    let transaction = Transaction { preconditions: vec![condition], operations, ..Transaction::default() };
-    Ok(WriteDecision { transaction, finish: Box::new(move |_| object) })
 }

@@ -26,7 +26,7 @@ pub(crate) fn add(admission: &AdmissionContext<'_>, secret: &mut Object) -> Resu
     if account.is_terminating() || secret.annotation(ACCOUNT_UID) != Some(account.uid()) {
         return Ok(());
     }
-    let keys = admission.token_keys().ok_or_else(|| {
+    let keys = admission.token_keys.load_full().ok_or_else(|| {
         let message = "this master has no key for ServiceAccount tokens yet: try again";
         ApiError::new(Reason::ServiceUnavailable, message)
     })?;

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use crate::authentication::revocation::{REVOCATION_CHECK_INTERVAL, StreamCredentials};
 use crate::clock::Clock;
-use crate::pipeline::AccessControl;
-use crate::{AccessRequest, RequestContext, Target, User, Verb, WatchOptions};
+use crate::pipeline::{AccessControl, Selectors, attributes};
+use crate::{RequestContext, Target, User, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -51,13 +51,9 @@ impl WatchPermission {
             return false;
         }
         self.next_check = now + PERMISSION_CHECK_INTERVAL;
-        let (verb, target) = (Verb::Watch.as_str(), &self.target);
-        let (resource, namespace) = (target.resource(), target.rbac_namespace(verb));
-        let attributes = AccessRequest {
-            field_selector: &self.field_selector,
-            label_selector: &self.label_selector,
-            ..AccessRequest::new(verb, target.row.group(), &resource, namespace, &target.name)
-        };
+        let resource = self.target.resource();
+        let selectors = Selectors { field: &self.field_selector, label: &self.label_selector };
+        let attributes = attributes(Verb::Watch.as_str(), &self.target, &resource, selectors);
         !access.authorizer.allows(&access.store.state(), &self.user, &attributes)
     }
 }
