@@ -61,12 +61,8 @@ pub async fn logs(
         }
         chunks => chunks?,
     };
-    let data = |chunk: Result<v1::LogsResponse, Status>| match chunk {
-        Ok(chunk) => Ok(chunk.data),
-        Err(status) => Err(from_status(&status)),
-    };
     let lost = watch_permission(server, ctx, "get", &pod, "log");
-    Ok(responses_until(lost, chunks.map(data).boxed()))
+    Ok(responses_until(lost, messages(chunks, |chunk| Some(chunk.data))))
 }
 
 /// Runs a command in a container.
@@ -98,7 +94,8 @@ pub async fn exec(
     let message = |message| v1::ExecRequest { message: Some(message) };
     let input = input_until(&lost, input);
     let requests = RequestStream::new(exec_request::Message::Start(start), input, message);
-    Ok(responses_until(lost, outputs(first_response(ctx, node.exec(requests)).await?)))
+    let responses = first_response(ctx, node.exec(requests)).await?;
+    Ok(responses_until(lost, messages(responses, |response| response.message)))
 }
 
 /// Attaches to the streams of a running container.
@@ -123,7 +120,8 @@ pub async fn attach(
     let message = |message| v1::AttachRequest { message: Some(message) };
     let input = input_until(&lost, input);
     let requests = RequestStream::new(attach_request::Message::Start(start), input, message);
-    Ok(responses_until(lost, outputs(first_response(ctx, node.attach(requests)).await?)))
+    let responses = first_response(ctx, node.attach(requests)).await?;
+    Ok(responses_until(lost, messages(responses, |response| response.message)))
 }
 
 /// Access to a pod's ports, for any number of connections. Without a uid, any pod of that name
@@ -161,9 +159,13 @@ async fn agent_client(outbound: &Outbound, pod: &Object) -> Result<NodeClient<Ch
     outbound.node_client(node).await
 }
 
-fn outputs(responses: Streaming<v1::ExecResponse>) -> ProcessOutputStream {
-    let messages = responses.filter_map(|response| {
-        let message = response.map(|response| response.message).map_err(|status| from_status(&status));
+/// The messages in an agent's responses. Empty responses are skipped.
+fn messages<R: Send + 'static, M: Send + 'static>(
+    responses: Streaming<R>,
+    content: fn(R) -> Option<M>,
+) -> BoxStream<'static, Result<M, ApiError>> {
+    let messages = responses.filter_map(move |response| {
+        let message = response.map(content).map_err(|status| from_status(&status));
         std::future::ready(message.transpose())
     });
     messages.boxed()

@@ -3,16 +3,15 @@
 
 use std::sync::Arc;
 
-use futures::StreamExt;
 use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
 use super::identity::authenticate;
-use crate::pod_streams::{self, ProcessOutputStream};
-use crate::{ApiServer, RequestContext};
+use crate::{ApiServer, RequestContext, pod_streams};
 
 /// The service `xebec.v1.Pods`.
 #[derive(Clone)]
@@ -46,15 +45,13 @@ fn remaining_messages<T: Send + 'static, M: Send + 'static>(
     requests.filter_map(move |request| std::future::ready(request.ok().and_then(&message))).boxed()
 }
 
-fn process_response(
-    outputs: Result<ProcessOutputStream, ApiError>,
-) -> Result<Response<ResponseStream<v1::ExecResponse>>, Status> {
-    let outputs = outputs.map_err(|error| to_status(&error))?;
-    let responses = outputs.map(|output| match output {
-        Ok(message) => Ok(v1::ExecResponse { message: Some(message) }),
-        Err(error) => Err(to_status(&error)),
-    });
-    Ok(Response::new(responses.boxed()))
+/// The response to a call, with each of the agent's messages wrapped by `wrap`.
+fn respond<M: 'static, R: 'static>(
+    opened: Result<BoxStream<'static, Result<M, ApiError>>, ApiError>,
+    wrap: fn(M) -> R,
+) -> Result<Response<ResponseStream<R>>, Status> {
+    let messages = opened.map_err(|error| to_status(&error))?;
+    Ok(Response::new(messages.map_ok(wrap).map_err(|error| to_status(&error)).boxed()))
 }
 
 #[tonic::async_trait]
@@ -67,11 +64,7 @@ impl v1::pods_server::Pods for PodsService {
     async fn logs(&self, request: Request<v1::LogsRequest>) -> Result<Response<Self::LogsStream>, Status> {
         let ctx = self.context(&request)?;
         let logs = pod_streams::logs(&self.server, &ctx, request.into_inner()).await;
-        let pieces = logs.map_err(|error| to_status(&error))?.map(|piece| match piece {
-            Ok(data) => Ok(v1::LogsResponse { data }),
-            Err(error) => Err(to_status(&error)),
-        });
-        Ok(Response::new(pieces.boxed()))
+        respond(logs, |data| v1::LogsResponse { data })
     }
 
     async fn exec(
@@ -85,7 +78,8 @@ impl v1::pods_server::Pods for PodsService {
             return Err(missing_start_error("exec"));
         };
         let input = remaining_messages(requests, |request| request.message);
-        process_response(pod_streams::exec(&self.server, &ctx, start, input).await)
+        let outputs = pod_streams::exec(&self.server, &ctx, start, input).await;
+        respond(outputs, |message| v1::ExecResponse { message: Some(message) })
     }
 
     async fn attach(
@@ -99,7 +93,8 @@ impl v1::pods_server::Pods for PodsService {
             return Err(missing_start_error("attach"));
         };
         let input = remaining_messages(requests, |request| request.message);
-        process_response(pod_streams::attach(&self.server, &ctx, start, input).await)
+        let outputs = pod_streams::attach(&self.server, &ctx, start, input).await;
+        respond(outputs, |message| v1::ExecResponse { message: Some(message) })
     }
 
     async fn port_forward(
@@ -118,10 +113,6 @@ impl v1::pods_server::Pods for PodsService {
             let ports = pod_streams::forward_ports(&self.server, &ctx, namespace, pod, pod_uid).await?;
             ports.connect(start.port, input).await
         };
-        let responses = responses.await.map_err(|error| to_status(&error))?.map(|response| match response {
-            Ok(message) => Ok(v1::PortForwardResponse { message: Some(message) }),
-            Err(error) => Err(to_status(&error)),
-        });
-        Ok(Response::new(responses.boxed()))
+        respond(responses.await, |message| v1::PortForwardResponse { message: Some(message) })
     }
 }

@@ -19,9 +19,6 @@ use crate::custom_kinds::schema_rules;
 use crate::object_rules::certificate_fields;
 use crate::request::option_parsing;
 
-/// The maximum length of a field manager, which is stored with every object that it writes.
-const MAX_MANAGER_BYTES: usize = 128;
-
 /// Rejects an invalid field manager. One that is derived from the user name always passes, because the
 /// user did not choose it.
 pub(crate) fn check_manager(ctx: &RequestContext) -> Result<(), ApiError> {
@@ -29,10 +26,7 @@ pub(crate) fn check_manager(ctx: &RequestContext) -> Result<(), ApiError> {
     if ctx.user.name.ends_with(manager) {
         return Ok(());
     }
-    if manager.len() > MAX_MANAGER_BYTES {
-        let detail = format!("Too long: may not be more than {MAX_MANAGER_BYTES} bytes");
-        return Err(option_parsing::invalid("fieldManager", detail));
-    }
+    option_parsing::check_manager_length(manager)?;
     if manager.chars().any(char::is_control) {
         return Err(option_parsing::invalid(
             "fieldManager",

@@ -11,33 +11,13 @@ use xebec_api::object::Object;
 
 use crate::pipeline::refused;
 use crate::verbs::PERMISSION_CHECK_INTERVAL;
-use crate::{AccessRequest, ApiServer, Authorizer, RequestContext, Store};
+use crate::{AccessRequest, ApiServer, RequestContext};
 
 /// Completes with the refusal when the user loses the permission for a stream. Both directions of the
 /// stream wait for it.
 pub(super) type PermissionLost = Shared<BoxFuture<'static, ApiError>>;
 
-struct StreamPermission {
-    authorizer: Authorizer,
-    store: Arc<dyn Store>,
-    ctx: RequestContext,
-    verb: &'static str,
-    resource: String,
-    namespace: String,
-    pod: String,
-}
-
-impl StreamPermission {
-    /// The refusal that the stream would get now, by this master's own state.
-    fn refusal(&self) -> Option<ApiError> {
-        let (state, user) = (self.store.state(), &self.ctx.user);
-        let attributes = AccessRequest::new(self.verb, "", &self.resource, &self.namespace, &self.pod);
-        let allowed = self.authorizer.allows(&state, user, &attributes);
-        (!allowed).then(|| refused(&self.ctx, &attributes))
-    }
-}
-
-/// Monitors the permission for a stream that was just authorized.
+/// Monitors the permission for a stream that was just authorized, by this master's own state.
 pub(super) fn watch_permission(
     server: &ApiServer,
     ctx: &RequestContext,
@@ -45,24 +25,19 @@ pub(super) fn watch_permission(
     pod: &Object,
     subresource: &str,
 ) -> PermissionLost {
-    let permission = StreamPermission {
-        authorizer: server.authorizer().clone(),
-        store: Arc::clone(server.store()),
-        ctx: ctx.clone(),
-        verb,
-        resource: format!("pods/{subresource}"),
-        namespace: pod.namespace().to_owned(),
-        pod: pod.name().to_owned(),
-    };
+    let revoked = server.authentication().credentials_revoked(ctx);
+    let (authorizer, store, ctx) = (server.authorizer().clone(), Arc::clone(server.store()), ctx.clone());
+    let resource = format!("pods/{subresource}");
+    let [namespace, name] = [pod.namespace(), pod.name()].map(str::to_owned);
     let forbidden = async move {
+        let attributes = AccessRequest::new(verb, "", &resource, &namespace, &name);
         loop {
             tokio::time::sleep(PERMISSION_CHECK_INTERVAL).await;
-            if let Some(refusal) = permission.refusal() {
-                return refusal;
+            if !authorizer.allows(&store.state(), &ctx.user, &attributes) {
+                return refused(&ctx, &attributes);
             }
         }
     };
-    let revoked = server.authentication().credentials_revoked(ctx);
     let lost = async move {
         tokio::select! {
             refusal = revoked => refusal,

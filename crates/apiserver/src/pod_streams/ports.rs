@@ -1,17 +1,16 @@
 //! Connections to the ports of one pod, over one channel to its node.
 
+use futures::FutureExt;
 use futures::stream::BoxStream;
-use futures::{FutureExt, StreamExt};
 use tonic::transport::Channel;
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
-use xebec_rpc::error::from_status;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
 
-use super::first_response;
 use super::permission::{PermissionLost, input_until, responses_until};
 use super::requests::RequestStream;
+use super::{first_response, messages};
 use crate::RequestContext;
 
 /// The responses from a port; the first one is `connected`.
@@ -72,10 +71,6 @@ impl PodPorts {
         let input = input_until(&self.lost, input);
         let requests = RequestStream::new(port_forward_request::Message::Start(start), input, message);
         let responses = first_response(&self.ctx, self.node.clone().port_forward(requests)).await?;
-        let messages = responses.filter_map(|response| {
-            let message = response.map(|response| response.message).map_err(|status| from_status(&status));
-            std::future::ready(message.transpose())
-        });
-        Ok(responses_until(self.lost.clone(), messages.boxed()))
+        Ok(responses_until(self.lost.clone(), messages(responses, |response| response.message)))
     }
 }

@@ -6,6 +6,9 @@ use xebec_model::field::{Field, FieldType};
 
 use crate::{DeleteOptions, Propagation};
 
+/// The maximum length of a field manager, which is stored with every object that it writes.
+pub(crate) const MAX_MANAGER_BYTES: usize = 128;
+
 /// Parses a `DeleteOptions` object, the body of a delete and a part of an Eviction. Also returns
 /// whether this is a dry run.
 ///
@@ -86,11 +89,18 @@ pub(crate) fn dry_run<'a>(values: impl Iterator<Item = &'a str>) -> Result<bool,
     Ok(dry)
 }
 
+/// Rejects a field manager that is too long.
+pub(crate) fn check_manager_length(manager: &str) -> Result<(), ApiError> {
+    if manager.len() > MAX_MANAGER_BYTES {
+        let detail = format!("Too long: may not be more than {MAX_MANAGER_BYTES} bytes");
+        return Err(invalid("fieldManager", detail));
+    }
+    Ok(())
+}
+
 /// The error for an option with an unsupported value.
 pub(crate) fn not_supported(name: &str, value: &str, supported: &[&str]) -> ApiError {
-    let supported: Vec<String> = supported.iter().map(|value| format!("{value:?}")).collect();
-    let detail = format!("Unsupported value: {value:?}: supported values: {}", supported.join(", "));
-    invalid(name, detail)
+    invalid(name, FieldError::not_supported(name, value, supported).message)
 }
 
 /// The error for an option with an invalid value.

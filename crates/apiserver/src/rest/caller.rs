@@ -14,12 +14,12 @@ use http::request::Parts;
 use http::{HeaderMap, HeaderName};
 use xebec_api::error::ApiError;
 
-use super::options::MAX_MANAGER_BYTES;
 use super::query::Query;
 use super::request_info::RequestInfo;
 use super::{Reply, RestApi, websocket_token};
 use crate::audit::AuditTrail;
 use crate::authentication::request_identity;
+use crate::request::option_parsing::MAX_MANAGER_BYTES;
 use crate::{AccessRequest, RequestContext};
 
 /// Paths that need no authentication.

@@ -9,13 +9,14 @@ use flate2::write::GzEncoder;
 use http::HeaderMap;
 use http::header::ACCEPT_ENCODING;
 
+use super::forward::header_tokens;
+
 /// Smaller responses are not compressed.
 const MIN_BYTES: usize = 128 * 1024;
 
 /// Whether a client accepts gzip.
 pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
-    let values = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).any(|coding| {
+    header_tokens(headers, ACCEPT_ENCODING.as_str()).any(|coding| {
         let mut parts = coding.split(';').map(str::trim);
         let refused = |part: &str| matches!(part, "q=0" | "q=0.0" | "q=0.00" | "q=0.000");
         parts.next().is_some_and(|name| matches!(name, "gzip" | "*")) && !parts.any(refused)

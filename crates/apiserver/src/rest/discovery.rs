@@ -149,13 +149,7 @@ fn resource_list(kinds: &KindRegistry, group: &str, version: &str) -> Option<Val
 fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
     let mut whole = json!({"name": row.plural(), "singularName": row.singular(), "namespaced": row.namespaced,
         "kind": row.kind(), "verbs": verbs::for_resource(row)});
-    if !row.short_names().is_empty() {
-        whole["shortNames"] = json!(row.short_names());
-    }
-    let categories = categories(row);
-    if !categories.is_empty() {
-        whole["categories"] = json!(categories);
-    }
+    add_aliases(&mut whole, row);
     let subresources = verbs::subresources(row).map(|subresource| {
         let mut value = json!({"name": format!("{}/{}", row.plural(), subresource.name), "singularName": "",
             "namespaced": row.namespaced, "kind": subresource.kind, "verbs": subresource.verbs});
@@ -166,4 +160,15 @@ fn api_resources(row: &Resource, version: &str) -> Vec<Value> {
         value
     });
     std::iter::once(whole).chain(subresources).collect()
+}
+
+/// Adds the short names and the categories of a resource to its entry, in either form of discovery.
+fn add_aliases(entry: &mut Value, row: &Resource) {
+    if !row.short_names().is_empty() {
+        entry["shortNames"] = json!(row.short_names());
+    }
+    let categories = categories(row);
+    if !categories.is_empty() {
+        entry["categories"] = json!(categories);
+    }
 }

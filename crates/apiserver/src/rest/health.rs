@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{Path, Request, State};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use http::StatusCode;
-use http::header::{CONTENT_TYPE, HeaderValue};
 
 use super::{Query, RestApi};
 use crate::ApiServer;
@@ -83,7 +82,7 @@ pub(super) fn routes() -> Router<Arc<RestApi>> {
         let one = move |State(api): State<Arc<RestApi>>, Path(name): Path<String>| async move {
             match endpoint.checks.iter().find(|check| check.name() == name) {
                 Some(check) => run_checks(&api.server, endpoint.name, &[*check], false).await,
-                None => text(StatusCode::NOT_FOUND, "404 page not found\n".into()),
+                None => (StatusCode::NOT_FOUND, "404 page not found\n").into_response(),
             }
         };
         router
@@ -103,15 +102,10 @@ async fn run_checks(server: &ApiServer, name: &str, checks: &[HealthCheck], verb
         }
     }
     match (is_healthy, verbose) {
-        (true, false) => text(StatusCode::OK, "ok".into()),
-        (true, true) => text(StatusCode::OK, format!("{lines}{name} check passed\n")),
-        (false, _) => text(StatusCode::INTERNAL_SERVER_ERROR, format!("{lines}{name} check failed\n")),
+        (true, false) => "ok".into_response(),
+        (true, true) => format!("{lines}{name} check passed\n").into_response(),
+        (false, _) => {
+            (StatusCode::INTERNAL_SERVER_ERROR, format!("{lines}{name} check failed\n")).into_response()
+        }
     }
-}
-
-fn text(code: StatusCode, body: String) -> Response {
-    let mut response = Response::new(body.into());
-    *response.status_mut() = code;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    response
 }

@@ -6,11 +6,10 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 
 use super::query::Query;
-use crate::request::option_parsing::{dry_run, invalid, not_supported, parse_delete_options, propagation};
+use crate::request::option_parsing::{
+    check_manager_length, dry_run, invalid, not_supported, parse_delete_options, propagation,
+};
 use crate::{DeleteOptions, FieldValidation, ListOptions, RequestContext, WatchOptions};
-
-/// The maximum length of a field manager.
-pub(super) const MAX_MANAGER_BYTES: usize = 128;
 
 pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
     let resource_version = query.get("resourceVersion");
@@ -70,12 +69,7 @@ pub(super) fn write(ctx: RequestContext, query: &Query) -> Result<RequestContext
         other => return Err(not_supported("fieldValidation", other, &["Ignore", "Strict", "Warn"])),
     };
     let manager = query.get("fieldManager");
-    if manager.len() > MAX_MANAGER_BYTES {
-        return Err(invalid(
-            "fieldManager",
-            format!("Too long: may not be more than {MAX_MANAGER_BYTES} bytes"),
-        ));
-    }
+    check_manager_length(manager)?;
     if !manager.is_empty() {
         manager.clone_into(&mut ctx.field_manager);
     }

@@ -34,8 +34,7 @@ impl Representation {
             ObjectForm::Whole => object.into_value(),
             ObjectForm::Metadata(version) => metadata_only(&object, version),
             ObjectForm::Table(version) => {
-                let mut table = Table::new(&target.row, version, true);
-                table.set_version(object.resource_version());
+                let mut table = Table::new(&target.row, version, object.resource_version(), true);
                 table.push(&target.row, object, self.include, self.now);
                 json!(table)
             }
@@ -55,8 +54,7 @@ impl Representation {
             ObjectForm::Metadata(version) => stored_json::write_partial_object(out, &event.entry, version),
             ObjectForm::Table(version) => {
                 let object = codec::decode(&event.entry)?;
-                let mut table = Table::new(&target.row, version, is_first);
-                table.set_version(object.resource_version());
+                let mut table = Table::new(&target.row, version, object.resource_version(), is_first);
                 if event.kind != WatchKind::Bookmark {
                     table.push(&target.row, object, self.include, self.now);
                 } else if object.annotations().next().is_some() {

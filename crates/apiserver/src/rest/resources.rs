@@ -80,8 +80,8 @@ async fn dispatch(
         api.server.served_kinds().find_target(|kinds| path::parse(kinds, path)).await?;
     let query = Query::from_uri(request.uri());
     if target.row.storage_name() == "pods" && streams::SUBRESOURCES.contains(&target.subresource.as_str()) {
-        let stream = StreamRequest { context: ctx, target, query, reply, request };
-        return Ok(streams::serve(&api.server, stream).await);
+        let stream = StreamRequest { context: ctx, target, query, request };
+        return streams::serve(&api.server, stream).await;
     }
     let verb = verb(request.method(), &target, watch || query.flag("watch"))?;
     let (media, form) = negotiate::form(request.headers(), !resource_table::is_review(&target.row))?;

@@ -22,7 +22,7 @@ use xebec_api::error::{ApiError, Reason};
 
 #[cfg(feature = "fuzz")]
 pub use self::spdy::fuzz::check_spdy;
-use super::{Query, Reply};
+use super::Query;
 use crate::{ApiServer, RequestContext, Target};
 
 /// The stream subresources of pods.
@@ -36,21 +36,17 @@ pub(super) struct StreamRequest {
     pub(super) target: Target,
     /// The query, such as `container`, `follow`, and `command` once for each word.
     pub(super) query: Query,
-    /// How to encode errors.
-    pub(super) reply: Reply,
     /// The request, for the upgrade.
     pub(super) request: Request<Body>,
 }
 
 /// Serves a stream.
-pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Response {
-    let reply = stream.reply;
-    let served = match stream.target.subresource.as_str() {
+pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Result<Response, ApiError> {
+    match stream.target.subresource.as_str() {
         "log" => log::serve(server, stream).await,
         "portforward" => port_forward::serve(server, stream).await,
         _ => process::serve(server, stream).await,
-    };
-    served.unwrap_or_else(|error| reply.fail(&error))
+    }
 }
 
 fn bad_request(detail: impl Into<String>) -> ApiError {

@@ -14,7 +14,7 @@ use xebec_model::{ListMeta, list_meta};
 use super::cell_type::CellType;
 use super::query::Query;
 use super::represent::metadata_only;
-use crate::request::option_parsing::invalid;
+use crate::request::option_parsing::not_supported;
 
 /// What each row contains of its object (`includeObject`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,10 +35,7 @@ impl IncludeObject {
             "" | "Metadata" => Ok(Self::Metadata),
             "None" => Ok(Self::None),
             "Object" => Ok(Self::Object),
-            other => Err(invalid(
-                "includeObject",
-                format!("Unsupported value: {other:?}: supported values: \"Metadata\", \"None\", \"Object\""),
-            )),
+            other => Err(not_supported("includeObject", other, &["Metadata", "None", "Object"])),
         }
     }
 }
@@ -56,19 +53,16 @@ pub(super) struct Table {
 
 impl Table {
     /// An empty Table. In a watch, only the first one has column definitions.
-    pub(super) fn new(row: &Resource, api_version: &'static str, with_columns: bool) -> Self {
+    pub(super) fn new(
+        row: &Resource,
+        api_version: &'static str,
+        resource_version: &str,
+        with_columns: bool,
+    ) -> Self {
         let column_definitions = if with_columns { columns(row) } else { Vec::new() };
-        Self {
-            kind: "Table",
-            api_version,
-            metadata: ListMeta::default(),
-            column_definitions,
-            rows: Vec::new(),
-        }
-    }
-
-    pub(super) fn set_version(&mut self, resource_version: &str) {
-        list_meta::RESOURCE_VERSION.set_or_omit(&mut self.metadata, resource_version);
+        let mut metadata = ListMeta::default();
+        list_meta::RESOURCE_VERSION.set_or_omit(&mut metadata, resource_version);
+        Self { kind: "Table", api_version, metadata, column_definitions, rows: Vec::new() }
     }
 
     pub(super) fn push(&mut self, row: &Resource, object: Object, include: IncludeObject, now: i64) {

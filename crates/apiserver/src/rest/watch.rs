@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use http::header::{CONTENT_TYPE, HeaderValue};
@@ -51,9 +51,7 @@ impl EventEncoder {
             Err(error) if error.reason == Reason::Expired => Body::from(self.error_frame(&error)),
             Err(error) => return Err(error),
         };
-        let mut response = Response::new(body);
-        response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
-        Ok(response)
+        Ok(([(CONTENT_TYPE, HeaderValue::from_static(media_type))], body).into_response())
     }
 
     fn into_body(self, batches: EventBatches) -> Body {

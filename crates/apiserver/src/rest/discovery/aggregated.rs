@@ -3,12 +3,11 @@
 #![allow(clippy::disallowed_methods, reason = "the schema table lacks the types of aggregated discovery")]
 
 use serde_json::{Value, json};
-use xebec_kinds::category::categories;
 use xebec_kinds::resource::Resource;
 
 use super::super::negotiate::MediaRange;
 use super::catalog::{CatalogGroup, CatalogVersion};
-use super::verbs;
+use super::{add_aliases, verbs};
 
 const V2: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
 const V2_BETA1: &str = "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
@@ -53,13 +52,7 @@ fn resource(row: &Resource, version: &str) -> Value {
         "singularResource": row.singular(),
         "verbs": verbs::for_resource(row),
     });
-    if !row.short_names().is_empty() {
-        value["shortNames"] = json!(row.short_names());
-    }
-    let categories = categories(row);
-    if !categories.is_empty() {
-        value["categories"] = json!(categories);
-    }
+    add_aliases(&mut value, row);
     let subresources = verbs::subresources(row).map(|subresource| {
         json!({"subresource": subresource.name, "responseKind": kind(subresource.group, subresource.version, subresource.kind),
             "verbs": subresource.verbs})

@@ -11,8 +11,8 @@ use xebec_rpc::v1::TerminalSize;
 use super::socket::StreamProtocols;
 
 pub(super) const STDIN: u8 = 0;
-const STDOUT: u8 = 1;
-const STDERR: u8 = 2;
+pub(super) const STDOUT: u8 = 1;
+pub(super) const STDERR: u8 = 2;
 const ERROR: u8 = 3;
 pub(super) const RESIZE: u8 = 4;
 /// The close channel of version 5. The next byte is the channel that ends.
@@ -85,28 +85,14 @@ pub(super) fn decode(mut message: Bytes) -> Option<ClientInput> {
     }
 }
 
-/// A message with output of the process.
-pub(super) fn stdout(bytes: &[u8]) -> Bytes {
-    message(STDOUT, bytes)
-}
-
-/// A message with error output of the process.
-pub(super) fn stderr(bytes: &[u8]) -> Bytes {
-    message(STDERR, bytes)
-}
-
-/// The first messages, which tell the client that the streams are open.
+/// The first message, which tells the client that the streams are open.
 pub(super) fn opened(stdout: bool, stderr: bool) -> Bytes {
-    message(
-        if stdout {
-            STDOUT
-        } else if stderr {
-            STDERR
-        } else {
-            ERROR
-        },
-        &[],
-    )
+    let channel = match (stdout, stderr) {
+        (true, _) => STDOUT,
+        (false, true) => STDERR,
+        (false, false) => ERROR,
+    };
+    message(channel, &[])
 }
 
 /// The `Status` for an exit code.

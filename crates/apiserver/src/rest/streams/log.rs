@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt, stream};
-use http::header::{CONTENT_TYPE, HeaderValue};
+use http::header::CONTENT_TYPE;
 use tokio::sync::mpsc;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1;
@@ -29,9 +29,7 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         let upgrade = socket::upgrade(stream.request, &PROTOCOLS).await?;
         return Ok(upgrade.open(|incoming, outgoing| send_messages(logs, incoming, outgoing).boxed()));
     }
-    let mut response = Response::new(Body::from_stream(logs.flat_map(body_chunks)));
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
-    Ok(response)
+    Ok(([(CONTENT_TYPE, "text/plain")], Body::from_stream(logs.flat_map(body_chunks))).into_response())
 }
 
 /// Sends the log until it ends or the client disconnects. An empty message says that it is open.

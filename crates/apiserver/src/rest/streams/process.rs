@@ -10,7 +10,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
-use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS};
+use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS, STDERR, STDOUT};
 use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
 use super::{StreamRequest, bad_request, spdy_channels};
 use crate::pod_streams::{self, ProcessOutputStream};
@@ -151,10 +151,10 @@ async fn forward_output(
     let status = loop {
         match outputs.next().await {
             Some(Ok(Stdout(bytes))) if selection.stdout => {
-                outgoing.send(channels::stdout(&bytes)).await.ok()?
+                outgoing.send(channels::message(STDOUT, &bytes)).await.ok()?
             }
             Some(Ok(Stderr(bytes))) if selection.stderr => {
-                outgoing.send(channels::stderr(&bytes)).await.ok()?
+                outgoing.send(channels::message(STDERR, &bytes)).await.ok()?
             }
             Some(Ok(ExitCode(exit))) if sends_exit_code => code = Some(exit),
             Some(Ok(_)) => {}

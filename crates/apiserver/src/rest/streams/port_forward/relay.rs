@@ -12,26 +12,20 @@ use xebec_rpc::v1::port_forward_response::Message as PortResponse;
 use super::super::spdy;
 use crate::pod_streams::PodPorts;
 
-pub(super) struct ForwardedConnection {
-    pub(super) data: u32,
-    pub(super) errors: u32,
-    pub(super) port: u16,
-    pub(super) outgoing: mpsc::Sender<Bytes>,
-}
-
 /// Serves a connection until it ends, and closes both of its streams.
 pub(super) async fn serve(
-    connection: ForwardedConnection,
     ports: PodPorts,
+    port: u16,
+    [data, errors]: [u32; 2],
     input: mpsc::Receiver<Outgoing>,
+    outgoing: mpsc::Sender<Bytes>,
 ) -> [u32; 2] {
-    let ForwardedConnection { data, errors, port, outgoing } = &connection;
-    let relayed = relay(&ports, *port, input, outgoing, |bytes| spdy::data(*data, bytes, false)).await;
+    let relayed = relay(&ports, port, input, &outgoing, |bytes| spdy::data(data, bytes, false)).await;
     let detail = relayed.err().unwrap_or_default();
     // If the client has disconnected, there is nobody to notify.
-    let _ = outgoing.send(spdy::data(*errors, detail.as_bytes(), true)).await;
-    let _ = outgoing.send(spdy::data(*data, &[], true)).await;
-    [*data, *errors]
+    let _ = outgoing.send(spdy::data(errors, detail.as_bytes(), true)).await;
+    let _ = outgoing.send(spdy::data(data, &[], true)).await;
+    [data, errors]
 }
 
 /// Connects, and sends the pod's data as `encode` frames it. The error is a message for the client.

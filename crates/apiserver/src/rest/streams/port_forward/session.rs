@@ -11,15 +11,13 @@ use tokio::sync::mpsc;
 use tokio::task::{AbortHandle, JoinSet};
 use xebec_rpc::v1::port_forward_request::Message;
 
-use super::super::socket::SocketReader;
+use super::super::socket::{CHANNEL_CAPACITY, SocketReader};
 use super::super::spdy::{self, Frame, FrameError, HeaderError, Inflater};
-use super::relay::{self, ForwardedConnection};
+use super::relay;
 use crate::pod_streams::PodPorts;
 
 /// The maximum number of open streams of a client. A connection has two.
 const MAX_STREAMS: usize = 2000;
-/// The number of messages that are buffered for a connection to a pod.
-const CHANNEL_CAPACITY: usize = 16;
 /// How long the session waits for the client to read the final errors.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The status codes `PROTOCOL_ERROR` and `REFUSED_STREAM` of RST_STREAM.
@@ -152,8 +150,8 @@ impl PortForwardSession {
             // The channel is empty, so this cannot fail.
             let _ = sender.try_send(Message::Closed(true));
         }
-        let connection = ForwardedConnection { data, errors, port, outgoing: self.outgoing.clone() };
-        let connection = self.connections.spawn(relay::serve(connection, self.ports.clone(), input));
+        let serving = relay::serve(self.ports.clone(), port, [data, errors], input, self.outgoing.clone());
+        let connection = self.connections.spawn(serving);
         self.streams.insert(data, SessionStream::Data { sender, errors, connection });
     }
 
