@@ -23,7 +23,7 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 
-use crate::{ApiServer, Outbound, RequestContext};
+use crate::{ApiServer, Outbound, RequestContext, bad_request};
 
 use permission::{input_until, responses_until, watch_permission};
 pub(crate) use pod::check_stream;
@@ -49,8 +49,7 @@ pub async fn logs(
     request.container.clone_from(&container);
     request.pod_uid = pod::uid(&pod, &request.pod_uid)?;
     if !request.since_time.is_empty() && request.since_time.parse::<Timestamp>().is_err() {
-        let detail = format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time);
-        return Err(ApiError::new(Reason::BadRequest, detail));
+        return Err(bad_request(format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time)));
     }
     let mut node = agent_client(server.outbound(), &pod).await?;
     let previous = request.previous;
@@ -82,10 +81,7 @@ pub async fn exec(
     pod::admit_stream(server, ctx, &pod, "exec", "PodExecOptions", options).await?;
     pod::check_not_completed(&pod, "exec into")?;
     if start.command.is_empty() {
-        return Err(ApiError::new(
-            Reason::BadRequest,
-            "you must specify at least one command for the container",
-        ));
+        return Err(bad_request("you must specify at least one command for the container"));
     }
     start.container = pod::container(&pod, &start.container)?;
     start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
@@ -142,7 +138,7 @@ pub async fn forward_ports(
     let phase = phase(&pod);
     if phase != PodPhase::Running {
         let detail = format!("unable to forward port because pod is not running. Current status={phase}");
-        return Err(ApiError::new(Reason::BadRequest, detail));
+        return Err(bad_request(detail));
     }
     let node = agent_client(server.outbound(), &pod).await?;
     let lost = watch_permission(server, ctx, pod::STREAM_VERB, &pod, "portforward");
@@ -153,8 +149,7 @@ pub async fn forward_ports(
 async fn agent_client(outbound: &Outbound, pod: &Object) -> Result<NodeClient<Channel>, ApiError> {
     let node = node_name(pod).ok_or_else(|| {
         let name = pod.name();
-        let detail = format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why");
-        ApiError::new(Reason::BadRequest, detail)
+        bad_request(format!("pod {name:?} has no node yet: see `xctl describe pod {name}` for why"))
     })?;
     outbound.node_client(node).await
 }

@@ -4,13 +4,13 @@
 use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::config_map::DATA;
 use xebec_state::Key;
 
-use crate::User;
 use crate::outbound::ClientCredentials;
+use crate::{User, bad_request};
 
 const CONFIG_MAP_NAMESPACE: &str = "kube-system";
 const CONFIG_MAP_NAME: &str = "extension-apiserver-authentication";
@@ -86,9 +86,7 @@ fn append(headers: &mut HeaderMap, name: &str, text: &str) -> Result<(), ApiErro
         .ok()
         .zip(value)
         .and_then(|(name, value)| headers.try_append(name, value).ok());
-    added.map(drop).ok_or_else(|| {
-        ApiError::new(Reason::BadRequest, format!("{name}: {text:?} cannot be sent in a header"))
-    })
+    added.map(drop).ok_or_else(|| bad_request(format!("{name}: {text:?} cannot be sent in a header")))
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName};
 use percent_encoding::percent_decode_str;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 
 use crate::authentication::node_key::NODE_KEY;
 use crate::authentication::{account_groups, account_name};
 use crate::pipeline::AccessControl;
-use crate::{AUTHENTICATED_GROUP, AccessRequest, RequestContext, User};
+use crate::{AUTHENTICATED_GROUP, AccessRequest, RequestContext, User, bad_request};
 
 const EXTRA_PREFIX: &str = "impersonate-extra-";
 const AUTHENTICATION_API: &str = "authentication.k8s.io";
@@ -40,7 +40,7 @@ pub(crate) async fn impersonate(
     if !is_requested(headers) {
         return Ok(context);
     }
-    let mut user = requested_user(headers).map_err(|message| ApiError::new(Reason::BadRequest, message))?;
+    let mut user = requested_user(headers).map_err(bad_request)?;
     authorize(access, &context, &user).await?;
     add_implied_groups(&mut user);
     tracing::info!(

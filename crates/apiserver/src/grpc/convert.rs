@@ -20,7 +20,7 @@ use crate::store::{codec, stored_json};
 use crate::watch_hub::shared_results::SharedResults;
 use crate::{
     ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, StoredEvent, Target,
-    WatchEvent, WatchKind, WatchOptions, long_work,
+    WatchEvent, WatchKind, WatchOptions, bad_request, long_work,
 };
 
 /// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory. It is
@@ -93,9 +93,7 @@ pub(super) fn object_body(
     let is_large = check_length(body.as_ref(), max_body_bytes(row))? > LARGE_BYTES;
     Ok(ReceivedBody::object(is_large, || match decode_value(body)? {
         Value::Object(map) => Ok(Object::from_map(map)),
-        other => {
-            Err(ApiError::new(Reason::BadRequest, format!("object: expected a JSON object, got {other}")))
-        }
+        other => Err(bad_request(format!("object: expected a JSON object, got {other}"))),
     }))
 }
 
@@ -128,7 +126,7 @@ fn decode_value(body: Option<v1::Object>) -> Result<Value, ApiError> {
         return object::decode_value(body);
     };
     let parsed = json::parse_within(text, MAX_BODY_BYTES).map(|parsed| parsed.value);
-    parsed.map_err(|error| ApiError::new(Reason::BadRequest, format!("object.json: {error}")))
+    parsed.map_err(|error| bad_request(format!("object.json: {error}")))
 }
 
 /// The response with an object and the warnings of the request.
@@ -151,7 +149,7 @@ pub(super) fn page(
         let message = format!(
             "the list has {bytes} bytes, and one message holds {MAX_WHOLE_LIST_BYTES}: set `limit` and follow `continue`"
         );
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request(message));
     }
     let builds_large_trees = encoding != v1::Encoding::Json && bytes > LARGE_BYTES;
     Ok(v1::ListResponse {

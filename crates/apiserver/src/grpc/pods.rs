@@ -6,12 +6,12 @@ use std::sync::Arc;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
 use super::identity::authenticate;
-use crate::{ApiServer, RequestContext, pod_streams};
+use crate::{ApiServer, RequestContext, bad_request, pod_streams};
 
 /// The service `xebec.v1.Pods`.
 #[derive(Clone)]
@@ -34,7 +34,7 @@ impl PodsService {
 }
 
 fn missing_start_error(method: &str) -> Status {
-    to_status(&ApiError::new(Reason::BadRequest, format!("the first message of {method} must be `start`")))
+    to_status(&bad_request(format!("the first message of {method} must be `start`")))
 }
 
 /// The client's messages after the first. The stream ends when the client ends it or disconnects.

@@ -6,8 +6,10 @@
 //! levels deep.
 
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+
+use crate::bad_request;
 
 /// The maximum number of nested lists and maps, including the object's own map.
 pub(crate) const MAX_LEVELS: usize = 100;
@@ -35,8 +37,7 @@ pub(crate) fn exceeds(value: &Value, levels: usize) -> bool {
 
 /// The error for an object that is nested too deeply.
 pub(crate) fn too_deep() -> ApiError {
-    let message = format!("the object is nested more than {MAX_LEVELS} levels deep");
-    ApiError::new(Reason::BadRequest, message)
+    bad_request(format!("the object is nested more than {MAX_LEVELS} levels deep"))
 }
 
 #[cfg(test)]

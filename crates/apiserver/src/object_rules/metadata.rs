@@ -2,16 +2,16 @@
 //! that an update cannot change, when `generation` increases, and when a terminating object is
 //! removed.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::name::generated;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::namespace;
 use xebec_model::object::{self, metadata};
 
-use crate::Target;
 use crate::clock::{IdGenerator, suffix};
 use crate::pipeline::AdmissionContext;
+use crate::{Target, bad_request};
 
 /// Fields that the server sets and that updates preserve.
 const SYSTEM_FIELDS: [Field<Object, Json>; 6] = [
@@ -53,8 +53,7 @@ pub(crate) fn on_create(
     identity: &NewIdentity,
 ) -> Result<(), ApiError> {
     if !object.resource_version().is_empty() {
-        let message = "resourceVersion should not be set on objects to be created";
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request("resourceVersion should not be set on objects to be created"));
     }
     metadata::SELF_LINK.remove(object);
     metadata::RESOURCE_VERSION.remove(object);
@@ -156,7 +155,7 @@ pub(crate) fn check_version(
     let Some(requested) = requested else { return Ok(()) };
     if requested.parse::<u64>().is_err() {
         let message = format!("metadata.resourceVersion: {requested:?} is not a valid resource version");
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request(message));
     }
     if requested == old.resource_version() {
         return Ok(());

@@ -4,11 +4,12 @@
 //! those run, and the bytes again afterwards. A stored object that exceeds a limit may be changed in
 //! every way that does not enlarge it.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::json_size::{ListItems, text_bytes};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 
+use crate::bad_request;
 use crate::pipeline::AdmissionContext;
 
 /// The maximum size of an object as JSON, as in Kubernetes.
@@ -93,7 +94,7 @@ fn check_limit(
     if count <= limit || count <= stored() {
         return Ok(());
     }
-    Err(ApiError::new(Reason::BadRequest, format!("the object has {count} {unit}; the limit is {limit}")))
+    Err(bad_request(format!("the object has {count} {unit}; the limit is {limit}")))
 }
 
 fn bytes(object: &Object) -> usize {

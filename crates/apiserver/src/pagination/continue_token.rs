@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 
+use crate::bad_request;
+
 /// How long the tokens of a list are valid after its first page.
 pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(5);
 
@@ -43,8 +45,7 @@ impl ContinueToken {
             (value.get("v")? == 1).then_some(())?;
             serde_json::from_value(value).ok()
         };
-        let message = "continue: invalid token";
-        parse().ok_or_else(|| ApiError::new(Reason::BadRequest, message))
+        parse().ok_or_else(|| bad_request("continue: invalid token"))
     }
 
     pub(crate) fn is_too_old(&self, now: Timestamp) -> bool {

@@ -2,7 +2,7 @@
 //! not nested too deeply, and that the kind has all of its fields.
 
 use serde_json::json;
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_kinds::decoding;
 use xebec_kinds::resource::Resource;
@@ -10,7 +10,7 @@ use xebec_model::object;
 use xebec_model::object::metadata::{GENERATE_NAME, NAME, NAMESPACE, RESOURCE_VERSION, UID};
 
 use crate::object_rules::depth;
-use crate::{FieldValidation, RequestContext, Target};
+use crate::{FieldValidation, RequestContext, Target, bad_request};
 
 /// The kind of request body. Unknown fields make a complete object a `BadRequest`, and the result of a
 /// patch `Invalid`.
@@ -127,7 +127,7 @@ fn check_metadata_shape(object: &mut Object) -> Result<(), ApiError> {
     match object::METADATA.json(object) {
         None => object::METADATA.set(object, json!({})),
         Some(value) if value.is_object() => {}
-        Some(_) => return Err(bad_request("metadata: expected an object".into())),
+        Some(_) => return Err(bad_request("metadata: expected an object")),
     }
     for field in [NAME, GENERATE_NAME, NAMESPACE, UID, RESOURCE_VERSION] {
         match field.json(object) {
@@ -183,8 +183,4 @@ fn check_name_and_namespace(object: &mut Object, target: &Target) -> Result<(), 
     }
     NAMESPACE.set(object, target.namespace.as_str());
     Ok(())
-}
-
-fn bad_request(message: String) -> ApiError {
-    ApiError::new(Reason::BadRequest, message)
 }

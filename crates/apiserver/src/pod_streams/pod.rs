@@ -8,7 +8,7 @@ use xebec_model::pod::{self, spec, status};
 use xebec_model::{Container, ContainerState, container, container_state, container_status};
 
 use super::agent_client;
-use crate::{AccessRequest, ApiServer, RequestContext, Target};
+use crate::{AccessRequest, ApiServer, RequestContext, Target, bad_request};
 
 /// The verb that exec, attach and port-forward require. A WebSocket starts with a GET request, but the
 /// permission to read must not allow running commands.
@@ -72,7 +72,6 @@ pub(super) fn container(pod: &Object, requested: &str) -> Result<String, ApiErro
         field.get(pod).filter_map(|container| container::NAME.find(container)).collect()
     };
     let (own, init) = (names(spec::CONTAINERS), names(spec::INIT_CONTAINERS));
-    let bad_request = |detail: String| Err(ApiError::new(Reason::BadRequest, detail));
     match own.as_slice() {
         _ if pod::all_containers(pod).any(|it| container::NAME.find(it) == Some(requested)) => {
             Ok(requested.to_owned())
@@ -85,11 +84,11 @@ pub(super) fn container(pod: &Object, requested: &str) -> Result<String, ApiErro
                 format!(" or one of the init containers: [{}]", init.join(" "))
             };
             let (name, own) = (pod.name(), own.join(" "));
-            bad_request(format!(
-                "a container name must be specified for pod {name}, choose one of: [{own}]{also}"
-            ))
+            let detail =
+                format!("a container name must be specified for pod {name}, choose one of: [{own}]{also}");
+            Err(bad_request(detail))
         }
-        _ => bad_request(format!("container {requested} is not valid for pod {}", pod.name())),
+        _ => Err(bad_request(format!("container {requested} is not valid for pod {}", pod.name()))),
     }
 }
 
@@ -110,8 +109,7 @@ pub(super) fn check_not_completed(object: &Object, action: &str) -> Result<(), A
         return Ok(());
     }
     let phase = pod::phase(object);
-    let detail = format!("cannot {action} a container in a completed pod; current phase is {phase}");
-    Err(ApiError::new(Reason::BadRequest, detail))
+    Err(bad_request(format!("cannot {action} a container in a completed pod; current phase is {phase}")))
 }
 
 /// Rejects a container that is not running according to the pod's status.
@@ -121,7 +119,7 @@ fn check_running(pod: &Object, container: &str) -> Result<(), ApiError> {
             let detail = waiting(state)
                 .map(|detail| format!(", which is waiting to start: {detail}"))
                 .unwrap_or_default();
-            Err(ApiError::new(Reason::BadRequest, format!("container not found ({container:?}){detail}")))
+            Err(bad_request(format!("container not found ({container:?}){detail}")))
         }
         _ => Ok(()),
     }
@@ -131,8 +129,7 @@ fn check_running(pod: &Object, container: &str) -> Result<(), ApiError> {
 pub(super) fn check_started(pod: &Object, container: &str) -> Result<(), ApiError> {
     let Some(detail) = state(pod, container).and_then(waiting) else { return Ok(()) };
     let name = pod.name();
-    let detail = format!("container {container:?} in pod {name:?} is waiting to start: {detail}");
-    Err(ApiError::new(Reason::BadRequest, detail))
+    Err(bad_request(format!("container {container:?} in pod {name:?} is waiting to start: {detail}")))
 }
 
 /// The state of a container in the pod's status.

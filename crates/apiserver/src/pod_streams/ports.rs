@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::stream::BoxStream;
 use tonic::transport::Channel;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
@@ -11,7 +11,7 @@ use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
 use super::permission::{PermissionLost, input_until, responses_until};
 use super::requests::RequestStream;
 use super::{first_response, messages};
-use crate::RequestContext;
+use crate::{RequestContext, bad_request};
 
 /// The responses from a port; the first one is `connected`.
 pub type PortResponseStream = BoxStream<'static, Result<port_forward_response::Message, ApiError>>;
@@ -60,7 +60,7 @@ impl PodPorts {
         input: BoxStream<'static, port_forward_request::Message>,
     ) -> Result<PortResponseStream, ApiError> {
         if !(1..=65535).contains(&port) {
-            return Err(ApiError::new(Reason::BadRequest, format!("port: {port} must be 1 to 65535")));
+            return Err(bad_request(format!("port: {port} must be 1 to 65535")));
         }
         if let Some(refusal) = self.lost.clone().now_or_never() {
             return Err(refusal);

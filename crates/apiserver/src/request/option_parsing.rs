@@ -1,10 +1,10 @@
 //! Delete options in request bodies, and the errors for invalid options.
 
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_api::error::{ApiError, FieldError};
 use xebec_model::delete_options::{self, preconditions};
 use xebec_model::field::{Field, FieldType};
 
-use crate::{DeleteOptions, Propagation};
+use crate::{DeleteOptions, Propagation, bad_request};
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
 pub(crate) const MAX_MANAGER_BYTES: usize = 128;
@@ -19,8 +19,7 @@ pub(crate) fn parse_delete_options(
 ) -> Result<(DeleteOptions, bool), ApiError> {
     let kind = delete_options::KIND.get(body);
     if !matches!(kind, "" | "DeleteOptions") {
-        let message = format!("expected DeleteOptions in the body of a delete, found {kind}");
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request(format!("expected DeleteOptions in the body of a delete, found {kind}")));
     }
     check_type(body, delete_options::DRY_RUN, "a list, such as [\"All\"]")?;
     check_type(body, delete_options::ORPHAN_DEPENDENTS, "a boolean")?;

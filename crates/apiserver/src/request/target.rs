@@ -11,6 +11,8 @@ use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_state::Key;
 
+use crate::bad_request;
+
 /// A resource, with the namespace, name and subresource of a request.
 #[derive(Clone)]
 pub struct Target {
@@ -168,12 +170,12 @@ impl Target {
     /// # Errors
     /// `BadRequest`.
     pub fn check_scope(&self, needs_namespace: bool) -> Result<(), ApiError> {
-        let bad_request = |message: String| Err(ApiError::new(Reason::BadRequest, message));
         if !self.row.namespaced && !self.namespace.is_empty() {
-            return bad_request(format!("{} are cluster-scoped: leave the namespace out", self.qualified()));
+            let message = format!("{} are cluster-scoped: leave the namespace out", self.qualified());
+            return Err(bad_request(message));
         }
         if self.row.namespaced && self.namespace.is_empty() && needs_namespace {
-            return bad_request(format!("a namespace is required for {}", self.qualified()));
+            return Err(bad_request(format!("a namespace is required for {}", self.qualified())));
         }
         Ok(())
     }
@@ -184,7 +186,7 @@ impl Target {
     /// `BadRequest`.
     pub fn check_name(&self) -> Result<(), ApiError> {
         if self.name.is_empty() {
-            return Err(ApiError::new(Reason::BadRequest, "resource name may not be empty"));
+            return Err(bad_request("resource name may not be empty"));
         }
         Ok(())
     }

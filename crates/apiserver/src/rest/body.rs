@@ -19,6 +19,7 @@ use xebec_schema::schema_table;
 use xebec_schema::text_format::yaml::YamlError;
 use xebec_schema::text_format::{ParsedValue, json, yaml};
 
+use crate::bad_request;
 use crate::pipeline::received_body::LARGE_BYTES;
 /// The maximum time for receiving a body.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -166,8 +167,8 @@ pub(super) fn media_type(headers: &HeaderMap) -> String {
 fn into_object(value: Value) -> Result<Object, ApiError> {
     match value {
         Value::Object(map) => Ok(Object::from_map(map)),
-        Value::Null => Err(bad_request("the request has no body: send the object".into())),
-        _ => Err(bad_request("the request body is not an object".into())),
+        Value::Null => Err(bad_request("the request has no body: send the object")),
+        _ => Err(bad_request("the request body is not an object")),
     }
 }
 
@@ -178,8 +179,4 @@ fn yaml_error(error: &YamlError) -> ApiError {
         return ApiError::new(Reason::RequestEntityTooLarge, message);
     }
     bad_request(format!("the request body is not valid YAML: {error}"))
-}
-
-fn bad_request(message: String) -> ApiError {
-    ApiError::new(Reason::BadRequest, message)
 }

@@ -19,7 +19,7 @@ use xebec_api::error::{ApiError, Reason};
 use self::revocable_body::RevocableBody;
 use super::websocket_token;
 use crate::outbound::{ConnectionPool, Destination};
-use crate::{ApiServer, RequestContext};
+use crate::{ApiServer, RequestContext, bad_request};
 
 /// Headers that describe one connection (RFC 9110, section 7.6.1).
 const HOP_BY_HOP: [&str; 9] = [
@@ -48,9 +48,8 @@ impl ForwardedRequest {
         let (mut parts, body) = original.into_parts();
         let uri = parts.uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
         let request = Request::builder().method(parts.method).uri(uri).header(HOST, host).body(body);
-        let mut request = request.map_err(|error| {
-            ApiError::new(Reason::BadRequest, format!("the request cannot be passed on: {error}"))
-        })?;
+        let mut request =
+            request.map_err(|error| bad_request(format!("the request cannot be passed on: {error}")))?;
         let upgrade = parts.extensions.remove::<OnUpgrade>();
         remove_hop_by_hop(&mut parts.headers, upgrade.is_some());
         remove_identity(&mut parts.headers);

@@ -12,14 +12,14 @@ use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_model::{list, object};
 
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use super::{Reply, RestApi, no_such_resource, resources};
-use crate::RequestContext;
 use crate::resource_usage::usage_lists::{VERSION, node_metrics_list, pod_metrics_list};
+use crate::{RequestContext, bad_request};
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new().route("/apis/metrics.k8s.io/v1beta1/{*rest}", get(serve))
@@ -49,10 +49,7 @@ async fn read_metrics(
     let (media, _) = negotiate::form(&parts.headers, false)?;
     let query = Query::from_uri(&parts.uri);
     if !query.get("fieldSelector").is_empty() {
-        return Err(ApiError::new(
-            Reason::BadRequest,
-            "metrics do not support field selectors: use a label selector",
-        ));
+        return Err(bad_request("metrics do not support field selectors: use a label selector"));
     }
     let labels = query.get("labelSelector");
     let segments: Vec<&str> = parts.uri.path().split('/').filter(|segment| !segment.is_empty()).collect();

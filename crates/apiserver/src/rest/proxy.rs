@@ -15,7 +15,7 @@ use http::header::{ACCEPT_ENCODING, HOST, LOCATION};
 use http::{HeaderName, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_model::{container, container_port, pod};
 
@@ -24,7 +24,7 @@ use super::{Reply, RestApi};
 use crate::outbound::{
     ClientCredentials, ConnectionPool, Destination, Outbound, ServerTrust, ServiceReference,
 };
-use crate::{AccessRequest, ApiServer, RequestContext, Target};
+use crate::{AccessRequest, ApiServer, RequestContext, Target, bad_request};
 use link_rewriter::LinkRewriter;
 use proxy_path::ProxyAddress;
 pub(super) use proxy_path::ProxyPath;
@@ -136,7 +136,7 @@ fn destination(
     found.ok_or_else(|| {
         let message =
             format!("address not allowed: {} {:?} has no routable IP address", object.kind(), object.name());
-        ApiError::new(Reason::BadRequest, message)
+        bad_request(message)
     })
 }
 

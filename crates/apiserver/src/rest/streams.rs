@@ -18,7 +18,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 
 #[cfg(feature = "fuzz")]
 pub use self::spdy::fuzz::check_spdy;
@@ -47,8 +47,4 @@ pub(super) async fn serve(server: &Arc<ApiServer>, stream: StreamRequest) -> Res
         "portforward" => port_forward::serve(server, stream).await,
         _ => process::serve(server, stream).await,
     }
-}
-
-fn bad_request(detail: impl Into<String>) -> ApiError {
-    ApiError::new(Reason::BadRequest, detail)
 }

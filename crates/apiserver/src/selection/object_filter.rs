@@ -1,12 +1,12 @@
 //! The target and selectors of a list or watch, evaluated on stored JSON.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::{ObjectEntry, json_scan};
 
-use crate::Target;
 use crate::store::codec;
+use crate::{Target, bad_request};
 
 /// The maximum length of both selectors together. A URL has no room for more.
 const MAX_SELECTOR_BYTES: usize = 64 << 10;
@@ -25,8 +25,7 @@ pub(crate) struct ObjectFilter {
 impl ObjectFilter {
     pub(crate) fn parse(target: &Target, labels: &str, fields: &str) -> Result<Self, ApiError> {
         check_limit("bytes", labels.len() + fields.len(), MAX_SELECTOR_BYTES)?;
-        let labels = LabelSelector::parse(labels)
-            .map_err(|error| ApiError::new(Reason::BadRequest, error.to_string()))?;
+        let labels = LabelSelector::parse(labels).map_err(|error| bad_request(error.to_string()))?;
         let fields = FieldSelector::parse(fields)?;
         check_limit("requirements", labels.len() + fields.len(), MAX_REQUIREMENTS)?;
         fields.check(&target.row)?;
@@ -87,7 +86,7 @@ fn check_limit(unit: &str, count: usize, limit: usize) -> Result<(), ApiError> {
     if count <= limit {
         return Ok(());
     }
-    Err(ApiError::new(Reason::BadRequest, format!("the selectors have {count} {unit}; the limit is {limit}")))
+    Err(bad_request(format!("the selectors have {count} {unit}; the limit is {limit}")))
 }
 
 fn non_empty(text: &str) -> Option<&str> {

@@ -3,7 +3,7 @@
 //! The merge happens in the version of the request. Its result then takes the way of any create or
 //! update. An apply is authorized as a patch, and also as a create if it is one.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_apply::WriteScope;
 use xebec_model::object::METADATA;
@@ -19,7 +19,7 @@ use crate::pipeline::{
     AccessControl, AdmissionContext, ReceivedBody, Selectors, WriteDecision, WriteRequest,
 };
 use crate::request::option_parsing;
-use crate::{ApiServer, RequestContext, Target, Verb};
+use crate::{ApiServer, RequestContext, Target, Verb, bad_request};
 
 /// The result of an apply.
 pub(crate) struct AppliedObject {
@@ -77,8 +77,7 @@ impl ApiServer {
 fn read_configuration(target: &Target, mut body: Object) -> Result<Object, ApiError> {
     depth::check(&body)?;
     if body.api_version().is_empty() || body.kind().is_empty() {
-        let message = "invalid object type: an applied configuration needs apiVersion and kind";
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request("invalid object type: an applied configuration needs apiVersion and kind"));
     }
     if target.subresource != "scale" {
         decode::check_identity(&mut body, target)?;

@@ -13,7 +13,7 @@ use crate::pagination::expiry_marker;
 use crate::pipeline::Selectors;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::object_scan::ObjectScan;
-use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb};
+use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb, bad_request};
 
 /// How long a read waits for a revision that this master has not applied yet.
 const REVISION_TIMEOUT: Duration = Duration::from_secs(3);
@@ -214,7 +214,7 @@ pub(super) fn parse_revision(text: &str) -> Result<u64, ApiError> {
     let message = format!(
         "resourceVersion: Invalid value: {text:?}: must be a decimal number from an object or a list"
     );
-    text.parse().map_err(|_| ApiError::new(Reason::BadRequest, message))
+    text.parse().map_err(|_| bad_request(message))
 }
 
 fn too_old(revision: u64) -> ApiError {

@@ -19,7 +19,7 @@ use super::{read_converted, scale, stored_form, update};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{ReceivedBody, Selectors, WriteRequest};
-use crate::{ApiServer, Patch, RequestContext, Target, Verb};
+use crate::{ApiServer, Patch, RequestContext, Target, Verb, bad_request};
 
 const NO_STRATEGIC_MERGE: &str = "this kind supports only merge and JSON patches, and server-side apply";
 
@@ -78,11 +78,11 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
     let mut value = base.into_value();
     match patch {
         Patch::Merge(patch) if patch.is_object() => json_patch::merge(&mut value, patch),
-        Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object".into())),
+        Patch::Merge(_) => return Err(bad_request("a merge patch must be a JSON object")),
         Patch::Json(patch) => operations::apply(&mut value, patch)?,
         Patch::Strategic(patch) => {
             let (Value::Object(map), Some(patch)) = (value, patch.as_object()) else {
-                return Err(bad_request("a strategic merge patch must be a JSON object".into()));
+                return Err(bad_request("a strategic merge patch must be a JSON object"));
             };
             // As for custom resources in Kubernetes: the merge keys of their lists are unknown.
             let facts =
@@ -94,17 +94,13 @@ fn apply(base: Object, patch: &Patch, current: &str) -> Result<Object, ApiError>
         }
     }
     let Value::Object(map) = value else {
-        return Err(bad_request("the result of the patch is not an object".into()));
+        return Err(bad_request("the result of the patch is not an object"));
     };
     let mut object = Object::from_map(map);
     if object.resource_version() == current {
         object::metadata::RESOURCE_VERSION.remove(&mut object);
     }
     Ok(object)
-}
-
-fn bad_request(message: String) -> ApiError {
-    ApiError::new(Reason::BadRequest, message)
 }
 
 #[cfg(test)]

@@ -2,20 +2,20 @@
 //! custom kinds whose definition names the fields.
 
 use serde_json::json;
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 pub(super) use xebec_kinds::scale::{from_object, replicas_path};
 use xebec_model::scale::spec::REPLICAS;
 
-use crate::Target;
+use crate::{Target, bad_request};
 
 /// Validates the body of a scale request and sets its name.
 pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError> {
     let (version, kind) = (scale.api_version(), scale.kind());
     if !matches!(version, "" | "autoscaling/v1") || !matches!(kind, "" | "Scale") {
         let message = format!("{} takes an autoscaling/v1 Scale, not a {version} {kind}", target.qualified());
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request(message));
     }
     if !scale.name().is_empty() && scale.name() != target.name {
         let message = format!(
@@ -23,7 +23,7 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
             scale.name(),
             target.name
         );
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request(message));
     }
     #[allow(clippy::disallowed_methods, reason = "a null is refused, but a field reads it as not set")]
     let replicas = scale.get(REPLICAS.path()).cloned().unwrap_or(json!(0));

@@ -10,8 +10,8 @@ use xebec_model::object;
 use super::DynamicAdmission;
 use super::request_objects::RequestObjects;
 use super::webhook_call::{CallPhase, WebhookCall, internal_error};
-use crate::FieldValidation;
 use crate::verbs::json_patch_operations;
+use crate::{FieldValidation, bad_request};
 
 /// Repeats the server's own stages on an object that a round has changed.
 type RepeatedStages<'a> = &'a (dyn Fn(&mut Object) -> Result<(), ApiError> + Sync);
@@ -195,7 +195,7 @@ impl<'a> MutationRun<'a> {
     ) -> Result<bool, ApiError> {
         let mut patched = call.view.object.clone();
         if patched.is_null() {
-            return Err(ApiError::new(Reason::BadRequest, "a delete has no object to modify"));
+            return Err(bad_request("a delete has no object to modify"));
         }
         json_patch_operations::apply(&mut patched, patch)?;
         self.objects.accept_patched(self.dynamic, version, patched, FieldValidation::Ignore).await

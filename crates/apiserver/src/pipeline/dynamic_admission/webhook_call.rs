@@ -10,6 +10,7 @@ use super::DynamicAdmission;
 use super::configuration::WebhookEndpoint;
 use super::request_objects::RequestObjects;
 use super::response_cache::CallResult;
+use crate::bad_request;
 use crate::pipeline::AdmissionContext;
 
 /// The phase of a call.
@@ -62,8 +63,7 @@ impl DynamicAdmission<'_> {
         let (ctx, webhook) = (self.admission.ctx, &call.endpoint.webhook);
         let name = &webhook.name;
         if ctx.dry_run && !webhook.supports_dry_run {
-            let message = format!("admission webhook {name:?} does not support dry run");
-            return Err(ApiError::new(Reason::BadRequest, message));
+            return Err(bad_request(format!("admission webhook {name:?} does not support dry run")));
         }
         let response = match self.send_unless_cached(call).await? {
             Ok(response) => response,

@@ -1,10 +1,10 @@
 //! Parses the path of a proxied request. This module is pure.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_kinds::resource_table;
 
-use crate::Target;
 use crate::rest::path::decoded;
+use crate::{Target, bad_request};
 
 /// A path such as `/api/v1/namespaces/default/pods/https:web:8443/proxy/index.html`.
 pub(in crate::rest) struct ProxyPath {
@@ -49,15 +49,13 @@ impl<'a> ProxyAddress<'a> {
             _ => {
                 let message =
                     format!("name: {text:?} must be NAME, NAME:PORT, http:NAME:PORT or https:NAME:PORT");
-                Err(ApiError::new(Reason::BadRequest, message))
+                Err(bad_request(message))
             }
         }
     }
 
     pub(super) fn port_number(&self) -> Result<u16, ApiError> {
         let number = self.port.parse().ok().filter(|port| *port > 0);
-        number.ok_or_else(|| {
-            ApiError::new(Reason::BadRequest, format!("port: {:?} must be 1 to 65535", self.port))
-        })
+        number.ok_or_else(|| bad_request(format!("port: {:?} must be 1 to 65535", self.port)))
     }
 }

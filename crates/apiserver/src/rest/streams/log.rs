@@ -11,11 +11,11 @@ use tokio::sync::mpsc;
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::v1;
 
+use super::StreamRequest;
 use super::socket::{self, SocketReader, StreamProtocols};
-use super::{StreamRequest, bad_request};
-use crate::ApiServer;
 use crate::pod_streams::{self, LogStream};
 use crate::request::option_parsing::invalid;
+use crate::{ApiServer, bad_request};
 
 const PROTOCOLS: StreamProtocols =
     StreamProtocols { websocket: &["binary.k8s.io", "base64.binary.k8s.io"], spdy: &[] };

@@ -12,10 +12,10 @@ use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
 use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS, STDERR, STDOUT};
 use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
-use super::{StreamRequest, bad_request, spdy_channels};
+use super::{StreamRequest, spdy_channels};
 use crate::pod_streams::{self, ProcessOutputStream};
 use crate::rest::{Query, reply};
-use crate::{ApiServer, RequestContext, Target};
+use crate::{ApiServer, RequestContext, Target, bad_request};
 
 /// The standard streams that the client requests.
 #[derive(Clone, Copy)]

@@ -21,7 +21,8 @@ use tokio_util::io::ReaderStream;
 use xebec_api::error::ApiError;
 
 use super::message_encoding::MessageEncoding;
-use super::{bad_request, spdy};
+use super::spdy;
+use crate::bad_request;
 use crate::rest::forward::header_tokens;
 
 /// The maximum size of a message. Clients send at most one copy buffer.

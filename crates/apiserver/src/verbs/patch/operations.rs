@@ -13,6 +13,7 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::json_size::{VALUE_BYTES, tree_bytes};
 
 use super::pointer::PointerTarget;
+use crate::bad_request;
 use crate::object_rules::depth::{self, MAX_LEVELS};
 
 /// The maximum number of operations, as in Kubernetes.
@@ -64,8 +65,7 @@ fn apply_until_failure(
 ) -> Result<Option<(usize, OperationError)>, ApiError> {
     let is_operation = |operation: &Value| operation["op"].is_string() && operation["path"].is_string();
     let Some(operations) = patch.as_array().filter(|operations| operations.iter().all(is_operation)) else {
-        let message = "a JSON patch must be a list of operations, each with \"op\" and \"path\"";
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request("a JSON patch must be a list of operations, each with \"op\" and \"path\""));
     };
     let count = operations.len();
     if count > MAX_OPERATIONS {

@@ -9,9 +9,10 @@ use tokio::sync::mpsc;
 use xebec_api::error::ApiError;
 use xebec_rpc::v1::port_forward_request::Message;
 
+use super::super::channels;
 use super::super::socket::{CHANNEL_CAPACITY, SocketReader};
-use super::super::{bad_request, channels};
 use super::relay;
+use crate::bad_request;
 use crate::pod_streams::PodPorts;
 use crate::rest::Query;
 
