@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
-use xebec_model::object::metadata::DELETION_TIMESTAMP;
+use xebec_model::object::metadata::{DELETION_TIMESTAMP, NAMESPACE};
 use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 
 use crate::custom_kinds::custom_storage;
@@ -51,7 +51,7 @@ fn revision(object: &Object) -> u64 {
     object.resource_version().parse().expect("a stored object carries its revision")
 }
 
-/// Adds the allocations and quota updates of a write to its transaction.
+/// The allocations and quota updates that the transaction of a write must include.
 fn allocate(
     admission: &AdmissionContext<'_>,
     old: Option<&Object>,
@@ -135,7 +135,7 @@ fn require_active_namespace(state: &Arc<State>, target: &Target) -> Result<Optio
         let mut error = ApiError::new(Reason::Forbidden, message);
         // By this cause clients detect that a retry is useless.
         let detail = format!("namespace {} is being terminated", target.namespace);
-        error.causes.push(FieldError::new("NamespaceTerminating", "metadata.namespace", detail));
+        error.causes.push(FieldError::new("NamespaceTerminating", NAMESPACE.to_string(), detail));
         return Err(error);
     }
     Ok(Some(Precondition::AtRevision(key, entry.revision)))

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! One task reads each event once. A watcher has a position or a few revisions, and no queue of events, so a
-//! slow one costs no memory. One that no event concerns has neither: it does not run and does not expire.
+//! slow one costs no memory. While no event concerns a watcher, it keeps no position at all, so it neither
+//! runs nor expires.
 
 mod event_history;
 pub(crate) mod shared_results;

@@ -22,7 +22,7 @@ use crate::Store;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3);
 const MAX_CONCURRENT_SWEEPS: usize = 16;
 
-/// The result of the last sweep of each namespace. The first pass after its removal drops the entry.
+/// The result of the last sweep of each namespace. Once a namespace is gone, the next pass drops its entry.
 type SweepResults = BTreeMap<NamespaceId, Option<RemainingContent>>;
 /// The plurals to delete in an API, or `None` while its server is down.
 type SweptApi<'a> = (&'a RemoteApi, Option<Vec<String>>);

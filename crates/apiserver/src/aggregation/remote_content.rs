@@ -1,7 +1,7 @@
 //! [`RemoteContent`]: deletes what one aggregated API has in one namespace.
 //!
-//! No term fences a request to another server. So each deletion first checks, behind a read barrier, that
-//! the name still belongs to the terminating namespace.
+//! Another server does not check the leader's term, so it would also obey a former leader. Each deletion
+//! therefore first checks, behind a read barrier, that the name still belongs to the terminating namespace.
 
 use std::time::Duration;
 

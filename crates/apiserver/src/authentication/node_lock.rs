@@ -20,7 +20,7 @@ pub struct NodeLock {
     pub locked_at: String,
     /// The user who set it.
     pub locked_by: String,
-    /// The keys that the name is known to have had. They join under no name.
+    /// The keys that the name is known to have had. None of them may join again, under any name.
     pub keys: BTreeSet<String>,
     /// The ids of the join tokens at that time. The host may have them, so they do not admit a successor.
     pub tokens: BTreeSet<String>,

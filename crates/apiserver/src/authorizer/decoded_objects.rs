@@ -56,7 +56,8 @@ impl<T: Clone> DecodedObjects<T> {
         changes
     }
 
-    /// The objects that the state's events name. Without these events, all that either side has.
+    /// The objects that have an event since the last update. If these events are not available, all objects
+    /// that are in the state or were decoded before.
     fn possibly_changed(&self, state: &State, resource: &str) -> Vec<NamespacedName> {
         let known = self.changed_at.filter(|known| *known <= state.changed_at(resource));
         if let Some(events) = known.and_then(|known| state.events(resource, known).ok()) {

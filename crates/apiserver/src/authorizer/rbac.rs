@@ -80,7 +80,7 @@ pub(crate) struct SubjectGrants {
 }
 
 impl SubjectGrants {
-    /// The index of a state, from the index of any other state.
+    /// Brings the index to a state, which may be newer or older than the one that it describes now.
     pub(super) fn updated(mut self, state: &State) -> Self {
         self.roles.update(state, ROLES, |role| PolicyRule::from_role(role).into());
         if !self.cluster_roles.update(state, CLUSTER_ROLES, decode_cluster_role).is_empty() {

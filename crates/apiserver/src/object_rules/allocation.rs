@@ -155,15 +155,16 @@ impl AllocationPlanner<'_> {
             requested = first.or(kept).unwrap_or_default().to_owned();
         }
         let ip = match requested.as_str() {
-            "None" => "None".to_owned(),
-            "" => match self.free_ip() {
-                Some(ip) => ip.to_string(),
-                None => return self.refuse("spec.clusterIP", "the service range has no free address".into()),
-            },
-            requested => match self.check_requested_ip(requested, new) {
-                Ok(()) => requested.to_owned(),
-                Err(detail) => return self.refuse("spec.clusterIP", detail),
-            },
+            "None" => Ok("None".to_owned()),
+            "" => self
+                .free_ip()
+                .map(|ip| ip.to_string())
+                .ok_or_else(|| "the service range has no free address".to_owned()),
+            requested => self.check_requested_ip(requested, new).map(|()| requested.to_owned()),
+        };
+        let ip = match ip {
+            Ok(ip) => ip,
+            Err(detail) => return self.refuse(&spec::CLUSTER_IP.to_string(), detail),
         };
         spec::CLUSTER_IPS.set(new, [&ip]);
         spec::CLUSTER_IP.set(new, ip);

@@ -84,7 +84,7 @@ fn is_component(admission: &AdmissionContext<'_>) -> bool {
     admission.ctx.fence.is_some() || admission.ctx.user.node().is_some()
 }
 
-/// `stored` is what the stored object permits. Only an object over the limit needs it.
+/// `stored` returns the count that the stored object allows. It is called only for a count over the limit.
 fn check_limit(
     unit: &str,
     count: usize,

@@ -29,12 +29,14 @@ pub(crate) fn parse_delete_options(
     }
     let dry_run_values = delete_options::DRY_RUN.get(body);
     if dry_run_values.clone().count() != dry_run_values.len() {
-        return Err(invalid("dryRun", "Invalid value: must be a list, such as [\"All\"]"));
+        let detail = "Invalid value: must be a list, such as [\"All\"]";
+        return Err(invalid(delete_options::DRY_RUN.name(), detail));
     }
     let grace_seconds = match delete_options::GRACE_PERIOD_SECONDS.json(body) {
         None => None,
         Some(value) => Some(value.as_u64().ok_or_else(|| {
-            invalid("gracePeriodSeconds", format!("Invalid value: {value}: must be a non-negative integer"))
+            let detail = format!("Invalid value: {value}: must be a non-negative integer");
+            invalid(delete_options::GRACE_PERIOD_SECONDS.name(), detail)
         })?),
     };
     let orphan = delete_options::ORPHAN_DEPENDENTS.find(body);

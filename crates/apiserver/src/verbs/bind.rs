@@ -66,7 +66,7 @@ impl ApiServer {
         target.check_name()?;
         let (kind, node) = (binding::target::KIND.get(body), binding::target::NAME.get(body));
         if !matches!(kind, "" | "Node") || node.is_empty() {
-            let cause = FieldError::required("target.name", "the name of a Node");
+            let cause = FieldError::required(binding::target::NAME.to_string(), "the name of a Node");
             return Err(ApiError::invalid("", "Binding", &target.name, vec![cause]));
         }
         let binding = Binding {

@@ -31,7 +31,7 @@ pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError>
     if !is_valid {
         let detail =
             format!("Invalid value: {replicas}: must be a number that is greater than or equal to 0");
-        let cause = FieldError::invalid("spec.replicas", detail);
+        let cause = FieldError::invalid(REPLICAS.to_string(), detail);
         return Err(ApiError::invalid("autoscaling", "Scale", &target.name, vec![cause]));
     }
     Ok(())

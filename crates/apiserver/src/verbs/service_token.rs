@@ -9,6 +9,7 @@ use xebec_api::error::{ApiError, FieldError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_kinds::resource_table;
+use xebec_model::field::Field;
 use xebec_model::token_request::spec::{self, bound_object_ref};
 use xebec_model::{object, pod};
 use xebec_state::State;
@@ -93,8 +94,8 @@ fn node_claim(state: &State, pod: &Object) -> Option<ObjectClaim> {
     Some(ObjectClaim { name: name.to_owned(), uid: uid.unwrap_or_default() })
 }
 
-fn invalid(target: &Target, field: &str, detail: String) -> ApiError {
-    let cause = FieldError::invalid(field, detail);
+fn invalid<T>(target: &Target, field: Field<Object, T>, detail: String) -> ApiError {
+    let cause = FieldError::invalid(field.to_string(), detail);
     ApiError::invalid("authentication.k8s.io", "TokenRequest", &target.name, vec![cause])
 }
 
@@ -109,7 +110,7 @@ fn lifetime(target: &Target, request: &Object) -> Result<i64, ApiError> {
     let detail = format!(
         "Invalid value: {requested}: may not specify a duration less than 10 minutes or more than 2^32 seconds"
     );
-    Err(invalid(target, "spec.expirationSeconds", detail))
+    Err(invalid(target, spec::EXPIRATION_SECONDS, detail))
 }
 
 fn audiences(request: &Object, issuer: &str) -> Vec<String> {
@@ -124,7 +125,7 @@ fn find_pod(state: &State, target: &Target, request: &Object) -> Result<Option<O
     }
     let name = bound_object_ref::NAME.get(request);
     if bound_object_ref::KIND.get(request) != "Pod" || name.is_empty() {
-        return Err(invalid(target, "spec.boundObjectRef", "must refer to a Pod by name".to_owned()));
+        return Err(invalid(target, spec::BOUND_OBJECT_REF, "must refer to a Pod by name".to_owned()));
     }
     let row = resource_table::find("", "pods").expect("pods are in the table");
     let pod = read(state, &Target::object(row, &target.namespace, name))?;
@@ -143,7 +144,7 @@ fn check_pod(target: &Target, request: &Object, pod: &Object) -> Result<(), ApiE
     }
     if pod::spec::SERVICE_ACCOUNT_NAME.get(pod) != target.name {
         let detail = format!("pod {:?} does not run as ServiceAccount {:?}", pod.name(), target.name);
-        return Err(invalid(target, "spec.boundObjectRef", detail));
+        return Err(invalid(target, spec::BOUND_OBJECT_REF, detail));
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Fetches and caches the public keys of an OpenID provider.
 //!
-//! Anybody can send a token with an unknown key ID, so fetches have a minimum distance. The last keys
-//! stay valid while the provider is down.
+//! Anybody can send a token with an unknown key ID, so a minimum time passes between two fetches. The last
+//! keys stay valid while the provider is down.
 
 #![allow(clippy::disallowed_methods, reason = "the documents of a provider are no Kubernetes objects")]
 

@@ -1,6 +1,7 @@
 //! Asks a webhook for the user of a token, with a TokenReview.
 //!
-//! Answers are cached by the hash of the token. A failed call is not, nor a refusal with an error.
+//! Answers are cached by the hash of the token. A failed call is not cached, and neither is a refusal in
+//! which the webhook reports an error.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;

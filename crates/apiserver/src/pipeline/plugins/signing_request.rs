@@ -29,8 +29,9 @@ pub(crate) fn check(
     if old.is_some() || !is_signing_request(admission) {
         return Ok(());
     }
-    let request = CertificateRequest::from_object(new)
-        .map_err(|why| invalid(new, FieldError::invalid("spec.request", format!("Invalid value: {why}"))))?;
+    let request = CertificateRequest::from_object(new).map_err(|why| {
+        invalid(new, FieldError::invalid(spec::REQUEST.to_string(), format!("Invalid value: {why}")))
+    })?;
     let signer = spec::SIGNER_NAME.get(new);
     if !SIGNERS.contains(&signer) {
         return Ok(());
@@ -58,10 +59,10 @@ pub(crate) fn admit_status(
         return Ok(());
     }
     check_verdicts(new, old, admission.target.subresource == "approval").map_err(|why| {
-        invalid(new, FieldError::forbidden("status.conditions", format!("Forbidden: {why}")))
+        invalid(new, FieldError::forbidden(CONDITIONS.to_string(), format!("Forbidden: {why}")))
     })?;
     check_certificate(new, old).map_err(|why| {
-        invalid(new, FieldError::forbidden("status.certificate", format!("Forbidden: {why}")))
+        invalid(new, FieldError::forbidden(CERTIFICATE.to_string(), format!("Forbidden: {why}")))
     })?;
     let is_verdict = |entry: &&mut Condition| VERDICTS.contains(&condition::TYPE.get(entry));
     for verdict in CONDITIONS.items_mut(new).filter(is_verdict) {

@@ -24,7 +24,8 @@ pub(crate) fn add(admission: &AdmissionContext<'_>, pod: &mut Object) -> Result<
     Ok(())
 }
 
-/// Whether a pod gets a token: it does unless it or else its ServiceAccount opts out.
+/// Whether a pod gets a token: the pod's own setting decides, then that of its ServiceAccount.
+/// Without either, it gets one.
 pub(crate) fn is_wanted(pod: &Object, account: Option<&Object>) -> bool {
     let of_account = || service_account::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(account?);
     spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(pod).or_else(of_account).unwrap_or(true)

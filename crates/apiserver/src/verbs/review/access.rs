@@ -39,8 +39,8 @@ pub(super) fn evaluate(
             }
             _ => {
                 let detail = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
-                let cause =
-                    FieldError::invalid("spec.resourceAttributes", format!("Invalid value: {detail}"));
+                let field = spec::RESOURCE_ATTRIBUTES.to_string();
+                let cause = FieldError::invalid(field, format!("Invalid value: {detail}"));
                 return Err(ApiError::invalid("authorization.k8s.io", review.kind(), "", vec![cause]));
             }
         };
@@ -53,12 +53,13 @@ pub(super) fn subject(target: &Target, review: &Object) -> Result<User, ApiError
     let user = User { name: spec::USER.get(review).to_owned(), groups, ..User::default() };
     let mut causes = Vec::new();
     if user.name.is_empty() && user.groups.is_empty() {
-        causes.push(FieldError::required("spec.user", "at least one of user or group must be specified"));
+        let detail = "at least one of user or group must be specified";
+        causes.push(FieldError::required(spec::USER.to_string(), detail));
     }
     let namespace = resource_attributes::NAMESPACE.get(review);
     if target.row.namespaced && namespace != target.namespace {
         let detail = format!("Invalid value: {namespace:?}: must match metadata.namespace");
-        causes.push(FieldError::invalid("spec.resourceAttributes.namespace", detail));
+        causes.push(FieldError::invalid(resource_attributes::NAMESPACE.to_string(), detail));
     }
     if causes.is_empty() {
         return Ok(user);

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
-use xebec_model::{resource_rule, self_subject_rules_review, subject_rules_review_status};
+use xebec_model::self_subject_rules_review::spec::NAMESPACE;
+use xebec_model::{resource_rule, subject_rules_review_status};
 use xebec_state::State;
 
 use crate::authorizer::{PolicyRule, RuleValues};
@@ -21,9 +22,9 @@ pub(super) fn evaluate(
     user: &User,
     review: &Object,
 ) -> Result<Value, ApiError> {
-    let namespace = self_subject_rules_review::spec::NAMESPACE.get(review);
+    let namespace = NAMESPACE.get(review);
     if namespace.is_empty() {
-        let cause = FieldError::required("spec.namespace", "no namespace on request");
+        let cause = FieldError::required(NAMESPACE.to_string(), "no namespace on request");
         return Err(ApiError::invalid("authorization.k8s.io", review.kind(), "", vec![cause]));
     }
     let (mut resources, mut paths) = (Vec::new(), Vec::new());

@@ -16,7 +16,7 @@ pub(super) async fn evaluate(
 ) -> Result<Value, ApiError> {
     let token = spec::TOKEN.get(review);
     if token.is_empty() {
-        let cause = FieldError::required("spec.token", "the token to review");
+        let cause = FieldError::required(spec::TOKEN.to_string(), "the token to review");
         return Err(ApiError::invalid("authentication.k8s.io", review.kind(), "", vec![cause]));
     }
     let issuer = service_account::issuer(&authentication.settings.cluster_domain);
