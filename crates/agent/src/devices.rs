@@ -13,7 +13,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Mutex;
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, Client};
 use xebec_model::pod::{self, DeviceClaimEntry, EXTENDED_RESOURCES_ENTRY, device_claims, is_terminal};
@@ -119,16 +118,13 @@ impl DeviceClaims {
         Ok(claim)
     }
 
-    /// Runs until the agent stops. The cache of pods must be synced: the claims of pods that it does not
-    /// list are unprepared.
-    pub(crate) async fn maintain(self: Arc<Self>, stop: CancellationToken) {
-        let release = async {
-            loop {
-                self.release_unused(&mut *self.prepared.lock().await).await;
-                tokio::time::sleep(RELEASE_INTERVAL).await;
-            }
-        };
-        stop.run_until_cancelled(release).await;
+    /// Never returns. The cache of pods must be synced: the claims of pods that it does not list are
+    /// unprepared.
+    pub(crate) async fn maintain(self: Arc<Self>) {
+        loop {
+            self.release_unused(&mut *self.prepared.lock().await).await;
+            tokio::time::sleep(RELEASE_INTERVAL).await;
+        }
     }
 
     /// Unprepares the claims whose pods have all ended. A failure is tried again at the next call.

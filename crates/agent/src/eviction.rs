@@ -22,7 +22,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::pod::is_terminal;
@@ -92,8 +91,8 @@ impl EvictionLoop {
         self.pressure.subscribe()
     }
 
-    /// Monitors the node until the agent stops, and sends the pods to evict to `victims`, one at a time.
-    pub(crate) async fn run(mut self, victims: mpsc::Sender<EvictionVictim>, stop: CancellationToken) {
+    /// Monitors the node, and sends the pods to evict to `victims`, one at a time.
+    pub(crate) async fn run(mut self, victims: mpsc::Sender<EvictionVictim>) {
         let limits = StorageLimitLoop {
             runtime: self.runtime.clone(),
             data_dir: self.data_dir.clone(),
@@ -108,7 +107,6 @@ impl EvictionLoop {
         tokio::select! {
             () = relieve_pressure => {}
             () = limits.run(&victims) => {}
-            () = stop.cancelled() => {}
         }
     }
 

@@ -17,7 +17,7 @@ use crate::join::masters::connect;
 use crate::join::pki::NodePki;
 use crate::metrics::NodeMetrics;
 use crate::node::host_resources::{HostMonitor, HostResources};
-use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks, watch_services};
+use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks, until_stopped, watch_services};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
 use crate::session::stats_service::StatsService;
@@ -37,7 +37,7 @@ pub async fn run_hollow(
     let (client, host) = (connect(&config, &pki)?, HostMonitor::new(HostResources::new));
     let PodTasks { mut tasks, health, .. } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
-    tasks.spawn(node_reporter(&config, &client, &clock, &host, health, None).run(stop.clone()));
+    tasks.spawn(until_stopped(&stop, node_reporter(&config, &client, &clock, &host, health, None).run()));
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let node = node_service(&config, &runtime, &clock, &stop);
     let tunnels =

@@ -11,7 +11,6 @@ use std::sync::Arc;
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode};
 use tokio::net::{TcpListener, TcpStream};
-use tokio_util::sync::CancellationToken;
 use xebec_client::Client;
 use xebec_metrics::server::{accept, answer, page_response, text_response};
 
@@ -52,9 +51,9 @@ impl KubeletServer {
         Arc::new(Self { certificate, access: AccessReviewer::new(&config.name, client), metrics })
     }
 
-    /// Serves until the agent stops.
-    pub(crate) async fn run(self: Arc<Self>, listener: TcpListener, stop: CancellationToken) {
-        stop.run_until_cancelled(accept(listener, |stream, _| self.clone().serve_connection(stream))).await;
+    /// Never returns.
+    pub(crate) async fn run(self: Arc<Self>, listener: TcpListener) {
+        accept(listener, |stream, _| self.clone().serve_connection(stream)).await;
     }
 
     async fn serve_connection(self: Arc<Self>, stream: TcpStream) {

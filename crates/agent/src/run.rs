@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
@@ -93,14 +94,15 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
         let server = KubeletServer::new(&config, &client, &pki, &clock, metrics.clone());
-        tasks.spawn(server.run(listener, stop.clone()));
+        tasks.spawn(until_stopped(&stop, server.run(listener)));
     }
     let tunnels = TunnelServer {
         node: node_service(&config, &runtime, &clock, &stop),
         stats: StatsService { runtime: runtime.clone(), metrics },
         csi: CsiRelayService(volumes.csi_drivers()),
     };
-    tasks.spawn(system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone(), stop.clone()));
+    let upgrade = system_pods::upgrade(config.name.clone(), client.clone(), runtime.clone());
+    tasks.spawn(until_stopped(&stop, upgrade));
     let session = MasterSession {
         node_name: config.name.clone(),
         client: client.clone(),
@@ -120,14 +122,16 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         metrics_ports: kubelet_port.into_iter().chain([xebec_metrics::PROXY_PORT]).collect(),
     };
     tasks.spawn(session.run());
-    tasks.spawn(node_reporter(&config, &client, &clock, &host, health, kubelet_port).run(stop.clone()));
+    let reporter = node_reporter(&config, &client, &clock, &host, health, kubelet_port);
+    tasks.spawn(until_stopped(&stop, reporter.run()));
     tasks.spawn(network.run(stop.clone()));
-    tasks.spawn(drain::socket::serve(config.data_dir.clone(), drains.clone(), stop.clone()));
+    tasks.spawn(until_stopped(&stop, drain::socket::serve(config.data_dir.clone(), drains.clone())));
+    let inhibitor = ShutdownInhibitor::new(drains, clock.clone());
     match zbus::Address::system() {
-        Ok(bus) => drop(tasks.spawn(ShutdownInhibitor::new(drains, clock.clone()).run(bus, stop.clone()))),
+        Ok(bus) => drop(tasks.spawn(until_stopped(&stop, inhibitor.run(bus)))),
         Err(error) => tracing::warn!(%error, "DBUS_SYSTEM_BUS_ADDRESS is invalid: correct or unset it"),
     }
-    tasks.spawn(keep_renewed(config, client, pki, clock, stop.clone()));
+    tasks.spawn(until_stopped(&stop, keep_renewed(config, client, pki, clock)));
 
     Box::pin(fencing.run(Clock::since_boot(), stop.clone())).await?;
     stop.cancelled().await;
@@ -224,20 +228,19 @@ pub(crate) fn spawn_pod_tasks(
     let caches = [pods.clone(), services.clone()];
     let lists = RequiredLists(vec![("Pods", pods.clone()), ("Services", services.clone())]);
     let (victims, evictions) = mpsc::channel(1);
-    let image_collection = garbage_collection::run(runtime.clone(), pods.clone(), stop.clone());
-    let volume_upkeep = volumes.clone().maintain(pods.clone(), runtime.clone(), stop.clone());
+    let image_collection = garbage_collection::run(runtime.clone(), pods.clone());
+    let volume_upkeep = volumes.clone().maintain(pods.clone(), runtime.clone());
     let mut tasks = JoinSet::new();
-    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), Box::pin(volume_upkeep)));
-    let device_upkeep = devices.clone().maintain(stop.clone());
-    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), Box::pin(device_upkeep)));
-    tasks.spawn(run_when_synced(caches.clone(), stop.clone(), image_collection));
+    tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(volume_upkeep))));
+    tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(devices.clone().maintain()))));
+    tasks.spawn(until_stopped(stop, when_synced(caches.clone(), image_collection)));
     tasks.spawn(supervisor.run(pods, pod_changes, evictions));
-    tasks.spawn(run_when_synced(caches, stop.clone(), eviction.run(victims, stop.clone())));
+    tasks.spawn(until_stopped(stop, when_synced(caches, eviction.run(victims))));
     tasks.spawn(static_pods.run());
     if let Some(pinning) = cpu_pinning {
         tasks.spawn(pinning.run(stop.clone()));
     }
-    tasks.spawn(event_sender.run(queued_events, stop.clone()));
+    tasks.spawn(until_stopped(stop, event_sender.run(queued_events)));
     tasks.spawn(drain_loop.run(stop.clone()));
     PodTasks {
         tasks,
@@ -258,21 +261,25 @@ pub(crate) fn spawn_storage_tasks(
     stop: &CancellationToken,
 ) {
     let kubelet_dir = DataDir::new(&config.data_dir).kubelet_dir();
-    tasks.spawn(
-        PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler()]).run(stop.clone()),
-    );
-    tasks.spawn(volumes.clone().report_to_node(stop.clone()));
-    tasks.spawn(volumes.clone().reclaim_local_paths(stop.clone()));
+    let plugins = PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler()]);
+    tasks.spawn(until_stopped(stop, plugins.run()));
+    tasks.spawn(until_stopped(stop, volumes.clone().report_to_node()));
+    tasks.spawn(until_stopped(stop, volumes.clone().reclaim_local_paths()));
 }
 
-/// Runs a task once each cache has its first complete list, unless the agent stops before that.
-async fn run_when_synced(caches: [Arc<Cache>; 2], stop: CancellationToken, task: impl Future<Output = ()>) {
-    for cache in &caches {
-        if stop.run_until_cancelled(cache.synced()).await != Some(true) {
-            return;
-        }
+/// Drops a task when the agent stops. A task that must finish something first takes the token itself.
+pub(crate) fn until_stopped<F: Future>(
+    stop: &CancellationToken,
+    task: F,
+) -> impl Future<Output = ()> + use<F> {
+    stop.clone().run_until_cancelled_owned(Box::pin(task)).map(drop)
+}
+
+/// Runs a task once both caches have their first complete list.
+async fn when_synced([pods, services]: [Arc<Cache>; 2], task: impl Future<Output = ()>) {
+    if pods.synced().await && services.synced().await {
+        task.await;
     }
-    task.await;
 }
 
 fn container_spec_builder(

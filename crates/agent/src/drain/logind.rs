@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
 use zbus::proxy::CacheProperties;
 use zbus::{Address, OwnedFd, Proxy};
 
@@ -35,19 +34,16 @@ impl ShutdownInhibitor {
         Self { requests, clock, lock: None }
     }
 
-    /// Follows the logind on this bus until the agent stops.
-    pub(crate) async fn run(mut self, bus: Address, stop: CancellationToken) {
-        let follow = async {
-            loop {
-                if let Err(error) = self.follow_logind(bus.clone()).await {
-                    tracing::debug!(%error, "the system bus is not available");
-                }
-                // Without the bus, the lock would delay a shutdown that the agent does not hear of.
-                self.lock.take_if(|_| !self.requests.is_shutting_down());
-                sleep(RECONNECT_INTERVAL).await;
+    /// Follows the logind on this bus. Never returns.
+    pub(crate) async fn run(mut self, bus: Address) {
+        loop {
+            if let Err(error) = self.follow_logind(bus.clone()).await {
+                tracing::debug!(%error, "the system bus is not available");
             }
-        };
-        stop.run_until_cancelled(follow).await;
+            // Without the bus, the lock would delay a shutdown that the agent does not hear of.
+            self.lock.take_if(|_| !self.requests.is_shutting_down());
+            sleep(RECONNECT_INTERVAL).await;
+        }
     }
 
     /// Returns when the connection ends.

@@ -10,7 +10,6 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::task::JoinSet;
-use tokio_util::sync::CancellationToken;
 
 use super::requests::DrainRequests;
 use crate::error::AgentError;
@@ -64,10 +63,10 @@ fn socket_path(folder: &File) -> String {
     format!("/proc/self/fd/{}/{SOCKET_FILE}", folder.as_raw_fd())
 }
 
-/// Answers commands until the agent stops. The caller holds the lock of the folder.
-pub(crate) async fn serve(data_dir: PathBuf, requests: DrainRequests, stop: CancellationToken) {
+/// Answers commands. The caller holds the lock of the folder.
+pub(crate) async fn serve(data_dir: PathBuf, requests: DrainRequests) {
     match listen(&data_dir) {
-        Ok(listener) => drop(stop.run_until_cancelled(accept_clients(listener, requests)).await),
+        Ok(listener) => accept_clients(listener, requests).await,
         // A full disk must not stop the pods.
         Err(error) => tracing::warn!(%error, "failed to create {SOCKET_FILE}: `xebec drain` will not work"),
     }

@@ -2,7 +2,6 @@
 
 use serde_json::json;
 use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Client, Patch, Reason};
@@ -18,17 +17,11 @@ pub(crate) struct EventSender {
 }
 
 impl EventSender {
-    /// Sends queued events until the agent stops.
-    pub(crate) async fn run(self, mut queue: mpsc::Receiver<PodEvent>, stop: CancellationToken) {
+    /// Sends queued events until no recorder is left.
+    pub(crate) async fn run(self, mut queue: mpsc::Receiver<PodEvent>) {
         let mut correlator = EventCorrelator::default();
-        loop {
-            let event = tokio::select! {
-                event = queue.recv() => event,
-                () = stop.cancelled() => return,
-            };
-            let Some(event) = event else { return };
-            let sent = stop.run_until_cancelled(self.send(&mut correlator, &event)).await;
-            if let Some(Err(error)) = sent {
+        while let Some(event) = queue.recv().await {
+            if let Err(error) = self.send(&mut correlator, &event).await {
                 tracing::debug!(%error, reason = event.reason, "failed to send event");
             }
         }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use rcgen::KeyPair;
-use tokio_util::sync::CancellationToken;
 use xebec_client::Client;
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
@@ -21,24 +20,12 @@ use crate::error::AgentError;
 const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// Checks the certificate at the start and then every hour, so that agents which restart often renew it too.
-pub(crate) async fn keep_renewed(
-    config: AgentConfig,
-    client: Client,
-    pki: NodePki,
-    clock: Clock,
-    stop: CancellationToken,
-) {
+pub(crate) async fn keep_renewed(config: AgentConfig, client: Client, pki: NodePki, clock: Clock) {
     loop {
-        let check = async {
-            let now = clock.now();
-            if let Err(error) = renew_if_due(&config, &client, &pki, now).await {
-                tracing::error!(%error, "failed to renew the certificate; retrying in an hour");
-            }
-            tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
-        };
-        if stop.run_until_cancelled(check).await.is_none() {
-            return;
+        if let Err(error) = renew_if_due(&config, &client, &pki, clock.now()).await {
+            tracing::error!(%error, "failed to renew the certificate; retrying in an hour");
         }
+        tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
     }
 }
 

@@ -8,7 +8,6 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{Client, Patch, Reason};
@@ -54,8 +53,8 @@ pub(crate) struct NodeHealth {
 }
 
 impl NodeReporter {
-    /// Registers the node and updates its status until the agent stops.
-    pub(crate) async fn run(mut self, stop: CancellationToken) {
+    /// Registers the node and updates its status. Never returns.
+    pub(crate) async fn run(mut self) {
         for (key, value) in split_labels(&self.configured_labels).1 {
             let (node, command) = (&self.name, format!("xctl label node {} {key}={value}", self.name));
             tracing::warn!(
@@ -67,8 +66,7 @@ impl NodeReporter {
         loop {
             self.health.pressure.mark_unchanged();
             self.health.drain_orders.mark_unchanged();
-            let Some(outcome) = stop.run_until_cancelled(self.report()).await else { return };
-            let wait = match outcome {
+            let wait = match self.report().await {
                 Ok(()) => CHECK_INTERVAL,
                 Err(error) => {
                     tracing::warn!(%error, "failed to update node status");
@@ -80,7 +78,6 @@ impl NodeReporter {
                 // Pressure is reported at once: the scheduler may be about to send more pods.
                 Ok(()) = self.health.pressure.changed() => {}
                 Ok(()) = self.health.drain_orders.changed() => {}
-                () = stop.cancelled() => return,
             }
         }
     }

@@ -8,7 +8,6 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Client, DeleteParams, ListParams};
 use xebec_model::pod::{self, is_ready, is_terminal};
@@ -28,23 +27,15 @@ enum UpgradeStep<'a> {
     Done,
 }
 
-/// Runs until no system pod of this node is outdated, or the agent stops.
-pub(crate) async fn upgrade(
-    node_name: String,
-    client: Client,
-    runtime: Arc<dyn Runtime>,
-    stop: CancellationToken,
-) {
+/// Runs until no system pod of this node is outdated.
+pub(crate) async fn upgrade(node_name: String, client: Client, runtime: Arc<dyn Runtime>) {
     let image = system_image_name(SYSTEM_IMAGE_TAG);
     let Ok(Some(current)) = runtime.image_status(&image).await else {
         return tracing::warn!(image, "cannot read the system image: system pods are not upgraded");
     };
-    let step = || async {
+    loop {
         tokio::time::sleep(STEP_INTERVAL).await;
-        execute_step(&client, &node_name, &image, &current.digest).await
-    };
-    while let Some(outcome) = stop.run_until_cancelled(step()).await {
-        match outcome {
+        match execute_step(&client, &node_name, &image, &current.digest).await {
             Ok(ControlFlow::Break(())) => return,
             Ok(ControlFlow::Continue(())) => {}
             Err(error) => tracing::debug!(%error, "cannot upgrade the system pods; retrying"),

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 use xebec_client::Backoff;
 
 use super::kubelet_dir::KubeletDir;
@@ -42,16 +41,13 @@ impl PluginWatcher {
         Self { dir, handlers }
     }
 
-    /// Runs until the agent stops.
-    pub(crate) async fn run(self, stop: CancellationToken) {
+    /// Never returns.
+    pub(crate) async fn run(self) {
         let mut sockets = BTreeMap::new();
-        let watch = async {
-            loop {
-                self.scan(&mut sockets).await;
-                tokio::time::sleep(SCAN_INTERVAL).await;
-            }
-        };
-        stop.run_until_cancelled(watch).await;
+        loop {
+            self.scan(&mut sockets).await;
+            tokio::time::sleep(SCAN_INTERVAL).await;
+        }
     }
 
     async fn scan(&self, sockets: &mut BTreeMap<SocketIdentity, SocketState>) {

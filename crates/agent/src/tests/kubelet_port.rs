@@ -15,7 +15,6 @@ use rustls::ClientConfig;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsConnector;
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::fake::{FakeMaster, Fault, client_for};
 use xebec_client::{ApiError, Reason};
@@ -53,7 +52,7 @@ impl TestPort {
         let address = listener.local_addr().expect("bound");
         let metrics = NodeMetrics { node_name: config.name.clone(), runtime: cluster.runtime.clone() };
         let server = KubeletServer::new(&config, &client_for(&[&api]), &pki, &Clock::wall(), metrics);
-        tokio::spawn(server.run(listener, CancellationToken::new()));
+        tokio::spawn(server.run(listener));
         Self { cluster, api, ca, address }
     }
 

@@ -132,7 +132,7 @@ impl TestCluster {
     pub(super) fn spawn_node_reporter(&self) -> JoinHandle<()> {
         let health = self.pod_tasks.health.clone();
         let reporter = run::node_reporter(&self.config, &self.client, &self.clock, &self.host, health, None);
-        tokio::spawn(reporter.run(self.stop.clone()))
+        tokio::spawn(run::until_stopped(&self.stop, reporter.run()))
     }
 
     /// Makes the next node reporter depend on one more list.

@@ -122,7 +122,7 @@ async fn lock_is_held_until_the_node_is_drained_and_taken_again_after_a_cancel()
     let requests = DrainRequests::load(dir.path().join("drained"));
     let inhibitor = ShutdownInhibitor::new(requests.clone(), Clock::wall());
     tokio::select! {
-        () = inhibitor.run(bus.clone(), CancellationToken::new()) => panic!("the inhibitor ended"),
+        () = inhibitor.run(bus.clone()) => panic!("the inhibitor ended"),
         played = tokio::time::timeout(Duration::from_secs(60), play_shutdown(bus, &requests)) => played.expect("in time"),
     }
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::{container, pod, volume};
@@ -11,10 +10,11 @@ use xebec_runtime::Runtime;
 
 const COLLECTION_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Collects images until the agent stops. `pods` must be synced: images that it does not name may be removed.
-pub(crate) async fn run(runtime: Arc<dyn Runtime>, pods: Arc<Cache>, stop: CancellationToken) {
-    while stop.run_until_cancelled(collect(&*runtime, &pods)).await.is_some() {
-        stop.run_until_cancelled(tokio::time::sleep(COLLECTION_INTERVAL)).await;
+/// Never returns. `pods` must be synced: images that it does not name may be removed.
+pub(crate) async fn run(runtime: Arc<dyn Runtime>, pods: Arc<Cache>) {
+    loop {
+        collect(&*runtime, &pods).await;
+        tokio::time::sleep(COLLECTION_INTERVAL).await;
     }
 }
 

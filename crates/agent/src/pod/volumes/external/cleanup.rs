@@ -4,7 +4,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
 use xebec_model::pod::is_terminal;
@@ -20,13 +19,8 @@ const RELEASE_INTERVAL: Duration = Duration::from_secs(2);
 const REFRESH_INTERVAL: Duration = Duration::from_secs(30);
 
 impl ExternalVolumes {
-    /// Runs until the agent stops. `pods` must be synced: the volumes of pods that it does not list are released.
-    pub(crate) async fn maintain(
-        self: Arc<Self>,
-        pods: Arc<Cache>,
-        runtime: Arc<dyn Runtime>,
-        stop: CancellationToken,
-    ) {
+    /// Never returns. `pods` must be synced: the volumes of pods that it does not list are released.
+    pub(crate) async fn maintain(self: Arc<Self>, pods: Arc<Cache>, runtime: Arc<dyn Runtime>) {
         let release = async {
             loop {
                 if let Err(error) = self.release_unused(&pods, &*runtime).await {
@@ -46,7 +40,7 @@ impl ExternalVolumes {
                 }
             }
         };
-        stop.run_until_cancelled(Box::pin(futures::future::join(release, refresh))).await;
+        Box::pin(futures::future::join(release, refresh)).await;
     }
 
     async fn release_unused(&self, pods: &Cache, runtime: &dyn Runtime) -> Result<(), VolumeError> {

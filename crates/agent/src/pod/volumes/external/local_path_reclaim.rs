@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, DeleteParams, ListParams, Reason};
 use xebec_model::persistent_volume::KIND as VOLUMES;
@@ -22,8 +21,8 @@ use crate::pod::volumes::error::VolumeError;
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 impl ExternalVolumes {
-    /// Runs until the agent stops.
-    pub(crate) async fn reclaim_local_paths(self: Arc<Self>, stop: CancellationToken) {
+    /// Never returns.
+    pub(crate) async fn reclaim_local_paths(self: Arc<Self>) {
         if let Err(error) = self.local_path.first_start() {
             tracing::warn!(%error, "failed to record the node's first start");
         }
@@ -33,19 +32,16 @@ impl ExternalVolumes {
         let (cache, mut changes) = Cache::start_with(self.client.clone(), selection, extract);
         let is_due =
             |volume: &Option<Object>| volume.iter().any(|volume| self.local_path.folder(volume).is_some());
-        let reclaim = async {
-            loop {
-                if cache.list().iter().any(|volume| is_due(volume))
-                    && let Err(error) = self.reclaim_released(&selector).await
-                {
-                    tracing::warn!(error, "failed to delete a released volume; retrying");
-                }
-                // A change, missed changes and the end of the pause all lead to another look.
-                let _ = timeout(RETRY_INTERVAL, changes.recv()).await;
-                changes = changes.resubscribe();
+        loop {
+            if cache.list().iter().any(|volume| is_due(volume))
+                && let Err(error) = self.reclaim_released(&selector).await
+            {
+                tracing::warn!(error, "failed to delete a released volume; retrying");
             }
-        };
-        stop.run_until_cancelled(reclaim).await;
+            // A change, missed changes and the end of the pause all lead to another look.
+            let _ = timeout(RETRY_INTERVAL, changes.recv()).await;
+            changes = changes.resubscribe();
+        }
     }
 
     /// Reads the volumes anew, since the cache may have missed that a user has changed a policy to `Retain`.

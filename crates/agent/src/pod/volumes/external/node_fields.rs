@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
-use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Patch};
 use xebec_model::{node, object};
@@ -19,8 +18,8 @@ use crate::pod::volumes::error::VolumeError;
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 impl ExternalVolumes {
-    /// Runs until the agent stops.
-    pub(crate) async fn report_to_node(self: Arc<Self>, stop: CancellationToken) {
+    /// Never returns.
+    pub(crate) async fn report_to_node(self: Arc<Self>) {
         let field_selector = format!("metadata.name={}", self.node_name);
         let selection = CacheSelection { field_selector, ..CacheSelection::all(node::KIND) };
         let (cache, mut node_changes) = Cache::start(self.client.clone(), selection);
@@ -44,8 +43,7 @@ impl ExternalVolumes {
                 }
             }
         };
-        let follow_limits = self.csi.follow_volume_limits();
-        stop.run_until_cancelled(Box::pin(futures::future::join(report, follow_limits))).await;
+        Box::pin(futures::future::join(report, self.csi.follow_volume_limits())).await;
     }
 
     /// `written` has the Node's UID and the drivers that the CSINode was last written for.
