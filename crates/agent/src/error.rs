@@ -1,7 +1,7 @@
 //! The errors that prevent an agent from starting, or end it.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// A fatal error of the agent.
 #[derive(Debug, thiserror::Error)]
@@ -56,4 +56,11 @@ pub enum AgentError {
     /// An error of the container runtime.
     #[error(transparent)]
     Runtime(#[from] xebec_runtime::RuntimeError),
+}
+
+impl AgentError {
+    /// For `map_err`: adds the path to the error of a file operation.
+    pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> Self {
+        |source| Self::Io { path: path.to_owned(), source }
+    }
 }

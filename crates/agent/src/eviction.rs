@@ -184,10 +184,7 @@ impl EvictionLoop {
 
     /// Waits until no container of the pod runs.
     async fn wait_until_ended(&mut self, uid: &str, cause: EvictionCause) -> EvictionProgress {
-        let grace = match cause {
-            EvictionCause::SoftThreshold { grace_seconds } => grace_seconds.max(0).unsigned_abs(),
-            EvictionCause::HardThreshold | EvictionCause::OwnLimit => 0,
-        };
+        let grace = cause.grace_seconds().max(0).unsigned_abs();
         let ended = async {
             loop {
                 tokio::time::sleep(EXIT_POLL_INTERVAL).await;

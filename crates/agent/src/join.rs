@@ -106,7 +106,7 @@ fn read_token(config: &AgentConfig) -> Result<(&Path, String), AgentError> {
     let path = config.token_file.as_deref().ok_or_else(|| {
         AgentError::Join("token_file: specify a file with a node token (`xctl token create`)".to_owned())
     })?;
-    let bytes = fs::read(path).map_err(|source| AgentError::Io { path: path.to_owned(), source })?;
+    let bytes = fs::read(path).map_err(AgentError::at(path))?;
     let text = text_file::decode(bytes);
     Ok((path, text.map_err(|error| AgentError::Join(format!("token_file {}: {error}", path.display())))?))
 }

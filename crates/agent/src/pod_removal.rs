@@ -27,14 +27,14 @@ pub async fn remove_pods(data_dir: &Path) -> Result<(), AgentError> {
 async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), AgentError> {
     let data_dir = match fs::canonicalize(data_dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        resolved => resolved.map_err(|source| AgentError::Io { path: data_dir.to_owned(), source })?,
+        resolved => resolved.map_err(AgentError::at(data_dir))?,
     };
     let _lock = DataDirLock::acquire(&data_dir).await?;
     // Mounts go first, so that no removal of files can descend into one.
     let folders = POD_FOLDERS.map(|name| data_dir.join(name));
     let is_of_pods = |path: &Path| folders.iter().any(|folder| path.starts_with(folder) && path != folder);
     host_mounts::unmount_all(|path| is_of_pods(path) || path.starts_with(data_dir.join(KUBELET_DIR)))
-        .map_err(|source| AgentError::Io { path: data_dir.clone(), source })?;
+        .map_err(AgentError::at(&data_dir))?;
     xebec_runtime::purge_sandboxes(&data_dir, &data_dir.join(RUN_DIR), cgroup_parent).await?;
     disarm_recorded_watchdog(&DataDir::new(&data_dir).lease_record());
     // Like a reboot, this ends a drain.

@@ -19,7 +19,7 @@ pub fn load_registries(
 ) -> Result<RegistriesConfig, AgentError> {
     let from_files = match file {
         Some(path) => {
-            std::fs::metadata(path).map_err(|source| AgentError::Io { path: path.to_owned(), source })?;
+            std::fs::metadata(path).map_err(AgentError::at(path))?;
             RegistriesConfig::load(path)?
         }
         None => load_default_files(Path::new(DEFAULT_REGISTRIES_FILE), Path::new(K3S_REGISTRIES_FILE))?,

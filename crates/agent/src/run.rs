@@ -77,8 +77,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let pki = NodePki::open(&config.data_dir)?;
     let _lock = DataDirLock::acquire(&config.data_dir).await?;
     // Sandboxes reach the volumes by this path, where a symbolic link would point back to the host.
-    let data_dir = std::fs::canonicalize(&config.data_dir);
-    let data_dir = data_dir.map_err(|source| AgentError::Io { path: config.data_dir.clone(), source })?;
+    let data_dir = std::fs::canonicalize(&config.data_dir).map_err(AgentError::at(&config.data_dir))?;
     let config = AgentConfig { data_dir, ..config };
     // Before the join, which ties the node's name to the key in this folder.
     let limits = check_host(&config)?;

@@ -119,6 +119,10 @@ impl MasterSession {
     }
 }
 
+fn unavailable(cause: impl ToString) -> Status {
+    Status::unavailable(cause.to_string())
+}
+
 fn message(message: v1::session_up::Message) -> v1::SessionUp {
     v1::SessionUp { message: Some(message) }
 }

@@ -39,16 +39,15 @@ impl DataDirLock {
     /// [`AgentError::InUse`] with the pid of the other agent.
     pub(crate) async fn acquire(data_dir: &Path) -> Result<Self, AgentError> {
         let path = data_dir.join(LOCK_FILE);
-        let io_error = |source| AgentError::Io { path: path.clone(), source };
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
-        let mut file = options.open(&path).map_err(io_error)?;
+        let mut file = options.open(&path).map_err(AgentError::at(&path))?;
         let (deadline, mut is_logged) = (Instant::now() + LOCK_TIMEOUT, false);
         loop {
             match file.try_lock() {
                 Ok(()) => break,
                 Err(TryLockError::WouldBlock) => {}
-                Err(TryLockError::Error(source)) => return Err(io_error(source)),
+                Err(TryLockError::Error(source)) => return Err(AgentError::Io { path, source }),
             }
             let pid = read_pid(&mut file);
             if Instant::now() >= deadline {

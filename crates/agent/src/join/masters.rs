@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use xebec_client::{Client, Server};
 
-use super::pki::NodePki;
+use super::pki::{NodePki, certificate_error};
 use crate::config::AgentConfig;
 use crate::error::AgentError;
 
@@ -23,7 +23,7 @@ pub fn client(config: &AgentConfig) -> Result<Client, AgentError> {
 /// Returns a client with the credentials in `pki`.
 pub(crate) fn connect(config: &AgentConfig, pki: &NodePki) -> Result<Client, AgentError> {
     let client = Client::new(parse_master_addresses(&known_masters(config, pki))?, &pki.credentials()?);
-    client.map_err(|error| AgentError::Certificate(error.to_string()))
+    client.map_err(certificate_error)
 }
 
 /// The configured masters, then the remembered ones.

@@ -19,8 +19,9 @@ impl NodePki {
     /// that any user could read.
     pub(crate) fn open(data_dir: &Path) -> Result<Self, AgentError> {
         let path = data_dir.join("pki");
-        create_private_folder(data_dir)?;
-        create_private_folder(&path)?;
+        for folder in [data_dir, path.as_path()] {
+            xebec_files::create_private_folder(folder).map_err(AgentError::at(folder))?;
+        }
         Ok(Self(path))
     }
 
@@ -73,16 +74,11 @@ impl NodePki {
     }
 }
 
-fn create_private_folder(path: &Path) -> Result<(), AgentError> {
-    xebec_files::create_private_folder(path)
-        .map_err(|source| AgentError::Io { path: path.to_owned(), source })
-}
-
 pub(super) fn signing_request(key: &KeyPair) -> Result<String, AgentError> {
     let request = CertificateParams::default().serialize_request(key).map_err(certificate_error)?;
     request.pem().map_err(certificate_error)
 }
 
-pub(super) fn certificate_error(error: rcgen::Error) -> AgentError {
-    AgentError::Certificate(error.to_string())
+pub(super) fn certificate_error(cause: impl ToString) -> AgentError {
+    AgentError::Certificate(cause.to_string())
 }

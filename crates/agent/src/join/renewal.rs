@@ -62,6 +62,5 @@ pub(super) async fn renew(client: &Client, pki: &NodePki) -> Result<(), AgentErr
 
 /// Makes the client use the current files from its next connection on.
 fn update_client_credentials(client: &Client, pki: &NodePki) -> Result<(), AgentError> {
-    let updated = client.set_credentials(&pki.credentials()?);
-    updated.map_err(|error| AgentError::Certificate(error.to_string()))
+    client.set_credentials(&pki.credentials()?).map_err(certificate_error)
 }

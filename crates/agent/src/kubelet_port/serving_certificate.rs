@@ -94,9 +94,7 @@ impl ServingCertificate {
     }
 
     fn load_configured(&self, files: &CertificateFiles) -> Result<TlsAcceptor, AgentError> {
-        let read = |path: &Path| {
-            std::fs::read(path).map_err(|source| AgentError::Io { path: path.to_owned(), source })
-        };
+        let read = |path: &Path| std::fs::read(path).map_err(AgentError::at(path));
         self.load(&read(&files.cert_file)?, &read(&files.key_file)?)
     }
 

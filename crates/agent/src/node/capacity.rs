@@ -40,6 +40,16 @@ impl NodeResources {
         always.into_iter().chain(disk).collect()
     }
 
+    /// The amount of a resource such as `cpu`; zero if it is unknown.
+    pub(crate) fn amount(self, resource: &str) -> Quantity {
+        match resource {
+            "cpu" => Quantity::from_millis(signed(self.cpu_millis)),
+            "memory" => Quantity::from_bytes(signed(self.memory_bytes)),
+            "ephemeral-storage" => Quantity::from_bytes(signed(self.disk_bytes.unwrap_or_default())),
+            _ => Quantity::from_value(0),
+        }
+    }
+
     /// The resources without the system's part and the amounts that must stay available.
     fn allocatable(self, reserved: SystemReserved, eviction: &EvictionConfig) -> Self {
         let left = reserved.subtract_from(self);
@@ -60,14 +70,6 @@ fn signed(value: u64) -> i64 {
 
 fn kibibytes(bytes: u64) -> String {
     format!("{}Ki", bytes >> 10)
-}
-
-/// The limits that the downward API reports for containers that set none.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct DefaultLimits {
-    pub(crate) cpu_millis: i64,
-    pub(crate) memory_bytes: i64,
-    pub(crate) disk_bytes: i64,
 }
 
 /// Reads the node's capacity from the host.
@@ -126,16 +128,6 @@ impl CapacityReader {
         }
         let NodeResources { cpu_millis, memory_bytes, .. } = self.reserved.subtract_from(capacity);
         Ok(NodeLimits { cpu_millis, memory_bytes })
-    }
-
-    /// The resources that containers without limits may use.
-    pub(crate) fn default_limits(&self) -> DefaultLimits {
-        let NodeResources { cpu_millis, memory_bytes, disk_bytes } = self.allocatable();
-        DefaultLimits {
-            cpu_millis: signed(cpu_millis),
-            memory_bytes: signed(memory_bytes),
-            disk_bytes: signed(disk_bytes.unwrap_or_default()),
-        }
     }
 }
 

@@ -8,32 +8,21 @@ use xebec_api::quantity::Quantity;
 
 use super::eviction_signal::EvictionSignal;
 
-/// The kubelet's defaults. It has none for process IDs.
-const DEFAULTS: [(EvictionSignal, DefaultLimit); 6] = [
-    (EvictionSignal::Memory, DefaultLimit::Mebibytes(100)),
-    (EvictionSignal::NodeFs, DefaultLimit::Percent(10)),
-    (EvictionSignal::NodeFsInodes, DefaultLimit::Percent(5)),
-    (EvictionSignal::ImageFs, DefaultLimit::Percent(15)),
-    (EvictionSignal::ImageFsInodes, DefaultLimit::Percent(5)),
-    (EvictionSignal::Pids, DefaultLimit::Percent(5)),
-];
 /// Seconds that a condition stays after its threshold was last crossed.
 const DEFAULT_TRANSITION_SECONDS: u64 = 300;
 /// Shares are stored in units of 1/`SHARE_SCALE`.
 const SHARE_SCALE: u32 = 100_000;
 
-enum DefaultLimit {
-    Mebibytes(i64),
-    Percent(u32),
-}
-
-impl DefaultLimit {
-    fn limit(self) -> ThresholdAmount {
-        match self {
-            Self::Mebibytes(count) => ThresholdAmount::Amount(Quantity::from_bytes(count << 20)),
-            Self::Percent(percent) => ThresholdAmount::Share(percent * (SHARE_SCALE / 100)),
-        }
-    }
+/// The kubelet's hard thresholds, and one for process IDs, for which it has none.
+fn default_thresholds() -> [(EvictionSignal, ThresholdAmount); 6] {
+    [
+        (EvictionSignal::Memory, ThresholdAmount::Amount(Quantity::from_bytes(100 << 20))),
+        (EvictionSignal::NodeFs, ThresholdAmount::from_percent(10)),
+        (EvictionSignal::NodeFsInodes, ThresholdAmount::from_percent(5)),
+        (EvictionSignal::ImageFs, ThresholdAmount::from_percent(15)),
+        (EvictionSignal::ImageFsInodes, ThresholdAmount::from_percent(5)),
+        (EvictionSignal::Pids, ThresholdAmount::from_percent(5)),
+    ]
 }
 
 /// When a node is under pressure, and evicts pods.
@@ -78,7 +67,7 @@ impl EvictionConfig {
             EvictionSignal::ImageFs,
             EvictionSignal::ImageFsInodes,
         ];
-        let hard = disks.map(|signal| (signal, DefaultLimit::Percent(1).limit())).into();
+        let hard = disks.map(|signal| (signal, ThresholdAmount::from_percent(1))).into();
         Self { hard, ..Self::default() }
     }
 
@@ -106,8 +95,8 @@ impl EvictionConfig {
             let reclaim = self.minimum_reclaim.get(&signal).copied();
             EvictionThreshold { signal, min_available, reclaim, grace_period }
         };
-        let hard = DEFAULTS.map(|(signal, default)| {
-            threshold(signal, self.hard.get(&signal).copied().unwrap_or_else(|| default.limit()), None)
+        let hard = default_thresholds().map(|(signal, default)| {
+            threshold(signal, self.hard.get(&signal).copied().unwrap_or(default), None)
         });
         let soft = self.soft.iter().map(|(signal, amount)| {
             let seconds = self.soft_grace_seconds.get(signal).copied().unwrap_or_default();
@@ -156,6 +145,10 @@ pub(crate) enum ThresholdAmount {
 }
 
 impl ThresholdAmount {
+    fn from_percent(percent: u32) -> Self {
+        Self::Share(percent * (SHARE_SCALE / 100))
+    }
+
     /// The amount for a capacity.
     pub(crate) fn for_capacity(self, capacity: u64) -> Quantity {
         match self {

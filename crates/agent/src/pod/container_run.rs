@@ -14,14 +14,24 @@ pub(crate) fn parse_run_id(id: &str) -> Option<(&str, u32)> {
     Some((container, attempt.parse().ok()?))
 }
 
+/// The runs in a sandbox, each with its container and its attempt.
+pub(crate) fn all_runs(sandbox: Option<&Sandbox>) -> impl Iterator<Item = ((&str, u32), &ContainerState)> {
+    let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
+    runs.filter_map(|state| Some((parse_run_id(&state.id)?, state)))
+}
+
 /// The latest run of a container, with its attempt.
 pub(crate) fn newest_run<'a>(
     sandbox: Option<&'a Sandbox>,
     container: &str,
 ) -> Option<(u32, &'a ContainerState)> {
-    let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-    let runs = runs.filter_map(|state| Some((parse_run_id(&state.id)?, state)));
-    runs.filter(|((name, _), _)| *name == container).map(|((_, n), state)| (n, state)).max_by_key(|(n, _)| *n)
+    let runs = all_runs(sandbox).filter(|((name, _), _)| *name == container);
+    runs.map(|((_, attempt), state)| (attempt, state)).max_by_key(|(attempt, _)| *attempt)
+}
+
+/// The latest run of a container, if it is running.
+pub(crate) fn active_run<'a>(sandbox: Option<&'a Sandbox>, container: &str) -> Option<&'a ContainerState> {
+    newest_run(sandbox, container).map(|(_, state)| state).filter(|state| is_running(state))
 }
 
 /// The run of a container with this attempt number.

@@ -6,7 +6,7 @@ use xebec_model::{Container, ContainerStatus, container, container_status, pod};
 use xebec_runtime::Sandbox;
 
 use super::api_status::find_status;
-use super::container_run::{is_running, newest_run};
+use super::container_run::{active_run, newest_run};
 
 fn find_ephemeral<'a>(pod: &'a Object, name: &str) -> Option<&'a Container> {
     pod::spec::EPHEMERAL_CONTAINERS.get(pod).find(|container| container::NAME.get(container) == name)
@@ -43,9 +43,9 @@ pub(super) fn target_run(
     let Some(target) = target.filter(|_| !sees_all) else {
         return Ok(None);
     };
-    match newest_run(sandbox, target) {
-        Some((_, state)) if is_running(state) => Ok(Some(state.id.clone())),
-        _ => Err(format!(
+    match active_run(sandbox, target) {
+        Some(state) => Ok(Some(state.id.clone())),
+        None => Err(format!(
             "targetContainerName: container {target:?} is not running: wait for it, or debug without a target"
         )),
     }

@@ -86,11 +86,8 @@ pub(crate) enum WorkerMessage {
     RunFailed { run: String, check: &'static str, grace_seconds: Option<i64> },
     /// The pod's volumes no longer follow the API.
     VolumesNotUpdated { message: String },
-    /// The pod must be evicted. `is_disruption` is true when the node is under pressure, false when the pod
-    /// exceeds its own limit.
-    Evict { message: String, is_disruption: bool },
-    /// The pod must be evicted for a soft threshold, and may take this long to stop.
-    EvictGracefully { message: String, grace_seconds: i64 },
+    /// The pod must be evicted.
+    Evict { message: String, cause: EvictionCause },
 }
 
 /// The pod to evict, and the reason in the words of the kubelet.
@@ -111,6 +108,16 @@ pub(crate) enum EvictionCause {
     },
     /// The pod exceeds its own limit.
     OwnLimit,
+}
+
+impl EvictionCause {
+    /// How long the pod may take to stop. Only a soft threshold leaves it any time.
+    pub(crate) fn grace_seconds(self) -> i64 {
+        match self {
+            Self::SoftThreshold { grace_seconds } => grace_seconds,
+            Self::HardThreshold | Self::OwnLimit => 0,
+        }
+    }
 }
 
 /// Finds an init container or a main container by name.

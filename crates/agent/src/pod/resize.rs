@@ -23,7 +23,7 @@ use self::allocator::ResizeRefusal;
 use self::pod_size::PodSize;
 use self::totals::PodTotals;
 use super::api_status::reported_running;
-use super::container_run::{is_running, newest_run};
+use super::container_run::active_run;
 use super::model::BoundPod;
 use super::runtime_spec::resources::effective_resources;
 
@@ -89,10 +89,8 @@ impl PodSizing {
         }
         for container in pod::regular_containers(&bound.object) {
             let name = container::NAME.get(container);
-            let run = newest_run(Some(sandbox), name).filter(|(_, run)| is_running(run));
-            let Some((_, run)) = run.filter(|(_, run)| self.run_size(name, &run.id).is_none()) else {
-                continue;
-            };
+            let run = active_run(Some(sandbox), name);
+            let Some(run) = run.filter(|run| self.run_size(name, &run.id).is_none()) else { continue };
             let mut size = RunSize::from_spec(&run.id, &bound.object, container);
             if has_changed {
                 let reported = reported_running(&bound.object, &sandbox.pod_uid, &run.id);

@@ -1,5 +1,5 @@
 //! Builds a pod's status from its spec, its sandbox and its probes, with the phases and reasons of
-//! Kubernetes. Pure. [`merge()`] combines it with the status that the API has.
+//! Kubernetes. Pure. [`merge`] combines it with the status that the API has.
 
 mod conditions;
 mod container;
@@ -15,7 +15,7 @@ use xebec_model::{PodPhase, PodStatus, object, owner_reference, pod, pod_status,
 
 use self::container::{ContainerSummary, container_status, ephemeral_status};
 use self::input::StatusInput;
-pub(crate) use self::merge::{is_equivalent, merge};
+pub(crate) use self::merge::merge_if_changed;
 use super::api_status::container_statuses;
 
 /// The limit for a message that quotes a pod or its output, in its status, a queue or the log.
@@ -133,8 +133,8 @@ mod tests {
                 let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
                 let pod = &Object::from_typed(&pod);
                 let history = &Default::default();
-                let (sizing, allocated, host_ip) = (&Default::default(), Default::default(), String::new());
-                let input = StatusInput { pod, sandbox: None, history, sizing, allocated, host_ip };
+                let (sizing, host_ip) = (&Default::default(), String::new());
+                let input = StatusInput { pod, sandbox: None, history, sizing, host_ip };
                 assert_eq!(pod_status::PHASE.find(&pod_status(&input)), Some(expected));
             }
         }

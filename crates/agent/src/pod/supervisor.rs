@@ -18,7 +18,7 @@ use xebec_client::{Cache, Change, ListState};
 use xebec_model::pod;
 use xebec_runtime::Runtime;
 
-use super::model::{DesiredPod, EvictionCause, EvictionVictim, WorkerMessage};
+use super::model::{DesiredPod, EvictionVictim, WorkerMessage};
 use super::static_pods::{is_static_pod, is_static_uid};
 use super::status::reporter::StatusReporter;
 use super::worker::factory::WorkerFactory;
@@ -135,14 +135,7 @@ impl PodSupervisor {
 
     fn evict(&self, victim: EvictionVictim) {
         let Some(worker) = self.workers.get(&victim.uid) else { return };
-        let message = victim.message;
-        let message = match victim.cause {
-            EvictionCause::HardThreshold => WorkerMessage::Evict { message, is_disruption: true },
-            EvictionCause::OwnLimit => WorkerMessage::Evict { message, is_disruption: false },
-            EvictionCause::SoftThreshold { grace_seconds } => {
-                WorkerMessage::EvictGracefully { message, grace_seconds }
-            }
-        };
+        let message = WorkerMessage::Evict { message: victim.message, cause: victim.cause };
         if worker.messages.try_send(message).is_err() {
             tracing::warn!(pod = victim.name, "failed to evict pod: its worker's queue is full");
         }

@@ -15,7 +15,6 @@ mod tasks;
 mod without_master;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::ops::ControlFlow;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -41,8 +40,8 @@ use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::machine::start_failure::StartFailure;
 use super::model::{BoundPod, DesiredPod, WorkerMessage};
+use super::probe::ProbeTarget;
 use super::resize::PodSizing;
-use super::resize::totals::PodTotals;
 use super::status::input::StatusInput;
 use super::status::last_reported::LastReportedStatus;
 use super::status::reporter::StatusReporter;
@@ -230,12 +229,13 @@ impl PodWorker {
         SyncOutcome::Wait(RETRY_INTERVAL)
     }
 
-    /// The address of the pod.
-    fn address(&self, bound: &BoundPod, sandbox: Option<&Sandbox>) -> Option<IpAddr> {
-        if pod::is_host_network(&bound.object) {
-            return Some(self.node.node_address);
-        }
-        sandbox.and_then(|sandbox| sandbox.ips.first().copied())
+    fn probe_target(&self, bound: &BoundPod, sandbox: Option<&Sandbox>, run: &str) -> ProbeTarget {
+        let ip = if pod::is_host_network(&bound.object) {
+            Some(self.node.node_address)
+        } else {
+            sandbox.and_then(|sandbox| sandbox.ips.first().copied())
+        };
+        ProbeTarget { runtime: self.node.runtime.clone(), pod_uid: self.uid.clone(), run: run.to_owned(), ip }
     }
 
     /// Reports the status, and records events for containers in back-off.
@@ -258,7 +258,6 @@ impl PodWorker {
             sandbox,
             history: &self.history,
             sizing: &self.sizing,
-            allocated: PodTotals::from_spec(&bound.object),
             host_ip: self.node.node_address.to_string(),
         };
         let status = status::pod_status(&input);

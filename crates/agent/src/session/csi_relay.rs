@@ -14,6 +14,7 @@ use tonic::{Request, Response, Status};
 use xebec_rpc::node::v1::csi_relay_server::CsiRelay;
 use xebec_rpc::node::v1::{RelayRequest, RelayResponse};
 
+use super::unavailable;
 use crate::plugins::PluginConnection;
 use crate::pod::volumes::CsiDrivers;
 
@@ -51,10 +52,6 @@ impl CsiRelay for CsiRelayService {
         };
         Ok(Response::new(response))
     }
-}
-
-fn unavailable(cause: impl ToString) -> Status {
-    Status::unavailable(cause.to_string())
 }
 
 fn relayed_path(method: &str) -> Result<PathAndQuery, Status> {

@@ -22,7 +22,7 @@ use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 use self::stream_quota::StreamQuota;
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
-use crate::pod::container_run::{is_running, newest_run, parse_run_id};
+use crate::pod::container_run::{active_run, all_runs};
 use crate::pod::static_pods::is_static_uid;
 
 /// The number of messages in a stream's buffer.
@@ -56,8 +56,8 @@ impl NodeService {
     ) -> Result<(String, String), Status> {
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, container)?;
-        let run = newest_run(Some(&sandbox), &container).filter(|(_, state)| is_running(state));
-        let (_, state) = run.ok_or_else(|| bad_request(format!("container {container:?} is not running")))?;
+        let run = active_run(Some(&sandbox), &container);
+        let state = run.ok_or_else(|| bad_request(format!("container {container:?} is not running")))?;
         Ok((sandbox.pod_uid.clone(), state.id.clone()))
     }
 }
@@ -82,8 +82,7 @@ impl PodRef<'_> {
 
 /// Returns the named container, or the only one if no name is given.
 fn resolve_container(sandbox: &Sandbox, requested: &str) -> Result<String, Status> {
-    let mut names: Vec<&str> =
-        sandbox.containers.iter().filter_map(|state| Some(parse_run_id(&state.id)?.0)).collect();
+    let mut names: Vec<&str> = all_runs(Some(sandbox)).map(|((name, _), _)| name).collect();
     names.sort_unstable();
     names.dedup();
     match names.as_slice() {

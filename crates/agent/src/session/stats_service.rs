@@ -12,6 +12,7 @@ use xebec_rpc::node::v1::{ScrapeRequest, ScrapeResponse, UsageRequest, UsageResp
 use xebec_rpc::v1;
 use xebec_runtime::{CgroupUsage, ContainerUsage, Runtime};
 
+use super::unavailable;
 use crate::metrics::{MetricsPath, NodeMetrics, UNKNOWN_PATH};
 use crate::node::host_usage::node_usage;
 use crate::pod::container_run::parse_run_id;
@@ -32,10 +33,6 @@ impl StatsService {
             if node_only { Vec::new() } else { self.runtime.usage().await.map_err(unavailable)? };
         Ok(UsageSample { at: Instant::now(), node: node_usage(), containers })
     }
-}
-
-fn unavailable(error: impl std::fmt::Display) -> Status {
-    Status::unavailable(error.to_string())
 }
 
 /// The usage counters at one moment.

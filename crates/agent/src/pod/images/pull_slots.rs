@@ -1,22 +1,12 @@
 //! Limits the parallel pulls of each namespace, since each pull takes memory and threads. One limit for the node
 //! would let a namespace with a slow registry hold up all others.
 
-use tokio::sync::OwnedSemaphorePermit;
-
-use crate::namespace_slots::NamespaceSlots;
+use crate::keyed_slots::KeyedSlots;
 
 const MAX_PULLS_PER_NAMESPACE: usize = 4;
 
 /// The slots of all namespaces. Clones share them.
-#[derive(Clone, Default)]
-pub(crate) struct PullSlots(NamespaceSlots<MAX_PULLS_PER_NAMESPACE>);
-
-impl PullSlots {
-    /// Waits for a slot, in the order of arrival. Dropping the permit frees it.
-    pub(crate) async fn acquire(&self, namespace: &str) -> OwnedSemaphorePermit {
-        self.0.semaphore(namespace).acquire_owned().await.expect("the semaphore is never closed")
-    }
-}
+pub(crate) type PullSlots = KeyedSlots<MAX_PULLS_PER_NAMESPACE>;
 
 #[cfg(test)]
 mod tests {

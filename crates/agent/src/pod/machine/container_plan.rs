@@ -13,7 +13,7 @@ use super::lost_sandbox;
 use super::plan::{PodPlan, PodStep};
 use super::restart_policy::{effective_restart_policy, restarts_after};
 use crate::pod::api_status::find_status;
-use crate::pod::container_run::{exit_code, is_running, newest_run};
+use crate::pod::container_run::{active_run, exit_code, is_running, newest_run};
 
 /// The inputs for the plan of one container.
 #[derive(Clone, Copy)]
@@ -85,9 +85,8 @@ pub(super) fn blocks_later_containers(
     let starts_container =
         |step: &PodStep| matches!(step, PodStep::Start { container, .. } if container == name);
     let has_hook = container::lifecycle::POST_START.is_set(container);
-    let run = newest_run(Some(context.sandbox), name).filter(|(_, state)| is_running(state));
-    let is_post_start_done =
-        run.is_none_or(|(_, state)| !context.history.post_start_pending.contains(&state.id));
+    let run = active_run(Some(context.sandbox), name);
+    let is_post_start_done = run.is_none_or(|state| !context.history.post_start_pending.contains(&state.id));
     let is_starting = plan.steps.iter().any(starts_container) || context.history.is_pulling(name);
     !is_post_start_done || has_hook && is_starting
 }

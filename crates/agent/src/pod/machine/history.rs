@@ -9,7 +9,7 @@ use xebec_runtime::{ContainerPhase, Sandbox};
 use super::backoff::{BACKOFF_RESET_AFTER, MISSING_INPUT_DELAY, backoff, time_after};
 use super::pod_drain::PodDrain;
 use super::start_failure::StartFailure;
-use crate::pod::container_run::{newest_run, parse_run_id};
+use crate::pod::container_run::{all_runs, newest_run};
 
 /// What the worker remembers about its pod. Runs are keyed by their ID.
 #[derive(Clone, Debug, Default)]
@@ -75,8 +75,7 @@ impl PodHistory {
     /// Counts the runs that have ended since the last call. Runs from before the agent started count as long
     /// as the runtime knows them.
     pub(super) fn count_exits(&mut self, sandbox: Option<&Sandbox>) {
-        let runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-        let mut runs: Vec<_> = runs.filter_map(|state| Some((parse_run_id(&state.id)?, state))).collect();
+        let mut runs: Vec<_> = all_runs(sandbox).collect();
         runs.sort_by_key(|((_, attempt), _)| *attempt);
         for ((container, attempt), state) in runs {
             let ContainerPhase::Exited { finished_at, .. } = &state.phase else { continue };

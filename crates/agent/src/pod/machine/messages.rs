@@ -10,7 +10,7 @@ use super::history::{PendingStop, PodFailure, PodHistory, PreStopState};
 use super::plan::Effect;
 use super::restart_policy::restarts_on_failure;
 use crate::pod::container_run::parse_run_id;
-use crate::pod::model::WorkerMessage;
+use crate::pod::model::{EvictionCause, WorkerMessage};
 
 /// The shortest grace period of an evicted pod, for a node that needs the resources now.
 const EVICTION_GRACE_SECONDS: i64 = 1;
@@ -46,12 +46,7 @@ impl PodHistory {
             WorkerMessage::RunFailed { run, check, grace_seconds } => {
                 return self.stop_failed_run(pod?, run, check, *grace_seconds);
             }
-            WorkerMessage::Evict { message, is_disruption } => {
-                return self.evict(pod, message, *is_disruption, 0);
-            }
-            WorkerMessage::EvictGracefully { message, grace_seconds } => {
-                return self.evict(pod, message, true, *grace_seconds);
-            }
+            WorkerMessage::Evict { message, cause } => return self.evict(pod, message, *cause),
         }
         None
     }
@@ -80,10 +75,9 @@ impl PodHistory {
         &mut self,
         pod: Option<&Object>,
         message: &str,
-        is_disruption: bool,
-        grace_seconds: i64,
+        cause: EvictionCause,
     ) -> Option<Effect<'static>> {
-        let grace_seconds = Some(grace_seconds.max(EVICTION_GRACE_SECONDS));
+        let grace_seconds = Some(cause.grace_seconds().max(EVICTION_GRACE_SECONDS));
         // A pod that has already failed keeps its first reason, but may have to hurry.
         if let Some(failure) = &mut self.failure {
             failure.grace_seconds = failure.grace_seconds.min(grace_seconds);
@@ -93,6 +87,7 @@ impl PodHistory {
             return None;
         }
         let (reason, message) = ("Evicted", message.to_owned());
+        let is_disruption = cause != EvictionCause::OwnLimit;
         self.failure = Some(PodFailure { reason, message: message.clone(), grace_seconds, is_disruption });
         Some(Effect::Warning("", reason, message))
     }

@@ -18,7 +18,7 @@ use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{is_final_status_stored, reported_running};
-use crate::pod::container_run::{is_outdated, is_running, newest_run, parse_run_id};
+use crate::pod::container_run::{active_run, is_outdated, is_running, newest_run, parse_run_id};
 use crate::pod::model::find_image_volume;
 use crate::pod::priority::{drain_stage, is_critical};
 use crate::pod::probe::InitialProbeState;
@@ -174,8 +174,7 @@ impl PodHistory {
         for container in pod::long_running_containers(pod) {
             let name = container::NAME.get(container);
             let policy = effective_restart_policy(container, pod::restart_policy(pod), false);
-            let run = newest_run(Some(sandbox), name).filter(|(_, run)| is_running(run));
-            if let Some((_, run)) = run.filter(|_| policy == RestartPolicy::Always) {
+            if let Some(run) = active_run(Some(sandbox), name).filter(|_| policy == RestartPolicy::Always) {
                 effects.extend(self.replace(name, &run.id, "uses the node's previous address"));
             }
         }

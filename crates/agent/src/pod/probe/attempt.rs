@@ -14,7 +14,7 @@ use xebec_runtime::Runtime;
 
 use super::{grpc, http};
 
-/// The run to probe.
+/// The run that a probe or a hook acts on, and the address of its pod.
 #[derive(Clone)]
 pub(crate) struct ProbeTarget {
     pub(crate) runtime: Arc<dyn Runtime>,

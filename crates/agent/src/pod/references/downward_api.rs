@@ -4,7 +4,7 @@ use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::{ResourceFieldSelector, container, object, pod, resource_field_selector};
 
-use crate::node::capacity::DefaultLimits;
+use crate::node::capacity::NodeResources;
 use crate::pod::model::find_regular_container;
 
 /// A metadata field, which may change while the pod runs. `None` for any other path.
@@ -33,7 +33,8 @@ fn lines<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     lines.join("\n")
 }
 
-/// A container's limit or request, in units of the divisor, rounded up.
+/// A container's limit or request, in units of the divisor, rounded up. Without a limit, it may use all that
+/// the node can allocate.
 ///
 /// # Errors
 /// The container, the resource or the divisor is invalid.
@@ -41,7 +42,7 @@ pub(crate) fn resource_field(
     pod: &Object,
     container: &str,
     field: &ResourceFieldSelector,
-    capacity: DefaultLimits,
+    allocatable: NodeResources,
 ) -> Result<String, String> {
     let name = resource_field_selector::CONTAINER_NAME.non_empty(field).unwrap_or(container);
     let found = find_regular_container(pod, name)
@@ -60,13 +61,8 @@ pub(crate) fn resource_field(
     };
     let parse = |text| Quantity::parse(text).map_err(|error| error.to_string());
     let amount = amounts.contains_key(resource).then(|| parse(amounts.text(resource))).transpose()?;
-    let fallback = |node_limit| if kind == "limits" { node_limit } else { Quantity::from_value(0) };
-    let amount = amount.unwrap_or_else(|| match resource {
-        "cpu" => fallback(Quantity::from_millis(capacity.cpu_millis)),
-        "memory" => fallback(Quantity::from_bytes(capacity.memory_bytes)),
-        "ephemeral-storage" => fallback(Quantity::from_bytes(capacity.disk_bytes)),
-        _ => Quantity::from_value(0),
-    });
+    let fallback = if kind == "limits" { allocatable.amount(resource) } else { Quantity::from_value(0) };
+    let amount = amount.unwrap_or(fallback);
     let divisor = match resource_field_selector::DIVISOR.text(field) {
         "" | "0" => Quantity::from_value(1),
         text => parse(text)?,
@@ -106,7 +102,7 @@ mod tests {
             {"name": "web", "resources": {"limits": {"cpu": "1500m", "memory": "100Mi"}, "requests": {"cpu": "250m"}}},
             {"name": "free"},
         ]}}));
-        let capacity = DefaultLimits { cpu_millis: 4000, memory_bytes: 1 << 30, disk_bytes: 7 };
+        let capacity = NodeResources { cpu_millis: 4000, memory_bytes: 1 << 30, disk_bytes: Some(7) };
         for (container, field, divisor, expected) in [
             ("web", "limits.cpu", "", Ok("2")),
             ("web", "limits.cpu", "1m", Ok("1500")),

@@ -145,7 +145,7 @@ impl EnvResolver {
         } else if let Some(field) = env_var_source::FIELD_REF.find(source) {
             self.field_value(&bound.object, object_field_selector::FIELD_PATH.get(field), pod_ip).map(Some)
         } else if let Some(field) = env_var_source::RESOURCE_FIELD_REF.find(source) {
-            let limits = self.resources.default_limits();
+            let limits = self.resources.allocatable();
             downward_api::resource_field(&bound.object, container::NAME.get(container), field, limits)
                 .map(Some)
         } else {

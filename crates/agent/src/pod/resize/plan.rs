@@ -9,7 +9,7 @@ use xebec_runtime::{Resources, Sandbox};
 
 use super::totals::PodTotals;
 use super::{PodSizing, RunSize};
-use crate::pod::container_run::{is_running, newest_run};
+use crate::pod::container_run::active_run;
 use crate::pod::model::BoundPod;
 
 /// One action of a resize.
@@ -57,8 +57,7 @@ fn plan_run<'a>(
     sizing: &PodSizing,
 ) -> Option<ResizeStep<'a>> {
     let name = container::NAME.get(container);
-    let (_, state) = newest_run(Some(sandbox), name).filter(|(_, state)| is_running(state))?;
-    let run = state.id.as_str();
+    let run = active_run(Some(sandbox), name)?.id.as_str();
     let (actual, wanted) = (sizing.run_size(name, run)?, RunSize::from_spec(run, pod, container));
     if (&actual.requirements, &actual.cgroup) == (&wanted.requirements, &wanted.cgroup) {
         return None;

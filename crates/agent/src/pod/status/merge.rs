@@ -8,8 +8,12 @@ use xebec_model::{Condition, PodPhase, PodStatus, condition, pod_status};
 
 use super::size::RESIZE_CONDITIONS;
 
-/// Returns the status to store.
-pub(crate) fn merge(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> PodStatus {
+/// Returns the status to store, unless it equals `old`.
+pub(crate) fn merge_if_changed(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> Option<PodStatus> {
+    Some(merge(old, reported, now)).filter(|merged| !is_equivalent(old.json(), merged.json()))
+}
+
+fn merge(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> PodStatus {
     let mut merged = old.clone();
     merged.entries_mut().extend(reported.entries().cloned().unwrap_or_default());
     if matches!(pod_status::PHASE.find(old), Some(PodPhase::Succeeded | PodPhase::Failed)) {
@@ -42,7 +46,7 @@ fn conditions(old: &PodStatus, reported: &PodStatus, now: Timestamp) -> Vec<Cond
 
 /// Whether two statuses are equal. A null field equals a missing one.
 #[allow(clippy::disallowed_methods, reason = "it walks all fields")]
-pub(crate) fn is_equivalent(one: &Value, other: &Value) -> bool {
+pub(super) fn is_equivalent(one: &Value, other: &Value) -> bool {
     match (one, other) {
         (Value::Object(a), Value::Object(b)) => {
             a.iter().all(|(key, value)| is_equivalent(value, &other[key]))

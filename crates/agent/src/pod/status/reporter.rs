@@ -92,13 +92,10 @@ async fn write_local_reports(
         let Some(report) = reports.borrow_and_update().clone() else { continue };
         pod.send_if_modified(|pod| {
             let DesiredPod::Bound(object) = pod else { return false };
-            let old = pod::STATUS.get(object);
-            let merged = status::merge(old, &report.status, clock.now());
-            let has_changed = !status::is_equivalent(old.json(), merged.json());
-            if has_changed {
-                pod::STATUS.set(Arc::make_mut(object), merged);
-            }
-            has_changed
+            let merged = status::merge_if_changed(pod::STATUS.get(object), &report.status, clock.now());
+            let Some(merged) = merged else { return false };
+            pod::STATUS.set(Arc::make_mut(object), merged);
+            true
         });
     }
 }
@@ -113,11 +110,8 @@ async fn write(
     stored.take_if(|stored| revision(stored) <= revision(&report.object));
     let mut base = stored.as_ref().unwrap_or(&report.object).clone();
     for _ in 0..MAX_CONFLICTS {
-        let old = pod::STATUS.get(&base);
-        let merged = status::merge(old, &report.status, clock.now());
-        if base.uid() != report.object.uid() || status::is_equivalent(old.json(), merged.json()) {
-            return Ok(());
-        }
+        let merged = status::merge_if_changed(pod::STATUS.get(&base), &report.status, clock.now());
+        let Some(merged) = merged.filter(|_| base.uid() == report.object.uid()) else { return Ok(()) };
         pod::STATUS.set(&mut base, merged);
         match client.update_status(pod::KIND, &base).await {
             Ok(object) => {

@@ -8,7 +8,8 @@ use xebec_model::{
 };
 
 use super::input::StatusInput;
-use crate::pod::container_run::{is_running, newest_run};
+use crate::pod::container_run::active_run;
+use crate::pod::resize::totals::PodTotals;
 
 const PENDING: &str = "PodResizePending";
 const IN_PROGRESS: &str = "PodResizeInProgress";
@@ -22,8 +23,8 @@ pub(super) fn add_container_size(
     status: &mut ContainerStatus,
 ) {
     let name = container::NAME.get(container);
-    let run = newest_run(input.sandbox, name).filter(|(_, run)| is_running(run));
-    let actual = run.and_then(|(_, run)| input.sizing.actual_requirements(name, &run.id));
+    let actual =
+        active_run(input.sandbox, name).and_then(|run| input.sizing.actual_requirements(name, &run.id));
     let resources = actual.or(container::RESOURCES.find(container)).cloned().unwrap_or_default();
     container_status::RESOURCES.set(status, resources);
     if !container::resources::REQUESTS.get(container).is_empty() {
@@ -34,11 +35,12 @@ pub(super) fn add_container_size(
 /// Adds the size of the pod. Quotas and the scheduler count at least that, so a pod that shrinks frees its room
 /// only when it has shrunk.
 pub(super) fn add_pod_size(input: &StatusInput<'_>, status: &mut PodStatus) {
-    let actual = input.sizing.actual.unwrap_or(input.allocated);
+    let allocated = PodTotals::from_spec(input.pod);
+    let actual = input.sizing.actual.unwrap_or(allocated);
     for (field, amounts) in [
         (pod_status::resources::REQUESTS, actual.requests),
         (pod_status::resources::LIMITS, actual.limits),
-        (pod_status::ALLOCATED_RESOURCES, input.allocated.requests),
+        (pod_status::ALLOCATED_RESOURCES, allocated.requests),
     ] {
         field.set_or_omit(status, json!(amounts.to_quantities()));
     }

@@ -25,7 +25,7 @@ use super::pod_certificates::PodCertificates;
 use super::token::{self, TokenCache};
 use super::trust_bundles::TrustBundles;
 use crate::clock::Clock;
-use crate::node::capacity::{CapacityReader, DefaultLimits};
+use crate::node::capacity::{CapacityReader, NodeResources};
 use crate::pod::model::BoundPod;
 use crate::pod::references::config_sources::SourceEntries;
 use crate::pod::references::downward_api;
@@ -73,7 +73,7 @@ impl ApiContents {
             sources,
             files,
             fields: BTreeMap::new(),
-            default_limits: None,
+            allocatable: None,
         };
         let access = |mode: Field<Volume, Integer>, user: Field<Volume, Integer>| {
             FileAccess::DEFAULT.with(mode.find(volume), user.find(volume))
@@ -118,7 +118,7 @@ struct ContentsReader<'a, 'sources> {
     /// The pod's fields by their path, so that files of the same field share its bytes.
     fields: BTreeMap<String, Bytes>,
     /// Measured on first use.
-    default_limits: Option<DefaultLimits>,
+    allocatable: Option<NodeResources>,
 }
 
 impl ContentsReader<'_, '_> {
@@ -162,7 +162,7 @@ impl ContentsReader<'_, '_> {
             let value = if FIELD_REF.is_set(item) {
                 self.metadata_field(field_ref::FIELD_PATH.get(item))?
             } else if let Some(field) = RESOURCE_FIELD_REF.find(item) {
-                let limits = *self.default_limits.get_or_insert_with(|| self.api.resources.default_limits());
+                let limits = *self.allocatable.get_or_insert_with(|| self.api.resources.allocatable());
                 downward_api::resource_field(&self.bound.object, "", field, limits)
                     .map_err(ContentsError::Other)?
                     .into()

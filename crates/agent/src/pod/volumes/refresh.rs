@@ -14,7 +14,7 @@ use xebec_model::{pod, volume};
 use super::bounded_files::ContentsError;
 use super::secret_memory::TOKEN_VOLUME;
 use super::{VolumeStore, empty_dir_usage};
-use crate::pod::model::{BoundPod, DesiredPod, WorkerMessage};
+use crate::pod::model::{BoundPod, DesiredPod, EvictionCause, WorkerMessage};
 use crate::pod::priority::is_critical;
 use crate::pod::references::config_sources::{SourceError, SourceFreshness};
 use crate::pod::references::source_reader::{SourceReader, SourceRef};
@@ -60,7 +60,7 @@ impl VolumeStore {
                 && let Some(message) = empty_dir_usage::exceeded_limit(&self.data_dir, bound).await
             {
                 // One message is enough. The worker may have ended.
-                let _ = messages.send(WorkerMessage::Evict { message, is_disruption: false }).await;
+                let _ = messages.send(WorkerMessage::Evict { message, cause: EvictionCause::OwnLimit }).await;
                 return;
             }
             tokio::select! {

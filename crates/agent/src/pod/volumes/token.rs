@@ -2,7 +2,7 @@
 //! holds an expired one.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
@@ -49,13 +49,13 @@ impl TokenCache {
         seconds: i64,
     ) -> Result<String, VolumeError> {
         let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
-        let (cached, now) = (self.get(&key), self.clock.now());
+        let (cached, now) = (self.tokens().get(&key).cloned(), self.clock.now());
         if let Some(token) = cached.as_ref().filter(|token| now < token.renewal_time) {
             return Ok(token.text.clone());
         }
         match (self.request(pod, audience, seconds).await, cached) {
             (Ok(token), _) => {
-                self.put(key, token.clone());
+                self.tokens().insert(key, token.clone());
                 Ok(token.text)
             }
             // The old token is still valid, and the renewal is retried soon.
@@ -97,17 +97,13 @@ impl TokenCache {
         Ok(ServiceAccountToken { text, renewal_time: renewal_time(issued, expires_at), expires_at })
     }
 
-    fn get(&self, key: &TokenKey) -> Option<ServiceAccountToken> {
-        self.tokens.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
-    }
-
-    fn put(&self, key: TokenKey, token: ServiceAccountToken) {
-        self.tokens.lock().unwrap_or_else(PoisonError::into_inner).insert(key, token);
+    fn tokens(&self) -> MutexGuard<'_, BTreeMap<TokenKey, ServiceAccountToken>> {
+        self.tokens.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Removes the tokens of a pod that is gone.
     pub(super) fn forget(&self, uid: &str) {
-        self.tokens.lock().unwrap_or_else(PoisonError::into_inner).retain(|(pod, ..), _| pod != uid);
+        self.tokens().retain(|(pod, ..), _| pod != uid);
     }
 }
 

@@ -29,8 +29,6 @@ use crate::pod::status::MAX_MESSAGE_BYTES;
 use crate::pod::status::reporter::StatusReporter;
 use crate::pod::termination_message;
 
-/// The limit for a hook that hangs. The pod's grace period also ends a `preStop` hook.
-const MAX_HOOK_DURATION: Duration = Duration::from_secs(3600);
 /// How long the set-up of a deleted pod may go on. A mount that works ends in this time, so its unmount does
 /// not overtake it.
 const SET_UP_GRACE: Duration = Duration::from_secs(3);
@@ -52,7 +50,7 @@ async fn wait_until_abandoned(mut desired: watch::Receiver<DesiredPod>) {
 }
 
 async fn run_pre_stop(hook: &Hook, object: &Object, events: &EventRecorder) {
-    if let Err(error) = hook.execute(MAX_HOOK_DURATION).await {
+    if let Err(error) = hook.execute().await {
         let message = format!("PreStopHook failed: {error}");
         events.warning(object, container::NAME.get(&hook.container), "FailedPreStopHook", message);
     }
@@ -199,14 +197,14 @@ impl PodWorker {
         let events = self.node.events.clone();
         self.history.post_start_pending.insert(id.to_owned());
         self.tasks.hooks.spawn(async move {
-            let worker_message = match hook.execute(MAX_HOOK_DURATION).await {
-                Ok(()) => WorkerMessage::PostStartSucceeded { run: hook.run },
+            let worker_message = match hook.execute().await {
+                Ok(()) => WorkerMessage::PostStartSucceeded { run: hook.target.run },
                 Err(error) => {
                     let (name, message) =
                         (container::NAME.get(&hook.container), format!("PostStartHook failed: {error}"));
                     events.warning(&object, name, "FailedPostStartHook", message);
                     let check = "its postStart hook";
-                    WorkerMessage::RunFailed { run: hook.run, check, grace_seconds: None }
+                    WorkerMessage::RunFailed { run: hook.target.run, check, grace_seconds: None }
                 }
             };
             // The worker may have ended.
@@ -223,11 +221,8 @@ impl PodWorker {
         let container = find_regular_container(&bound.object, parse_run_id(id)?.0)?;
         Some(Hook {
             handler: kind.find(container)?.clone(),
-            runtime: self.node.runtime.clone(),
-            pod_uid: self.uid.clone(),
-            run: id.to_owned(),
             container: container.clone(),
-            ip: self.address(bound, self.node.runtime.sandbox(&self.uid).as_ref()),
+            target: self.probe_target(bound, self.node.runtime.sandbox(&self.uid).as_ref(), id),
         })
     }
 

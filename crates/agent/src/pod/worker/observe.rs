@@ -7,7 +7,6 @@ use super::PodWorker;
 use crate::pod::machine::plan::Effect;
 use crate::pod::machine::review::PodFacts;
 use crate::pod::model::{BoundPod, WorkerMessage};
-use crate::pod::probe::ProbeTarget;
 use crate::pod::static_pods::is_static_uid;
 use crate::pod::termination_message::read_message;
 
@@ -73,8 +72,7 @@ impl PodWorker {
                 }
                 Effect::StartProbes { run, container, initial, is_ready } => {
                     self.history.readiness.insert(run.to_owned(), is_ready);
-                    let (runtime, ip) = (node.runtime.clone(), self.address(bound, sandbox));
-                    let target = ProbeTarget { runtime, pod_uid: self.uid.clone(), run: run.to_owned(), ip };
+                    let target = self.probe_target(bound, sandbox, run);
                     self.tasks.probes.start(target, container, initial, self.tasks.messages.clone());
                 }
                 Effect::ReadMessage(run) => {

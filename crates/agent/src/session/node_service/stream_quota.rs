@@ -6,7 +6,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 
 use super::{ResponseStream, bad_request};
-use crate::namespace_slots::NamespaceSlots;
+use crate::keyed_slots::KeyedSlots;
 
 /// The limit for `logs`, `exec` and `attach`.
 const MAX_STREAMS_PER_NAMESPACE: usize = 256;
@@ -16,8 +16,8 @@ const MAX_CONNECTIONS_PER_NAMESPACE: usize = 1024;
 /// The free streams of each namespace that has any open. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct StreamQuota {
-    streams: NamespaceSlots<MAX_STREAMS_PER_NAMESPACE>,
-    connections: NamespaceSlots<MAX_CONNECTIONS_PER_NAMESPACE>,
+    streams: KeyedSlots<MAX_STREAMS_PER_NAMESPACE>,
+    connections: KeyedSlots<MAX_CONNECTIONS_PER_NAMESPACE>,
 }
 
 /// The right to one stream.
@@ -35,7 +35,7 @@ impl StreamQuota {
 
 /// The refusal is a bad request, which no master repeats.
 fn take_slot<const COUNT: usize>(
-    slots: &NamespaceSlots<COUNT>,
+    slots: &KeyedSlots<COUNT>,
     namespace: &str,
     noun: &str,
 ) -> Result<StreamPermit, Status> {

@@ -15,7 +15,6 @@ mod expansion;
 mod publication;
 mod volume_context;
 mod volume_limits;
-mod volume_locks;
 
 use std::fs;
 use std::path::Path;
@@ -29,10 +28,10 @@ use xebec_model::{csi_driver, persistent_volume};
 use self::driver_client::DriverCapability;
 use self::drivers::CsiDrivers;
 use self::publication::{CsiPublication, check_lifecycle};
-use self::volume_locks::VolumeLocks;
 use super::records::{CsiVolume, VolumeBackend, VolumeRecord, VolumeRecords};
 use super::request::VolumeRequest;
 use crate::host_mounts;
+use crate::keyed_slots::KeyedSlots;
 use crate::plugins::kubelet_dir::KubeletDir;
 use crate::plugins::proto::csi::{NodePublishVolumeRequest, NodeStageVolumeRequest};
 use crate::pod::volumes::error::VolumeError;
@@ -45,7 +44,8 @@ pub(super) struct CsiVolumes {
     kubelet_dir: KubeletDir,
     records: Arc<VolumeRecords>,
     tokens: Arc<TokenCache>,
-    locks: VolumeLocks,
+    /// One lock for each volume, so that one pod never unstages what another is about to publish.
+    locks: KeyedSlots<1>,
     pub(super) drivers: Arc<CsiDrivers>,
     /// The Node's `volumesInUse`, as the API has them.
     pub(super) reported_in_use: watch::Sender<Vec<String>>,
@@ -75,7 +75,7 @@ impl CsiVolumes {
     /// Returns the record, and whether the agent must apply the pod's `fsGroup`.
     pub(super) async fn set_up(&self, request: &VolumeRequest) -> Result<(VolumeRecord, bool), VolumeError> {
         let publication = self.plan_publication(request).await?;
-        let _turn = self.locks.lock(publication.volume.unique_name()).await;
+        let _turn = self.locks.acquire(&publication.volume.unique_name()).await;
         let record = publication.record();
         self.check_same_label(request.pod.uid(), &record)?;
         self.records.put(request.pod.uid(), &request.name, &record)?;
@@ -133,7 +133,7 @@ impl CsiVolumes {
     /// Expands the volume of a running pod, and publishes it again if the driver asks for that.
     pub(super) async fn refresh(&self, request: &VolumeRequest) -> Result<(), VolumeError> {
         let publication = self.plan_publication(request).await?;
-        let _turn = self.locks.lock(publication.volume.unique_name()).await;
+        let _turn = self.locks.acquire(&publication.volume.unique_name()).await;
         let record = self.records.get_ready(request.pod.uid(), &request.name)?;
         if record.is_none_or(|record| record.volume_uid != request.volume.uid()) {
             return Ok(());
@@ -187,7 +187,7 @@ impl CsiVolumes {
         target: &Path,
         volume: &CsiVolume,
     ) -> Result<(), VolumeError> {
-        let _turn = self.locks.lock(volume.unique_name()).await;
+        let _turn = self.locks.acquire(&volume.unique_name()).await;
         // The pod's worker and the cleanup may both have read the record.
         if self.records.get(uid, name)?.is_none() {
             return Ok(());
