@@ -222,7 +222,7 @@ pub(crate) fn spawn_pod_tasks(
         allocator: Arc::new(RequestAllocator::new(pods.clone(), CapacityReader::new(config, host))),
     };
     let static_pods = StaticPodRunner::new(config, factory.clone(), stop.clone());
-    let supervisor = PodSupervisor::new(factory, runtime.clone(), stop.clone());
+    let supervisor = PodSupervisor::new(factory, stop.clone());
 
     let caches = [pods.clone(), services.clone()];
     let lists = RequiredLists(vec![("Pods", pods.clone()), ("Services", services.clone())]);
@@ -233,7 +233,7 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(volume_upkeep))));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), Box::pin(devices.clone().maintain()))));
     tasks.spawn(until_stopped(stop, when_synced(caches.clone(), image_collection)));
-    tasks.spawn(supervisor.run(pods, pod_changes, evictions));
+    tasks.spawn(supervisor.run(pod_changes, evictions));
     tasks.spawn(until_stopped(stop, when_synced(caches, eviction.run(victims))));
     tasks.spawn(static_pods.run());
     if let Some(pinning) = cpu_pinning {
@@ -390,9 +390,8 @@ fn service_summary(mut service: Object) -> Object {
 }
 
 fn pods_on_node(node_name: &str) -> CacheSelection {
-    let mut selection = CacheSelection::all(pod::KIND);
-    selection.field_selector = format!("spec.nodeName={node_name}");
-    selection
+    let field_selector = format!("{}={node_name}", pod::spec::NODE_NAME);
+    CacheSelection { field_selector, ..CacheSelection::all(pod::KIND) }
 }
 
 /// The field owners take most of a decoded pod's memory, and an update without them keeps them.

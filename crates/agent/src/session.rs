@@ -5,6 +5,7 @@ pub(crate) mod node_service;
 pub(crate) mod stats_service;
 pub(crate) mod tunnel;
 
+use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
@@ -54,21 +55,21 @@ impl MasterSession {
     /// Holds one session, logs why it ended, and returns the pause before the next.
     async fn connect_once(&self) -> Duration {
         let error = match self.client.channel().await {
-            Ok(channel) => match self.run_session(channel).await {
-                Ok(()) => return RETRY_INTERVAL,
-                Err(status) if status.code() == Code::Unauthenticated => {
+            Ok(channel) => {
+                let Err(status) = self.run_session(channel).await;
+                if status.code() == Code::Unauthenticated {
                     tracing::error!("the masters refuse this node: {}", status.message());
                     return REFUSED_RETRY_INTERVAL;
                 }
-                Err(status) => status.message().to_owned(),
-            },
+                status.message().to_owned()
+            }
             Err(error) => format!("{error}; {MOVED_ADVICE}"),
         };
         tracing::warn!(error, "the session ended");
         RETRY_INTERVAL
     }
 
-    async fn run_session(&self, channel: Channel) -> Result<(), Status> {
+    async fn run_session(&self, channel: Channel) -> Result<Infallible, Status> {
         let mut client = NodesClient::new(channel.clone());
         let (outgoing, receiver) = mpsc::channel(4);
         let hello = v1::Hello {

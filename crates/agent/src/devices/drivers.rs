@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures::FutureExt as _;
-use futures::future::{BoxFuture, ready};
+use futures::future::BoxFuture;
 
 use super::claim_records::ClaimRecord;
 use crate::plugins::proto::dra::dra_plugin_client::DraPluginClient;
@@ -28,20 +27,20 @@ impl PluginHandler for DeviceDrivers {
     }
 
     fn register<'a>(&'a self, plugin: &'a RegisteredPlugin) -> BoxFuture<'a, Result<(), String>> {
-        if !plugin.versions.iter().any(|version| version == SERVICE) {
-            return ready(Err(format!(
-                "the driver offers {:?}, and this node needs {SERVICE}",
-                plugin.versions
-            )))
-            .boxed();
-        }
-        self.sockets().insert(plugin.name.clone(), plugin.socket.clone());
-        ready(Ok(())).boxed()
+        Box::pin(async move {
+            if !plugin.versions.iter().any(|version| version == SERVICE) {
+                return Err(format!(
+                    "the driver offers {:?}, and this node needs {SERVICE}",
+                    plugin.versions
+                ));
+            }
+            self.sockets().insert(plugin.name.clone(), plugin.socket.clone());
+            Ok(())
+        })
     }
 
     fn deregister<'a>(&'a self, plugin: &'a RegisteredPlugin) -> BoxFuture<'a, ()> {
-        self.sockets().remove(&plugin.name);
-        ready(()).boxed()
+        Box::pin(async move { drop(self.sockets().remove(&plugin.name)) })
     }
 }
 

@@ -41,7 +41,7 @@ impl LeaseClient {
     }
 
     async fn list_pods(&self) -> Result<Vec<Object>, ApiError> {
-        let field_selector = format!("spec.nodeName={}", self.node_name);
+        let field_selector = format!("{}={}", pod::spec::NODE_NAME, self.node_name);
         let list =
             self.client.list(pod::KIND, "", &ListParams { field_selector, ..ListParams::default() }).await?;
         Ok(list.items.into_iter().filter(needs_lease).collect())

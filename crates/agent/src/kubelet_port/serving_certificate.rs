@@ -22,7 +22,7 @@ use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use xebec_api::object::Object;
-use xebec_client::{Client, Reason};
+use xebec_client::Client;
 use xebec_model::certificate_signing_request::{KIND as REQUESTS, status};
 use xebec_rpc::{pinned, tls};
 
@@ -114,9 +114,8 @@ impl ServingCertificate {
         // A restarted agent finds its request again, and nobody else can take the name first.
         let hash = pinned::hash(&[&key_pem, &current, self.address.to_string().as_bytes()].concat());
         let name = format!("kubelet-{hash:.12}");
-        let request = match self.client.get(REQUESTS, "", &name).await {
-            Err(error) if error.reason == Reason::NotFound => return self.create_request(&name, key).await,
-            found => found.map_err(failure)?,
+        let Some(request) = self.client.find(REQUESTS, "", &name).await.map_err(failure)? else {
+            return self.create_request(&name, key).await;
         };
         let signed = STANDARD.decode(status::CERTIFICATE.text(&request)).map_err(failure)?;
         if signed.is_empty() {

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::Cache;
+use xebec_client::{Backoff, Cache};
 use xebec_model::{node, node_address, object};
 use xebec_netlink::NetworkWatch;
 use xebec_runtime::{NodeNetwork, Runtime};
@@ -43,7 +43,7 @@ impl NetworkSync {
         let mut host = NetworkWatch::start();
         // The network that was set last, whatever the outcome. `None` asks for another attempt.
         let mut attempted = None;
-        let (mut retry_at, mut retry_delay) = (None, MIN_RETRY_DELAY);
+        let (mut retry_at, mut backoff) = (None, Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY));
         loop {
             let range = self.cluster_cidr.borrow_and_update().clone();
             let desired = NodeNetwork {
@@ -52,13 +52,14 @@ impl NetworkSync {
                 ..pod_network(&self.node_name, &range, &cache.list())
             };
             if attempted.as_ref() != Some(&desired) {
-                (retry_at, retry_delay) = match self.runtime.set_network(desired.clone()).await {
-                    Ok(()) => (None, MIN_RETRY_DELAY),
+                retry_at = None;
+                match self.runtime.set_network(desired.clone()).await {
+                    Ok(()) => backoff.reset(),
                     Err(error) => {
                         tracing::error!(%error, "failed to configure the pod network; retrying");
-                        (Some(Instant::now() + retry_delay), (retry_delay * 2).min(MAX_RETRY_DELAY))
+                        retry_at = Some(Instant::now() + backoff.next_wait());
                     }
-                };
+                }
                 attempted = Some(desired);
             }
             tokio::select! {

@@ -85,12 +85,9 @@ impl NodeReporter {
     /// Writes the agent's own fields if they differ. Other fields stay.
     async fn report(&self) -> Result<(), xebec_client::ApiError> {
         let name = &self.name;
-        let mut stored = match self.client.get(node::KIND, "", name).await {
-            Ok(node) => node,
-            Err(error) if error.reason == Reason::NotFound => {
-                self.client.create(node::KIND, &self.new_node()).await?
-            }
-            Err(error) => return Err(error),
+        let mut stored = match self.client.find(node::KIND, "", name).await? {
+            Some(node) => node,
+            None => self.client.create(node::KIND, &self.new_node()).await?,
         };
         // During a drain the node is unready anyway, and must say so at once.
         if self.health.lists.describe_missing().is_some() && self.health.drain_orders.borrow().is_none() {

@@ -50,8 +50,8 @@ async fn execute_step(
     digest: &str,
 ) -> Result<ControlFlow<()>, ApiError> {
     let node = client.get(node::KIND, "", node_name).await?;
-    let on_node =
-        ListParams { field_selector: format!("spec.nodeName={node_name}"), ..ListParams::default() };
+    let field_selector = format!("{}={node_name}", pod::spec::NODE_NAME);
+    let on_node = ListParams { field_selector, ..ListParams::default() };
     let found = client.list(pod::KIND, NAMESPACE, &on_node).await?.items;
     let step = plan_step(&node, &found, image, digest);
     if let UpgradeStep::Delete(pod) = step {

@@ -14,9 +14,8 @@ use tokio::sync::{broadcast, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
-use xebec_client::{Cache, Change, ListState};
+use xebec_client::{Change, ListState};
 use xebec_model::pod;
-use xebec_runtime::Runtime;
 
 use super::model::{DesiredPod, EvictionVictim, WorkerMessage};
 use super::static_pods::{is_static_pod, is_static_uid};
@@ -32,7 +31,6 @@ const SERVICES_TIMEOUT: Duration = Duration::from_secs(20);
 /// Owns the workers of this node's pods.
 pub(crate) struct PodSupervisor {
     factory: WorkerFactory,
-    runtime: Arc<dyn Runtime>,
     stop: CancellationToken,
     /// The workers by pod UID.
     workers: BTreeMap<String, WorkerHandle>,
@@ -47,21 +45,20 @@ struct WorkerHandle {
 }
 
 impl PodSupervisor {
-    pub(crate) fn new(factory: WorkerFactory, runtime: Arc<dyn Runtime>, stop: CancellationToken) -> Self {
-        Self { factory, runtime, stop, workers: BTreeMap::new(), tasks: JoinSet::new() }
+    pub(crate) fn new(factory: WorkerFactory, stop: CancellationToken) -> Self {
+        Self { factory, stop, workers: BTreeMap::new(), tasks: JoinSet::new() }
     }
 
     /// Forwards pod changes and evictions to the workers until the agent stops.
     pub(crate) async fn run(
         mut self,
-        pods: Arc<Cache>,
         mut changes: broadcast::Receiver<Change>,
         mut evictions: mpsc::Receiver<EvictionVictim>,
     ) {
         let stop = self.stop.clone();
-        let is_listed = stop.run_until_cancelled(self.wait_for_lists(&pods)).await == Some(true);
+        let is_listed = stop.run_until_cancelled(self.wait_for_lists()).await == Some(true);
         if is_listed {
-            self.resync(&pods).await;
+            self.resync().await;
         }
         while is_listed && !stop.is_cancelled() {
             tokio::select! {
@@ -69,7 +66,7 @@ impl PodSupervisor {
                     Ok(Change::Applied(pod)) => self.run_pod(&pod),
                     Ok(Change::Deleted(pod)) => self.delete_pod(pod.uid()),
                     // The watch missed changes: compare with the whole list.
-                    Err(RecvError::Lagged(_)) => self.resync(&pods).await,
+                    Err(RecvError::Lagged(_)) => self.resync().await,
                     Err(RecvError::Closed) => return,
                 },
                 Some(victim) = evictions.recv() => self.evict(victim),
@@ -85,7 +82,8 @@ impl PodSupervisor {
     }
 
     /// Returns whether the pods are listed.
-    async fn wait_for_lists(&mut self, pods: &Cache) -> bool {
+    async fn wait_for_lists(&mut self) -> bool {
+        let pods = self.factory.pods.clone();
         let has_failed = pods.list_state().wait_for(|state| *state != ListState::Pending).await.is_ok()
             && !pods.is_synced();
         if has_failed {
@@ -98,7 +96,7 @@ impl PodSupervisor {
     }
 
     async fn run_recorded_pods(&mut self) {
-        let sandboxes = match self.runtime.list().await {
+        let sandboxes = match self.factory.runtime.list().await {
             Ok(sandboxes) => sandboxes,
             Err(error) => return tracing::error!(%error, "failed to list sandboxes"),
         };
@@ -152,8 +150,8 @@ impl PodSupervisor {
     }
 
     /// Updates all workers from the complete list, and removes pods that the API no longer has.
-    async fn resync(&mut self, cache: &Cache) {
-        let pods = cache.list();
+    async fn resync(&mut self) {
+        let pods = self.factory.pods.list();
         for pod in &pods {
             self.run_pod(pod);
         }
@@ -163,7 +161,7 @@ impl PodSupervisor {
             self.delete_pod(&uid);
         }
         let mut present = pods_with_files(&self.factory.data_dir);
-        match self.runtime.list().await {
+        match self.factory.runtime.list().await {
             Ok(sandboxes) => present.extend(sandboxes.into_iter().map(|sandbox| sandbox.pod_uid)),
             Err(error) => return tracing::error!(%error, "failed to list sandboxes"),
         }

@@ -1,8 +1,8 @@
 //! Tunnels. A master never connects to a node: it asks the agent to open a stream, and calls the node's gRPC
 //! services through that stream.
 
-use futures::StreamExt;
-use tokio::io::{AsyncWriteExt, DuplexStream};
+use futures::{StreamExt, stream};
+use tokio::io::AsyncWriteExt;
 use tonic::Status;
 use xebec_client::Channel;
 use xebec_rpc::node::v1::csi_relay_server::CsiRelayServer;
@@ -34,15 +34,16 @@ impl TunnelServer {
         let outgoing =
             tokio_util::io::ReaderStream::new(reader).filter_map(|read| std::future::ready(read.ok()));
         let outgoing = outgoing.map(|data| v1::TunnelFrame { tunnel_id: String::new(), data });
-        let frames = futures::stream::iter([first]).chain(outgoing);
+        let frames = stream::iter([first]).chain(outgoing);
         let mut incoming = NodesClient::new(channel).tunnel(frames).await?.into_inner();
+        // A server stops at the end of its incoming stream. This stream never ends, so that the server lasts as
+        // long as its connection.
+        let connections = stream::iter([Ok::<_, std::io::Error>(server_end)]).chain(stream::pending());
         let server = tonic::transport::Server::builder()
             .add_service(NodeServer::new(self.node))
             .add_service(StatsServer::new(self.stats))
             .add_service(CsiRelayServer::new(self.csi))
-            .serve_with_incoming(
-                futures::stream::iter([Ok::<_, std::io::Error>(server_end)]).chain(pending_connections()),
-            );
+            .serve_with_incoming(connections);
         let pump = async move {
             while let Some(frame) = incoming.message().await? {
                 if writer.write_all(&frame.data).await.is_err() {
@@ -56,10 +57,4 @@ impl TunnelServer {
             pumped = pump => pumped,
         }
     }
-}
-
-/// A server stops at the end of its incoming stream. This stream never ends, so that the server lasts as long
-/// as its connection.
-fn pending_connections() -> impl futures::Stream<Item = Result<DuplexStream, std::io::Error>> {
-    futures::stream::pending()
 }

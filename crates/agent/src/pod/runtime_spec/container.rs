@@ -62,21 +62,20 @@ impl ContainerSpecBuilder {
         let pod_ip =
             sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
         let env = self.environment.resolve(bound, container, &pod_ip, sources).await;
-        let mut env = env.map_err(|error| StartError::invalid_config(error.to_string()))?;
+        let mut env = env.map_err(StartError::invalid_config)?;
         let mut mounts =
             self.volumes.mounts(bound, container, &mut env).map_err(StartError::invalid_config)?;
         let termination =
             termination_message::prepare_message_file(&self.data_dir, bound, container, attempt);
-        mounts.extend(termination.map_err(|error| StartError::invalid_config(error.to_string()))?);
+        mounts.extend(termination.map_err(StartError::invalid_config)?);
         if security.selinux.is_some() {
             self.volumes
                 .mark_for_relabeling(bound, container, &mut mounts)
                 .map_err(StartError::invalid_config)?;
         }
         let resources = self.node_policy.resources(bound, container).await?;
-        let mut expand_all = |field, words| {
-            env.expand_words(field, words).map_err(|error| StartError::invalid_config(error.to_string()))
-        };
+        let mut expand_all =
+            |field, words| env.expand_words(field, words).map_err(StartError::invalid_config);
         let mut spec = ContainerSpec {
             id: run_id(name, attempt),
             image: container::IMAGE.get(container).to_owned(),

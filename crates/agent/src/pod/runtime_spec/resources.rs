@@ -16,7 +16,7 @@ const MAX_SUGGESTED_MEBIBYTES: u32 = 32 << 10;
 /// The resources of a container in its pod. Where it has no limit, it gets that of `spec.resources`: programs
 /// size their heaps and thread pools by the limits of their own cgroup.
 pub(crate) fn effective_resources(pod: &Object, container: &Container) -> Resources {
-    let mut own = container_resources(container);
+    let mut own = convert(container::RESOURCES.get(container));
     let shared = convert(pod::spec::RESOURCES.get(pod));
     own.cpu_limit_millis = own.cpu_limit_millis.or(shared.cpu_limit_millis);
     own.memory_limit_bytes = own.memory_limit_bytes.or(shared.memory_limit_bytes);
@@ -28,11 +28,7 @@ pub(crate) fn effective_resources(pod: &Object, container: &Container) -> Resour
     own
 }
 
-/// The resources that one container names. The CPU request defaults to the CPU limit.
-pub(crate) fn container_resources(container: &Container) -> Resources {
-    convert(container::RESOURCES.get(container))
-}
-
+/// The CPU request defaults to the CPU limit.
 fn convert(resources: &ResourceRequirements) -> Resources {
     let requests = resource_requirements::REQUESTS.get(resources);
     let limits = resource_requirements::LIMITS.get(resources);
@@ -120,7 +116,7 @@ mod tests {
     fn container_without_cpu_request_gets_the_smallest_share() {
         let share = |limits, requests| {
             let container = Container::from(container(limits, requests));
-            container_resources(&container).cpu_request_millis
+            convert(container::RESOURCES.get(&container)).cpu_request_millis
         };
         assert_eq!(share(json!({}), json!({})), Some(0));
         assert_eq!(share(json!({"memory": "1Gi"}), json!({"cpu": "100m"})), Some(100));
@@ -159,7 +155,7 @@ mod tests {
     #[test]
     fn huge_limits_are_capped() {
         let limits = json!({"cpu": "1e15", "memory": "16Ei"});
-        let found = container_resources(&Container::from(container(limits, json!({}))));
+        let found = convert(container::RESOURCES.get(&Container::from(container(limits, json!({})))));
         let largest = Some(i64::MAX.unsigned_abs());
         assert_eq!(
             (found.memory_limit_bytes, found.cpu_limit_millis),

@@ -9,8 +9,7 @@ use xebec_runtime::{HostAlias, SandboxSpec, host_resolv_conf};
 
 use super::{dns, resources, selinux};
 use crate::data_dir::DataDir;
-use crate::pod::admission::isolation::{self, PodRejection};
-use crate::pod::admission::sysctls;
+use crate::pod::admission::{isolation, sysctls};
 use crate::pod::machine::spec_grace_seconds;
 use crate::pod::model::BoundPod;
 use crate::pod::volumes;
@@ -30,11 +29,6 @@ pub(crate) struct SandboxSpecBuilder {
 }
 
 impl SandboxSpecBuilder {
-    /// Finds a requested feature that this node does not have.
-    pub(crate) fn find_rejection(&self, pod: &Object) -> Option<PodRejection> {
-        isolation::find_rejection(pod, &self.allowed_unsafe_sysctls)
-    }
-
     pub(crate) fn build(&self, bound: &BoundPod) -> SandboxSpec {
         let pod = &*bound.object;
         let name = pod::spec::HOSTNAME_OVERRIDE.non_empty(pod).or(pod::spec::HOSTNAME.non_empty(pod));
@@ -67,9 +61,8 @@ impl SandboxSpecBuilder {
     }
 
     fn resolv_conf(&self, pod: &Object, namespace: &str) -> Option<String> {
-        let services = self.services.list();
-        let server = services.iter().find(|s| s.namespace() == "kube-system" && s.name() == "kube-dns");
-        let server = server.map(|service| service::spec::CLUSTER_IP.get(service));
+        let service = self.services.get("kube-system", "kube-dns");
+        let server = service.as_deref().map(|service| service::spec::CLUSTER_IP.get(service));
         let server = server.filter(|address| !matches!(*address, "" | "None"));
         dns::resolv_conf(pod, namespace, server, &host_resolv_conf())
     }
@@ -77,11 +70,7 @@ impl SandboxSpecBuilder {
 
 /// Truncates a long name to a valid host name, as Kubernetes does.
 fn hostname(name: &str) -> String {
-    let mut end = name.len().min(MAX_HOSTNAME_BYTES);
-    while !name.is_char_boundary(end) {
-        end -= 1;
-    }
-    name[..end].trim_end_matches(['-', '.']).to_owned()
+    name[..name.floor_char_boundary(MAX_HOSTNAME_BYTES)].trim_end_matches(['-', '.']).to_owned()
 }
 
 fn host_aliases(pod: &Object) -> Vec<HostAlias> {

@@ -66,7 +66,7 @@ impl StartError {
                 let message = format!("cannot start {:?}: {message}", unexpanded_command(container, command));
                 Self { cause: StartFailure::CannotExecute { exit_code: *exit_code }, message }
             }
-            RuntimeError::Invalid(_) => Self::invalid_config(error.to_string()),
+            RuntimeError::Invalid(_) => Self::invalid_config(error),
             _ => Self::cannot_create(error.to_string()),
         }
     }

@@ -1,6 +1,7 @@
 //! Turns the file of a static pod into the object that the API server would have stored. Pure.
 
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_files::text_file;
@@ -101,9 +102,8 @@ fn bind(pod: &mut Object, node_name: &str) -> Result<(), String> {
 
 /// Hashes the pod before its defaults, which may change with the version of the agent.
 fn content_uid(pod: &Object) -> String {
-    let digest = ring::digest::digest(&ring::digest::SHA256, &pod.to_json());
-    let digits: String = digest.as_ref()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
-    format!("{UID_PREFIX}{digits}")
+    let digest = format!("{:x}", Sha256::digest(pod.to_json()));
+    format!("{UID_PREFIX}{digest:.32}")
 }
 
 #[cfg(test)]

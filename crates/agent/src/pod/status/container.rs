@@ -77,16 +77,10 @@ pub(super) fn container_status(
     let init = init && !is_sidecar;
     let mut value = build_status(input, container, init);
     add_container_size(input, container, &mut value);
-    let mut status = ContainerSummary {
-        value,
-        is_sidecar,
-        is_init_done: allows_next_container(input, container),
-        runs_again: false,
-    };
     let policy = effective_restart_policy(container, pod::restart_policy(input.pod), init);
-    status.runs_again =
-        status.exit_code().is_some_and(|code| restart_policy::restarts_after(container, policy, code));
-    status
+    let exit_code = state_exit_code(container_status::STATE.get(&value));
+    let runs_again = exit_code.is_some_and(|code| restart_policy::restarts_after(container, policy, code));
+    ContainerSummary { value, is_sidecar, is_init_done: allows_next_container(input, container), runs_again }
 }
 
 /// Builds the status of an ephemeral container. It is never ready, and its one run ends with its sandbox.

@@ -110,10 +110,11 @@ impl PodWorker {
         if self.lacks_lists() {
             return Err(RuntimeError::Invalid(EnvError::ServicesNotListed.to_string()));
         }
+        let allowed_sysctls = &self.node.sandbox_specs.allowed_unsafe_sysctls;
         let rejection = bound
             .size_rejection
             .clone()
-            .or_else(|| self.node.sandbox_specs.find_rejection(&bound.object))
+            .or_else(|| isolation::find_rejection(&bound.object, allowed_sysctls))
             .or_else(|| host_ports::find_conflict(&bound.object, &self.node.pods))
             .or_else(|| self.history.awaits_room.then(|| self.node.allocator.admit(&bound.object))?);
         if let Some(PodRejection { reason, message }) = rejection {

@@ -20,7 +20,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 impl ExternalVolumes {
     /// Never returns.
     pub(crate) async fn report_to_node(self: Arc<Self>) {
-        let field_selector = format!("metadata.name={}", self.node_name);
+        let field_selector = format!("{}={}", object::metadata::NAME, self.node_name);
         let selection = CacheSelection { field_selector, ..CacheSelection::all(node::KIND) };
         let (cache, mut node_changes) = Cache::start(self.client.clone(), selection);
         let (mut drivers, mut records) = (self.csi.drivers.subscribe(), self.records.subscribe());

@@ -37,7 +37,9 @@ impl VolumeRequest {
                 (volume, Some(claim))
             }
             None => {
-                (Object::from_map([("spec".to_owned(), source.json().clone())].into_iter().collect()), None)
+                let mut volume = Object::default();
+                persistent_volume::SPEC.set(&mut volume, source.json().clone());
+                (volume, None)
             }
         };
         let read_only = volume::persistent_volume_claim::READ_ONLY.get(source)
