@@ -41,7 +41,7 @@ pub(super) fn apply(
     Ok(())
 }
 
-/// A broken file hides only its own devices.
+/// `None` for a file that cannot be read. The devices of the other files stay usable.
 fn read_spec(path: &Path) -> Option<Value> {
     let is_small = fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() <= MAX_SPEC_BYTES);
     match path.extension()?.to_str()? {

@@ -17,7 +17,8 @@ const PATH: &str = "/org/freedesktop/login1";
 const INTERFACE: &str = "org.freedesktop.login1.Manager";
 
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
-/// The pause after a failed call. It is long because the bus may log each one, and tells when logind starts.
+/// The pause after a failed call. It is long because the bus may log each failure. When logind starts, the bus
+/// announces that, which ends the pause.
 const RETRY_INTERVAL: Duration = Duration::from_secs(300);
 const CALL_TIMEOUT: Duration = Duration::from_secs(25);
 

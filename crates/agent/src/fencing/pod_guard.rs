@@ -22,7 +22,8 @@ pub(super) struct PodGuard<'a> {
     node: &'a SelfFencing,
     clock: &'a Clock,
     record: LeaseRecord,
-    /// Opened only when it may be fed, or an agent that restarts again and again would keep the host alive.
+    /// Opening the device feeds it, so it is opened only when it may be fed. Otherwise an agent that restarts
+    /// again and again would keep the host alive.
     watchdog: Option<WatchdogDevice>,
 }
 

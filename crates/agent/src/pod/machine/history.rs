@@ -133,7 +133,8 @@ impl PodHistory {
 
     pub(crate) fn record_pull_start(&mut self, container: &str, image: &str) {
         let previous = self.pulls.extract_if(.., |pull| pull.is_for(container, image)).next();
-        // A retry keeps showing the last error. Before the first pull, it is about an input that has arrived.
+        // During a retry, the status keeps the error of the last pull. An error from before the first pull is
+        // replaced: the input that it missed has arrived.
         if previous.is_none()
             && let Some(failed) = self.failed_starts.get_mut(container)
             && failed.cause.exit_code().is_none()

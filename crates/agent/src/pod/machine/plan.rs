@@ -16,8 +16,8 @@ pub(super) const KILL_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The time between SIGTERM and SIGKILL for a run whose `preStop` hook used up the grace period.
 const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
 
-/// An action that cannot fail. The worker notes in the history which of the last three it has carried out,
-/// and the machine asks again until then: a round that panics loses only events.
+/// An action that cannot fail. Except for events, the machine repeats an effect until the worker has noted in
+/// the history that it is done. So a round that panics loses only events.
 #[derive(Debug)]
 pub(crate) enum Effect<'a> {
     /// Record a normal event: its container (`""` for the pod), its reason and its message.

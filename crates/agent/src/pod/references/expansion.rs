@@ -115,7 +115,7 @@ struct TextPart<'a> {
 
 /// Splits a text at its references. `$$` becomes `$`.
 fn split_references(text: &str) -> impl Iterator<Item = TextPart<'_>> {
-    // No reference begins in this many last bytes. Without it, each `$(` there would search to the end.
+    // No reference can begin after the last `)`. Without this bound, each `$(` there would search to the end.
     let unclosed_bytes = text.rsplit(')').next().map_or(0, str::len);
     let mut rest = text;
     std::iter::from_fn(move || {

@@ -41,7 +41,7 @@ impl ResizeRefusal {
 pub(crate) struct RequestAllocator {
     pods: Arc<Cache>,
     capacity: CapacityReader,
-    /// The requests of resized and admitted pods by UID. Their status shows a grant only later.
+    /// The requests of resized and admitted pods by UID. A pod's status shows its grant only after a delay.
     grants: Mutex<BTreeMap<String, SizeAmounts>>,
 }
 

@@ -59,7 +59,7 @@ impl BoundedFiles {
         Self { files: VolumeFiles::new(), room_bytes, limit }
     }
 
-    /// Adds or replaces a file. A replaced one still counts, which bounds the time.
+    /// Adds or replaces a file. A replaced file keeps its share of the room, so the limit bounds the time too.
     pub(super) fn insert(&mut self, path: &str, file: VolumeFile) -> Result<(), ContentsError> {
         let path = path_in_volume(path)?;
         self.room_bytes = self.room_bytes.checked_sub(stored_bytes(&path, &file)).ok_or(self.limit)?;

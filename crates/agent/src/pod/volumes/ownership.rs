@@ -26,7 +26,7 @@ pub(super) async fn assign_volume(path: &Path, pod: &Object) -> Result<(), Volum
         .map_err(|source| VolumeError::Host { subject: format!("cannot apply fsGroup {group}"), source })
 }
 
-/// A root with the group proves a complete run.
+/// The root is changed last. So if it has the group already, an earlier call has reached every file.
 fn assign_tree(root: &Path, group: u32, trusts_root: bool) -> io::Result<()> {
     if trusts_root && is_assigned(&fs::metadata(root)?, group) {
         return Ok(());

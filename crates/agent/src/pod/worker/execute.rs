@@ -337,7 +337,7 @@ impl PodWorker {
             PodStep::RunSandbox => {
                 ("FailedCreatePodSandBox", format!("Failed to create pod sandbox: {cause}"))
             }
-            // Its other error is a deletion that no master has accepted.
+            // `Invalid` is a volume that stays mounted. A deletion that no master accepts gets no event.
             PodStep::Forget if matches!(error, RuntimeError::Invalid(_)) => ("FailedUnMount", cause),
             _ => return,
         };

@@ -31,7 +31,7 @@ impl CsiVolumes {
         };
         let size = persistent_volume::spec::CAPACITY.get(&request.volume).text("storage");
         let outcome = self.expand(publication, size).await;
-        // With the version, so that the status of a later expansion is not overwritten.
+        // The patch names the version, so that it cannot overwrite the status of a later expansion.
         let metadata = json!({"resourceVersion": claim.resource_version()});
         let patch =
             Patch::Merge(json!({"metadata": metadata, "status": status_after(claim, size, &outcome)}));
