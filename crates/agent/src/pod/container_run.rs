@@ -40,8 +40,7 @@ pub(super) fn find_run<'a>(
     container: &str,
     attempt: u32,
 ) -> Option<&'a ContainerState> {
-    let mut runs = sandbox.into_iter().flat_map(|sandbox| &sandbox.containers);
-    runs.find(|state| parse_run_id(&state.id) == Some((container, attempt)))
+    all_runs(sandbox).find(|(id, _)| *id == (container, attempt)).map(|(_, state)| state)
 }
 
 pub(crate) fn is_running(state: &ContainerState) -> bool {

@@ -11,7 +11,7 @@ use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt as _;
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tokio_util::task::AbortOnDropHandle;
 use xebec_model::Container;
 
 pub(crate) use self::attempt::{ProbeTarget, http_get};
@@ -20,7 +20,7 @@ use super::model::WorkerMessage;
 
 /// The probe tasks of a pod, by run ID.
 #[derive(Default)]
-pub(crate) struct ProbeTasks(BTreeMap<String, JoinHandle<()>>);
+pub(crate) struct ProbeTasks(BTreeMap<String, AbortOnDropHandle<()>>);
 
 impl ProbeTasks {
     pub(crate) fn start(
@@ -33,18 +33,12 @@ impl ProbeTasks {
         let run = target.run.clone();
         let probes = schedule::run_probes(target, container.clone(), initial, messages.clone());
         let task = tokio::spawn(report_panic(probes, run.clone(), messages));
-        self.0.insert(run, task);
+        self.0.insert(run, AbortOnDropHandle::new(task));
     }
 
     /// Stops the probes of runs that have ended.
     pub(crate) fn retain_runs(&mut self, is_running: impl Fn(&str) -> bool) {
-        self.0.retain(|run, task| {
-            let keep = is_running(run);
-            if !keep {
-                task.abort();
-            }
-            keep
-        });
+        self.0.retain(|run, _| is_running(run));
     }
 
     pub(crate) async fn stop(&mut self) {

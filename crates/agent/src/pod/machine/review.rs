@@ -18,7 +18,7 @@ use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::pod::admission::node_pressure::pressure_rejection;
 use crate::pod::api_status::{is_final_status_stored, reported_running};
-use crate::pod::container_run::{active_run, is_outdated, is_running, newest_run, parse_run_id};
+use crate::pod::container_run::{active_run, all_runs, is_outdated, is_running, newest_run, parse_run_id};
 use crate::pod::model::find_image_volume;
 use crate::pod::priority::{drain_stage, is_critical};
 use crate::pod::probe::InitialProbeState;
@@ -120,7 +120,7 @@ impl PodHistory {
         self.replaced.retain(|id| is_known(id));
         self.restarting.retain(|id| is_known(id));
         self.interrupted.retain(|id| is_known(id));
-        for (container, attempt) in runs.iter().filter_map(|run| parse_run_id(&run.id)) {
+        for ((container, attempt), _) in all_runs(sandbox) {
             let newest = self.newest_attempts.entry(container.to_owned()).or_default();
             *newest = attempt.max(*newest);
         }
