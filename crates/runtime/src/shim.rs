@@ -37,8 +37,7 @@ mod user_namespace;
 
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
-use std::os::fd::OwnedFd;
+use std::io::{self, PipeWriter, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::net::UnixListener;
 use std::path::Path;
@@ -61,8 +60,7 @@ pub fn shim_main(args: impl Iterator<Item = OsString>, on_idle: fn()) -> i32 {
     let args: Vec<OsString> = args.collect();
     let launched = match args.as_slice() {
         [flag, dir] if flag == "--dir" => {
-            // Returns only if it fails.
-            let error = seal::run_sealed(dir);
+            let Err(error) = seal::run_sealed(dir);
             let warning = format!("this executable is not sealed against its containers: {error}");
             launch(Path::new(dir), vec![warning], on_idle)
         }
@@ -85,13 +83,12 @@ pub fn shim_main(args: impl Iterator<Item = OsString>, on_idle: fn()) -> i32 {
 #[allow(unsafe_code, reason = "fork, in a process with one thread")]
 fn launch(dir: &Path, warnings: Vec<String>, on_idle: fn()) -> io::Result<String> {
     let dir = fs::canonicalize(dir)?;
-    let (read, write) = nix::unistd::pipe2(nix::fcntl::OFlag::O_CLOEXEC)?;
+    let (read, write) = io::pipe()?;
     // SAFETY: this process has one thread.
     match unsafe { nix::unistd::fork() }? {
         ForkResult::Parent { .. } => {
             drop(write);
-            let mut report = String::new();
-            File::from(read).read_to_string(&mut report)?;
+            let report = io::read_to_string(read)?;
             match report.strip_prefix(READY) {
                 Some(warnings) => Ok(warnings.to_owned()),
                 None if report.is_empty() => Err(io::Error::other("the shim exited during startup")),
@@ -107,10 +104,8 @@ fn launch(dir: &Path, warnings: Vec<String>, on_idle: fn()) -> io::Result<String
 }
 
 /// Creates the sandbox, reports the result through `ready`, and serves requests until the shutdown.
-fn serve(dir: &Path, ready: OwnedFd, mut warnings: Vec<String>, on_idle: fn()) -> io::Result<()> {
-    let mut ready = File::from(ready);
-    let prepared = prepare(dir, on_idle);
-    match prepared {
+fn serve(dir: &Path, mut ready: PipeWriter, mut warnings: Vec<String>, on_idle: fn()) -> io::Result<()> {
+    match prepare(dir, on_idle) {
         Ok((server, more)) => {
             warnings.extend(more);
             let lines: String = warnings.iter().map(|warning| format!("{warning}\n")).collect();

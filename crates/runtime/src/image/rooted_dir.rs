@@ -1,16 +1,16 @@
 //! File operations that cannot leave a directory. Symbolic links are resolved as if the directory
 //! were the root (`openat2` with `RESOLVE_IN_ROOT`).
-#![allow(unsafe_code, reason = "openat2 has no safe wrapper here")]
 
 use std::ffi::{CString, OsStr, OsString};
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Component, Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::sys::stat::{Mode, mkdirat};
+use rustix::fs::{OFlags, ResolveFlags};
 
 /// The maximum number of dangling links to follow in one path. The kernel has the same limit.
 const MAX_LINKS: usize = 40;
@@ -29,12 +29,12 @@ impl RootedDir {
 
     /// Opens a file below the directory for reading.
     pub(crate) fn open_file(&self, path: &Path) -> io::Result<File> {
-        self.openat2(path, libc::O_RDONLY | libc::O_NONBLOCK).map(File::from)
+        self.openat2(path, OFlags::RDONLY | OFlags::NONBLOCK).map(File::from)
     }
 
     /// Opens an existing file or directory below this one, only to refer to it.
     pub(crate) fn find(&self, path: &Path) -> io::Result<OwnedFd> {
-        self.openat2(path, libc::O_PATH)
+        self.openat2(path, OFlags::PATH)
     }
 
     /// Opens a directory below this one. Creates it if it is missing.
@@ -44,7 +44,7 @@ impl RootedDir {
         let mut missing: Vec<OsString> = Vec::new();
         let mut links = 0;
         loop {
-            match self.openat2(&current, libc::O_PATH | libc::O_DIRECTORY) {
+            match self.openat2(&current, OFlags::PATH | OFlags::DIRECTORY) {
                 Ok(dir) => {
                     let Some(name) = missing.pop() else { return Ok(dir) };
                     let target = create_dir_or_read_link(&dir, &name)?;
@@ -63,11 +63,11 @@ impl RootedDir {
         }
     }
 
-    fn openat2(&self, path: &Path, flags: i32) -> io::Result<OwnedFd> {
+    fn openat2(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
         let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
         // The kernel asks for a retry if any rename or mount coincides with the lookup of a `..`.
         (0..MAX_LOOKUP_ATTEMPTS)
-            .map(|_| openat2(&self.fd, path, flags, libc::RESOLVE_IN_ROOT))
+            .map(|_| openat2(&self.fd, path, flags, ResolveFlags::IN_ROOT))
             .find(|opened| !matches!(opened, Err(error) if error.kind() == io::ErrorKind::WouldBlock))
             .unwrap_or(Err(Errno::EAGAIN.into()))
     }
@@ -86,27 +86,14 @@ fn create_dir_or_read_link(parent: &OwnedFd, name: &OsStr) -> io::Result<Option<
 }
 
 /// Opens a path relative to a directory. `resolve` restricts which links are followed.
-pub(crate) fn openat2(dir: &OwnedFd, path: &Path, flags: i32, resolve: u64) -> io::Result<OwnedFd> {
+pub(crate) fn openat2(
+    dir: &OwnedFd,
+    path: &Path,
+    flags: OFlags,
+    resolve: ResolveFlags,
+) -> io::Result<OwnedFd> {
     let path = c_string(path.as_os_str())?;
-    // SAFETY: open_how is plain data for which all zeroes is valid.
-    let mut how: libc::open_how = unsafe { std::mem::zeroed() };
-    how.flags = (flags | libc::O_CLOEXEC) as u64;
-    how.resolve = resolve;
-    // SAFETY: the string and the struct outlive the call, and the size is the struct's.
-    let fd = unsafe {
-        libc::syscall(
-            libc::SYS_openat2,
-            dir.as_raw_fd(),
-            path.as_ptr(),
-            &how,
-            std::mem::size_of::<libc::open_how>(),
-        )
-    };
-    if fd < 0 {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: the kernel has just created this descriptor, and nothing else owns it.
-    Ok(unsafe { OwnedFd::from_raw_fd(fd as i32) })
+    Ok(rustix::fs::openat2(dir, path, flags | OFlags::CLOEXEC, rustix::fs::Mode::empty(), resolve)?)
 }
 
 /// The path without leading `/` and without `.` and `..`: `a/../b` becomes `b`.

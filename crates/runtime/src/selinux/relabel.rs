@@ -1,11 +1,12 @@
 //! Gives the files of a volume the SELinux label of a container.
-#![allow(unsafe_code, reason = "extended attributes have no safe wrapper here")]
 
 use std::ffi::CStr;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+
+use rustix::fs::{XattrFlags, getxattr, setxattr};
 
 use crate::image::c_string;
 use crate::walk_tree;
@@ -47,20 +48,14 @@ fn find_system_folder(path: &Path) -> io::Result<Option<&'static str>> {
 }
 
 fn read_label(path: &Path) -> Option<String> {
-    let (path, mut label) = (c_string(path.as_os_str()).ok()?, vec![0_u8; MAX_LABEL_BYTES]);
-    // SAFETY: both strings and the buffer outlive the call, and the length is the buffer's.
-    let length =
-        unsafe { libc::getxattr(path.as_ptr(), ATTRIBUTE.as_ptr(), label.as_mut_ptr().cast(), label.len()) };
-    label.truncate(usize::try_from(length).ok()?);
+    let mut label = vec![0_u8; MAX_LABEL_BYTES];
+    let length = getxattr(path, ATTRIBUTE, &mut label[..]).ok()?;
+    label.truncate(length);
     Some(String::from_utf8(label).ok()?.trim_end_matches('\0').to_owned())
 }
 
 fn write_label(path: &Path, label: &str) -> io::Result<()> {
-    let path = c_string(path.as_os_str())?;
-    // SAFETY: both strings and the label outlive the call, and the length is the label's.
-    let set =
-        unsafe { libc::setxattr(path.as_ptr(), ATTRIBUTE.as_ptr(), label.as_ptr().cast(), label.len(), 0) };
-    if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    Ok(setxattr(c_string(path.as_os_str())?, ATTRIBUTE, label.as_bytes(), XattrFlags::empty())?)
 }
 
 #[cfg(test)]

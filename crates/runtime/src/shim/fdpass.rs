@@ -1,18 +1,19 @@
 //! Passes messages with an optional file descriptor over a socket pair.
-#![allow(unsafe_code, reason = "descriptors travel in control messages, which only the C interface has here")]
 
-use std::io;
-use std::mem::size_of;
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
+use std::io::{self, IoSlice, IoSliceMut};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use nix::sys::socket::{AddressFamily, SockFlag, SockType, socketpair};
+use rustix::net::{
+    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
+    SendFlags, recvmsg, sendmsg,
+};
 
 /// The maximum size of a message.
 const MAX_MESSAGE_BYTES: usize = 64 << 10;
-
-/// An aligned buffer for the control message of one descriptor.
-#[repr(C, align(8))]
-struct ControlBuffer([u8; 64]);
+/// The size of the control message of one descriptor.
+const CONTROL_BYTES: usize = rustix::cmsg_space!(ScmRights(1));
 
 /// Creates two connected sockets with close-on-exec.
 pub(super) fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
@@ -20,56 +21,28 @@ pub(super) fn pair() -> io::Result<(OwnedFd, OwnedFd)> {
 }
 
 /// Sends a message and an optional descriptor.
-pub(super) fn send(socket: RawFd, message: &[u8], fd: Option<RawFd>) -> io::Result<()> {
+pub(super) fn send(socket: &impl AsFd, message: &[u8], fd: Option<BorrowedFd<'_>>) -> io::Result<()> {
     let message = &message[..message.len().min(MAX_MESSAGE_BYTES)];
-    let mut control = ControlBuffer([0; 64]);
-    let mut part = libc::iovec { iov_base: message.as_ptr() as *mut _, iov_len: message.len() };
-    // SAFETY: msghdr is plain data for which all zeroes is valid.
-    let mut header: libc::msghdr = unsafe { std::mem::zeroed() };
-    header.msg_iov = &mut part;
-    header.msg_iovlen = 1;
-    if let Some(fd) = fd {
-        header.msg_control = control.0.as_mut_ptr().cast();
-        // SAFETY: the buffer holds more than one descriptor's control message, to which the macros point.
-        unsafe {
-            header.msg_controllen = libc::CMSG_SPACE(size_of::<RawFd>() as u32) as usize;
-            let first = libc::CMSG_FIRSTHDR(&header);
-            (*first).cmsg_level = libc::SOL_SOCKET;
-            (*first).cmsg_type = libc::SCM_RIGHTS;
-            (*first).cmsg_len = libc::CMSG_LEN(size_of::<RawFd>() as u32) as usize;
-            std::ptr::write_unaligned(libc::CMSG_DATA(first).cast(), fd);
-        }
+    let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
+    let mut control = SendAncillaryBuffer::new(&mut space);
+    if fd.is_some() {
+        control.push(SendAncillaryMessage::ScmRights(fd.as_slice()));
     }
-    // SAFETY: everything that the header points to outlives the call.
-    let sent = unsafe { libc::sendmsg(socket, &header, libc::MSG_NOSIGNAL) };
-    if sent < 0 { Err(io::Error::last_os_error()) } else { Ok(()) }
+    sendmsg(socket, &[IoSlice::new(message)], &mut control, SendFlags::NOSIGNAL)?;
+    Ok(())
 }
 
 /// Receives a message and its descriptor. An empty message means that the other end was closed.
-pub(super) fn receive(socket: &impl AsRawFd) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
+pub(super) fn receive(socket: &impl AsFd) -> io::Result<(Vec<u8>, Option<OwnedFd>)> {
     let mut message = vec![0; MAX_MESSAGE_BYTES];
-    let mut control = ControlBuffer([0; 64]);
-    let mut part = libc::iovec { iov_base: message.as_mut_ptr().cast(), iov_len: message.len() };
-    // SAFETY: msghdr is plain data for which all zeroes is valid.
-    let mut header: libc::msghdr = unsafe { std::mem::zeroed() };
-    header.msg_iov = &mut part;
-    header.msg_iovlen = 1;
-    header.msg_control = control.0.as_mut_ptr().cast();
-    header.msg_controllen = control.0.len();
-    // SAFETY: everything that the header points to outlives the call.
-    let received = unsafe { libc::recvmsg(socket.as_raw_fd(), &mut header, libc::MSG_CMSG_CLOEXEC) };
-    if received < 0 {
-        return Err(io::Error::last_os_error());
-    }
-    message.truncate(received as usize);
-    // SAFETY: the kernel has filled in the control messages, and a descriptor in one is ours from now on.
-    let fd = unsafe {
-        let first = libc::CMSG_FIRSTHDR(&header);
-        if first.is_null() || (*first).cmsg_type != libc::SCM_RIGHTS {
-            None
-        } else {
-            Some(OwnedFd::from_raw_fd(std::ptr::read_unaligned(libc::CMSG_DATA(first).cast::<RawFd>())))
-        }
+    let mut space = [MaybeUninit::uninit(); CONTROL_BYTES];
+    let mut control = RecvAncillaryBuffer::new(&mut space);
+    let received =
+        recvmsg(socket, &mut [IoSliceMut::new(&mut message)], &mut control, RecvFlags::CMSG_CLOEXEC)?;
+    message.truncate(received.bytes);
+    let fd = match control.drain().next() {
+        Some(RecvAncillaryMessage::ScmRights(mut fds)) => fds.next(),
+        _ => None,
     };
     Ok((message, fd))
 }
@@ -85,8 +58,8 @@ mod tests {
         let (near, far) = pair().expect("pair");
         let mut file = tempfile::tempfile().expect("tempfile");
         file.write_all(b"through").expect("writes");
-        send(near.as_raw_fd(), b"here", Some(file.as_raw_fd())).expect("sends");
-        send(near.as_raw_fd(), b"none", None).expect("sends");
+        send(&near, b"here", Some(file.as_fd())).expect("sends");
+        send(&near, b"none", None).expect("sends");
         let (message, fd) = receive(&far).expect("receives");
         let mut copy = File::from(fd.expect("a descriptor"));
         let mut text = String::new();

@@ -28,7 +28,7 @@ mod user;
 mod volumes;
 
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::{AsFd, OwnedFd};
 use std::panic::AssertUnwindSafe;
 
 use nix::sys::signal::{SigSet, SigmaskHow, sigprocmask};
@@ -100,7 +100,7 @@ pub(super) fn spawn(job: impl FnOnce() -> Result<StartedProcess, ShimFailure>) -
             };
             let bytes = serde_json::to_vec(&outcome).unwrap_or_default();
             // The shim may have exited.
-            let _ = fdpass::send(child_end.as_raw_fd(), &bytes, terminal.as_ref().map(AsRawFd::as_raw_fd));
+            let _ = fdpass::send(&child_end, &bytes, terminal.as_ref().map(AsFd::as_fd));
             // SAFETY: `_exit` runs no destructors or exit handlers in this copy of the shim.
             unsafe { libc::_exit(0) }
         }

@@ -3,7 +3,7 @@
 //!
 //! The namespaces exist as long as the shim or one of its containers. The mounts are removed with
 //! the mount namespace.
-#![allow(unsafe_code, reason = "bringing an interface up needs an ioctl, prctl has no wrapper here")]
+#![allow(unsafe_code, reason = "bringing an interface up needs an ioctl")]
 
 use std::fmt::Write as _;
 use std::fs;
@@ -14,6 +14,7 @@ use std::path::Path;
 
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use nix::sys::prctl;
 
 use super::pod_init::{self, PodInit};
 use super::protocol::ShimConfig;
@@ -186,13 +187,9 @@ fn hosts_file(spec: &SandboxSpec, ips: &[IpAddr], host: &str) -> String {
 /// score. Returns a warning if the host does not permit the latter.
 pub(super) fn become_subreaper() -> io::Result<Vec<String>> {
     with_context("setsid", nix::unistd::setsid())?;
-    // SAFETY: a prctl without pointers, and one whose string is a constant.
-    unsafe {
-        if libc::prctl(libc::PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0 {
-            return Err(io::Error::last_os_error());
-        }
-        libc::prctl(libc::PR_SET_NAME, c"xebec-shim".as_ptr());
-    }
+    prctl::set_child_subreaper(true)?;
+    // The name only appears in lists of processes.
+    let _ = prctl::set_name(c"xebec-shim");
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o022));
     // Requires CAP_SYS_RESOURCE. Without it, the shim has the default OOM score.
     let refused = fs::write("/proc/self/oom_score_adj", "-998").err();

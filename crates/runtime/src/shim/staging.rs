@@ -6,12 +6,13 @@
 use std::cell::Cell;
 use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 use nix::mount::{MntFlags, umount2};
 
 use crate::mount_api::{attach, make_slave};
+use crate::tree_walk::descriptor_path;
 
 /// The staging directory of a container.
 pub(super) struct VolumeStaging {
@@ -27,7 +28,7 @@ impl VolumeStaging {
     /// Attaches a detached mount of a file or directory. Returns its path.
     pub(super) fn attach(&self, mount: &OwnedFd) -> io::Result<PathBuf> {
         let mount_point = self.dir.join(self.count.replace(self.count.get() + 1).to_string());
-        if fs::metadata(format!("/proc/self/fd/{}", mount.as_raw_fd()))?.is_dir() {
+        if fs::metadata(descriptor_path(mount))?.is_dir() {
             fs::create_dir_all(&mount_point)?;
         } else {
             fs::create_dir_all(&self.dir)?;

@@ -11,12 +11,14 @@ use std::path::{Component, Path, PathBuf};
 
 use nix::errno::Errno;
 use nix::sys::stat::{Mode, mkdirat};
+use rustix::fs::{OFlags, ResolveFlags};
 
 use crate::image::openat2;
+use crate::tree_walk::descriptor_path;
 
 /// Links within the volume are followed. Links that lead outside, and the magic links of /proc, are
 /// rejected.
-const RESOLVE: u64 = libc::RESOLVE_BENEATH | libc::RESOLVE_NO_MAGICLINKS;
+const RESOLVE: ResolveFlags = ResolveFlags::BENEATH.union(ResolveFlags::NO_MAGICLINKS);
 const SET_GROUP_ID: u32 = 0o2000;
 
 /// Why a subpath could not be opened. The message does not contain the resolved path.
@@ -61,7 +63,7 @@ pub(super) fn open(volume: &Path, path: &Path) -> Result<OwnedFd, SubPathError> 
             _ => return Err(SubPathError::Outside),
         };
         prefix.push(name);
-        found = match openat2(&root, &prefix, libc::O_PATH, RESOLVE) {
+        found = match openat2(&root, &prefix, OFlags::PATH, RESOLVE) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 create_directory(&root, &found, name, &prefix)?
             }
@@ -76,13 +78,13 @@ fn create_directory(root: &OwnedFd, parent: &OwnedFd, name: &OsStr, prefix: &Pat
     match mkdirat(Some(parent.as_raw_fd()), name, Mode::S_IRWXU) {
         Ok(()) => {}
         // Another container created it at the same time, or it is a dangling link.
-        Err(Errno::EEXIST) => return openat2(root, prefix, libc::O_PATH, RESOLVE),
+        Err(Errno::EEXIST) => return openat2(root, prefix, OFlags::PATH, RESOLVE),
         Err(error) => return Err(error.into()),
     }
     // Opens the directory itself and follows no link in its place.
-    let flags = libc::O_RDONLY | libc::O_DIRECTORY | libc::O_NOFOLLOW;
+    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW;
     let created = File::from(openat2(parent, Path::new(name), flags, RESOLVE)?);
-    let volume_metadata = fs::metadata(format!("/proc/self/fd/{}", root.as_raw_fd()))?;
+    let volume_metadata = fs::metadata(descriptor_path(root))?;
     if volume_metadata.mode() & SET_GROUP_ID != 0 {
         fchown(&created, None, Some(volume_metadata.gid()))?;
     }

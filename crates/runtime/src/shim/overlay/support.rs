@@ -3,12 +3,12 @@
 use std::io;
 use std::path::Path;
 
-use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 
 use super::OverlayRoot;
 use crate::RuntimeError;
 use crate::image::private_dir;
+use crate::mount_api::make_slave;
 
 /// Checks that overlayfs accepts writable layers in `data_dir`, an absolute path. Only its refusal is an
 /// error: a full disk, for example, must not keep an agent from its running pods.
@@ -43,7 +43,7 @@ pub(super) fn in_mount_namespace<T: Send>(work: impl FnOnce() -> T + Send) -> io
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, || {
             unshare(CloneFlags::CLONE_NEWNS)?;
-            mount(None::<&str>, "/", None::<&str>, MsFlags::MS_SLAVE | MsFlags::MS_REC, None::<&str>)?;
+            make_slave(Path::new("/"))?;
             Ok(work())
         })?;
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
