@@ -31,6 +31,7 @@ mod server;
 mod session;
 mod staging;
 mod stdin;
+mod stdio;
 mod sysctl;
 mod termination;
 mod user_namespace;
@@ -41,6 +42,7 @@ use std::io::{self, PipeWriter, Write};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::net::UnixListener;
 use std::path::Path;
+use std::str::FromStr;
 
 use nix::unistd::ForkResult;
 
@@ -151,14 +153,17 @@ fn detach_stdio() -> io::Result<()> {
 
 /// The start time of a process in clock ticks. `None` if it does not exist or is a zombie.
 pub(crate) fn start_ticks(pid: i32) -> Option<u64> {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The process name in parentheses can contain any character. The start time is field 22, the
-    // 20th after the name.
+    parse_stat_field(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?, 22)
+}
+
+/// Parses a field of `/proc/PID/stat` by its number in proc(5), from the third on. `None` for a zombie.
+fn parse_stat_field<T: FromStr>(stat: &str, number: usize) -> Option<T> {
+    // The second field is the process name in parentheses, which can contain any character.
     let (_, after) = stat.rsplit_once(") ")?;
     if after.starts_with(['Z', 'X']) {
         return None;
     }
-    after.split(' ').nth(19)?.parse().ok()
+    after.split(' ').nth(number - 3)?.parse().ok()
 }
 
 /// Identifies the current boot of the host.

@@ -52,7 +52,7 @@ impl ShimServer {
                 (client.attached, client.closing) = (None, true);
             }
         } else if container.terminal.is_none() {
-            container.stdin.end();
+            container.streams.stdin.end();
         }
     }
 
@@ -63,7 +63,7 @@ impl ShimServer {
         };
         container.attached.retain(|id| *id != connection);
         if attached.stdin && container.stdin_once && container.terminal.is_none() {
-            container.stdin.end();
+            container.streams.stdin.end();
         }
     }
 
@@ -73,10 +73,9 @@ impl ShimServer {
         let Some(container) = self.containers.iter_mut().find(|it| it.serial == serial) else { return 0 };
         let mut buffer = [0; 64 << 10];
         let read = container.pump(stream, &mut buffer);
-        let kind = if stream == 0 { FrameKind::Stdout } else { FrameKind::Stderr };
         for id in container.attached.iter().filter(|_| read > 0) {
             if let Some(connection) = self.connections.get_mut(id) {
-                connection.send(kind, &buffer[..read]);
+                connection.send(FrameKind::for_output(stream), &buffer[..read]);
             }
         }
         read

@@ -79,13 +79,9 @@ impl Connection {
     pub(super) fn respond(&mut self, response: &Response) {
         let bytes = serde_json::to_vec(response).expect("a response has only string keys");
         if bytes.len() > MAX_FRAME_BYTES {
-            return self.fail(ShimFailure::Other("the response is too large".into()));
+            return self.respond(&Response::Failed(ShimFailure::Other("the response is too large".into())));
         }
         self.send(FrameKind::Json, &bytes);
-    }
-
-    pub(super) fn fail(&mut self, failure: ShimFailure) {
-        self.respond(&Response::Failed(failure));
     }
 
     pub(super) fn pending(&self) -> usize {

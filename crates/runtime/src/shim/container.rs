@@ -1,13 +1,11 @@
 //! A container of this shim: its state, its streams and its log.
 
 use std::fs::File;
-use std::io::{self, Read};
-use std::os::fd::{AsFd, BorrowedFd};
 
 use jiff::Timestamp;
 
 use super::log::CriLog;
-use super::stdin::StdinWriter;
+use super::stdio::ProcessStreams;
 use crate::{ContainerPhase, ContainerState};
 
 pub(super) struct ShimContainer {
@@ -15,11 +13,10 @@ pub(super) struct ShimContainer {
     pub(super) serial: u64,
     pub(super) state: ContainerState,
     log: CriLog,
-    outputs: Vec<OutputStream>,
     /// The master end of the terminal while the container runs.
     pub(super) terminal: Option<File>,
-    /// Open until the container exits, or with `stdin_once` until the first client detaches.
-    pub(super) stdin: StdinWriter,
+    /// Open until the container exits. With `stdin_once`, stdin closes when the first client detaches.
+    pub(super) streams: ProcessStreams,
     /// Whether the container has a stdin.
     pub(super) takes_stdin: bool,
     /// Whether stdin is closed after the first client.
@@ -34,21 +31,14 @@ pub(super) struct ShimContainer {
     pub(super) removing: Vec<u64>,
 }
 
-/// An open stream: 0 is stdout, 1 is stderr.
-struct OutputStream {
-    stream: usize,
-    file: File,
-}
-
 impl ShimContainer {
     pub(super) fn new(serial: u64, state: ContainerState, log: CriLog) -> ShimContainer {
         ShimContainer {
             serial,
             state,
             log,
-            outputs: Vec::new(),
             terminal: None,
-            stdin: StdinWriter::default(),
+            streams: ProcessStreams::default(),
             takes_stdin: false,
             stdin_once: false,
             attached: Vec::new(),
@@ -56,11 +46,6 @@ impl ShimContainer {
             owns_pid_namespace: false,
             removing: Vec::new(),
         }
-    }
-
-    /// Adds a stream. Its descriptor must be non-blocking.
-    pub(super) fn add_output(&mut self, stream: usize, file: File) {
-        self.outputs.push(OutputStream { stream, file });
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -78,40 +63,24 @@ impl ShimContainer {
         }
     }
 
-    pub(super) fn outputs(&self) -> impl Iterator<Item = (usize, BorrowedFd<'_>)> {
-        self.outputs.iter().map(|output| (output.stream, output.file.as_fd()))
-    }
-
     /// Reads available output into the log and the buffer. Returns the number of bytes. Closes the
     /// stream at its end.
     pub(super) fn pump(&mut self, stream: usize, buffer: &mut [u8]) -> usize {
-        let Some(position) = self.outputs.iter().position(|output| output.stream == stream) else { return 0 };
-        match self.outputs[position].file.read(buffer) {
-            Ok(0) => {}
-            Ok(read) => {
-                // Output is dropped if the log cannot be written, since the container must not
-                // stop.
-                let _ = self.log.push(stream, &buffer[..read], Timestamp::now());
-                return read;
-            }
-            Err(error) if matches!(error.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {
-                return 0;
-            }
-            // A terminal returns an error when its last user has closed it.
-            Err(_) => {}
+        let read = self.streams.read(stream, buffer);
+        if read > 0 {
+            // Output is dropped if the log cannot be written, since the container must not stop.
+            let _ = self.log.push(stream, &buffer[..read], Timestamp::now());
         }
-        self.outputs.remove(position);
-        0
+        read
     }
 
     /// Marks the container as exited and closes its streams, even if other processes still hold
     /// them.
     pub(super) fn end(&mut self, code: i32, signal: Option<i32>, oom_killed: bool) {
-        self.outputs.clear();
+        self.streams = ProcessStreams::default();
         // The log may be unwritable, as above.
         let _ = self.log.finish(Timestamp::now());
         self.terminal = None;
-        self.stdin.close();
         self.state.pid = 0;
         self.state.phase = ContainerPhase::Exited { code, signal, finished_at: Timestamp::now(), oom_killed };
     }

@@ -21,6 +21,13 @@ pub(crate) enum FrameKind {
     Stderr = 3,
 }
 
+impl FrameKind {
+    /// The kind for an output: 0 is stdout, 1 is stderr.
+    pub(super) fn for_output(stream: usize) -> FrameKind {
+        if stream == 0 { FrameKind::Stdout } else { FrameKind::Stderr }
+    }
+}
+
 /// One frame.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Frame {

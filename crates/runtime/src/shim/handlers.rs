@@ -2,50 +2,43 @@
 
 use std::fs::File;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::AsRawFd;
 
 use jiff::Timestamp;
-use nix::fcntl::{FcntlArg, OFlag, fcntl};
 
 use super::agent_mounts::AgentMounts;
 use super::command::ExecCommand;
 use super::container::ShimContainer;
 use super::frame::{Frame, FrameKind};
-use super::helper::{self, ContainerStdio, ExecJob, StartJob};
+use super::helper::{self, ExecJob, StartJob};
 use super::log::CriLog;
 use super::protocol::{Request, RequestEnvelope, Response, ShimFailure, StartRequest, VERSION};
 use super::server::{HelperWork, PendingHelper, ShimServer};
 use super::session::kill_session;
-use super::stdin::StdinWriter;
+use super::stdio::ProcessStreams;
 use crate::signal::{is_signal, parse_signal};
 use crate::{ContainerPhase, ContainerSpec, ContainerState, TerminalSize};
 
 impl ShimServer {
     pub(super) fn on_frame(&mut self, id: u64, frame: &Frame) {
         match frame.kind {
-            FrameKind::Json => match serde_json::from_slice::<RequestEnvelope>(&frame.payload) {
-                Ok(envelope) if envelope.version <= VERSION => self.on_request(id, envelope.request),
-                Ok(envelope) => self.fail(
-                    id,
-                    ShimFailure::Other(format!(
-                        "this shim supports protocol version {VERSION}, not {}",
-                        envelope.version
-                    )),
-                ),
-                Err(error) => self.fail(id, ShimFailure::Invalid(format!("invalid request: {error}"))),
-            },
+            FrameKind::Json => {
+                if let Err(failure) = parse_request(frame).and_then(|request| self.on_request(id, request)) {
+                    self.fail(id, failure);
+                }
+            }
             FrameKind::Stdin => {
                 if let Some(command) = self.connection_command(id) {
-                    command.stdin.push(&frame.payload);
+                    command.streams.stdin.push(&frame.payload);
                 } else if let Some(container) = self.stdin_target(id) {
-                    container.stdin.push(&frame.payload);
+                    container.streams.stdin.push(&frame.payload);
                 }
             }
             FrameKind::Stdout | FrameKind::Stderr => {}
         }
     }
 
-    fn on_request(&mut self, id: u64, request: Request) {
+    fn on_request(&mut self, id: u64, request: Request) -> Result<(), ShimFailure> {
         match request {
             Request::State => {
                 let state = self.state();
@@ -58,32 +51,22 @@ impl ShimServer {
                     connection.watching = true;
                 }
             }
-            Request::Start(request) => {
-                if let Err(failure) = self.start(id, *request) {
-                    self.fail(id, failure);
-                }
-            }
-            Request::Signal { id: container, signal } => self.signal(id, &container, signal),
+            Request::Start(request) => self.start(id, *request)?,
+            Request::Signal { id: container, signal } => self.signal(id, &container, signal)?,
             Request::Remove { id: container } => self.remove(id, &container),
             Request::Exec { id: container, command, stdin, tty, size } => {
                 let serial = self.next_serial();
-                if let Err(failure) = self.exec(id, ExecJob { container, serial, command, tty, size }, stdin)
-                {
-                    self.fail(id, failure);
-                }
+                self.exec(id, ExecJob { container, serial, command, tty, size }, stdin)?;
             }
-            Request::Attach { id: container, stdin } => {
-                if let Err(failure) = self.attach(id, &container, stdin) {
-                    self.fail(id, failure);
-                }
-            }
+            Request::Attach { id: container, stdin } => self.attach(id, &container, stdin)?,
             Request::CloseStdin => match self.connection_command(id) {
-                Some(command) => command.stdin.end(),
+                Some(command) => command.streams.stdin.end(),
                 None => self.end_attached_stdin(id),
             },
             Request::Resize { columns, rows } => self.resize(id, TerminalSize { columns, rows }),
             Request::Shutdown => self.stop(Some(id)),
         }
+        Ok(())
     }
 
     pub(super) fn respond(&mut self, id: u64, response: &Response) {
@@ -94,9 +77,7 @@ impl ShimServer {
     }
 
     pub(super) fn fail(&mut self, id: u64, failure: ShimFailure) {
-        if let Some(connection) = self.connections.get_mut(&id) {
-            connection.fail(failure);
-        }
+        self.respond(id, &Response::Failed(failure));
     }
 
     fn connection_command(&mut self, connection: u64) -> Option<&mut ExecCommand> {
@@ -137,8 +118,9 @@ impl ShimServer {
             request.spec.stop_signal.or_else(|| parse_signal(&request.process.stop_signal));
         container.owns_pid_namespace = pid_namespace.is_none() && !self.config.spec.host_pid;
         (container.takes_stdin, container.stdin_once) = (request.spec.stdin, request.spec.stdin_once);
-        let stdio =
-            container_stdio(&request, &mut container).map_err(helper::io_failure("creating pipes"))?;
+        let (streams, stdio) = ProcessStreams::create(request.spec.stdin, request.spec.tty)
+            .map_err(helper::io_failure("creating pipes"))?;
+        container.streams = streams;
         let (config, user_namespace) = (&self.config, self.namespaces.user.as_ref());
         let job = StartJob { config, request: &request, agent_mounts, user_namespace, pid_namespace };
         let helper =
@@ -161,17 +143,14 @@ impl ShimServer {
         opened.transpose().map_err(helper::io_failure("opening the PID namespace"))
     }
 
-    fn signal(&mut self, connection: u64, id: &str, signal: i32) {
+    fn signal(&mut self, connection: u64, id: &str, signal: i32) -> Result<(), ShimFailure> {
         if !is_signal(signal) {
-            return self.fail(connection, ShimFailure::Invalid(format!("unknown signal {signal}")));
+            return Err(ShimFailure::Invalid(format!("unknown signal {signal}")));
         }
-        match self.containers.iter().find(|container| container.state.id == id) {
-            None => self.fail(connection, ShimFailure::NoContainer),
-            Some(container) => {
-                container.signal(signal);
-                self.respond(connection, &Response::Done { warnings: Vec::new() });
-            }
-        }
+        let container = self.containers.iter().find(|container| container.state.id == id);
+        container.ok_or(ShimFailure::NoContainer)?.signal(signal);
+        self.respond(connection, &Response::Done { warnings: Vec::new() });
+        Ok(())
     }
 
     fn remove(&mut self, connection: u64, id: &str) {
@@ -198,14 +177,13 @@ impl ShimServer {
         let nested_cgroup =
             self.hierarchies.nested_cgroup(&self.config.container_cgroup(&job.container), main_pid);
         let serial = job.serial;
-        let mut command = ExecCommand::new(connection);
-        let stdio =
-            command_stdio(&mut command, stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
+        let (streams, stdio) =
+            ProcessStreams::create(stdin, job.tty).map_err(helper::io_failure("creating pipes"))?;
         let (config, user_namespace) = (&self.config, self.namespaces.user.as_ref());
         let helper = helper::spawn(|| helper::exec(config, user_namespace, &job, nested_cgroup, stdio))
             .map_err(helper::io_failure("creating a helper"))?;
         self.helpers.insert(serial, PendingHelper { helper, work: HelperWork::Exec { command: serial } });
-        self.commands.insert(serial, command);
+        self.commands.insert(serial, ExecCommand { connection, pid: 0, streams, abandoned: false });
         if let Some(connection) = self.connections.get_mut(&connection) {
             connection.exec = Some(serial);
         }
@@ -215,7 +193,7 @@ impl ShimServer {
     /// Resizes the terminal of a connection's command, or of the container that it is attached to.
     fn resize(&mut self, connection: u64, size: TerminalSize) {
         let terminal = match self.connection_command(connection) {
-            Some(command) => command.outputs[0].as_ref(),
+            Some(command) => command.streams.outputs[0].as_ref(),
             None => self.attached_to(connection).and_then(|container| container.terminal.as_ref()),
         };
         if let Some(terminal) = terminal {
@@ -263,49 +241,13 @@ impl ShimServer {
     }
 }
 
-/// Creates a pipe with close-on-exec. Returns the reading and the writing end.
-fn pipe() -> io::Result<(OwnedFd, OwnedFd)> {
-    Ok(nix::unistd::pipe2(OFlag::O_CLOEXEC)?)
-}
-
-pub(super) fn nonblocking(fd: OwnedFd) -> io::Result<File> {
-    fcntl(fd.as_raw_fd(), FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-    Ok(File::from(fd))
-}
-
-fn container_stdio(request: &StartRequest, container: &mut ShimContainer) -> io::Result<ContainerStdio> {
-    if request.spec.tty {
-        return Ok(ContainerStdio { stdin: None, stdout: None, stderr: None });
+fn parse_request(frame: &Frame) -> Result<Request, ShimFailure> {
+    let RequestEnvelope { version, request } = serde_json::from_slice(&frame.payload)
+        .map_err(|error| ShimFailure::Invalid(format!("invalid request: {error}")))?;
+    if version > VERSION {
+        return Err(ShimFailure::Other(format!(
+            "this shim supports protocol version {VERSION}, not {version}"
+        )));
     }
-    let (stdin, writer) = stdin_ends(request.spec.stdin)?;
-    container.stdin = writer.map(nonblocking).transpose()?.map(StdinWriter::new).unwrap_or_default();
-    let mut ends = Vec::new();
-    for stream in 0..2 {
-        let (read, write) = pipe()?;
-        container.add_output(stream, nonblocking(read)?);
-        ends.push(write);
-    }
-    let stderr = ends.pop();
-    Ok(ContainerStdio { stdin: Some(stdin), stdout: ends.pop(), stderr })
-}
-
-fn command_stdio(command: &mut ExecCommand, stdin: bool, tty: bool) -> io::Result<ContainerStdio> {
-    if tty {
-        return Ok(ContainerStdio { stdin: None, stdout: None, stderr: None });
-    }
-    let (reader, writer) = stdin_ends(stdin)?;
-    command.stdin = writer.map(nonblocking).transpose()?.map(StdinWriter::new).unwrap_or_default();
-    let (stdout, out) = pipe()?;
-    let (stderr, err) = pipe()?;
-    command.outputs = [Some(nonblocking(stdout)?), Some(nonblocking(stderr)?)];
-    Ok(ContainerStdio { stdin: Some(reader), stdout: Some(out), stderr: Some(err) })
-}
-
-/// The stdin of a process, and its writing end if it is connected.
-fn stdin_ends(connected: bool) -> io::Result<(OwnedFd, Option<OwnedFd>)> {
-    if !connected {
-        return Ok((File::open("/dev/null")?.into(), None));
-    }
-    let (read, write) = pipe()?;
-    Ok((read, Some(write)))
+    Ok(request)
 }

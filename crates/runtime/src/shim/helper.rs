@@ -31,6 +31,9 @@ use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::panic::AssertUnwindSafe;
 
+use libcontainer::container::builder::ContainerBuilder;
+use libcontainer::error::LibcontainerError;
+use libcontainer::syscall::syscall::SyscallType;
 use nix::sys::signal::{SigSet, SigmaskHow, sigprocmask};
 use nix::unistd::ForkResult;
 use serde::{Deserialize, Serialize};
@@ -40,12 +43,15 @@ pub(super) use seccomp::default_seccomp_filter;
 pub(super) use start::{StartJob, start};
 pub(super) use terminal::set_size;
 
+use program::UserProgram;
 use terminal::ConsoleSocket;
 
 use super::fdpass;
+use super::paths::ContainerPaths;
 use super::protocol::ShimFailure;
 
 /// The container's ends of its streams. Not used with a terminal.
+#[derive(Default)]
 pub(super) struct ContainerStdio {
     pub(super) stdin: Option<OwnedFd>,
     pub(super) stdout: Option<OwnedFd>,
@@ -53,23 +59,16 @@ pub(super) struct ContainerStdio {
 }
 
 /// The result of a helper.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum HelperOutcome {
-    /// The program runs.
-    Started {
-        /// Its process id.
-        pid: i32,
-        /// Settings that the host does not support.
-        warnings: Vec<String>,
-    },
-    /// The program could not be started.
-    Failed(ShimFailure),
-}
+pub(super) type HelperOutcome = Result<StartedProcess, ShimFailure>;
 
-/// A started process: its id, the master end of its terminal, and warnings.
+/// A process whose program runs.
+#[derive(Serialize, Deserialize)]
 pub(super) struct StartedProcess {
     pub(super) pid: i32,
+    /// The master end of its terminal, which travels beside the message.
+    #[serde(skip)]
     pub(super) terminal: Option<OwnedFd>,
+    /// Settings that the host does not support.
     pub(super) warnings: Vec<String>,
 }
 
@@ -81,7 +80,7 @@ pub(super) struct HelperProcess {
 }
 
 /// Runs `job` in a child process.
-pub(super) fn spawn(job: impl FnOnce() -> Result<StartedProcess, ShimFailure>) -> io::Result<HelperProcess> {
+pub(super) fn spawn(job: impl FnOnce() -> HelperOutcome) -> io::Result<HelperProcess> {
     let (parent_end, child_end) = fdpass::pair()?;
     // SAFETY: the shim has one thread, so its child may do anything.
     match unsafe { nix::unistd::fork() }? {
@@ -90,17 +89,12 @@ pub(super) fn spawn(job: impl FnOnce() -> Result<StartedProcess, ShimFailure>) -
             drop(parent_end);
             // If this fails, the helper may only terminate later.
             let _ = sigprocmask(SigmaskHow::SIG_SETMASK, Some(&SigSet::empty()), None);
-            let result = std::panic::catch_unwind(AssertUnwindSafe(job))
+            let outcome = std::panic::catch_unwind(AssertUnwindSafe(job))
                 .unwrap_or_else(|_| Err(ShimFailure::Other("the helper panicked".into())));
-            let (outcome, terminal) = match result {
-                Ok(StartedProcess { pid, terminal, warnings }) => {
-                    (HelperOutcome::Started { pid, warnings }, terminal)
-                }
-                Err(failure) => (HelperOutcome::Failed(failure), None),
-            };
+            let terminal = outcome.as_ref().ok().and_then(|started| started.terminal.as_ref());
             let bytes = serde_json::to_vec(&outcome).unwrap_or_default();
             // The shim may have exited.
-            let _ = fdpass::send(&child_end, &bytes, terminal.as_ref().map(AsFd::as_fd));
+            let _ = fdpass::send(&child_end, &bytes, terminal.map(AsFd::as_fd));
             // SAFETY: `_exit` runs no destructors or exit handlers in this copy of the shim.
             unsafe { libc::_exit(0) }
         }
@@ -110,6 +104,29 @@ pub(super) fn spawn(job: impl FnOnce() -> Result<StartedProcess, ShimFailure>) -
 /// Adds the failed operation to an error.
 pub(super) fn io_failure(context: &str) -> impl Fn(io::Error) -> ShimFailure + '_ {
     move |error| ShimFailure::Other(format!("{context}: {error}"))
+}
+
+fn libcontainer_failure(error: LibcontainerError) -> ShimFailure {
+    ShimFailure::Other(format!("libcontainer: {error}"))
+}
+
+/// Prepares libcontainer to run a program in the container with this id.
+fn container_builder(
+    id: &str,
+    paths: &ContainerPaths,
+    program: UserProgram,
+    console: Option<&ConsoleSocket>,
+    stdio: ContainerStdio,
+) -> Result<ContainerBuilder, ShimFailure> {
+    let mut builder = ContainerBuilder::new(id.to_owned(), SyscallType::Linux)
+        .with_root_path(&paths.libcontainer)
+        .map_err(libcontainer_failure)?
+        .with_executor(program)
+        .with_console_socket(console.map(|console| console.path.clone()));
+    builder.stdin = stdio.stdin;
+    builder.stdout = stdio.stdout;
+    builder.stderr = stdio.stderr;
+    Ok(builder)
 }
 
 /// Waits until the program runs or reports an error.

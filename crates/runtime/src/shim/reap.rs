@@ -1,7 +1,6 @@
 //! Handles the exit of helpers, containers and commands.
 
 use std::fs::{self, File};
-use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
@@ -12,15 +11,14 @@ use nix::unistd::Pid;
 use super::container::ShimContainer;
 use super::fdpass;
 use super::frame::FrameKind;
-use super::handlers::nonblocking;
-use super::helper::HelperOutcome;
+use super::helper::{HelperOutcome, StartedProcess};
 use super::overlay::OverlayRoot;
 use super::paths::ContainerPaths;
 use super::protocol::{Response, ShimFailure};
 use super::server::{HelperWork, ShimServer};
 use super::session::kill_session;
 use super::staging::VolumeStaging;
-use super::stdin::StdinWriter;
+use super::stdio::ProcessStreams;
 
 /// Reaps a child that has exited. nix would lose the status of one that a real-time signal ended.
 #[allow(unsafe_code, reason = "waitpid")]
@@ -107,30 +105,25 @@ impl ShimServer {
     pub(super) fn on_helper(&mut self, id: u64) {
         let Some(pending) = self.helpers.remove(&id) else { return };
         let (bytes, terminal) = fdpass::receive(&pending.helper.channel).unwrap_or_default();
-        let outcome = serde_json::from_slice(&bytes).unwrap_or_else(|_| {
-            HelperOutcome::Failed(ShimFailure::Other(format!("helper process {} died", pending.helper.pid)))
-        });
+        let outcome = match serde_json::from_slice::<HelperOutcome>(&bytes) {
+            Ok(outcome) => outcome.map(|started| StartedProcess { terminal, ..started }),
+            Err(_) => Err(ShimFailure::Other(format!("helper process {} died", pending.helper.pid))),
+        };
         match pending.work {
             HelperWork::Start { connection, container } => {
-                self.container_started(connection, *container, outcome, terminal)
+                self.container_started(connection, *container, outcome)
             }
-            HelperWork::Exec { command } => self.command_started(command, outcome, terminal),
+            HelperWork::Exec { command } => self.command_started(command, outcome),
         }
         if self.helpers.is_empty() {
             self.exits.clear();
         }
     }
 
-    fn container_started(
-        &mut self,
-        connection: u64,
-        mut container: ShimContainer,
-        outcome: HelperOutcome,
-        terminal: Option<OwnedFd>,
-    ) {
-        let (pid, warnings) = match outcome {
-            HelperOutcome::Started { pid, warnings } => (pid, warnings),
-            HelperOutcome::Failed(failure) => {
+    fn container_started(&mut self, connection: u64, mut container: ShimContainer, outcome: HelperOutcome) {
+        let StartedProcess { pid, terminal, warnings } = match outcome {
+            Ok(started) => started,
+            Err(failure) => {
                 // Report the error of the start. Leftovers are removed with the sandbox.
                 let _ = self.clean_up(&container.state.id);
                 return self.fail(connection, failure);
@@ -140,13 +133,7 @@ impl ShimServer {
         container.state.started_at = Timestamp::now();
         if let Some(terminal) = terminal {
             container.terminal = terminal.try_clone().ok().map(File::from);
-            let input = terminal.try_clone().ok().filter(|_| container.takes_stdin);
-            container.stdin =
-                input.and_then(|fd| nonblocking(fd).ok()).map(StdinWriter::new).unwrap_or_default();
-            // Without a non-blocking terminal, the container runs without a log.
-            if let Ok(file) = nonblocking(terminal) {
-                container.add_output(0, file);
-            }
+            container.streams = ProcessStreams::from_terminal(terminal, container.takes_stdin);
         }
         self.containers.push(container);
         self.mark_changed();
@@ -161,12 +148,12 @@ impl ShimServer {
         }
     }
 
-    fn command_started(&mut self, id: u64, outcome: HelperOutcome, terminal: Option<OwnedFd>) {
+    fn command_started(&mut self, id: u64, outcome: HelperOutcome) {
         let Some(command) = self.commands.get_mut(&id) else { return };
         let connection = command.connection;
-        let pid = match outcome {
-            HelperOutcome::Started { pid, .. } => pid,
-            HelperOutcome::Failed(failure) => {
+        let StartedProcess { pid, terminal, .. } = match outcome {
+            Ok(started) => started,
+            Err(failure) => {
                 self.commands.remove(&id);
                 if let Some(connection) = self.connections.get_mut(&connection) {
                     connection.exec = None;
@@ -176,9 +163,7 @@ impl ShimServer {
         };
         command.pid = pid;
         if let Some(terminal) = terminal {
-            let input = terminal.try_clone().ok().and_then(|fd| nonblocking(fd).ok());
-            command.stdin = input.map(StdinWriter::new).unwrap_or_default();
-            command.outputs[0] = nonblocking(terminal).ok();
+            command.streams = ProcessStreams::from_terminal(terminal, true);
         }
         let abandoned = command.abandoned;
         self.respond(connection, &Response::Done { warnings: Vec::new() });
@@ -189,32 +174,21 @@ impl ShimServer {
         }
     }
 
-    /// Sends the remaining output of a command that has exited, and closes its streams, even if
+    /// Sends the remaining output and the exit code of a command, and closes its streams, even if
     /// other processes still hold them.
     fn end_command(&mut self, id: u64, code: i32) {
-        let Some(command) = self.commands.get_mut(&id) else { return };
-        command.ended = Some(code);
-        command.stdin.close();
+        let Some(mut command) = self.commands.remove(&id) else { return };
+        command.streams.stdin.close();
         let mut buffer = [0; 32 << 10];
-        for index in 0..command.outputs.len() {
-            while let Some(read @ 1..) = command.read(index, &mut buffer) {
+        for stream in 0..command.streams.outputs.len() {
+            while let read @ 1.. = command.streams.read(stream, &mut buffer) {
                 if let Some(connection) = self.connections.get_mut(&command.connection) {
-                    let kind = if index == 0 { FrameKind::Stdout } else { FrameKind::Stderr };
-                    connection.send(kind, &buffer[..read]);
+                    connection.send(FrameKind::for_output(stream), &buffer[..read]);
                 }
             }
-            command.outputs[index] = None;
+            command.streams.outputs[stream] = None;
         }
-        self.finish_command(id);
-    }
-
-    /// Sends the exit code of a command that has exited.
-    pub(super) fn finish_command(&mut self, id: u64) {
-        let Some(command) = self.commands.get(&id) else { return };
-        let Some(code) = command.ended else { return };
-        let connection = command.connection;
-        self.commands.remove(&id);
-        if let Some(connection) = self.connections.get_mut(&connection) {
+        if let Some(connection) = self.connections.get_mut(&command.connection) {
             connection.exit(code);
         }
     }

@@ -168,23 +168,22 @@ impl ShimServer {
         for container in &self.containers {
             let serial = container.serial;
             if !self.is_output_blocked(container) {
-                all.extend(
-                    container.outputs().map(|(stream, fd)| (PollToken::Output(serial, stream), fd, read)),
-                );
+                let outputs = container.streams.open_outputs();
+                all.extend(outputs.map(|(stream, fd)| (PollToken::Output(serial, stream), fd, read)));
             }
-            all.extend(container.stdin.waiting().map(|fd| (PollToken::ContainerStdin(serial), fd, write)));
+            let stdin = container.streams.stdin.waiting();
+            all.extend(stdin.map(|fd| (PollToken::ContainerStdin(serial), fd, write)));
         }
         all.extend(
             self.helpers.iter().map(|(id, it)| (PollToken::Helper(*id), it.helper.channel.as_fd(), read)),
         );
         for (id, command) in &self.commands {
             let full = self.connections.get(&command.connection).is_some_and(Connection::is_full);
-            for (index, output) in command.outputs.iter().enumerate().filter(|_| !full && command.pid != 0) {
-                all.extend(
-                    output.as_ref().map(|file| (PollToken::CommandOutput(*id, index), file.as_fd(), read)),
-                );
+            if !full && command.pid != 0 {
+                let outputs = command.streams.open_outputs();
+                all.extend(outputs.map(|(stream, fd)| (PollToken::CommandOutput(*id, stream), fd, read)));
             }
-            all.extend(command.stdin.waiting().map(|fd| (PollToken::CommandStdin(*id), fd, write)));
+            all.extend(command.streams.stdin.waiting().map(|fd| (PollToken::CommandStdin(*id), fd, write)));
         }
         all
     }
@@ -194,7 +193,8 @@ impl ShimServer {
         let command = connection.exec.and_then(|command| self.commands.get(&command));
         let container = connection.attached.filter(|attached| attached.stdin);
         let container = container.and_then(|it| self.containers.iter().find(|at| at.serial == it.serial));
-        command.is_some_and(|it| it.stdin.is_full()) || container.is_some_and(|it| it.stdin.is_full())
+        command.is_some_and(|it| it.streams.stdin.is_full())
+            || container.is_some_and(|it| it.streams.stdin.is_full())
     }
 
     /// Waits for events. Calls `on_idle` once after some time without events, to release memory:
@@ -237,15 +237,15 @@ impl ShimServer {
                 self.pump(serial, stream);
             }
             PollToken::Helper(id) => self.on_helper(id),
-            PollToken::CommandOutput(id, index) => self.forward_output(id, index),
+            PollToken::CommandOutput(id, stream) => self.forward_output(id, stream),
             PollToken::CommandStdin(id) => {
                 if let Some(command) = self.commands.get_mut(&id) {
-                    command.stdin.flush();
+                    command.streams.stdin.flush();
                 }
             }
             PollToken::ContainerStdin(serial) => {
                 if let Some(container) = self.containers.iter_mut().find(|it| it.serial == serial) {
-                    container.stdin.flush();
+                    container.streams.stdin.flush();
                 }
             }
         }
@@ -290,16 +290,15 @@ impl ShimServer {
     }
 
     /// Copies output of a command to its connection.
-    fn forward_output(&mut self, id: u64, index: usize) {
+    fn forward_output(&mut self, id: u64, stream: usize) {
         let Some(command) = self.commands.get_mut(&id) else { return };
         let mut buffer = [0; 32 << 10];
-        if let Some(read @ 1..) = command.read(index, &mut buffer)
+        let read = command.streams.read(stream, &mut buffer);
+        if read > 0
             && let Some(connection) = self.connections.get_mut(&command.connection)
         {
-            let kind = if index == 0 { FrameKind::Stdout } else { FrameKind::Stderr };
-            connection.send(kind, &buffer[..read]);
+            connection.send(FrameKind::for_output(stream), &buffer[..read]);
         }
-        self.finish_command(id);
     }
 
     /// Publishes changes of the containers to all watching clients and to the state file.

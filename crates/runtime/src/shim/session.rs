@@ -38,13 +38,7 @@ fn members(session: i32) -> Vec<i32> {
 
 /// Parses the session id from `/proc/PID/stat`. `None` for zombies.
 fn parse_session_id(stat: &str) -> Option<i32> {
-    // The process name in parentheses can contain any character. It is followed by state, parent,
-    // process group and session.
-    let (_, after) = stat.rsplit_once(") ")?;
-    if after.starts_with(['Z', 'X']) {
-        return None;
-    }
-    after.split(' ').nth(3)?.parse().ok()
+    super::parse_stat_field(stat, 6)
 }
 
 #[cfg(test)]

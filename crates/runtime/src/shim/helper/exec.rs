@@ -5,8 +5,6 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::PathBuf;
 
-use libcontainer::container::builder::ContainerBuilder;
-use libcontainer::syscall::syscall::SyscallType;
 use serde_json::Value;
 
 use super::causes::LoggedErrors;
@@ -14,7 +12,10 @@ use super::identity::{PreparedIdentity, ProcessIdentity};
 use super::oci;
 use super::program::{ProgramRole, UserProgram};
 use super::start::OOM_SCORE;
-use super::{ConsoleSocket, ContainerStdio, StartedProcess, io_failure, status_pipe, wait_for_program};
+use super::{
+    ConsoleSocket, ContainerStdio, StartedProcess, container_builder, io_failure, libcontainer_failure,
+    status_pipe, wait_for_program,
+};
 use crate::TerminalSize;
 use crate::shim::paths::ContainerPaths;
 use crate::shim::protocol::{ShimConfig, ShimFailure};
@@ -79,8 +80,6 @@ fn start_process(
     nested_cgroup: Option<String>,
     stdio: ContainerStdio,
 ) -> Result<StartedProcess, ShimFailure> {
-    let fail =
-        |error: libcontainer::error::LibcontainerError| ShimFailure::Other(format!("libcontainer: {error}"));
     let text = fs::read(paths.bundle.join("config.json")).map_err(io_failure("reading the configuration"))?;
     let configuration: Value =
         serde_json::from_slice(&text).map_err(|error| ShimFailure::Other(error.to_string()))?;
@@ -92,22 +91,15 @@ fn start_process(
         true => Some(ConsoleSocket::listen(paths.bundle.join(format!("tty-{}.sock", job.serial)))?),
         false => None,
     };
-    let mut builder = ContainerBuilder::new(job.container.clone(), SyscallType::Linux)
-        .with_root_path(&paths.libcontainer)
-        .map_err(fail)?
-        .with_executor(UserProgram { status: reporter.as_raw_fd(), identity, role })
-        .with_console_socket(console.as_ref().map(|console| console.path.clone()));
-    builder.stdin = stdio.stdin;
-    builder.stdout = stdio.stdout;
-    builder.stderr = stdio.stderr;
-    let pid = builder
+    let program = UserProgram { status: reporter.as_raw_fd(), identity, role };
+    let pid = container_builder(&job.container, paths, program, console.as_ref(), stdio)?
         .as_tenant()
         .with_sub_cgroup(nested_cgroup)
         .with_process(Some(process))
         .with_detach(true)
         .as_sibling(true)
         .build()
-        .map_err(fail)?;
+        .map_err(libcontainer_failure)?;
     let terminal = console.map(ConsoleSocket::terminal).transpose()?;
     drop(reporter);
     wait_for_program(status, &job.command)?;

@@ -6,8 +6,7 @@ use std::io;
 use std::os::fd::AsRawFd;
 use std::path::Path;
 
-use libcontainer::container::builder::ContainerBuilder;
-use libcontainer::syscall::syscall::{SyscallType, create_syscall};
+use libcontainer::syscall::syscall::create_syscall;
 use nix::unistd::{Gid, Uid, setfsgid, setfsuid};
 
 use super::causes::LoggedErrors;
@@ -19,8 +18,8 @@ use super::own_dev::DevVolume;
 use super::program::{ProgramRole, UserProgram};
 use super::volumes::{StagedVolumes, VolumeStager, mount_failure};
 use super::{
-    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, device_filter, environment,
-    io_failure, status_pipe, user, wait_for_program,
+    ConsoleSocket, ContainerStdio, StartedProcess, capabilities, cgroup_view, container_builder,
+    device_filter, environment, io_failure, libcontainer_failure, status_pipe, user, wait_for_program,
 };
 use crate::cgroup::CgroupHierarchies;
 use crate::image::RootedDir;
@@ -89,7 +88,7 @@ pub(in crate::shim) fn start(
     // The container has its own copies of these mounts.
     staging.clear();
     match built {
-        Ok((pid, terminal)) => Ok(StartedProcess { pid, terminal, warnings }),
+        Ok(started) => Ok(StartedProcess { warnings, ..started }),
         Err(ShimFailure::Other(message)) => Err(diagnose_failure(request, &command, &message, &causes)),
         Err(failure) => Err(failure),
     }
@@ -279,41 +278,29 @@ fn check_options(mount: &Mount) -> Result<(), ShimFailure> {
     }
 }
 
-type StartedInit = (i32, Option<std::os::fd::OwnedFd>);
-
 fn run(
     request: &StartRequest,
     paths: &ContainerPaths,
     stdio: ContainerStdio,
     identity: PreparedIdentity,
     role: ProgramRole,
-) -> Result<StartedInit, ShimFailure> {
-    let fail =
-        |error: libcontainer::error::LibcontainerError| ShimFailure::Other(format!("libcontainer: {error}"));
+) -> Result<StartedProcess, ShimFailure> {
     let (status, reporter) = status_pipe()?;
     let console =
         if request.spec.tty { Some(ConsoleSocket::listen(paths.bundle.join("tty.sock"))?) } else { None };
     let program = UserProgram { status: reporter.as_raw_fd(), identity, role };
-    let mut builder = ContainerBuilder::new(request.spec.id.clone(), SyscallType::Linux)
-        .with_root_path(&paths.libcontainer)
-        .map_err(fail)?
-        .with_executor(program)
-        .with_console_socket(console.as_ref().map(|console| console.path.clone()));
-    builder.stdin = stdio.stdin;
-    builder.stdout = stdio.stdout;
-    builder.stderr = stdio.stderr;
-    let mut container = builder
+    let mut container = container_builder(&request.spec.id, paths, program, console.as_ref(), stdio)?
         .as_init(&paths.bundle)
         .with_systemd(false)
         .with_detach(true)
         .as_sibling(true)
         .build()
-        .map_err(fail)?;
+        .map_err(libcontainer_failure)?;
     let terminal = console.map(ConsoleSocket::terminal).transpose()?;
-    container.start().map_err(fail)?;
+    container.start().map_err(libcontainer_failure)?;
     drop(reporter);
     wait_for_program(status, &oci::command(request))?;
     let pid =
         container.pid().ok_or_else(|| ShimFailure::Other("libcontainer returned no process id".into()))?;
-    Ok((pid.as_raw(), terminal))
+    Ok(StartedProcess { pid: pid.as_raw(), terminal, warnings: Vec::new() })
 }

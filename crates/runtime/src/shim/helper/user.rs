@@ -2,7 +2,6 @@
 //! host. No id above 2147483647 passes, from whichever source: to the kernel, 4294967295 means "unchanged", which
 //! here is root.
 
-use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
@@ -59,8 +58,7 @@ pub(super) fn resolve(
 /// Reads a file of the image. Empty if it is missing or unreadable.
 fn read(root: &RootedDir, path: &str) -> String {
     let mut text = Vec::new();
-    let opened: std::io::Result<File> = root.open_file(Path::new(path));
-    if let Ok(file) = opened {
+    if let Ok(file) = root.open_file(Path::new(path)) {
         // After an error, the users that were read are still valid.
         let _ = file.take(MAX_FILE_BYTES).read_to_end(&mut text);
     }
