@@ -1,5 +1,8 @@
 //! Errors of the runtime, with the reasons that Kubernetes shows in a pod's status.
 
+use std::io;
+use std::path::Path;
+
 /// An error of the runtime. Its message is suitable for an event.
 #[derive(Debug, thiserror::Error)]
 pub enum RuntimeError {
@@ -64,7 +67,7 @@ pub enum RuntimeError {
         port: u16,
         /// The cause.
         #[source]
-        source: std::io::Error,
+        source: io::Error,
     },
     /// The pod network could not be configured, or has no free address.
     #[error("pod network: {0}")]
@@ -93,14 +96,19 @@ pub enum RuntimeError {
         context: String,
         /// The cause.
         #[source]
-        source: std::io::Error,
+        source: io::Error,
     },
 }
 
 impl RuntimeError {
     /// Adds the failed operation to an I/O error.
-    pub fn io(context: impl Into<String>, source: impl Into<std::io::Error>) -> RuntimeError {
+    pub fn io(context: impl Into<String>, source: impl Into<io::Error>) -> RuntimeError {
         RuntimeError::Io { context: context.into(), source: source.into() }
+    }
+
+    /// An I/O error of an operation on a path, such as "reading".
+    pub(crate) fn io_at(operation: &str, path: &Path, source: impl Into<io::Error>) -> RuntimeError {
+        RuntimeError::io(format!("{operation} {}", path.display()), source)
     }
 
     /// The reason to show for a waiting or terminated container.
@@ -120,5 +128,17 @@ impl RuntimeError {
             | RuntimeError::NoAnswer { .. }
             | RuntimeError::Io { .. } => "CreateContainerError",
         }
+    }
+}
+
+/// The outcome of an operation on a path, or `None` if the path does not exist.
+pub(crate) fn if_found<T>(
+    operation: &str,
+    path: &Path,
+    outcome: io::Result<T>,
+) -> Result<Option<T>, RuntimeError> {
+    match outcome {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        outcome => outcome.map(Some).map_err(|error| RuntimeError::io_at(operation, path, error)),
     }
 }

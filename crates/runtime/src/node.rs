@@ -94,8 +94,7 @@ impl NodeRuntime {
     pub async fn open(config: RuntimeConfig) -> Result<NodeRuntime, RuntimeError> {
         check_cgroup(&config.cgroup_root)?;
         for dir in [config.data_dir.join("pods"), config.run_dir.clone()] {
-            private_dir(&dir)
-                .map_err(|error| RuntimeError::io(format!("creating {}", dir.display()), error))?;
+            private_dir(&dir).map_err(|error| RuntimeError::io_at("creating", &dir, error))?;
         }
         let config = RuntimeConfig {
             data_dir: absolute(&config.data_dir)?,
@@ -446,8 +445,7 @@ fn check_cgroup(root: &str) -> Result<(), RuntimeError> {
 }
 
 fn absolute(path: &Path) -> Result<PathBuf, RuntimeError> {
-    std::fs::canonicalize(path)
-        .map_err(|error| RuntimeError::io(format!("resolving {}", path.display()), error))
+    std::fs::canonicalize(path).map_err(|error| RuntimeError::io_at("resolving", path, error))
 }
 
 #[cfg(test)]

@@ -59,9 +59,8 @@ impl ImageStore {
 
     /// The capacity and the available space in bytes.
     fn disk_space(&self) -> Result<(u64, u64), RuntimeError> {
-        let stats = nix::sys::statvfs::statvfs(&self.root).map_err(|error| {
-            RuntimeError::io(format!("measuring the disk of {}", self.root.display()), error)
-        })?;
+        let stats = nix::sys::statvfs::statvfs(&self.root)
+            .map_err(|error| RuntimeError::io_at("measuring the disk of", &self.root, error))?;
         let bytes = |blocks: u64| blocks.saturating_mul(stats.fragment_size());
         Ok((bytes(stats.blocks()), bytes(stats.blocks_available())))
     }

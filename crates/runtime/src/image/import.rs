@@ -11,7 +11,7 @@ use super::archive::ImageArchive;
 use super::encode::ANNOTATION_IMAGE_NAME;
 use super::go_json::DocumentSource::Outside;
 use super::go_json::JsonShape::{self, List, Struct, Text};
-use super::layer::{publish_layer, unpack};
+use super::layer::unpack;
 use super::pack::blob_path;
 use super::{Digest, ImageName, ImageStore, decode, encode, go_json};
 use crate::RuntimeError;
@@ -74,28 +74,27 @@ impl ImageStore {
             return Err(io::Error::other("the config and the manifest list different numbers of layers"));
         }
         for (layer, diff_id) in candidate.layers.iter().zip(&diff_ids) {
-            self.import_layer(archive, layer, diff_id)?;
+            self.put_layer(diff_id, |dir| unpack_verified(archive, layer, diff_id, dir))?;
         }
         self.put_image(&candidate.config, &candidate.manifest, &candidate.names).map_err(io::Error::other)
     }
+}
 
-    fn import_layer(&self, archive: &ImageArchive, layer: &ArchiveLayer, diff_id: &Digest) -> io::Result<()> {
-        let target = self.layer_path(diff_id);
-        if target.is_dir() {
-            return Ok(());
-        }
-        let partial = self.tmp().join(format!("{}.layer", diff_id.hex()));
-        fs::create_dir(&partial)?;
-        let unpacked = unpack(archive.reader(&layer.file)?, &partial)?;
-        if layer.digest.as_ref().is_some_and(|digest| *digest != unpacked.digest) {
-            return Err(io::Error::other(format!("layer {} has the digest {}", layer.file, unpacked.digest)));
-        }
-        if unpacked.diff_id != *diff_id {
-            let found = unpacked.diff_id;
-            return Err(io::Error::other(format!("layer {} unpacks to {found}, not {diff_id}", layer.file)));
-        }
-        publish_layer(&partial, &target)
+fn unpack_verified(
+    archive: &ImageArchive,
+    layer: &ArchiveLayer,
+    diff_id: &Digest,
+    dir: &Path,
+) -> io::Result<()> {
+    let unpacked = unpack(archive.reader(&layer.file)?, dir)?;
+    if layer.digest.as_ref().is_some_and(|digest| *digest != unpacked.digest) {
+        return Err(io::Error::other(format!("layer {} has the digest {}", layer.file, unpacked.digest)));
     }
+    if unpacked.diff_id != *diff_id {
+        let found = unpacked.diff_id;
+        return Err(io::Error::other(format!("layer {} unpacks to {found}, not {diff_id}", layer.file)));
+    }
+    Ok(())
 }
 
 /// An image in an archive.

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 
 use super::{Digest, ImageStore};
 use crate::RuntimeError;
+use crate::error::if_found;
 
 const PREFIX: &str = "pull-";
 /// The file with the diff ids of the image, one per line.
@@ -47,19 +48,16 @@ impl ImageStore {
         self.remove_abandoned_pulls()?;
         let _lock = self.lock_leases()?;
         PullDir::create(&self.tmp(), diff_ids)
-            .map_err(|error| RuntimeError::io(format!("writing to {}", self.tmp().display()), error))
+            .map_err(|error| RuntimeError::io_at("writing to", &self.tmp(), error))
     }
 
     /// The layers of all running pulls. The caller holds the lock on the leases.
     pub(super) fn staged_layers(&self) -> Result<Vec<Digest>, RuntimeError> {
         let mut layers = Vec::new();
         for list in self.pull_dirs()?.map(|dir| dir.join(LAYER_LIST)) {
-            match fs::read_to_string(&list) {
-                Ok(text) => layers.extend(text.lines().filter_map(|line| line.parse().ok())),
-                // The pull has just ended.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => return Err(RuntimeError::io(format!("reading {}", list.display()), error)),
-            }
+            // The list is missing if the pull has just ended.
+            let text = if_found("reading", &list, fs::read_to_string(&list))?.unwrap_or_default();
+            layers.extend(text.lines().filter_map(|line| line.parse().ok()));
         }
         Ok(layers)
     }

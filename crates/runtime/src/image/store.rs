@@ -28,10 +28,12 @@ use xebec_files::{AtomicFile, PRIVATE_MODE};
 
 use super::folder_layer::folder_layer_id;
 use super::go_json::DocumentSource;
+use super::layer::publish_layer;
 use super::pull_dir::is_pull_dir;
 use super::references::ImageReference;
 use super::{Digest, ImageName, ProcessConfig, decode};
 use crate::RuntimeError;
+use crate::error::if_found;
 
 /// The image store of a node.
 #[derive(Debug, Clone)]
@@ -59,12 +61,10 @@ impl ImageStore {
     /// Opens the store in `data_dir/images`. Creates it if it does not exist.
     pub fn open(data_dir: &Path) -> Result<ImageStore, RuntimeError> {
         let store = ImageStore { root: data_dir.join("images") };
-        private_dir(&store.root)
-            .map_err(|error| RuntimeError::io(format!("creating {}", store.root.display()), error))?;
+        private_dir(&store.root).map_err(|error| RuntimeError::io_at("creating", &store.root, error))?;
         for dir in ["blobs", "folders", "layers", "refs", "leases", "tmp"] {
             let path = store.root.join(dir);
-            fs::create_dir_all(&path)
-                .map_err(|error| RuntimeError::io(format!("creating {}", path.display()), error))?;
+            fs::create_dir_all(&path).map_err(|error| RuntimeError::io_at("creating", &path, error))?;
         }
         Ok(store)
     }
@@ -90,10 +90,8 @@ impl ImageStore {
         let _lock = self.lock()?;
         self.clear_tmp()?;
         let path = self.reference_path(&parsed.to_string());
-        match fs::remove_file(&path) {
-            Ok(()) => {}
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-            Err(error) => return Err(RuntimeError::io(format!("removing {}", path.display()), error)),
+        if if_found("removing", &path, fs::remove_file(&path))?.is_none() {
+            return Ok(false);
         }
         self.remove_unreferenced()?;
         Ok(true)
@@ -166,7 +164,7 @@ impl ImageStore {
 
     fn lock_file(&self, name: &str) -> Result<Flock<File>, RuntimeError> {
         let path = self.root.join(name);
-        let fail = |error: io::Error| RuntimeError::io(format!("locking {}", path.display()), error);
+        let fail = |error: io::Error| RuntimeError::io_at("locking", &path, error);
         let file = File::options().create(true).truncate(false).write(true).open(&path).map_err(fail)?;
         Flock::lock(file, FlockArg::LockExclusive).map_err(|(_, errno)| fail(errno.into()))
     }
@@ -175,10 +173,25 @@ impl ImageStore {
     pub(super) fn clear_tmp(&self) -> Result<(), RuntimeError> {
         self.remove_abandoned_pulls()?;
         for path in self.files("tmp")?.into_iter().filter(|path| !is_pull_dir(path) && path.is_dir()) {
-            fs::remove_dir_all(&path)
-                .map_err(|error| RuntimeError::io(format!("removing {}", path.display()), error))?;
+            fs::remove_dir_all(&path).map_err(|error| RuntimeError::io_at("removing", &path, error))?;
         }
         Ok(())
+    }
+
+    /// Stores a layer unless it exists. `fill` creates its files in an empty directory. The caller holds the lock.
+    pub(super) fn put_layer(
+        &self,
+        diff_id: &Digest,
+        fill: impl FnOnce(&Path) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let target = self.layer_path(diff_id);
+        if target.is_dir() {
+            return Ok(());
+        }
+        let partial = self.tmp().join(format!("{}.layer", diff_id.hex()));
+        fs::create_dir(&partial)?;
+        fill(&partial)?;
+        publish_layer(&partial, &target)
     }
 
     /// Stores an image whose layers are unpacked. Its names are written last, so they never dangle.
@@ -213,13 +226,13 @@ impl ImageStore {
             file.write_all(bytes)?;
             file.commit()
         });
-        written.map_err(|error| RuntimeError::io(format!("writing {}", path.display()), error))
+        written.map_err(|error| RuntimeError::io_at("writing", path, error))
     }
 
     pub(super) fn files(&self, dir: &str) -> Result<Vec<PathBuf>, RuntimeError> {
         let path = self.root.join(dir);
         let read = fs::read_dir(&path).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());
-        read.map_err(|error| RuntimeError::io(format!("reading {}", path.display()), error))
+        read.map_err(|error| RuntimeError::io_at("reading", &path, error))
     }
 
     /// Reads an image. `None` if a part of it is missing.
@@ -249,11 +262,7 @@ impl ImageStore {
     ) -> Result<Option<T>, RuntimeError> {
         let path = self.blob_path(digest);
         let fail = |message: String| RuntimeError::Image { image: name.into(), message };
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(RuntimeError::io(format!("reading {}", path.display()), error)),
-        };
+        let Some(bytes) = if_found("reading", &path, fs::read(&path))? else { return Ok(None) };
         if Digest::from_bytes(&bytes) != *digest {
             return Err(fail(format!("{} is damaged; import the image again", path.display())));
         }
@@ -291,11 +300,9 @@ impl ImageStore {
             unused.push(self.move_to_tmp(&path)?);
         }
         drop(leases);
-        let remove = |path: &PathBuf| {
-            fs::remove_dir_all(path)
-                .map_err(|error| RuntimeError::io(format!("removing {}", path.display()), error))
-        };
-        unused.iter().try_for_each(remove)?;
+        for path in &unused {
+            fs::remove_dir_all(path).map_err(|error| RuntimeError::io_at("removing", path, error))?;
+        }
         Ok(!blobs.is_empty() || !unused.is_empty())
     }
 
@@ -303,8 +310,7 @@ impl ImageStore {
     fn move_to_tmp(&self, path: &Path) -> Result<PathBuf, RuntimeError> {
         let name = path.file_name().expect("every path here has a name").to_string_lossy();
         let renamed = self.tmp().join(format!("{name}.gone"));
-        let fail = |error| RuntimeError::io(format!("removing {}", path.display()), error);
-        fs::rename(path, &renamed).map_err(fail)?;
+        fs::rename(path, &renamed).map_err(|error| RuntimeError::io_at("removing", path, error))?;
         Ok(renamed)
     }
 }
@@ -335,19 +341,10 @@ pub(crate) fn private_dir(path: &Path) -> io::Result<()> {
 }
 
 pub(super) fn remove_file(path: &Path) -> Result<(), RuntimeError> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(RuntimeError::io(format!("removing {}", path.display()), error))
-        }
-        _ => Ok(()),
-    }
+    if_found("removing", path, fs::remove_file(path)).map(drop)
 }
 
 pub(super) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, RuntimeError> {
-    let fail = |error: io::Error| RuntimeError::io(format!("reading {}", path.display()), error);
-    match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map(Some).map_err(|error| fail(error.into())),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(fail(error)),
-    }
+    let Some(bytes) = if_found("reading", path, fs::read(path))? else { return Ok(None) };
+    serde_json::from_slice(&bytes).map(Some).map_err(|error| RuntimeError::io_at("reading", path, error))
 }

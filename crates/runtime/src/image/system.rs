@@ -12,7 +12,6 @@ use std::path::{Component, Path, PathBuf};
 use oci_spec::image::{Descriptor, MediaType};
 
 use super::digest::HashingStream;
-use super::layer::publish_layer;
 use super::pack::file_header;
 use super::{Digest, ImageName, ImageStore, ProcessConfig, encode};
 use crate::RuntimeError;
@@ -52,7 +51,7 @@ impl ImageStore {
     ) -> Result<String, RuntimeError> {
         let name = system_image_name(version);
         let added = self.add_executable(executable, libraries, &name);
-        added.map_err(|error| RuntimeError::io(format!("packing {}", executable.display()), error))?;
+        added.map_err(|error| RuntimeError::io_at("packing", executable, error))?;
         Ok(name)
     }
 
@@ -68,7 +67,7 @@ impl ImageStore {
         }
         self.clear_tmp().map_err(io::Error::other)?;
         let (diff_id, size) = layer_digest(&files)?;
-        self.add_layer(&files, &diff_id)?;
+        self.put_layer(&diff_id, |dir| copy_files(&files, dir))?;
         let process = ProcessConfig {
             entrypoint: Some(vec![SYSTEM_ENTRYPOINT.into()]),
             env: library_search_path(&files[1..]).map(|variable| vec![variable]),
@@ -81,24 +80,18 @@ impl ImageStore {
         self.put_image(&config, &manifest, &[parsed]).map_err(io::Error::other)?;
         fs::write(self.tmp().join("system.stamp"), stamp)
     }
+}
 
-    fn add_layer(&self, files: &[ImageFile<'_>], diff_id: &Digest) -> io::Result<()> {
-        let target = self.layer_path(diff_id);
-        if target.is_dir() {
-            return Ok(());
+fn copy_files(files: &[ImageFile<'_>], dir: &Path) -> io::Result<()> {
+    for file in files {
+        fs::create_dir_all(dir.join(file.folder()))?;
+        fs::copy(file.source, dir.join(&file.path))?;
+        // The system pods do not run as root, and the agent may have any umask.
+        for path in file.path.ancestors() {
+            fs::set_permissions(dir.join(path), fs::Permissions::from_mode(0o755))?;
         }
-        let partial = self.tmp().join(format!("{}.layer", diff_id.hex()));
-        fs::create_dir(&partial)?;
-        for file in files {
-            fs::create_dir_all(partial.join(file.folder()))?;
-            fs::copy(file.source, partial.join(&file.path))?;
-            // The system pods do not run as root, and the agent may have any umask.
-            for path in file.path.ancestors() {
-                fs::set_permissions(partial.join(path), fs::Permissions::from_mode(0o755))?;
-            }
-        }
-        publish_layer(&partial, &target)
     }
+    Ok(())
 }
 
 /// Tells the dynamic loader where the libraries are, since the image has no `ld.so.cache`.

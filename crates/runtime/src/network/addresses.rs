@@ -97,8 +97,7 @@ impl PodAddresses {
 
     fn save(&self) -> Result<(), RuntimeError> {
         let bytes = serde_json::to_vec(&self.assigned).expect("the keys are strings");
-        write_durably(&self.path, &bytes)
-            .map_err(|error| RuntimeError::io(format!("writing {}", self.path.display()), error))
+        write_durably(&self.path, &bytes).map_err(|error| RuntimeError::io_at("writing", &self.path, error))
     }
 }
 

@@ -10,6 +10,7 @@ use xebec_files::write_without_sync;
 
 use super::image_leases::{lease_images, release_images};
 use super::sandboxes::{READY, live_identity};
+use super::teardown::remove_dir;
 use super::{NodeRuntime, run_blocking};
 use crate::id_range::IdRange;
 use crate::image::private_dir;
@@ -160,12 +161,7 @@ impl NodeRuntime {
         let (uid, id) = (uid.to_owned(), id.to_owned());
         run_blocking(move || {
             release_images(&store, &uid, &id)?;
-            match fs::remove_dir_all(&work) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                    Err(RuntimeError::io(format!("removing {}", work.display()), error))
-                }
-                _ => Ok(()),
-            }
+            remove_dir(&work)
         })
         .await
     }

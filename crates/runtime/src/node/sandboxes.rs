@@ -251,7 +251,7 @@ pub(super) fn sandbox_uids(data_dir: &Path, run_dir: &Path) -> Result<BTreeSet<S
 }
 
 pub(super) fn folder_names(dir: &Path) -> Result<Vec<String>, RuntimeError> {
-    let fail = |error| RuntimeError::io(format!("reading {}", dir.display()), error);
+    let fail = |error| RuntimeError::io_at("reading", dir, error);
     let mut names = Vec::new();
     for entry in fs::read_dir(dir).map_err(fail)? {
         let entry = entry.map_err(fail)?;

@@ -1,7 +1,6 @@
 //! Stops and removes sandboxes in any state.
 
 use std::fs;
-use std::io;
 use std::path::Path;
 use std::time::Duration;
 
@@ -14,6 +13,7 @@ use super::sandboxes::{READY, live_identity};
 use super::{NodeRuntime, run_blocking};
 use crate::RuntimeError;
 use crate::cgroup::{CgroupHierarchies, pod_cgroup, shim_cgroup};
+use crate::error::if_found;
 use crate::shim::protocol::{CONFIG, Request, STATE};
 use crate::shim::start_ticks;
 
@@ -115,11 +115,8 @@ pub(super) fn first_error(errors: Vec<RuntimeError>) -> Result<(), RuntimeError>
 
 /// Removes everything from a sandbox's directory except its record.
 fn remove_all_but_record(dir: &Path) -> Result<(), RuntimeError> {
-    let fail = |error| RuntimeError::io(format!("clearing {}", dir.display()), error);
-    let entries = match fs::read_dir(dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries.map_err(fail)?,
-    };
+    let fail = |error| RuntimeError::io_at("clearing", dir, error);
+    let Some(entries) = if_found("clearing", dir, fs::read_dir(dir))? else { return Ok(()) };
     for entry in entries {
         let entry = entry.map_err(fail)?;
         if [CONFIG, STATE, READY].iter().any(|kept| entry.file_name() == **kept) {
@@ -135,10 +132,5 @@ fn remove_all_but_record(dir: &Path) -> Result<(), RuntimeError> {
 }
 
 pub(super) fn remove_dir(dir: &Path) -> Result<(), RuntimeError> {
-    match fs::remove_dir_all(dir) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => {
-            Err(RuntimeError::io(format!("removing {}", dir.display()), error))
-        }
-        _ => Ok(()),
-    }
+    if_found("removing", dir, fs::remove_dir_all(dir)).map(drop)
 }

@@ -1,8 +1,8 @@
 //! Reads `registries.yaml` as leniently as k3s does: it may have unknown keys, empty values, strings
 //! without quotes that look like numbers, and the booleans of YAML 1.1.
 
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
 
 use serde_json::Value;
 use xebec_files::text_file;
@@ -10,6 +10,7 @@ use xebec_schema::text_format::yaml::{self, PlainScalars, YamlError};
 
 use super::RegistriesConfig;
 use crate::RuntimeError;
+use crate::error::if_found;
 
 /// Where k3s keeps its registry settings.
 pub const K3S_REGISTRIES_FILE: &str = "/etc/rancher/k3s/registries.yaml";
@@ -29,12 +30,11 @@ pub(in crate::image) enum RegistriesFileError {
 impl RegistriesConfig {
     /// Reads a `registries.yaml`. A missing file configures nothing.
     pub fn load(path: &Path) -> Result<RegistriesConfig, RuntimeError> {
-        match fs::read(path).and_then(text_file::decode) {
-            Ok(text) => RegistriesConfig::from_yaml(&text)
-                .map_err(|error| RuntimeError::Invalid(format!("{}: {error}", path.display()))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RegistriesConfig::default()),
-            Err(error) => Err(RuntimeError::io(format!("reading {}", path.display()), error)),
-        }
+        let Some(text) = if_found("reading", path, fs::read(path).and_then(text_file::decode))? else {
+            return Ok(RegistriesConfig::default());
+        };
+        RegistriesConfig::from_yaml(&text)
+            .map_err(|error| RuntimeError::Invalid(format!("{}: {error}", path.display())))
     }
 
     pub(in crate::image) fn from_yaml(text: &str) -> Result<RegistriesConfig, RegistriesFileError> {
