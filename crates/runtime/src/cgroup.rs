@@ -14,7 +14,7 @@ mod shim_cgroups;
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,6 +32,7 @@ pub(crate) use shim_cgroups::{SHIMS, shim_cgroup};
 
 use crate::Resources;
 use crate::mount_api::FilesystemContext;
+use crate::tree_walk::descriptor_path;
 
 const ROOT: &str = "/sys/fs/cgroup";
 const V1_MAGIC: FsType = FsType(0x0027_e0eb);
@@ -100,15 +101,15 @@ impl CgroupHierarchies {
         }
     }
 
-    pub(crate) fn legacy_folder(&self, controller: &str, path: &str) -> Option<PathBuf> {
-        let CgroupHierarchies::Legacy(all) = self else { return None };
-        let found = all.iter().find(|it| it.controllers.iter().any(|name| name == controller));
-        found.map(|it| it.root.join(path.trim_start_matches('/')))
-    }
-
     /// The cgroup's directory with the files of a controller.
-    fn controller_folder(&self, controller: &str, path: &str) -> Option<PathBuf> {
-        if self.unified() { self.folders(path).pop() } else { self.legacy_folder(controller, path) }
+    pub(crate) fn controller_folder(&self, controller: &str, path: &str) -> Option<PathBuf> {
+        let hierarchy = match self {
+            CgroupHierarchies::Unified(it) => it,
+            CgroupHierarchies::Legacy(all) => {
+                all.iter().find(|it| it.controllers.iter().any(|name| name == controller))?
+            }
+        };
+        Some(hierarchy.root.join(path.trim_start_matches('/')))
     }
 
     /// On v1, the cgroup's directory in each hierarchy, by the hierarchy's name such as
@@ -175,14 +176,9 @@ impl CgroupHierarchies {
 
     /// The number of processes in a cgroup that were killed because of its memory limit.
     pub(crate) fn oom_kills(&self, path: &str) -> u64 {
-        let file = match self {
-            CgroupHierarchies::Unified(_) => self.folders(path)[0].join("memory.events"),
-            CgroupHierarchies::Legacy(..) => match self.legacy_folder("memory", path) {
-                Some(folder) => folder.join("memory.oom_control"),
-                None => return 0,
-            },
-        };
-        read_stat(&file, "oom_kill").unwrap_or(0)
+        let file = if self.unified() { "memory.events" } else { "memory.oom_control" };
+        let Some(folder) = self.controller_folder("memory", path) else { return 0 };
+        read_stat(&folder.join(file), "oom_kill").unwrap_or(0)
     }
 }
 
@@ -230,7 +226,7 @@ fn legacy_names() -> io::Result<Vec<String>> {
 /// process exits.
 fn mount_detached() -> io::Result<CgroupHierarchies> {
     let hierarchy = |mount: OwnedFd, controllers| {
-        let root = PathBuf::from(format!("/proc/self/fd/{}", mount.as_raw_fd()));
+        let root = descriptor_path(&mount);
         CgroupHierarchy { controllers, root, _mount: Some(Arc::new(mount)) }
     };
     let legacy = legacy_names()?;

@@ -88,11 +88,6 @@ impl FakeRuntime {
         state.registry.pulled.remove(name);
     }
 
-    /// Removes an image.
-    pub fn remove_image(&self, name: &str) {
-        self.lock().images.remove(name);
-    }
-
     /// Sets the result of a command, given as its words joined by spaces. Other commands return
     /// exit code 0 and no output.
     pub fn on_exec(&self, command: &str, exit_code: i32, output: &str) {
@@ -283,12 +278,7 @@ impl Runtime for FakeRuntime {
             state.calls.push(format!("exec {pod_uid} {id}: {command}"));
             state.execs.get(&command).cloned().unwrap_or_default()
         };
-        let (input, _) = mpsc::channel(8);
-        let (sender, output) = mpsc::channel(8);
-        for event in [ExecEvent::Stdout(text.into_bytes().into()), ExecEvent::Exit(code)] {
-            sender.try_send(event).expect("the channel has room for two");
-        }
-        Ok(ExecHandle { input, output })
+        Ok(ExecHandle::finished(ExecEvent::Stdout(text.into_bytes().into()), code))
     }
 
     /// The container echoes its input until the input ends.

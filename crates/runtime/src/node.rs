@@ -30,7 +30,7 @@ use tokio_util::task::TaskTracker;
 
 pub use purge::purge_sandboxes;
 
-use self::client::ShimClient;
+use self::client::ShimConnection;
 use self::sandboxes::SandboxEntry;
 use crate::blocking::run_blocking;
 use crate::cgroup::{CgroupHierarchies, NodeCgroup, NodeLimits, pod_cgroup};
@@ -172,10 +172,6 @@ impl NodeRuntime {
         pod_cgroup(&self.shared.config.cgroup_root, pod_uid)
     }
 
-    fn client(&self, pod_uid: &str) -> ShimClient {
-        ShimClient::new(pod_uid, &self.run_dir(pod_uid))
-    }
-
     fn notify(&self, pod_uid: &str) {
         // Events are hints, so it is fine if nobody receives them.
         let _ = self.shared.events.send(RuntimeEvent { pod_uid: pod_uid.to_owned() });
@@ -215,7 +211,7 @@ impl NodeRuntime {
 
     /// Sends a request to the shim, and then updates the state of its containers.
     async fn call_shim(&self, pod_uid: &str, request: Request) -> Result<(), RuntimeError> {
-        let mut channel = self.client(pod_uid).connect().await?;
+        let mut channel = ShimConnection::open(pod_uid, &self.run_dir(pod_uid)).await?;
         let response = channel.call(&request).await;
         if let Ok(Response::State { revision, containers }) = channel.call(&Request::State).await {
             self.update(pod_uid, revision, containers);

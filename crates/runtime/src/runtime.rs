@@ -109,27 +109,14 @@ pub trait Runtime: Send + Sync + 'static {
     /// All images on this node.
     async fn list_images(&self) -> Result<Vec<ImageInfo>, RuntimeError>;
 
-    /// The cumulative usage of each running container. Empty if the runtime does not support it.
-    async fn usage(&self) -> Result<Vec<crate::ContainerUsage>, RuntimeError> {
-        Ok(Vec::new())
-    }
+    /// The cumulative usage of each running container.
+    async fn usage(&self) -> Result<Vec<crate::ContainerUsage>, RuntimeError>;
 
-    /// The current usage of each pod. Empty if the runtime does not support it.
-    async fn pod_usage(&self) -> Result<Vec<crate::PodUsage>, RuntimeError> {
-        Ok(Vec::new())
-    }
+    /// The current usage of each pod.
+    async fn pod_usage(&self) -> Result<Vec<crate::PodUsage>, RuntimeError>;
 
     /// The disk usage of the writable layer of each container of a pod. Scans all files, so call it rarely.
     async fn pod_layer_usage(&self, pod_uid: &str) -> Result<Vec<crate::LayerUsage>, RuntimeError>;
-
-    /// Like [`Runtime::pod_layer_usage`], for all pods.
-    async fn layer_usage(&self) -> Result<Vec<crate::LayerUsage>, RuntimeError> {
-        let mut all = Vec::new();
-        for sandbox in self.list().await? {
-            all.extend(self.pod_layer_usage(&sandbox.pod_uid).await?);
-        }
-        Ok(all)
-    }
 
     /// Relieves disk pressure: deletes unnamed images, and pulled ones that were not used in the last
     /// two minutes. Returns whether there were any.
@@ -226,6 +213,18 @@ pub struct ExecHandle {
     /// The output. The last event is [`ExecEvent::Exit`], unless the shim died or the client
     /// detached before the container exited.
     pub output: mpsc::Receiver<ExecEvent>,
+}
+
+impl ExecHandle {
+    /// The streams of a command that has already exited, after this output.
+    pub(crate) fn finished(only_output: ExecEvent, exit_code: i32) -> ExecHandle {
+        let (input, _) = mpsc::channel(1);
+        let (events, output) = mpsc::channel(2);
+        for event in [only_output, ExecEvent::Exit(exit_code)] {
+            events.try_send(event).expect("the channel has room for two");
+        }
+        ExecHandle { input, output }
+    }
 }
 
 /// Input for a running command.

@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::SandboxSpec;
+
 /// A sandbox and its containers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sandbox {
@@ -26,6 +28,23 @@ pub struct Sandbox {
     pub selinux_level: Option<String>,
     /// All containers that were started and not removed, in the order in which they started.
     pub containers: Vec<ContainerState>,
+}
+
+impl Sandbox {
+    /// A sandbox without containers.
+    pub(crate) fn new(spec: &SandboxSpec, ips: Vec<IpAddr>, pid: u32, alive: bool) -> Sandbox {
+        Sandbox {
+            pod_uid: spec.pod_uid.clone(),
+            namespace: spec.namespace.clone(),
+            name: spec.name.clone(),
+            ips,
+            pid,
+            alive,
+            stopped: false,
+            selinux_level: spec.selinux_level.clone(),
+            containers: Vec::new(),
+        }
+    }
 }
 
 /// One container of a sandbox.

@@ -70,30 +70,28 @@ impl CgroupHierarchies {
     /// The number of processes and threads in a cgroup and its descendants. `None` if the cgroup
     /// does not exist or the host has no controller for it.
     pub(crate) fn processes(&self, path: &str) -> Option<u64> {
-        let folder = if self.unified() { self.folders(path).pop() } else { self.legacy_folder("pids", path) };
-        read_number(&folder?.join("pids.current"))
+        read_number(&self.controller_folder("pids", path)?.join("pids.current"))
     }
 
     /// The usage of a cgroup and its descendants. `None` if the cgroup does not exist or the host
     /// has no controller for it.
     pub(crate) fn usage(&self, path: &str) -> Option<CgroupUsage> {
+        let memory = self.controller_folder("memory", path)?;
         if self.unified() {
-            return unified(self.folders(path).first()?);
+            unified(&memory)
+        } else {
+            legacy(&self.controller_folder("cpuacct", path)?, &memory)
         }
-        legacy(&self.legacy_folder("cpuacct", path)?, &self.legacy_folder("memory", path)?)
     }
 
     /// The details of a cgroup and its descendants.
     pub(crate) fn details(&self, path: &str) -> CgroupDetails {
-        let read = || {
-            if self.unified() {
-                let folder = self.folders(path).pop()?;
-                return Some(read_details(&folder, &folder, ["memory.current", "anon", "file"]));
-            }
-            let (cpu, memory) = (self.legacy_folder("cpu", path)?, self.legacy_folder("memory", path)?);
-            Some(read_details(&cpu, &memory, ["memory.usage_in_bytes", "total_rss", "total_cache"]))
+        let names = match self.unified() {
+            true => ["memory.current", "anon", "file"],
+            false => ["memory.usage_in_bytes", "total_rss", "total_cache"],
         };
-        read().unwrap_or_default()
+        let folders = self.controller_folder("cpu", path).zip(self.controller_folder("memory", path));
+        folders.map(|(cpu, memory)| read_details(&cpu, &memory, names)).unwrap_or_default()
     }
 }
 

@@ -102,24 +102,20 @@ fn main() -> ExitCode {
         return ExitCode::from(u8::try_from(code).unwrap_or(1));
     }
     match XebecCommand::parse() {
-        XebecCommand::Master { config } => {
-            process::run("master", WorkerThreads::Two, |stop| master::run(config, stop))
-        }
-        XebecCommand::Kubeconfig(args) => {
-            process::run("kubeconfig", WorkerThreads::Two, |_| kubeconfig::run(args))
-        }
-        XebecCommand::Up(args) => process::run("up", WorkerThreads::Two, |stop| up::run(args, stop)),
-        XebecCommand::Node { config } => {
-            process::run("node", WorkerThreads::Two, |stop| run_node(config, stop))
-        }
-        XebecCommand::Down(node) => process::run("down", WorkerThreads::Two, |_| down::run(node)),
-        XebecCommand::Drain(args) => process::run("drain", WorkerThreads::Two, |stop| drain::run(args, stop)),
-        XebecCommand::Proxy { clean_up: false } => process::run("proxy", WorkerThreads::Two, run_proxy),
+        XebecCommand::Master { config } => process::run("master", |stop| master::run(config, stop)),
+        XebecCommand::Kubeconfig(args) => process::run("kubeconfig", |_| kubeconfig::run(args)),
+        XebecCommand::Up(args) => process::run("up", |stop| up::run(args, stop)),
+        XebecCommand::Node { config } => process::run("node", |stop| run_node(config, stop)),
+        XebecCommand::Down(node) => process::run("down", |_| down::run(node)),
+        XebecCommand::Drain(args) => process::run("drain", |stop| drain::run(args, stop)),
+        XebecCommand::Proxy { clean_up: false } => process::run("proxy", run_proxy),
         XebecCommand::Proxy { clean_up: true } => process::exit_code(clean_up_proxy()),
-        XebecCommand::Ingress => process::run("ingress", WorkerThreads::ByCores, run_ingress),
-        XebecCommand::Dns => process::run("dns", WorkerThreads::Two, run_dns),
+        XebecCommand::Ingress => {
+            process::exit_code(process::block_on("ingress", WorkerThreads::ByCores, run_ingress))
+        }
+        XebecCommand::Dns => process::run("dns", run_dns),
         XebecCommand::Image(command) => process::exit_code(image::run(command)),
-        XebecCommand::Join(args) => process::run("join", WorkerThreads::Two, |stop| join::run(args, stop)),
+        XebecCommand::Join(args) => process::run("join", |stop| join::run(args, stop)),
         XebecCommand::ManPages { dir } => process::exit_code(write_man_pages(&dir)),
         XebecCommand::Ctl { args } => xctl(args.into_iter().map(Into::into).collect()),
     }

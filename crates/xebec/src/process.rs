@@ -36,19 +36,15 @@ impl WorkerThreads {
     }
 }
 
-/// Runs a component until it ends or receives a signal.
-pub(crate) fn run<F>(
-    name: &str,
-    threads: WorkerThreads,
-    component: impl FnOnce(CancellationToken) -> F,
-) -> ExitCode
+/// Runs a component on two threads until it ends or receives a signal.
+pub(crate) fn run<F>(name: &str, component: impl FnOnce(CancellationToken) -> F) -> ExitCode
 where
     F: Future<Output = anyhow::Result<()>>,
 {
-    exit_code(block_on(name, threads, async |stop| component(stop).await))
+    exit_code(block_on(name, WorkerThreads::Two, async |stop| component(stop).await))
 }
 
-/// Like [`run`], but returns the component's error. A process may call it only once.
+/// Like [`run`], with a choice of threads. Returns the component's error. A process may call it only once.
 pub(crate) fn block_on(
     name: &str,
     threads: WorkerThreads,

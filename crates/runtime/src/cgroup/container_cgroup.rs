@@ -13,10 +13,8 @@ const LEGACY_MEMORY_POLICY: &[(&str, &str)] = &[("memory.swappiness", "0")];
 impl CgroupHierarchies {
     /// Sets the memory policy of a container before it starts. Returns a warning for each failure.
     pub(crate) fn set_memory_policy(&self, path: &str) -> Vec<String> {
-        let (folder, policy) = match self {
-            CgroupHierarchies::Unified(_) => (self.folders(path).pop(), UNIFIED_MEMORY_POLICY),
-            CgroupHierarchies::Legacy(_) => (self.legacy_folder("memory", path), LEGACY_MEMORY_POLICY),
-        };
+        let policy = if self.unified() { UNIFIED_MEMORY_POLICY } else { LEGACY_MEMORY_POLICY };
+        let folder = self.controller_folder("memory", path);
         // If the cgroup cannot be created, libcontainer reports it.
         let Some(folder) = folder.filter(|folder| fs::create_dir_all(folder).is_ok()) else {
             return Vec::new();

@@ -62,17 +62,7 @@ impl FakeState {
             self.addresses += 1;
             ips.push(IpAddr::V4(Ipv4Addr::new(10, 42, 0, self.addresses + 1)));
         }
-        let sandbox = Sandbox {
-            pod_uid: spec.pod_uid.clone(),
-            namespace: spec.namespace.clone(),
-            name: spec.name.clone(),
-            ips,
-            pid: 1000 + self.pids,
-            alive: true,
-            stopped: false,
-            selinux_level: spec.selinux_level.clone(),
-            containers: Vec::new(),
-        };
+        let sandbox = Sandbox::new(&spec, ips, 1000 + self.pids, true);
         let (specs, behaviors, late) = Default::default();
         let entry = FakeSandbox { sandbox: sandbox.clone(), specs, behaviors, late, spec };
         self.sandboxes.insert(sandbox.pod_uid.clone(), entry);

@@ -2,8 +2,7 @@
 
 use std::fs::File;
 use std::io;
-use std::os::fd::AsRawFd;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,21 +12,16 @@ use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use crate::RuntimeError;
 use crate::shim::frame::{Frame, FrameDecoder, FrameKind, MAX_FRAME_BYTES, encode};
 use crate::shim::protocol::{Request, RequestEnvelope, Response, SOCKET};
+use crate::tree_walk::descriptor_path;
 
 /// The timeout for responses. Starting a container takes longest. On a slow disk, it can succeed
 /// after the timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The address of a shim.
-pub(super) struct ShimClient {
-    pod_uid: String,
-    dir: PathBuf,
-}
-
-/// A connection to a shim.
+/// A connection to a shim. It is closed when both halves are dropped.
 pub(super) struct ShimConnection {
-    sender: ShimSender,
-    receiver: ShimReceiver,
+    pub(super) sender: ShimSender,
+    pub(super) receiver: ShimReceiver,
 }
 
 /// The sending half.
@@ -43,58 +37,33 @@ pub(super) struct ShimReceiver {
     decoder: FrameDecoder,
 }
 
-impl ShimClient {
-    pub(super) fn new(pod_uid: &str, dir: &Path) -> ShimClient {
-        ShimClient { pod_uid: pod_uid.to_owned(), dir: dir.to_owned() }
-    }
-
-    pub(super) async fn connect(&self) -> Result<ShimConnection, RuntimeError> {
-        let fail = |error: io::Error| RuntimeError::Shim {
-            pod_uid: self.pod_uid.clone(),
-            message: format!("connecting: {error}"),
-        };
+impl ShimConnection {
+    /// Connects to the shim whose directory is `dir`.
+    pub(super) async fn open(pod_uid: &str, dir: &Path) -> Result<ShimConnection, RuntimeError> {
+        let fail = |error: io::Error| shim_error(pod_uid, &format!("connecting: {error}"));
         // Connects through the directory's descriptor, since the path can exceed the length limit
         // of socket addresses.
-        let dir = File::open(&self.dir).map_err(fail)?;
-        let path = format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd());
-        let stream = UnixStream::connect(path).await.map_err(fail)?;
+        let dir = File::open(dir).map_err(fail)?;
+        let stream = UnixStream::connect(descriptor_path(&dir).join(SOCKET)).await.map_err(fail)?;
         let (reader, writer) = stream.into_split();
-        let pod_uid = self.pod_uid.clone();
-        let sender = ShimSender { pod_uid: pod_uid.clone(), stream: writer };
+        let pod_uid = pod_uid.to_owned();
         Ok(ShimConnection {
-            sender,
+            sender: ShimSender { pod_uid: pod_uid.clone(), stream: writer },
             receiver: ShimReceiver { pod_uid, stream: reader, decoder: FrameDecoder::default() },
         })
     }
-}
 
-impl ShimConnection {
     /// Sends a request and waits for the response. Returns a failure response as an error.
     pub(super) async fn call(&mut self, request: &Request) -> Result<Response, RuntimeError> {
         self.sender.send(request).await?;
-        let frame = match tokio::time::timeout(RESPONSE_TIMEOUT, self.receive()).await {
+        let frame = match tokio::time::timeout(RESPONSE_TIMEOUT, self.receiver.receive()).await {
             Ok(received) => received?,
             Err(_) => return Err(RuntimeError::NoAnswer { pod_uid: self.receiver.pod_uid.clone() }),
         };
         match frame {
-            Some(frame) => self.parse_response(&frame),
+            Some(frame) => self.receiver.parse_response(&frame),
             None => Err(self.receiver.error("connection closed unexpectedly")),
         }
-    }
-
-    /// See [`ShimReceiver::receive`].
-    pub(super) async fn receive(&mut self) -> Result<Option<Frame>, RuntimeError> {
-        self.receiver.receive().await
-    }
-
-    /// See [`ShimReceiver::parse_response`].
-    pub(super) fn parse_response(&self, frame: &Frame) -> Result<Response, RuntimeError> {
-        self.receiver.parse_response(frame)
-    }
-
-    /// Splits the connection. It is closed when both halves are dropped.
-    pub(super) fn split(self) -> (ShimSender, ShimReceiver) {
-        (self.sender, self.receiver)
     }
 
     pub(super) fn unexpected(&self, response: &Response) -> RuntimeError {
@@ -156,7 +125,7 @@ impl ShimReceiver {
     }
 }
 
-fn shim_error(pod_uid: &str, message: &str) -> RuntimeError {
+pub(super) fn shim_error(pod_uid: &str, message: &str) -> RuntimeError {
     RuntimeError::Shim { pod_uid: pod_uid.to_owned(), message: message.to_owned() }
 }
 

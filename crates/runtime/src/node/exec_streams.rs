@@ -27,13 +27,8 @@ impl NodeRuntime {
         match self.open_streams(uid, &request).await {
             // Like a shell: the message on stderr, and an exit code for the kind of error.
             Err(RuntimeError::Start { command, message, exit_code }) => {
-                let (input, _) = mpsc::channel(1);
-                let (outputs, output) = mpsc::channel(2);
                 let text = format!("{command}: {message}\n");
-                for event in [ExecEvent::Stderr(text.into()), ExecEvent::Exit(exit_code)] {
-                    outputs.try_send(event).expect("the channel has room for two");
-                }
-                Ok(ExecHandle { input, output })
+                Ok(ExecHandle::finished(ExecEvent::Stderr(text.into()), exit_code))
             }
             opened => opened.map_err(|error| error.with_container(id)),
         }
@@ -52,7 +47,7 @@ impl NodeRuntime {
     }
 
     async fn open_streams(&self, uid: &str, request: &Request) -> Result<ExecHandle, RuntimeError> {
-        let mut channel = self.client(uid).connect().await?;
+        let mut channel = ShimConnection::open(uid, &self.run_dir(uid)).await?;
         channel.call(request).await?;
         let (input, inputs) = mpsc::channel(CHANNEL_CAPACITY);
         let (outputs, output) = mpsc::channel(CHANNEL_CAPACITY);
@@ -69,7 +64,7 @@ async fn pump(
     outputs: mpsc::Sender<ExecEvent>,
     stop: CancellationToken,
 ) {
-    let (mut sender, mut receiver) = channel.split();
+    let ShimConnection { mut sender, mut receiver } = channel;
     let feed = async {
         feed(&mut sender, inputs).await;
         // The output continues after the end of the input.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use xebec_files::write_without_sync;
 
+use super::client::shim_error;
 use super::image_leases::{lease_images, release_images};
 use super::sandboxes::{READY, live_identity};
 use super::teardown::remove_dir;
@@ -43,10 +44,8 @@ impl NodeRuntime {
         // The limits may have been postponed, or removed with the empty cgroup.
         self.apply_node_limits().await;
         self.spawn_shim(&config).await?;
-        let identity = live_identity(&config.run_dir).ok_or_else(|| RuntimeError::Shim {
-            pod_uid: uid.clone(),
-            message: "exited right after its start".into(),
-        })?;
+        let identity =
+            live_identity(&config.run_dir).ok_or_else(|| shim_error(&uid, "exited right after its start"))?;
         self.move_shim(&uid, identity.pid).await;
         if let Some(ip) = ip {
             self.shared.network.attach(&uid, identity.pid, ip).await?;

@@ -1,11 +1,11 @@
 //! Changes the limits of running pods. The agent writes the cgroups itself, so that it also works for the
 //! shims of earlier versions.
+
 use xebec_files::write_without_sync;
 
-use super::sandboxes::read_json;
 use super::{NodeRuntime, run_blocking};
 use crate::cgroup::WeightScale;
-use crate::shim::protocol::RESIZED;
+use crate::shim::protocol::{RESIZED, read_json};
 use crate::{ContainerSpec, Resources, RuntimeError};
 
 /// Earlier shims ignore the CPU set and the huge pages of a container. On cgroup v1, they also reset the

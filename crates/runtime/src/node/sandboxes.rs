@@ -11,7 +11,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::NodeRuntime;
 use super::client::ShimConnection;
-use crate::shim::protocol::{CONFIG, IDENTITY, Request, Response, STATE, ShimConfig, ShimIdentity};
+use crate::shim::protocol::{
+    CONFIG, IDENTITY, Request, Response, STATE, ShimConfig, ShimIdentity, read_json,
+};
 use crate::shim::{boot_id, start_ticks};
 use crate::{ContainerState, Runtime as _, RuntimeError, Sandbox, SandboxSpec};
 
@@ -97,7 +99,7 @@ impl NodeRuntime {
 
     /// Opens a watch: returns the connection and the current state.
     async fn watch(&self, uid: &str) -> Result<(ShimConnection, Response), RuntimeError> {
-        let mut channel = self.client(uid).connect().await?;
+        let mut channel = ShimConnection::open(uid, &self.run_dir(uid)).await?;
         let state = channel.call(&Request::Watch).await?;
         Ok((channel, state))
     }
@@ -115,17 +117,7 @@ impl NodeRuntime {
     }
 
     fn insert(&self, spec: &SandboxSpec, ips: &[IpAddr], pid: u32, alive: bool) -> Sandbox {
-        let sandbox = Sandbox {
-            pod_uid: spec.pod_uid.clone(),
-            namespace: spec.namespace.clone(),
-            name: spec.name.clone(),
-            ips: ips.to_owned(),
-            pid,
-            alive,
-            stopped: false,
-            selinux_level: spec.selinux_level.clone(),
-            containers: Vec::new(),
-        };
+        let sandbox = Sandbox::new(spec, ips.to_owned(), pid, alive);
         let watch = self.shared.stop.child_token();
         let entry = SandboxEntry { sandbox: sandbox.clone(), revision: 0, watch };
         self.sandboxes().insert(sandbox.pod_uid.clone(), entry);
@@ -140,10 +132,10 @@ impl NodeRuntime {
             loop {
                 let received = tokio::select! {
                     () = stop.cancelled() => return,
-                    received = channel.receive() => received,
+                    received = channel.receiver.receive() => received,
                 };
-                let answer =
-                    received.and_then(|frame| frame.map(|it| channel.parse_response(&it)).transpose());
+                let answer = received
+                    .and_then(|frame| frame.map(|it| channel.receiver.parse_response(&it)).transpose());
                 match answer {
                     Ok(Some(Response::State { revision, containers })) => {
                         runtime.update(&uid, revision, containers);
@@ -233,12 +225,6 @@ pub(super) fn live_identity(dir: &Path) -> Option<ShimIdentity> {
     let identity: ShimIdentity = read_json(&dir.join(IDENTITY))?;
     let same = identity.boot_id == boot_id() && start_ticks(identity.pid) == Some(identity.start_ticks);
     same.then_some(identity)
-}
-
-/// Reads a JSON document. `None` if it is missing or damaged, which happens after an interrupted
-/// start or a reboot.
-pub(super) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
-    serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 
 /// The uids of all pods that have a directory.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use super::client::ShimClient;
+use super::client::ShimConnection;
 use super::image_leases::lease_owner;
 use super::sandboxes::{READY, live_identity};
 use super::{NodeRuntime, run_blocking};
@@ -78,7 +78,7 @@ impl NodeRuntime {
 pub(super) async fn shut_down_shim(uid: &str, dir: &Path) {
     let Some(identity) = live_identity(dir) else { return };
     let result = async {
-        let mut channel = ShimClient::new(uid, dir).connect().await?;
+        let mut channel = ShimConnection::open(uid, dir).await?;
         channel.call(&Request::Shutdown).await
     };
     let gone = tokio::time::timeout(SHUTDOWN_TIMEOUT, result).await;

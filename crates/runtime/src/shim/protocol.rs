@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +30,12 @@ pub(crate) const STATE: &str = "state.json";
 /// The [`Resources`] of a pod whose limits have changed, written by the agent.
 pub(crate) const RESIZED: &str = "resources.json";
 
+/// Reads one of these files. `None` if it is missing or damaged, which happens after an interrupted
+/// start or a reboot.
+pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Option<T> {
+    serde_json::from_slice(&std::fs::read(path).ok()?).ok()
+}
+
 /// The configuration of a shim. It never changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ShimConfig {
@@ -51,9 +57,7 @@ pub(crate) struct ShimConfig {
 impl ShimConfig {
     /// The current limits of the pod.
     pub(super) fn pod_resources(&self) -> Resources {
-        let resized = std::fs::read(self.run_dir.join(RESIZED)).ok();
-        let resized = resized.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        resized.unwrap_or_else(|| self.spec.resources.clone())
+        read_json(&self.run_dir.join(RESIZED)).unwrap_or_else(|| self.spec.resources.clone())
     }
 
     /// The cgroup of a container, absolute within each hierarchy.
