@@ -161,8 +161,8 @@ pub struct ContainerHook {
 }
 
 impl ContainerHook {
-    /// A `startContainer` hook would run a program of the image before the container is confined, and nothing
-    /// is left to run a `poststop` hook after a shim has died.
+    /// The supported stages. `startContainer` is missing because it would run a program of the image before the
+    /// container is confined, and `poststop` because nothing is left to run it after a shim has died.
     pub const STAGES: [&str; 4] = ["prestart", "createRuntime", "createContainer", "poststart"];
 }
 

@@ -56,7 +56,8 @@ impl JoinArgs {
         Ok(host_name.split('.').next().unwrap_or_default().replace('_', "-"))
     }
 
-    /// The address to configure: the variable if it has the right value, so that the service follows changes.
+    /// The address to write into the configuration. If the route to the master leaves from the host's address,
+    /// this is the variable `HOST_ADDRESS`, so that the service follows changes of that address.
     fn address(&self) -> Result<String> {
         if let Some(address) = self.address {
             return Ok(address.to_string());

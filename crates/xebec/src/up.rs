@@ -161,8 +161,8 @@ async fn run_node(kubeconfig: &Path, node: xebec_agent::AgentConfig, stop: Cance
     Ok(xebec_agent::run(node, stop).await?)
 }
 
-/// Until then, the kubeconfig may be that of an earlier cluster. A restore takes as long as its size demands,
-/// and a master that fails ends the process.
+/// Waits until the master belongs to a cluster. Until then, the kubeconfig may be that of an earlier cluster.
+/// There is no timeout: a large restore takes long, and a master that fails ends the process.
 async fn wait_until_member(master: &xebec_master::MasterConfig) {
     while matches!(xebec_master::is_member(master), Ok(false)) {
         tokio::time::sleep(POLL_INTERVAL).await;

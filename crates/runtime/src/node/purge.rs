@@ -61,7 +61,7 @@ fn child_cgroups(hierarchies: &CgroupHierarchies, parent: &str) -> BTreeSet<Stri
 
 fn remove_if_empty(hierarchies: &CgroupHierarchies, path: &str) {
     for folder in all_folders(hierarchies, path) {
-        // Fails if another node has pods there. One without pods recreates its cgroup for the next.
+        // Fails if another node has pods there. A node without pods creates its cgroup again for its next pod.
         let _ = fs::remove_dir(folder);
     }
 }

@@ -27,7 +27,7 @@ pub(crate) fn relabel_tree(root: &Path, label: &str) -> io::Result<()> {
     if let Some(folder) = find_system_folder(root)? {
         return Err(io::Error::other(format!("it is the host's {folder}: use a folder of its own")));
     }
-    // The root is labeled last, so it is asked first with the label that it has.
+    // The walk labels the root last. Writing its current label again shows early whether labels can change here.
     if current.is_some_and(|current| write_label(root, &current).is_err_and(|error| is_fixed(&error))) {
         return Ok(());
     }

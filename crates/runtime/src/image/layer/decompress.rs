@@ -80,7 +80,8 @@ impl<'a, R> ZstdReader<'a, R> {
         if needed_bytes <= self.reserved.as_ref().map_or(FREE_WINDOW_BYTES, SemaphorePermit::num_permits) {
             return Ok(());
         }
-        // The previous window is freed, and two readers that wait while they hold permits could deadlock.
+        // The decoder has freed its previous window. Its permits go back before the wait, since two readers that
+        // wait while they hold permits could deadlock.
         self.reserved = None;
         while !self.cancel.is_cancelled() {
             self.reserved = self.budget.try_acquire_many(needed_bytes.min(WINDOW_BUDGET_BYTES) as u32).ok();

@@ -1,8 +1,9 @@
 //! The paths that an image declares with `VOLUME`. Each is a writable mount of one container, even in a read-only
 //! root, and lies in the folder that is measured and removed with that container.
 //!
-//! An empty one is a plain folder, since `docker` and the like cannot put an overlay on an overlay. One with files
-//! is that part of the container's overlay, so that nothing is copied until it is written.
+//! A volume that is empty in the image is a plain folder, since `docker` and the like cannot put an overlay on an
+//! overlay. A volume with files is bound from the container's own overlay, so that nothing is copied until it is
+//! written.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -167,7 +167,7 @@ impl MountTree {
 }
 
 fn read_entry(parent: &OwnedFd, name: &OsStr) -> io::Result<TreeEntry> {
-    // A running container may replace the folder.
+    // The path goes through the descriptor, since a running container may replace the folder.
     let path = descriptor_path(parent).join(name);
     Ok(match fs::symlink_metadata(&path)? {
         found if found.is_symlink() => TreeEntry::Link(fs::read_link(path)?),

@@ -124,7 +124,8 @@ impl VolumeStager<'_> {
         Ok(staged)
     }
 
-    /// Whether the shim's own copy of the host's mounts will not do.
+    /// Whether the source must come from the agent's mounts, because the shim's copy of them is outdated or
+    /// cannot propagate to the host.
     fn is_taken_from_agent(&self, mount: &Mount, source: &Path) -> bool {
         !self.is_private(source) && (mount.bidirectional || self.job.agent_mounts.is_newer_at(source))
     }
