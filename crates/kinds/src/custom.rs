@@ -14,7 +14,7 @@ mod tests;
 mod version_priority;
 mod version_schema;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use serde_json::Value;
 use xebec_api::object::Object;
@@ -147,6 +147,7 @@ fn version_row(
         },
         strategy: Box::new(CustomStrategy::new(&custom, has_status)),
         stored_as: None,
+        empty_columns: OnceLock::new(),
         custom: Some(custom),
     })
 }

@@ -3,6 +3,8 @@
 //! All generic code (discovery, both APIs, defaults, validation, printer columns) reads these rows
 //! only.
 
+use std::sync::OnceLock;
+
 use jiff::Timestamp;
 use xebec_api::error::FieldError;
 use xebec_api::name;
@@ -30,6 +32,8 @@ pub struct Resource {
     pub strategy: Box<dyn Strategy>,
     /// The resource that the objects are stored as, if it is another one.
     pub stored_as: Option<StoredForm>,
+    /// The columns of an empty object. They are kept because the server asks for the titles with every row.
+    pub(crate) empty_columns: OnceLock<Vec<Column>>,
 }
 
 /// The names of a kind in one version.
@@ -331,38 +335,37 @@ pub trait Strategy: Send + Sync {
         None
     }
 
-    /// The printer columns between NAME and AGE; the wide ones follow after AGE. A kind with another
-    /// layout lists all of its columns, including NAME and AGE.
-    fn columns(&self) -> &'static [Column] {
-        &[]
-    }
-
-    /// The cells of [`Strategy::columns`]. `now` is Unix seconds.
-    fn cells(&self, _object: &Object, _now: i64) -> Vec<String> {
+    /// The printer columns between NAME and AGE, with the cells of this object. Wide ones follow after AGE.
+    /// A kind with another layout lists all of its columns, including NAME and AGE. `now` is Unix seconds.
+    ///
+    /// All objects of a kind must get the same columns: the titles of a table come from an empty object.
+    fn columns(&self, _object: &Object, _now: i64) -> Vec<Column> {
         Vec::new()
     }
 }
 
-/// A printer column.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A printer column, with the cell of one object.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Column {
     /// The title in upper case, as kubectl prints it.
     pub name: &'static str,
     /// Whether the column is only shown with `-o wide`.
     pub wide: bool,
+    /// What the column shows for the object.
+    pub cell: String,
 }
 
 impl Column {
     /// A column that is always shown.
     #[must_use]
-    pub const fn new(name: &'static str) -> Self {
-        Self { name, wide: false }
+    pub fn new(name: &'static str, cell: impl Into<String>) -> Self {
+        Self { name, wide: false, cell: cell.into() }
     }
 
     /// A column of `-o wide`.
     #[must_use]
-    pub const fn wide(name: &'static str) -> Self {
-        Self { name, wide: true }
+    pub fn wide(name: &'static str, cell: impl Into<String>) -> Self {
+        Self { name, wide: true, cell: cell.into() }
     }
 }
 

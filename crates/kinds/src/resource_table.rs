@@ -2,7 +2,7 @@
 //!
 //! To add a kind, add a row and, if it has rules of its own, a file in `strategy/`.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use xebec_model::{self as model, BuiltInKind};
 
@@ -32,6 +32,7 @@ macro_rules! row {
             custom: None,
             strategy: Box::new($strategy),
             stored_as: None,
+            empty_columns: OnceLock::new(),
         }
     };
 }

@@ -20,15 +20,8 @@ pub fn headers(row: &Resource, wide: bool, with_namespace: bool) -> Vec<&str> {
         headers.extend(custom_columns(custom, wide).map(|column| column.title.as_str()));
         return headers;
     }
-    let columns = row.strategy.columns();
-    if !defines_all_columns(columns) {
-        headers.push("NAME");
-    }
-    headers.extend(columns.iter().filter(|column| !column.wide).map(|column| column.name));
-    if !defines_all_columns(columns) {
-        headers.push("AGE");
-    }
-    headers.extend(columns.iter().filter(|column| wide && column.wide).map(|column| column.name));
+    let columns = row.empty_columns.get_or_init(|| built_in_columns(row, &Object::default(), 0));
+    headers.extend(columns.iter().filter(|column| wide || !column.wide).map(|column| column.name));
     headers
 }
 
@@ -44,20 +37,20 @@ pub fn cells(row: &Resource, object: &Object, wide: bool, with_namespace: bool, 
         cells.extend(custom_columns(custom, wide).map(|column| scalar(&column.cell(object, now))));
         return cells;
     }
-    let columns = row.strategy.columns();
-    if !defines_all_columns(columns) {
-        cells.push(object.name().to_owned());
-    }
-    let kind_cells = row.strategy.cells(object, now);
-    assert_eq!(kind_cells.len(), columns.len(), "{}: one cell for each column", row.kind());
-    let (wide_cells, narrow): (Vec<_>, Vec<_>) =
-        columns.iter().zip(kind_cells).partition(|(column, _)| column.wide);
-    cells.extend(narrow.into_iter().map(|(_, cell)| cell));
-    if !defines_all_columns(columns) {
-        cells.push(age(object, now));
-    }
-    cells.extend(wide_cells.into_iter().filter(|_| wide).map(|(_, cell)| cell));
+    let columns = built_in_columns(row, object, now);
+    cells.extend(columns.into_iter().filter(|column| wide || !column.wide).map(|column| column.cell));
     cells
+}
+
+/// The columns of a built-in kind, in the order in which they are printed.
+fn built_in_columns(row: &Resource, object: &Object, now: i64) -> Vec<Column> {
+    let mut columns = row.strategy.columns(object, now);
+    if !defines_all_columns(&columns) {
+        columns.insert(0, Column::new("NAME", object.name()));
+        columns.push(Column::new("AGE", age(object, now)));
+    }
+    columns.sort_by_key(|column| column.wide);
+    columns
 }
 
 fn custom_columns(custom: &CustomVersion, wide: bool) -> impl Iterator<Item = &PrinterColumn> {

@@ -51,11 +51,7 @@ impl Strategy for ApiService {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("SERVICE"), Column::new("AVAILABLE")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let service = match api_service::spec::service::NAME.get(object) {
             "" => "Local".to_owned(),
             name => format!("{}/{name}", api_service::spec::service::NAMESPACE.get(object)),
@@ -67,7 +63,7 @@ impl Strategy for ApiService {
             Some(reason) if !is_available => format!("{status} ({reason})"),
             _ => status.to_owned(),
         };
-        vec![service, available]
+        vec![Column::new("SERVICE", service), Column::new("AVAILABLE", available)]
     }
 }
 

@@ -3,6 +3,9 @@
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::field::Field;
+use xebec_model::object;
+
+use crate::resource::Column;
 
 /// The maximum number of items in a cell. The rest is shown as a count.
 const MAX_ITEMS: usize = 3;
@@ -39,4 +42,10 @@ pub(super) fn cell<T>(object: &Object, field: Field<Object, T>) -> String {
         Some(Value::Array(items)) => items.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","),
         Some(other) => other.to_string(),
     }
+}
+
+/// The whole table of a kind that shows only when its objects were created.
+pub(super) fn name_and_creation_time(object: &Object) -> Vec<Column> {
+    let created = object::metadata::CREATION_TIMESTAMP.text(object);
+    vec![Column::new("NAME", object.name()), Column::new("CREATED AT", created)]
 }

@@ -36,28 +36,15 @@ impl Strategy for CertificateSigningRequest {
         selected_text(object, field, &[csr::spec::SIGNER_NAME])
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("NAME"),
-                Column::new("AGE"),
-                Column::new("SIGNERNAME"),
-                Column::new("REQUESTOR"),
-                Column::new("REQUESTEDDURATION"),
-                Column::new("CONDITION"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let seconds = csr::spec::EXPIRATION_SECONDS.find(object);
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
+        let duration = csr::spec::EXPIRATION_SECONDS.find(object).map(time::human_duration);
         vec![
-            object.name().to_owned(),
-            age(object, now),
-            csr::spec::SIGNER_NAME.get(object).to_owned(),
-            csr::spec::USERNAME.get(object).to_owned(),
-            seconds.map_or_else(|| "<none>".to_owned(), time::human_duration),
-            condition(object),
+            Column::new("NAME", object.name()),
+            Column::new("AGE", age(object, now)),
+            Column::new("SIGNERNAME", csr::spec::SIGNER_NAME.get(object)),
+            Column::new("REQUESTOR", csr::spec::USERNAME.get(object)),
+            Column::new("REQUESTEDDURATION", duration.as_deref().unwrap_or("<none>")),
+            Column::new("CONDITION", condition(object)),
         ]
     }
 }

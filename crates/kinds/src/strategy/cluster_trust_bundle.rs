@@ -32,12 +32,8 @@ impl Strategy for ClusterTrustBundle {
         selected_text(object, field, &[cluster_trust_bundle::spec::SIGNER_NAME])
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("SIGNERNAME")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![or_none(cluster_trust_bundle::spec::SIGNER_NAME.get(object))]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("SIGNERNAME", or_none(cluster_trust_bundle::spec::SIGNER_NAME.get(object)))]
     }
 }
 

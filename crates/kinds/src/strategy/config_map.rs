@@ -24,11 +24,7 @@ impl Strategy for ConfigMap {
         validate_update(new, old, &FIELDS)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("DATA")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![count(object, &FIELDS)]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("DATA", count(object, &FIELDS))]
     }
 }

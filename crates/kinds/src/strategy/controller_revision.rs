@@ -29,15 +29,11 @@ impl Strategy for ControllerRevision {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("CONTROLLER"), Column::new("REVISION")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let owner = object::metadata::OWNER_REFERENCES.get(object).next();
         vec![
-            or_none(owner.map_or("", |owner| owner_reference::NAME.get(owner))),
-            cell(object, controller_revision::REVISION),
+            Column::new("CONTROLLER", or_none(owner.map_or("", |owner| owner_reference::NAME.get(owner)))),
+            Column::new("REVISION", cell(object, controller_revision::REVISION)),
         ]
     }
 }

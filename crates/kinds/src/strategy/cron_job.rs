@@ -83,33 +83,19 @@ impl Strategy for CronJob {
         vec![name.invalid(&format!("must be no more than {MAX_NAME_BYTES} characters"))]
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("SCHEDULE"),
-                Column::new("TIMEZONE"),
-                Column::new("SUSPEND"),
-                Column::new("ACTIVE"),
-                Column::new("LAST SCHEDULE"),
-                Column::wide("CONTAINERS"),
-                Column::wide("IMAGES"),
-                Column::wide("SELECTOR"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        let zone = spec::TIME_ZONE.get(object);
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         let last = status::LAST_SCHEDULE_TIME.text(object);
+        let last = if last.is_empty() { "<none>".to_owned() } else { time::age(last, now) };
         let mut job = Object::default();
         spec::job_template::SPEC.copy_to(object, job::SPEC, &mut job);
-        let cells = [
-            spec::SCHEDULE.get(object).to_owned(),
-            or_none(zone),
-            if spec::SUSPEND.get(object) { "True" } else { "False" }.to_owned(),
-            status::ACTIVE.get(object).len().to_string(),
-            if last.is_empty() { "<none>".to_owned() } else { time::age(last, now) },
+        let mut columns = vec![
+            Column::new("SCHEDULE", spec::SCHEDULE.get(object)),
+            Column::new("TIMEZONE", or_none(spec::TIME_ZONE.get(object))),
+            Column::new("SUSPEND", if spec::SUSPEND.get(object) { "True" } else { "False" }),
+            Column::new("ACTIVE", status::ACTIVE.get(object).len().to_string()),
+            Column::new("LAST SCHEDULE", last),
         ];
-        cells.into_iter().chain(pod_template::wide_cells(&job)).collect()
+        columns.extend(pod_template::wide_columns(&job));
+        columns
     }
 }

@@ -83,14 +83,12 @@ impl Strategy for CsiDriver {
         changed_fields(new, old, &fields)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("ATTACHREQUIRED"), Column::new("PODINFOONMOUNT"), Column::new("STORAGECAPACITY")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        [driver::ATTACH_REQUIRED, driver::POD_INFO_ON_MOUNT, driver::STORAGE_CAPACITY]
-            .map(|field| cell(object, field))
-            .into()
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![
+            Column::new("ATTACHREQUIRED", cell(object, driver::ATTACH_REQUIRED)),
+            Column::new("PODINFOONMOUNT", cell(object, driver::POD_INFO_ON_MOUNT)),
+            Column::new("STORAGECAPACITY", cell(object, driver::STORAGE_CAPACITY)),
+        ]
     }
 }
 
@@ -114,12 +112,8 @@ impl Strategy for CsiNode {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("DRIVERS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![csi_node::spec::DRIVERS.get(object).len().to_string()]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("DRIVERS", csi_node::spec::DRIVERS.get(object).len().to_string())]
     }
 }
 
@@ -177,16 +171,12 @@ impl Strategy for VolumeAttachment {
         changed_fields(new, old, &[volume_attachment::SPEC.untyped()])
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("ATTACHER"), Column::new("PV"), Column::new("NODE"), Column::new("ATTACHED")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         vec![
-            or_none(volume_attachment::spec::ATTACHER.get(object)),
-            or_none(volume_attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)),
-            or_none(volume_attachment::spec::NODE_NAME.get(object)),
-            cell(object, volume_attachment::status::ATTACHED),
+            Column::new("ATTACHER", or_none(volume_attachment::spec::ATTACHER.get(object))),
+            Column::new("PV", or_none(volume_attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object))),
+            Column::new("NODE", or_none(volume_attachment::spec::NODE_NAME.get(object))),
+            Column::new("ATTACHED", cell(object, volume_attachment::status::ATTACHED)),
         ]
     }
 }
@@ -216,11 +206,7 @@ impl Strategy for VolumeAttributesClass {
         changed_fields(new, old, &fields)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("DRIVERNAME")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![or_none(volume_attributes_class::DRIVER_NAME.get(object))]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("DRIVERNAME", or_none(volume_attributes_class::DRIVER_NAME.get(object)))]
     }
 }

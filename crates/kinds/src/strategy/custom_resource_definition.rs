@@ -10,9 +10,10 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::{
     CustomResourceConversion, custom_resource_conversion as conversion, custom_resource_definition as crd,
-    custom_resource_definition_spec as spec, object, service_reference, webhook_conversion,
+    custom_resource_definition_spec as spec, service_reference, webhook_conversion,
 };
 
+use super::cell_format::name_and_creation_time;
 use super::webhook_client;
 use crate::custom::is_established;
 use crate::field_ref::FieldRef;
@@ -75,12 +76,8 @@ impl Strategy for CustomResourceDefinition {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("NAME"), Column::new("CREATED AT")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![object.name().to_owned(), object::metadata::CREATION_TIMESTAMP.text(object).to_owned()]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        name_and_creation_time(object)
     }
 }
 

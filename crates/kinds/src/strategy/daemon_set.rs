@@ -7,7 +7,8 @@ use xebec_model::daemon_set::spec::{self, update_strategy};
 use xebec_model::daemon_set::status;
 use xebec_model::{DaemonSetUpdateType, RollingUpdateDaemonSet, rolling_update_daemon_set};
 
-use super::pod_template::{self, is_zero, validate_count_or_percent, wide_cells};
+use super::cell_format::or_none;
+use super::pod_template::{self, is_zero, validate_count_or_percent, wide_columns};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -41,34 +42,18 @@ impl Strategy for DaemonSet {
         pod_template::validate_selector_unchanged(new, old)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("DESIRED"),
-                Column::new("CURRENT"),
-                Column::new("READY"),
-                Column::new("UP-TO-DATE"),
-                Column::new("AVAILABLE"),
-                Column::new("NODE SELECTOR"),
-                Column::wide("CONTAINERS"),
-                Column::wide("IMAGES"),
-                Column::wide("SELECTOR"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let counts = [
-            status::DESIRED_NUMBER_SCHEDULED,
-            status::CURRENT_NUMBER_SCHEDULED,
-            status::NUMBER_READY,
-            status::UPDATED_NUMBER_SCHEDULED,
-            status::NUMBER_AVAILABLE,
-        ];
-        let counts = counts.map(|field| field.get(object).to_string());
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let nodes = LabelSelector::from_pairs(spec::template::spec::NODE_SELECTOR.get(object));
-        let nodes = if nodes.is_empty() { "<none>".to_owned() } else { nodes.to_string() };
-        counts.into_iter().chain([nodes]).chain(wide_cells(object)).collect()
+        let mut columns = vec![
+            Column::new("DESIRED", status::DESIRED_NUMBER_SCHEDULED.get(object).to_string()),
+            Column::new("CURRENT", status::CURRENT_NUMBER_SCHEDULED.get(object).to_string()),
+            Column::new("READY", status::NUMBER_READY.get(object).to_string()),
+            Column::new("UP-TO-DATE", status::UPDATED_NUMBER_SCHEDULED.get(object).to_string()),
+            Column::new("AVAILABLE", status::NUMBER_AVAILABLE.get(object).to_string()),
+            Column::new("NODE SELECTOR", or_none(&nodes.to_string())),
+        ];
+        columns.extend(wide_columns(object));
+        columns
     }
 }
 

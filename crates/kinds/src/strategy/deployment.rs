@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::deployment::{spec, status};
 use xebec_model::{DeploymentStrategy, DeploymentUpdateType, deployment_strategy, rolling_update_deployment};
 
-use super::pod_template::{self, is_zero, validate_count_or_percent, wide_cells};
+use super::pod_template::{self, is_zero, validate_count_or_percent, wide_columns};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -53,27 +53,15 @@ impl Strategy for Deployment {
         pod_template::validate_selector_unchanged(new, old)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("READY"),
-                Column::new("UP-TO-DATE"),
-                Column::new("AVAILABLE"),
-                Column::wide("CONTAINERS"),
-                Column::wide("IMAGES"),
-                Column::wide("SELECTOR"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let mut cells = vec![
-            format!("{}/{}", status::READY_REPLICAS.get(object), spec::REPLICAS.get(object)),
-            status::UPDATED_REPLICAS.get(object).to_string(),
-            status::AVAILABLE_REPLICAS.get(object).to_string(),
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let (ready, desired) = (status::READY_REPLICAS.get(object), spec::REPLICAS.get(object));
+        let mut columns = vec![
+            Column::new("READY", format!("{ready}/{desired}")),
+            Column::new("UP-TO-DATE", status::UPDATED_REPLICAS.get(object).to_string()),
+            Column::new("AVAILABLE", status::AVAILABLE_REPLICAS.get(object).to_string()),
         ];
-        cells.extend(wide_cells(object));
-        cells
+        columns.extend(wide_columns(object));
+        columns
     }
 }
 

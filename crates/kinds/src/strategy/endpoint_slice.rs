@@ -50,11 +50,7 @@ impl Strategy for EndpointSlice {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("ADDRESSTYPE"), Column::new("PORTS"), Column::new("ENDPOINTS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let ports = endpoint_slice::PORTS.get(object).map(|port| match endpoint_port::PORT.find(port) {
             Some(number) => number.to_string(),
             None => "*".to_owned(),
@@ -64,9 +60,9 @@ impl Strategy for EndpointSlice {
             .flat_map(|endpoint| endpoint::ADDRESSES.get(endpoint))
             .map(str::to_owned);
         vec![
-            endpoint_slice::ADDRESS_TYPE.text(object).to_owned(),
-            truncated_list(ports, "<unset>"),
-            truncated_list(addresses, "<unset>"),
+            Column::new("ADDRESSTYPE", endpoint_slice::ADDRESS_TYPE.text(object)),
+            Column::new("PORTS", truncated_list(ports, "<unset>")),
+            Column::new("ENDPOINTS", truncated_list(addresses, "<unset>")),
         ]
     }
 }

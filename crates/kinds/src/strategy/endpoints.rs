@@ -33,14 +33,11 @@ impl Strategy for Endpoints {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("ENDPOINTS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let subsets = || endpoints::SUBSETS.get(object);
         let count = subsets().map(|it| subset::ADDRESSES.get(it).len() * subset::PORTS.get(it).len().max(1));
-        vec![truncated_list_of(count.sum(), subsets().flat_map(socket_addresses), "<none>")]
+        let addresses = subsets().flat_map(socket_addresses);
+        vec![Column::new("ENDPOINTS", truncated_list_of(count.sum(), addresses, "<none>"))]
     }
 }
 
@@ -98,8 +95,8 @@ mod tests {
         let (addresses, ports) = (vec![json!({"ip": "10.0.0.1"}); 20_000], vec![json!({"port": 80}); 20_000]);
         endpoints.set(&["subsets"], json!([{"addresses": addresses, "ports": ports}]));
         assert_eq!(
-            Endpoints.cells(&endpoints, 0),
-            ["10.0.0.1:80,10.0.0.1:80,10.0.0.1:80 + 399999997 more..."]
+            Endpoints.columns(&endpoints, 0),
+            [Column::new("ENDPOINTS", "10.0.0.1:80,10.0.0.1:80,10.0.0.1:80 + 399999997 more...")]
         );
     }
 }

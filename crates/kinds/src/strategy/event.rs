@@ -63,38 +63,21 @@ impl Strategy for Event {
         }
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("LAST SEEN"),
-                Column::new("TYPE"),
-                Column::new("REASON"),
-                Column::new("OBJECT"),
-                Column::wide("SUBOBJECT"),
-                Column::wide("SOURCE"),
-                Column::new("MESSAGE"),
-                Column::wide("FIRST SEEN"),
-                Column::wide("COUNT"),
-                Column::wide("NAME"),
-            ]
-        }
-    }
-
-    fn cells(&self, event: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, event: &Object, now: i64) -> Vec<Column> {
         let (first, last) = first_and_last_seen(event);
         let count =
             event::series::COUNT.find(event).or_else(|| event::COUNT.find(event)).filter(|count| *count > 0);
         vec![
-            time::age(last, now),
-            event::TYPE.get(event).to_owned(),
-            event::REASON.get(event).to_owned(),
-            involved(event),
-            involved_object::FIELD_PATH.get(event).to_owned(),
-            source(event),
-            event::MESSAGE.get(event).trim().to_owned(),
-            time::age(first, now),
-            count.unwrap_or(1).to_string(),
-            event.name().to_owned(),
+            Column::new("LAST SEEN", time::age(last, now)),
+            Column::new("TYPE", event::TYPE.get(event)),
+            Column::new("REASON", event::REASON.get(event)),
+            Column::new("OBJECT", involved(event)),
+            Column::wide("SUBOBJECT", involved_object::FIELD_PATH.get(event)),
+            Column::wide("SOURCE", source(event)),
+            Column::new("MESSAGE", event::MESSAGE.get(event).trim()),
+            Column::wide("FIRST SEEN", time::age(first, now)),
+            Column::wide("COUNT", count.unwrap_or(1).to_string()),
+            Column::wide("NAME", event.name()),
         ]
     }
 }

@@ -98,14 +98,10 @@ impl Strategy for EventV1 {
         selected_text(object, field, &SELECTABLE_FIELDS)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        Event.columns()
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         let mut stored = object.clone();
         encode(&mut stored);
-        Event.cells(&stored, now)
+        Event.columns(&stored, now)
     }
 }
 
@@ -186,7 +182,7 @@ mod tests {
         let row = resource_table::find("events.k8s.io", "events").expect("a row");
         assert_eq!(row.unknown_fields(&older), Ok(Vec::new()));
         assert_eq!(older.get(&["deprecatedCount"]), Some(&json!(7)));
-        assert_eq!(EventV1.cells(&older, 1_795_514_400)[0], "30m");
+        assert_eq!(EventV1.columns(&older, 1_795_514_400)[0].cell, "30m");
     }
 
     #[test]

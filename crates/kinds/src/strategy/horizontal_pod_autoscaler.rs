@@ -49,26 +49,14 @@ impl Strategy for HorizontalPodAutoscaler {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("REFERENCE"),
-                Column::new("TARGETS"),
-                Column::new("MINPODS"),
-                Column::new("MAXPODS"),
-                Column::new("REPLICAS"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let (kind, name) = (hpa::spec::scale_target_ref::KIND, hpa::spec::scale_target_ref::NAME);
         vec![
-            format!("{}/{}", kind.get(object), name.get(object)),
-            targets(object),
-            hpa::spec::MIN_REPLICAS.get(object).to_string(),
-            hpa::spec::MAX_REPLICAS.get(object).to_string(),
-            hpa::status::CURRENT_REPLICAS.get(object).to_string(),
+            Column::new("REFERENCE", format!("{}/{}", kind.get(object), name.get(object))),
+            Column::new("TARGETS", targets(object)),
+            Column::new("MINPODS", hpa::spec::MIN_REPLICAS.get(object).to_string()),
+            Column::new("MAXPODS", hpa::spec::MAX_REPLICAS.get(object).to_string()),
+            Column::new("REPLICAS", hpa::status::CURRENT_REPLICAS.get(object).to_string()),
         ]
     }
 }

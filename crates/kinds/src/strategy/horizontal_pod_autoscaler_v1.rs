@@ -36,14 +36,10 @@ pub(crate) const STORED: StoredForm =
 pub(crate) struct HorizontalPodAutoscalerV1;
 
 impl Strategy for HorizontalPodAutoscalerV1 {
-    fn columns(&self) -> &'static [Column] {
-        HorizontalPodAutoscaler.columns()
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         let mut stored = object.clone();
         encode(&mut stored);
-        HorizontalPodAutoscaler.cells(&stored, now)
+        HorizontalPodAutoscaler.columns(&stored, now)
     }
 }
 

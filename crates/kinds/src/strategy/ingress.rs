@@ -21,15 +21,13 @@ impl Strategy for Ingress {
         validate::class_annotation(object)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("CLASS"), Column::new("HOSTS"), Column::new("ADDRESS"), Column::new("PORTS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let class = or_none(ingress::spec::INGRESS_CLASS_NAME.get(object));
-        let secure = !ingress::spec::TLS.get(object).is_empty();
-        let ports = if secure { "80, 443" } else { "80" };
-        vec![class, hosts(object), addresses(object), ports.to_owned()]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![
+            Column::new("CLASS", or_none(ingress::spec::INGRESS_CLASS_NAME.get(object))),
+            Column::new("HOSTS", hosts(object)),
+            Column::new("ADDRESS", addresses(object)),
+            Column::new("PORTS", if ingress::spec::TLS.get(object).is_empty() { "80" } else { "80, 443" }),
+        ]
     }
 }
 

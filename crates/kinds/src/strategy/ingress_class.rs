@@ -37,14 +37,11 @@ impl Strategy for IngressClass {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("CONTROLLER"), Column::new("PARAMETERS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        [ingress_class::spec::CONTROLLER, ingress_class::spec::parameters::NAME]
-            .map(|field| or_none(field.get(object)))
-            .into()
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![
+            Column::new("CONTROLLER", or_none(ingress_class::spec::CONTROLLER.get(object))),
+            Column::new("PARAMETERS", or_none(ingress_class::spec::parameters::NAME.get(object))),
+        ]
     }
 }
 

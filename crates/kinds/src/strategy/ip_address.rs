@@ -20,12 +20,8 @@ impl Strategy for IpAddress {
         }
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("PARENTREF")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![or_none(ip_address::spec::parent_ref::NAME.get(object))]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("PARENTREF", or_none(ip_address::spec::parent_ref::NAME.get(object)))]
     }
 }
 

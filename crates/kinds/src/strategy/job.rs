@@ -12,7 +12,7 @@ use xebec_model::field::{Field, Json, Map, Text};
 use xebec_model::job::{self, spec, status};
 use xebec_model::{CompletionMode, PodReplacementPolicy, condition, object};
 
-use super::pod_template::{self, wide_cells};
+use super::pod_template::{self, wide_columns};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::unsupported::drop_disabled_fields;
@@ -102,20 +102,7 @@ impl Strategy for Job {
         (field == "status.successful").then(|| status::SUCCEEDED.get(object).to_string())
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("STATUS"),
-                Column::new("COMPLETIONS"),
-                Column::new("DURATION"),
-                Column::wide("CONTAINERS"),
-                Column::wide("IMAGES"),
-                Column::wide("SELECTOR"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         let done = status::SUCCEEDED.get(object);
         let parallelism = spec::PARALLELISM.get(object);
         let completions = match spec::COMPLETIONS.find(object) {
@@ -123,7 +110,13 @@ impl Strategy for Job {
             None if parallelism > 1 => format!("{done}/1 of {parallelism}"),
             None => format!("{done}/1"),
         };
-        [status(object), completions, duration(object, now)].into_iter().chain(wide_cells(object)).collect()
+        let mut columns = vec![
+            Column::new("STATUS", status(object)),
+            Column::new("COMPLETIONS", completions),
+            Column::new("DURATION", duration(object, now)),
+        ];
+        columns.extend(wide_columns(object));
+        columns
     }
 }
 

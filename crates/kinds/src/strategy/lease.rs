@@ -10,11 +10,7 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct Lease;
 
 impl Strategy for Lease {
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("HOLDER")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![or_none(lease::spec::HOLDER_IDENTITY.get(object))]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("HOLDER", or_none(lease::spec::HOLDER_IDENTITY.get(object)))]
     }
 }

@@ -4,8 +4,9 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Field, Map};
-use xebec_model::{LimitRangeItem, limit_range, limit_range_item as item, limit_range_spec, object};
+use xebec_model::{LimitRangeItem, limit_range, limit_range_item as item, limit_range_spec};
 
+use super::cell_format::name_and_creation_time;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -46,12 +47,8 @@ impl Strategy for LimitRange {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("NAME"), Column::new("CREATED AT")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![object.name().to_owned(), object::metadata::CREATION_TIMESTAMP.text(object).to_owned()]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        name_and_creation_time(object)
     }
 }
 

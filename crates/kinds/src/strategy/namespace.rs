@@ -63,12 +63,8 @@ impl Strategy for Namespace {
         selected_text(object, field, &[namespace::status::PHASE])
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("STATUS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let phase = namespace::status::PHASE.json(object).and_then(Value::as_str).unwrap_or("Active");
-        vec![if object.is_terminating() { "Terminating" } else { phase }.to_owned()]
+        vec![Column::new("STATUS", if object.is_terminating() { "Terminating" } else { phase })]
     }
 }

@@ -54,12 +54,9 @@ impl Strategy for NetworkPolicy {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("POD-SELECTOR")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![or_none(&network_policy::spec::POD_SELECTOR.get(object).parse().to_string())]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let selector = network_policy::spec::POD_SELECTOR.get(object).parse();
+        vec![Column::new("POD-SELECTOR", or_none(&selector.to_string()))]
     }
 }
 

@@ -76,36 +76,19 @@ impl Strategy for Node {
         (field == "spec.unschedulable").then(|| node::spec::UNSCHEDULABLE.get(object).to_string())
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("NAME"),
-                Column::new("STATUS"),
-                Column::new("ROLES"),
-                Column::new("AGE"),
-                Column::new("VERSION"),
-                Column::wide("INTERNAL-IP"),
-                Column::wide("EXTERNAL-IP"),
-                Column::wide("OS-IMAGE"),
-                Column::wide("KERNEL-VERSION"),
-                Column::wide("CONTAINER-RUNTIME"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         let info = |field: Field<Object, Text>| field.non_empty(object).unwrap_or("<unknown>").to_owned();
         vec![
-            object.name().to_owned(),
-            status(object),
-            roles(object),
-            age(object, now),
-            info::KUBELET_VERSION.get(object).to_owned(),
-            address(object, "InternalIP"),
-            address(object, "ExternalIP"),
-            info(info::OS_IMAGE),
-            info(info::KERNEL_VERSION),
-            info(info::CONTAINER_RUNTIME_VERSION),
+            Column::new("NAME", object.name()),
+            Column::new("STATUS", status(object)),
+            Column::new("ROLES", roles(object)),
+            Column::new("AGE", age(object, now)),
+            Column::new("VERSION", info::KUBELET_VERSION.get(object)),
+            Column::wide("INTERNAL-IP", address(object, "InternalIP")),
+            Column::wide("EXTERNAL-IP", address(object, "ExternalIP")),
+            Column::wide("OS-IMAGE", info(info::OS_IMAGE)),
+            Column::wide("KERNEL-VERSION", info(info::KERNEL_VERSION)),
+            Column::wide("CONTAINER-RUNTIME", info(info::CONTAINER_RUNTIME_VERSION)),
         ]
     }
 }

@@ -82,34 +82,21 @@ impl Strategy for PersistentVolume {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("CAPACITY"),
-                Column::new("ACCESS MODES"),
-                Column::new("RECLAIM POLICY"),
-                Column::new("STATUS"),
-                Column::new("CLAIM"),
-                Column::new("STORAGECLASS"),
-                Column::new("VOLUMEATTRIBUTESCLASS"),
-                Column::new("REASON"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let claim = [spec::claim_ref::NAMESPACE.get(object), spec::claim_ref::NAME.get(object)];
         let modes =
             spec::ACCESS_MODES.find(object).map(|modes| modes.texts().map(short_mode).collect::<Vec<_>>());
+        let phase = if object.is_terminating() { "Terminating" } else { status::PHASE.text(object) };
+        let attributes_class = spec::VOLUME_ATTRIBUTES_CLASS_NAME.non_empty(object);
         vec![
-            or_none(spec::CAPACITY.get(object).text("storage")),
-            modes.map_or_else(|| "<none>".to_owned(), |modes| modes.join(",")),
-            or_none(spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(object)),
-            or_none(if object.is_terminating() { "Terminating" } else { status::PHASE.text(object) }),
-            if claim[1].is_empty() { String::new() } else { claim.join("/") },
-            class_name(object).unwrap_or_default().to_owned(),
-            spec::VOLUME_ATTRIBUTES_CLASS_NAME.non_empty(object).unwrap_or("<unset>").to_owned(),
-            status::REASON.get(object).to_owned(),
+            Column::new("CAPACITY", or_none(spec::CAPACITY.get(object).text("storage"))),
+            Column::new("ACCESS MODES", modes.map_or_else(|| "<none>".to_owned(), |modes| modes.join(","))),
+            Column::new("RECLAIM POLICY", or_none(spec::PERSISTENT_VOLUME_RECLAIM_POLICY.text(object))),
+            Column::new("STATUS", or_none(phase)),
+            Column::new("CLAIM", if claim[1].is_empty() { String::new() } else { claim.join("/") }),
+            Column::new("STORAGECLASS", class_name(object).unwrap_or_default()),
+            Column::new("VOLUMEATTRIBUTESCLASS", attributes_class.unwrap_or("<unset>")),
+            Column::new("REASON", status::REASON.get(object)),
         ]
     }
 }

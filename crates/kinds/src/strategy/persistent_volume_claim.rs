@@ -65,33 +65,19 @@ impl Strategy for PersistentVolumeClaim {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("STATUS"),
-                Column::new("VOLUME"),
-                Column::new("CAPACITY"),
-                Column::new("ACCESS MODES"),
-                Column::new("STORAGECLASS"),
-                Column::new("VOLUMEATTRIBUTESCLASS"),
-                Column::wide("VOLUMEMODE"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let volume = spec::VOLUME_NAME.get(object);
         let if_bound = |text: String| if volume.is_empty() { String::new() } else { text };
-        let or = |text: &str, none: &str| if text.is_empty() { none.to_owned() } else { text.to_owned() };
+        let or_unset = |text: &str| if text.is_empty() { "<unset>" } else { text }.to_owned();
         let phase = status::PHASE.text(object);
         vec![
-            if object.is_terminating() { "Terminating" } else { phase }.to_owned(),
-            volume.to_owned(),
-            if_bound(status::CAPACITY.get(object).text("storage").to_owned()),
-            if_bound(modes(object)),
-            spec::STORAGE_CLASS_NAME.get(object).to_owned(),
-            or(spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(object), "<unset>"),
-            or(spec::VOLUME_MODE.text(object), "<unset>"),
+            Column::new("STATUS", if object.is_terminating() { "Terminating" } else { phase }),
+            Column::new("VOLUME", volume),
+            Column::new("CAPACITY", if_bound(status::CAPACITY.get(object).text("storage").to_owned())),
+            Column::new("ACCESS MODES", if_bound(modes(object))),
+            Column::new("STORAGECLASS", spec::STORAGE_CLASS_NAME.get(object)),
+            Column::new("VOLUMEATTRIBUTESCLASS", or_unset(spec::VOLUME_ATTRIBUTES_CLASS_NAME.get(object))),
+            Column::wide("VOLUMEMODE", or_unset(spec::VOLUME_MODE.text(object))),
         ]
     }
 }

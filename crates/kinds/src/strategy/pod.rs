@@ -120,12 +120,8 @@ impl Strategy for Pod {
         Some(text.to_owned())
     }
 
-    fn columns(&self) -> &'static [Column] {
-        columns::COLUMNS
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
-        columns::cells(object, now)
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
+        columns::of_pod(object, now)
     }
 }
 

@@ -68,21 +68,13 @@ impl Strategy for PodCertificateRequest {
         )
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("PODNAME"),
-                Column::new("SERVICEACCOUNTNAME"),
-                Column::new("NODENAME"),
-                Column::new("SIGNERNAME"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        [spec::POD_NAME, spec::SERVICE_ACCOUNT_NAME, spec::NODE_NAME, spec::SIGNER_NAME]
-            .map(|field| or_none(field.get(request::SPEC.get(object))))
-            .into()
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![
+            Column::new("PODNAME", or_none(request::spec::POD_NAME.get(object))),
+            Column::new("SERVICEACCOUNTNAME", or_none(request::spec::SERVICE_ACCOUNT_NAME.get(object))),
+            Column::new("NODENAME", or_none(request::spec::NODE_NAME.get(object))),
+            Column::new("SIGNERNAME", or_none(request::spec::SIGNER_NAME.get(object))),
+        ]
     }
 }
 

@@ -33,21 +33,14 @@ impl Strategy for PodDisruptionBudget {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("MIN AVAILABLE"),
-                Column::new("MAX UNAVAILABLE"),
-                Column::new("ALLOWED DISRUPTIONS"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let spec = budget::SPEC.get(object);
-        let amounts = AMOUNTS
+        let [min_available, max_unavailable] = AMOUNTS
             .map(|field| field.find(spec).map_or_else(|| "N/A".to_owned(), |amount| amount.to_string()));
-        let allowed = budget::status::DISRUPTIONS_ALLOWED.get(object).to_string();
-        amounts.into_iter().chain([allowed]).collect()
+        vec![
+            Column::new("MIN AVAILABLE", min_available),
+            Column::new("MAX UNAVAILABLE", max_unavailable),
+            Column::new("ALLOWED DISRUPTIONS", budget::status::DISRUPTIONS_ALLOWED.get(object).to_string()),
+        ]
     }
 }

@@ -13,7 +13,7 @@ use xebec_schema::equality::is_same_selector;
 use super::pod_spec::{self, PodOwner};
 use crate::field_ref::FieldRef;
 use crate::metadata;
-use crate::resource::Strategy;
+use crate::resource::{Column, Strategy};
 
 /// The strategy of PodTemplates.
 pub(crate) struct PodTemplate;
@@ -141,13 +141,17 @@ pub(super) fn is_zero(field: &FieldRef<'_, IntOrText>) -> bool {
     field.int() == Some(0) || field.text().trim_start_matches('0') == "%"
 }
 
-/// The cells for `-o wide`: container names, images and the selector.
-pub(super) fn wide_cells(object: &Object) -> [String; 3] {
+/// The columns of `-o wide`: container names, images and the selector.
+pub(super) fn wide_columns(object: &Object) -> [Column; 3] {
     let containers = workload::spec::template::spec::CONTAINERS.get(object);
     let cell = |field: Field<Container, Text>| {
         containers.clone().filter_map(|container| field.find(container)).collect::<Vec<_>>().join(",")
     };
     let selector = workload::spec::SELECTOR.get(object).parse();
     let selector = if selector.is_empty() { "<none>".to_owned() } else { selector.to_string() };
-    [cell(container::NAME), cell(container::IMAGE), selector]
+    [
+        Column::wide("CONTAINERS", cell(container::NAME)),
+        Column::wide("IMAGES", cell(container::IMAGE)),
+        Column::wide("SELECTOR", selector),
+    ]
 }

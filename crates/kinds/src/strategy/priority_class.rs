@@ -54,25 +54,13 @@ impl Strategy for PriorityClass {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("NAME"),
-                Column::new("VALUE"),
-                Column::new("GLOBAL-DEFAULT"),
-                Column::new("AGE"),
-                Column::new("PREEMPTIONPOLICY"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         vec![
-            object.name().to_owned(),
-            priority_class::VALUE.get(object).to_string(),
-            priority_class::GLOBAL_DEFAULT.get(object).to_string(),
-            age(object, now),
-            priority_class::PREEMPTION_POLICY.text(object).to_owned(),
+            Column::new("NAME", object.name()),
+            Column::new("VALUE", priority_class::VALUE.get(object).to_string()),
+            Column::new("GLOBAL-DEFAULT", priority_class::GLOBAL_DEFAULT.get(object).to_string()),
+            Column::new("AGE", age(object, now)),
+            Column::new("PREEMPTIONPOLICY", priority_class::PREEMPTION_POLICY.text(object)),
         ]
     }
 }

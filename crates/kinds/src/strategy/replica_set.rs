@@ -4,7 +4,7 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::replica_set::{spec, status};
 
-use super::pod_template::{self, wide_cells};
+use super::pod_template::{self, wide_columns};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -33,22 +33,13 @@ impl Strategy for ReplicaSet {
         (field == "status.replicas").then(|| status::REPLICAS.get(object).to_string())
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("DESIRED"),
-                Column::new("CURRENT"),
-                Column::new("READY"),
-                Column::wide("CONTAINERS"),
-                Column::wide("IMAGES"),
-                Column::wide("SELECTOR"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let counts = [spec::REPLICAS, status::REPLICAS, status::READY_REPLICAS];
-        let counts = counts.map(|field| field.get(object).to_string());
-        counts.into_iter().chain(wide_cells(object)).collect()
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let mut columns = vec![
+            Column::new("DESIRED", spec::REPLICAS.get(object).to_string()),
+            Column::new("CURRENT", status::REPLICAS.get(object).to_string()),
+            Column::new("READY", status::READY_REPLICAS.get(object).to_string()),
+        ];
+        columns.extend(wide_columns(object));
+        columns
     }
 }

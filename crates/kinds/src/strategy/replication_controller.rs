@@ -3,10 +3,10 @@
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
-use xebec_model::replication_controller::{spec, status};
+use xebec_model::replication_controller::spec;
 
 use super::pod_spec::PodOwner;
-use super::pod_template::{self, wide_cells};
+use super::pod_template;
 use super::replica_set::ReplicaSet;
 use crate::field_ref::FieldRef;
 use crate::metadata;
@@ -46,15 +46,12 @@ impl Strategy for ReplicationController {
         ReplicaSet.selectable_field(object, field)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        ReplicaSet.columns()
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        let counts = [spec::REPLICAS, status::REPLICAS, status::READY_REPLICAS];
-        let counts = counts.map(|field| field.get(object).to_string());
-        let [names, images, _] = wide_cells(object);
-        let selector = LabelSelector::from_pairs(spec::SELECTOR.get(object)).to_string();
-        counts.into_iter().chain([names, images, selector]).collect()
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
+        // Only the last column differs from a ReplicaSet's: this selector is a plain map.
+        let mut columns = ReplicaSet.columns(object, now);
+        columns.pop();
+        let selector = LabelSelector::from_pairs(spec::SELECTOR.get(object));
+        columns.push(Column::wide("SELECTOR", selector.to_string()));
+        columns
     }
 }

@@ -42,11 +42,7 @@ impl Strategy for ResourceClaim {
         validate_fixed_spec(new, old)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("STATE")] }
-    }
-
-    fn cells(&self, claim: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, claim: &Object, _now: i64) -> Vec<Column> {
         let states = [
             ("deleted", claim.is_terminating()),
             ("allocated", resource_claim::status::ALLOCATION.is_set(claim)),
@@ -54,7 +50,7 @@ impl Strategy for ResourceClaim {
         ];
         let states: Vec<&str> =
             states.into_iter().filter_map(|(state, holds)| holds.then_some(state)).collect();
-        vec![if states.is_empty() { "pending".to_owned() } else { states.join(",") }]
+        vec![Column::new("STATE", if states.is_empty() { "pending".to_owned() } else { states.join(",") })]
     }
 }
 
@@ -104,12 +100,9 @@ impl Strategy for ResourceSlice {
         selected_text(slice, field, &SLICE_FIELDS)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("NODE"), Column::new("DRIVER"), Column::new("POOL")] }
-    }
-
-    fn cells(&self, slice: &Object, _now: i64) -> Vec<String> {
-        SLICE_FIELDS.map(|field| or_none(field.get(slice))).into()
+    fn columns(&self, slice: &Object, _now: i64) -> Vec<Column> {
+        let [node, driver, pool] = SLICE_FIELDS.map(|field| or_none(field.get(slice)));
+        vec![Column::new("NODE", node), Column::new("DRIVER", driver), Column::new("POOL", pool)]
     }
 }
 

@@ -56,11 +56,7 @@ impl Strategy for ResourceQuota {
         changed.then(error).into_iter().collect()
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("REQUEST"), Column::new("LIMIT")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let (hard, used) =
             (resource_quota::status::HARD.get(object), resource_quota::status::USED.get(object));
         let amount = |list: &Entries<'_, Quantity>, name: &str| {
@@ -71,6 +67,6 @@ impl Strategy for ResourceQuota {
             let text = format!("{name}: {}/{}", amount(&used, name), amount(&hard, name));
             if name.starts_with("limits") { limits.push(text) } else { requests.push(text) }
         }
-        vec![requests.join(", "), limits.join(", ")]
+        vec![Column::new("REQUEST", requests.join(", ")), Column::new("LIMIT", limits.join(", "))]
     }
 }

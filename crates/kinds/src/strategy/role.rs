@@ -3,8 +3,9 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_model::{object, policy_rule, role};
+use xebec_model::{policy_rule, role};
 
+use super::cell_format::name_and_creation_time;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -13,8 +14,6 @@ pub(crate) struct Role;
 
 /// The strategy of ClusterRoles.
 pub(crate) struct ClusterRole;
-
-const COLUMNS: &[Column] = &[Column::new("NAME"), Column::new("CREATED AT")];
 
 impl Strategy for Role {
     fn validate_name(&self, name: &str) -> Result<(), String> {
@@ -25,12 +24,8 @@ impl Strategy for Role {
         validate_rules(object, true)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        COLUMNS
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        cells(object)
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        name_and_creation_time(object)
     }
 }
 
@@ -43,17 +38,9 @@ impl Strategy for ClusterRole {
         validate_rules(object, false)
     }
 
-    fn columns(&self) -> &'static [Column] {
-        COLUMNS
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        name_and_creation_time(object)
     }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        cells(object)
-    }
-}
-
-fn cells(role: &Object) -> Vec<String> {
-    vec![role.name().to_owned(), object::metadata::CREATION_TIMESTAMP.text(role).to_owned()]
 }
 
 fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {

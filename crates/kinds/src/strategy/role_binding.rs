@@ -17,9 +17,6 @@ pub(crate) struct RoleBinding;
 /// The strategy of ClusterRoleBindings.
 pub(crate) struct ClusterRoleBinding;
 
-const COLUMNS: &[Column] =
-    &[Column::new("ROLE"), Column::wide("USERS"), Column::wide("GROUPS"), Column::wide("SERVICEACCOUNTS")];
-
 macro_rules! binding {
     ($type:ty, $roles:expr, $scope:expr) => {
         impl Strategy for $type {
@@ -41,12 +38,8 @@ macro_rules! binding {
                 changed.then(|| new.invalid("cannot change roleRef")).into_iter().collect()
             }
 
-            fn columns(&self) -> &'static [Column] {
-                COLUMNS
-            }
-
-            fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-                cells(object)
+            fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+                columns(object)
             }
         }
     };
@@ -96,7 +89,7 @@ fn validate(binding: &Object, roles: &[&str], scope: Scope) -> Vec<FieldError> {
     errors
 }
 
-fn cells(binding: &Object) -> Vec<String> {
+fn columns(binding: &Object) -> Vec<Column> {
     let subjects = |kind: &str| {
         let subjects = SUBJECTS.get(binding).filter(|subject| subject::KIND.get(subject) == kind);
         let names = subjects.map(|subject| match kind {
@@ -106,6 +99,10 @@ fn cells(binding: &Object) -> Vec<String> {
         names.collect::<Vec<_>>().join(", ")
     };
     let role = ROLE_REF.get(binding);
-    let role = format!("{}/{}", role_ref::KIND.get(role), role_ref::NAME.get(role));
-    vec![role, subjects("User"), subjects("Group"), subjects("ServiceAccount")]
+    vec![
+        Column::new("ROLE", format!("{}/{}", role_ref::KIND.get(role), role_ref::NAME.get(role))),
+        Column::wide("USERS", subjects("User")),
+        Column::wide("GROUPS", subjects("Group")),
+        Column::wide("SERVICEACCOUNTS", subjects("ServiceAccount")),
+    ]
 }

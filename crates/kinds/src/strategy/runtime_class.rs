@@ -26,11 +26,7 @@ impl Strategy for RuntimeClass {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("HANDLER")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![or_none(runtime_class::HANDLER.get(object))]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("HANDLER", or_none(runtime_class::HANDLER.get(object)))]
     }
 }

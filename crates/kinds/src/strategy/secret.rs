@@ -43,12 +43,9 @@ impl Strategy for Secret {
         selected_text(object, field, &[secret::TYPE])
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("TYPE"), Column::new("DATA")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![secret::TYPE.get(object).to_owned(), count(object, &[secret::DATA.untyped()])]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        let keys = count(object, &[secret::DATA.untyped()]);
+        vec![Column::new("TYPE", secret::TYPE.get(object)), Column::new("DATA", keys)]
     }
 }
 

@@ -52,12 +52,8 @@ impl Strategy for Service {
         selected_text(object, field, &[spec::CLUSTER_IP.untyped(), spec::TYPE.untyped()])
     }
 
-    fn columns(&self) -> &'static [Column] {
-        columns::COLUMNS
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        columns::cells(object)
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        columns::of_service(object)
     }
 }
 

@@ -9,11 +9,7 @@ use crate::resource::{Column, Strategy};
 pub(crate) struct ServiceAccount;
 
 impl Strategy for ServiceAccount {
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("SECRETS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![service_account::SECRETS.get(object).len().to_string()]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("SECRETS", service_account::SECRETS.get(object).len().to_string())]
     }
 }

@@ -35,12 +35,8 @@ impl Strategy for ServiceCidr {
         if is_kept { Vec::new() } else { vec![new.invalid("field is immutable")] }
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("CIDRS")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
-        vec![cell(object, service_cidr::spec::CIDRS)]
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
+        vec![Column::new("CIDRS", cell(object, service_cidr::spec::CIDRS))]
     }
 }
 

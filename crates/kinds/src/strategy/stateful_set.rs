@@ -19,7 +19,7 @@ use xebec_model::{
 use xebec_schema::equality::without_zeros;
 
 use super::persistent_volume_claim;
-use super::pod_template::{self, wide_cells};
+use super::pod_template::{self, wide_columns};
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -101,14 +101,10 @@ impl Strategy for StatefulSet {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const { &[Column::new("READY"), Column::wide("CONTAINERS"), Column::wide("IMAGES")] }
-    }
-
-    fn cells(&self, object: &Object, _now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
         let (ready, desired) = (status::READY_REPLICAS.get(object), spec::REPLICAS.get(object));
-        let [names, images, _] = wide_cells(object);
-        vec![format!("{ready}/{desired}"), names, images]
+        let [containers, images, _] = wide_columns(object);
+        vec![Column::new("READY", format!("{ready}/{desired}")), containers, images]
     }
 }
 

@@ -45,29 +45,16 @@ impl Strategy for StorageClass {
         errors
     }
 
-    fn columns(&self) -> &'static [Column] {
-        const {
-            &[
-                Column::new("NAME"),
-                Column::new("PROVISIONER"),
-                Column::new("RECLAIMPOLICY"),
-                Column::new("VOLUMEBINDINGMODE"),
-                Column::new("ALLOWVOLUMEEXPANSION"),
-                Column::new("AGE"),
-            ]
-        }
-    }
-
-    fn cells(&self, object: &Object, now: i64) -> Vec<String> {
+    fn columns(&self, object: &Object, now: i64) -> Vec<Column> {
         let mark = if is_default_class(object) { " (default)" } else { "" };
-
+        let allows_expansion = storage_class::ALLOW_VOLUME_EXPANSION.get(object);
         vec![
-            format!("{}{mark}", object.name()),
-            storage_class::PROVISIONER.get(object).to_owned(),
-            storage_class::RECLAIM_POLICY.text(object).to_owned(),
-            storage_class::VOLUME_BINDING_MODE.text(object).to_owned(),
-            storage_class::ALLOW_VOLUME_EXPANSION.get(object).to_string(),
-            age(object, now),
+            Column::new("NAME", format!("{}{mark}", object.name())),
+            Column::new("PROVISIONER", storage_class::PROVISIONER.get(object)),
+            Column::new("RECLAIMPOLICY", storage_class::RECLAIM_POLICY.text(object)),
+            Column::new("VOLUMEBINDINGMODE", storage_class::VOLUME_BINDING_MODE.text(object)),
+            Column::new("ALLOWVOLUMEEXPANSION", allows_expansion.to_string()),
+            Column::new("AGE", age(object, now)),
         ]
     }
 }

@@ -9,26 +9,16 @@ use xebec_model::{ContainerStatus, condition, container, pod, pod_readiness_gate
 use crate::resource::Column;
 use crate::strategy::cell_format::or_none;
 
-pub(super) const COLUMNS: &[Column] = &[
-    Column::new("READY"),
-    Column::new("STATUS"),
-    Column::new("RESTARTS"),
-    Column::wide("IP"),
-    Column::wide("NODE"),
-    Column::wide("NOMINATED NODE"),
-    Column::wide("READINESS GATES"),
-];
-
-pub(super) fn cells(pod: &Object, now: i64) -> Vec<String> {
+pub(super) fn of_pod(pod: &Object, now: i64) -> Vec<Column> {
     let summary = StatusSummary::from_pod(pod);
     vec![
-        format!("{}/{}", summary.ready, summary.total),
-        summary.reason,
-        summary.restarts.to_cell(now),
-        or_none(pod::status::POD_IP.get(pod)),
-        or_none(pod::spec::NODE_NAME.get(pod)),
-        or_none(pod::status::NOMINATED_NODE_NAME.get(pod)),
-        readiness_gates(pod),
+        Column::new("READY", format!("{}/{}", summary.ready, summary.total)),
+        Column::new("STATUS", summary.reason),
+        Column::new("RESTARTS", summary.restarts.to_cell(now)),
+        Column::wide("IP", or_none(pod::status::POD_IP.get(pod))),
+        Column::wide("NODE", or_none(pod::spec::NODE_NAME.get(pod))),
+        Column::wide("NOMINATED NODE", or_none(pod::status::NOMINATED_NODE_NAME.get(pod))),
+        Column::wide("READINESS GATES", readiness_gates(pod)),
     ]
 }
 

@@ -10,23 +10,15 @@ use xebec_model::{ServicePort, ServiceType, load_balancer_ingress, service_port}
 use crate::resource::Column;
 use crate::strategy::cell_format::or_none;
 
-pub(super) const COLUMNS: &[Column] = &[
-    Column::new("TYPE"),
-    Column::new("CLUSTER-IP"),
-    Column::new("EXTERNAL-IP"),
-    Column::new("PORT(S)"),
-    Column::wide("SELECTOR"),
-];
-
-pub(super) fn cells(service: &Object) -> Vec<String> {
+pub(super) fn of_service(service: &Object) -> Vec<Column> {
     let cluster_ip = spec::CLUSTER_IPS.get(service).next().unwrap_or_else(|| spec::CLUSTER_IP.get(service));
     let selector = LabelSelector::from_pairs(spec::SELECTOR.get(service));
     vec![
-        spec::TYPE.text(service).to_owned(),
-        or_none(cluster_ip),
-        external(service),
-        or_none(&spec::PORTS.get(service).map(port).collect::<Vec<_>>().join(",")),
-        or_none(&selector.to_string()),
+        Column::new("TYPE", spec::TYPE.text(service)),
+        Column::new("CLUSTER-IP", or_none(cluster_ip)),
+        Column::new("EXTERNAL-IP", external(service)),
+        Column::new("PORT(S)", or_none(&spec::PORTS.get(service).map(port).collect::<Vec<_>>().join(","))),
+        Column::wide("SELECTOR", or_none(&selector.to_string())),
     ]
 }
 
