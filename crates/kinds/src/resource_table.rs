@@ -24,7 +24,7 @@ macro_rules! row {
     ($kind:ident, $short:tt, $scope:expr, $subresources:tt) => {
         row!($kind, $short, $scope, $subresources, DefaultStrategy)
     };
-    ($kind:ident, $short:tt, $scope:expr, $subresources:tt, $strategy:ident) => {
+    ($kind:ident, $short:tt, $scope:expr, $subresources:tt, $strategy:expr) => {
         Resource {
             names: names(model::$kind::KIND, &$short),
             namespaced: $scope,
@@ -96,10 +96,10 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(network_policy, ["netpol"], NAMESPACED, [], NetworkPolicy),
         row!(service_cidr, [], CLUSTER, ["status"], ServiceCidr),
         row!(pod_disruption_budget, ["pdb"], NAMESPACED, ["status"], PodDisruptionBudget),
-        row!(cluster_role, [], CLUSTER, [], ClusterRole),
-        row!(cluster_role_binding, [], CLUSTER, [], ClusterRoleBinding),
-        row!(role, [], NAMESPACED, [], Role),
-        row!(role_binding, [], NAMESPACED, [], RoleBinding),
+        row!(cluster_role, [], CLUSTER, [], Role::Cluster),
+        row!(cluster_role_binding, [], CLUSTER, [], RoleBinding::Cluster),
+        row!(role, [], NAMESPACED, [], Role::Namespaced),
+        row!(role_binding, [], NAMESPACED, [], RoleBinding::Namespaced),
         row!(csi_driver, [], CLUSTER, [], CsiDriver),
         row!(csi_node, [], CLUSTER, ["status"], CsiNode),
         row!(csi_storage_capacity, [], NAMESPACED, [], CsiStorageCapacity),
@@ -110,12 +110,12 @@ static TABLE: SharedRows = LazyLock::new(|| {
         row!(lease, [], NAMESPACED, [], Lease),
         Resource { stored_as: Some(event_v1::STORED), ..row!(event_v1, ["ev"], NAMESPACED, [], EventV1) },
         row!(endpoint_slice, [], NAMESPACED, [], EndpointSlice),
-        row!(mutating_admission_policy, [], CLUSTER, [], MutatingAdmissionPolicy),
-        row!(mutating_admission_policy_binding, [], CLUSTER, [], MutatingAdmissionPolicyBinding),
-        row!(mutating_webhook_configuration, [], CLUSTER, [], MutatingWebhookConfiguration),
-        row!(validating_admission_policy, [], CLUSTER, ["status"], ValidatingAdmissionPolicy),
-        row!(validating_admission_policy_binding, [], CLUSTER, [], ValidatingAdmissionPolicyBinding),
-        row!(validating_webhook_configuration, [], CLUSTER, [], ValidatingWebhookConfiguration),
+        row!(mutating_admission_policy, [], CLUSTER, [], AdmissionPolicy::Mutating),
+        row!(mutating_admission_policy_binding, [], CLUSTER, [], AdmissionPolicyBinding::Mutating),
+        row!(mutating_webhook_configuration, [], CLUSTER, [], WebhookConfiguration::Mutating),
+        row!(validating_admission_policy, [], CLUSTER, ["status"], AdmissionPolicy::Validating),
+        row!(validating_admission_policy_binding, [], CLUSTER, [], AdmissionPolicyBinding::Validating),
+        row!(validating_webhook_configuration, [], CLUSTER, [], WebhookConfiguration::Validating),
         row!(
             certificate_signing_request,
             ["csr"],

@@ -57,10 +57,7 @@ mod storage_version_migration;
 mod volume_source;
 mod webhook_client;
 
-pub(crate) use admission_registration::{
-    MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, MutatingWebhookConfiguration,
-    ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration,
-};
+pub(crate) use admission_registration::{AdmissionPolicy, AdmissionPolicyBinding, WebhookConfiguration};
 pub(crate) use api_service::ApiService;
 pub(crate) use certificate_signing_request::CertificateSigningRequest;
 pub(crate) use cluster_trust_bundle::ClusterTrustBundle;
@@ -99,8 +96,8 @@ pub(crate) use replica_set::ReplicaSet;
 pub(crate) use replication_controller::ReplicationController;
 pub(crate) use resource_claim::{DeviceClass, ResourceClaim, ResourceClaimTemplate, ResourceSlice};
 pub(crate) use resource_quota::ResourceQuota;
-pub(crate) use role::{ClusterRole, Role};
-pub(crate) use role_binding::{ClusterRoleBinding, RoleBinding};
+pub(crate) use role::Role;
+pub(crate) use role_binding::RoleBinding;
 pub(crate) use runtime_class::RuntimeClass;
 pub(crate) use secret::Secret;
 pub(crate) use service::Service;

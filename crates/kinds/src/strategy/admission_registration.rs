@@ -16,14 +16,19 @@ use xebec_model::{
 
 use crate::resource::Strategy;
 
-/// The strategy of MutatingWebhookConfigurations.
-pub(crate) struct MutatingWebhookConfiguration;
+/// The strategy of both kinds of webhook configurations.
+pub(crate) enum WebhookConfiguration {
+    Mutating,
+    Validating,
+}
 
-impl Strategy for MutatingWebhookConfiguration {
+impl Strategy for WebhookConfiguration {
     fn default_fields(&self, object: &mut Object) {
         for webhook in webhook_configuration::WEBHOOKS.items_mut(object) {
             default_webhook(webhook);
-            webhook::REINVOCATION_POLICY.set_default(webhook, ReinvocationPolicy::Never);
+            if matches!(self, Self::Mutating) {
+                webhook::REINVOCATION_POLICY.set_default(webhook, ReinvocationPolicy::Never);
+            }
         }
     }
 
@@ -32,82 +37,47 @@ impl Strategy for MutatingWebhookConfiguration {
     }
 }
 
-/// The strategy of ValidatingWebhookConfigurations.
-pub(crate) struct ValidatingWebhookConfiguration;
+/// The strategy of both kinds of admission policies.
+pub(crate) enum AdmissionPolicy {
+    Mutating,
+    Validating,
+}
 
-impl Strategy for ValidatingWebhookConfiguration {
+impl Strategy for AdmissionPolicy {
     fn default_fields(&self, object: &mut Object) {
-        webhook_configuration::WEBHOOKS.items_mut(object).for_each(default_webhook);
+        admission_policy::spec::FAILURE_POLICY.set_default(object, FailurePolicy::Fail);
+        if let Some(constraints) = admission_policy::spec::MATCH_CONSTRAINTS.find_mut(object) {
+            default_match_resources(constraints);
+        }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        webhooks::validate(object)
+        match self {
+            Self::Mutating => policies::validate_mutating(object),
+            Self::Validating => policies::validate_validating(object),
+        }
     }
 }
 
-/// The strategy of ValidatingAdmissionPolicies.
-pub(crate) struct ValidatingAdmissionPolicy;
+/// The strategy of the bindings of both kinds of admission policies.
+pub(crate) enum AdmissionPolicyBinding {
+    Mutating,
+    Validating,
+}
 
-impl Strategy for ValidatingAdmissionPolicy {
+impl Strategy for AdmissionPolicyBinding {
     fn default_fields(&self, object: &mut Object) {
-        default_policy(object);
+        let spec = admission_policy_binding::SPEC.ensure(object);
+        if let Some(resources) = admission_policy_binding_spec::MATCH_RESOURCES.find_mut(spec) {
+            default_match_resources(resources);
+        }
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        policies::validate_validating(object)
-    }
-}
-
-/// The strategy of ValidatingAdmissionPolicyBindings.
-pub(crate) struct ValidatingAdmissionPolicyBinding;
-
-impl Strategy for ValidatingAdmissionPolicyBinding {
-    fn default_fields(&self, object: &mut Object) {
-        default_binding(object);
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        policy_bindings::validate_validating(object)
-    }
-}
-
-/// The strategy of MutatingAdmissionPolicies.
-pub(crate) struct MutatingAdmissionPolicy;
-
-impl Strategy for MutatingAdmissionPolicy {
-    fn default_fields(&self, object: &mut Object) {
-        default_policy(object);
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        policies::validate_mutating(object)
-    }
-}
-
-/// The strategy of MutatingAdmissionPolicyBindings.
-pub(crate) struct MutatingAdmissionPolicyBinding;
-
-impl Strategy for MutatingAdmissionPolicyBinding {
-    fn default_fields(&self, object: &mut Object) {
-        default_binding(object);
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        policy_bindings::validate_mutating(object)
-    }
-}
-
-fn default_policy(policy: &mut Object) {
-    admission_policy::spec::FAILURE_POLICY.set_default(policy, FailurePolicy::Fail);
-    if let Some(constraints) = admission_policy::spec::MATCH_CONSTRAINTS.find_mut(policy) {
-        default_match_resources(constraints);
-    }
-}
-
-fn default_binding(binding: &mut Object) {
-    let spec = admission_policy_binding::SPEC.ensure(binding);
-    if let Some(resources) = admission_policy_binding_spec::MATCH_RESOURCES.find_mut(spec) {
-        default_match_resources(resources);
+        match self {
+            Self::Mutating => policy_bindings::validate_mutating(object),
+            Self::Validating => policy_bindings::validate_validating(object),
+        }
     }
 }
 

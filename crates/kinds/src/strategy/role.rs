@@ -9,11 +9,11 @@ use super::cell_format::name_and_creation_time;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
-/// The strategy of Roles.
-pub(crate) struct Role;
-
-/// The strategy of ClusterRoles.
-pub(crate) struct ClusterRole;
+/// The strategy of Roles and ClusterRoles.
+pub(crate) enum Role {
+    Namespaced,
+    Cluster,
+}
 
 impl Strategy for Role {
     fn validate_name(&self, name: &str) -> Result<(), String> {
@@ -21,21 +21,7 @@ impl Strategy for Role {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        validate_rules(object, true)
-    }
-
-    fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-        name_and_creation_time(object)
-    }
-}
-
-impl Strategy for ClusterRole {
-    fn validate_name(&self, name: &str) -> Result<(), String> {
-        name::path_segment(name)
-    }
-
-    fn validate(&self, object: &Object) -> Vec<FieldError> {
-        validate_rules(object, false)
+        validate_rules(object, matches!(self, Self::Namespaced))
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

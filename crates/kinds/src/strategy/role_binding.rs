@@ -11,98 +11,78 @@ use crate::resource::{Column, Strategy};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 
-/// The strategy of RoleBindings.
-pub(crate) struct RoleBinding;
-
-/// The strategy of ClusterRoleBindings.
-pub(crate) struct ClusterRoleBinding;
-
-macro_rules! binding {
-    ($type:ty, $roles:expr, $scope:expr) => {
-        impl Strategy for $type {
-            fn validate_name(&self, name: &str) -> Result<(), String> {
-                name::path_segment(name)
-            }
-
-            fn default_fields(&self, object: &mut Object) {
-                default_groups(object);
-            }
-
-            fn validate(&self, object: &Object) -> Vec<FieldError> {
-                validate(object, $roles, $scope)
-            }
-
-            fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-                let (new, old) = (FieldRef::of(new, ROLE_REF), FieldRef::of(old, ROLE_REF));
-                let changed = new.value != old.value;
-                changed.then(|| new.invalid("cannot change roleRef")).into_iter().collect()
-            }
-
-            fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
-                columns(object)
-            }
-        }
-    };
-}
-
-binding!(RoleBinding, &["ClusterRole", "Role"], Scope::Namespace);
-binding!(ClusterRoleBinding, &["ClusterRole"], Scope::Cluster);
-
-/// The scope of a binding. It is the default namespace of its ServiceAccounts.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Scope {
-    Namespace,
+/// The strategy of RoleBindings and ClusterRoleBindings.
+pub(crate) enum RoleBinding {
+    Namespaced,
     Cluster,
 }
 
-fn default_groups(binding: &mut Object) {
-    if let Some(role) = ROLE_REF.find_mut(binding) {
-        role_ref::API_GROUP.set_default(role, GROUP);
+impl Strategy for RoleBinding {
+    fn validate_name(&self, name: &str) -> Result<(), String> {
+        name::path_segment(name)
     }
-    for subject in SUBJECTS.items_mut(binding) {
-        if matches!(subject::KIND.get(subject), "User" | "Group") {
-            subject::API_GROUP.set_default(subject, GROUP);
-        }
-    }
-}
 
-fn validate(binding: &Object, roles: &[&str], scope: Scope) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    let role = FieldRef::of(binding, ROLE_REF);
-    role.at(role_ref::API_GROUP).require_one_of(&[GROUP], &mut errors);
-    role.at(role_ref::KIND).require_one_of(roles, &mut errors);
-    role.at(role_ref::NAME).require(name::path_segment, &mut errors);
-    for subject in FieldRef::of(binding, SUBJECTS).elements() {
-        subject.at(subject::NAME).require_value(&mut errors);
-        subject.at(subject::KIND).require_one_of(&["ServiceAccount", "User", "Group"], &mut errors);
-        let group = subject.at(subject::API_GROUP);
-        if subject.get(subject::KIND) == "ServiceAccount" {
-            subject.at(subject::NAME).validate_unless_empty(name::dns_subdomain, &mut errors);
-            group.validate_one_of(&[""], &mut errors);
-            if scope == Scope::Cluster && subject.at(subject::NAMESPACE).is_empty() {
-                errors.push(subject.at(subject::NAMESPACE).required("the namespace of the ServiceAccount"));
+    fn default_fields(&self, binding: &mut Object) {
+        if let Some(role) = ROLE_REF.find_mut(binding) {
+            role_ref::API_GROUP.set_default(role, GROUP);
+        }
+        for subject in SUBJECTS.items_mut(binding) {
+            if matches!(subject::KIND.get(subject), "User" | "Group") {
+                subject::API_GROUP.set_default(subject, GROUP);
             }
-        } else {
-            group.validate_one_of(&[GROUP], &mut errors);
         }
     }
-    errors
-}
 
-fn columns(binding: &Object) -> Vec<Column> {
-    let subjects = |kind: &str| {
-        let subjects = SUBJECTS.get(binding).filter(|subject| subject::KIND.get(subject) == kind);
-        let names = subjects.map(|subject| match kind {
-            "ServiceAccount" => format!("{}/{}", subject::NAMESPACE.get(subject), subject::NAME.get(subject)),
-            _ => subject::NAME.get(subject).to_owned(),
-        });
-        names.collect::<Vec<_>>().join(", ")
-    };
-    let role = ROLE_REF.get(binding);
-    vec![
-        Column::new("ROLE", format!("{}/{}", role_ref::KIND.get(role), role_ref::NAME.get(role))),
-        Column::wide("USERS", subjects("User")),
-        Column::wide("GROUPS", subjects("Group")),
-        Column::wide("SERVICEACCOUNTS", subjects("ServiceAccount")),
-    ]
+    fn validate(&self, binding: &Object) -> Vec<FieldError> {
+        let is_cluster_wide = matches!(self, Self::Cluster);
+        let roles: &[&str] = if is_cluster_wide { &["ClusterRole"] } else { &["ClusterRole", "Role"] };
+        let mut errors = Vec::new();
+        let role = FieldRef::of(binding, ROLE_REF);
+        role.at(role_ref::API_GROUP).require_one_of(&[GROUP], &mut errors);
+        role.at(role_ref::KIND).require_one_of(roles, &mut errors);
+        role.at(role_ref::NAME).require(name::path_segment, &mut errors);
+        for subject in FieldRef::of(binding, SUBJECTS).elements() {
+            subject.at(subject::NAME).require_value(&mut errors);
+            subject.at(subject::KIND).require_one_of(&["ServiceAccount", "User", "Group"], &mut errors);
+            let group = subject.at(subject::API_GROUP);
+            if subject.get(subject::KIND) == "ServiceAccount" {
+                subject.at(subject::NAME).validate_unless_empty(name::dns_subdomain, &mut errors);
+                group.validate_one_of(&[""], &mut errors);
+                // In a RoleBinding, the namespace defaults to that of the binding.
+                if is_cluster_wide && subject.at(subject::NAMESPACE).is_empty() {
+                    errors
+                        .push(subject.at(subject::NAMESPACE).required("the namespace of the ServiceAccount"));
+                }
+            } else {
+                group.validate_one_of(&[GROUP], &mut errors);
+            }
+        }
+        errors
+    }
+
+    fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
+        let (new, old) = (FieldRef::of(new, ROLE_REF), FieldRef::of(old, ROLE_REF));
+        let changed = new.value != old.value;
+        changed.then(|| new.invalid("cannot change roleRef")).into_iter().collect()
+    }
+
+    fn columns(&self, binding: &Object, _now: i64) -> Vec<Column> {
+        let subjects = |kind: &str| {
+            let subjects = SUBJECTS.get(binding).filter(|subject| subject::KIND.get(subject) == kind);
+            let names = subjects.map(|subject| match kind {
+                "ServiceAccount" => {
+                    format!("{}/{}", subject::NAMESPACE.get(subject), subject::NAME.get(subject))
+                }
+                _ => subject::NAME.get(subject).to_owned(),
+            });
+            names.collect::<Vec<_>>().join(", ")
+        };
+        let role = ROLE_REF.get(binding);
+        vec![
+            Column::new("ROLE", format!("{}/{}", role_ref::KIND.get(role), role_ref::NAME.get(role))),
+            Column::wide("USERS", subjects("User")),
+            Column::wide("GROUPS", subjects("Group")),
+            Column::wide("SERVICEACCOUNTS", subjects("ServiceAccount")),
+        ]
+    }
 }
