@@ -2,6 +2,7 @@
 //!
 //! A missing field has the value `null`. Errors name the path, as in `spec.containers[0].image`.
 
+use std::collections::BTreeSet;
 use std::marker::PhantomData;
 
 use serde_json::Value;
@@ -213,8 +214,13 @@ impl<'a, T> FieldRef<'a, T> {
 
     /// Requires a value that is not empty.
     pub(crate) fn require_value(&self, errors: &mut Vec<FieldError>) {
+        self.require_value_with("", errors);
+    }
+
+    /// Like [`FieldRef::require_value`], with a `detail` in the error.
+    pub(crate) fn require_value_with(&self, detail: &str, errors: &mut Vec<FieldError>) {
         if self.is_empty() {
-            errors.push(self.required(""));
+            errors.push(self.required(detail));
         }
     }
 
@@ -251,6 +257,20 @@ impl<'a, T> FieldRef<'a, T> {
         }
     }
 
+    /// Rejects a number outside `min..=max`.
+    pub(crate) fn validate_between(&self, min: i64, max: i64, errors: &mut Vec<FieldError>) {
+        if self.int().is_some_and(|number| !(min..=max).contains(&number)) {
+            errors.push(self.invalid(&format!("must be between {min} and {max}, inclusive")));
+        }
+    }
+
+    /// Rejects a string that is in `seen`, and adds any other to it.
+    pub(crate) fn reject_duplicate(&self, seen: &mut BTreeSet<&'a str>, errors: &mut Vec<FieldError>) {
+        if !seen.insert(self.text()) {
+            errors.push(self.duplicate());
+        }
+    }
+
     /// Rejects a list with more than `max` items.
     pub(crate) fn validate_max_items(&self, max: usize, errors: &mut Vec<FieldError>) {
         let count = self.value.as_array().map_or(0, Vec::len);
@@ -267,15 +287,16 @@ impl<'a, T> FieldRef<'a, T> {
         }
     }
 
+    /// Requires a valid port number.
+    pub(crate) fn require_port(&self, errors: &mut Vec<FieldError>) {
+        if self.int().is_none() { errors.push(self.required("")) } else { self.validate_port(errors) }
+    }
+
     /// Requires a valid port number or port name.
     pub(crate) fn validate_port_or_name(&self, errors: &mut Vec<FieldError>) {
-        if self.is_empty() {
-            errors.push(self.required(""));
-        }
+        self.require_value(errors);
         self.validate_port(errors);
-        if !self.text().is_empty() {
-            self.validate(xebec_api::name::port_name, errors);
-        }
+        self.validate_unless_empty(xebec_api::name::port_name, errors);
     }
 
     /// Requires the same value as in the `old` version of the object.
@@ -284,4 +305,17 @@ impl<'a, T> FieldRef<'a, T> {
             errors.push(self.invalid("field is immutable"));
         }
     }
+}
+
+/// An error for each of these immutable fields that an update changes.
+pub(crate) fn validate_unchanged<T>(
+    new: &Object,
+    old: &Object,
+    fields: &[Field<Object, T>],
+) -> Vec<FieldError> {
+    let mut errors = Vec::new();
+    for &field in fields {
+        FieldRef::of(new, field).validate_immutable(&FieldRef::of(old, field), &mut errors);
+    }
+    errors
 }

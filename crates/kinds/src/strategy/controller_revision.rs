@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::{controller_revision, object, owner_reference};
 
 use super::cell_format::{cell, or_none};
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of ControllerRevisions.
@@ -23,10 +23,7 @@ impl Strategy for ControllerRevision {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::of(new, controller_revision::DATA)
-            .validate_immutable(&FieldRef::of(old, controller_revision::DATA), &mut errors);
-        errors
+        validate_unchanged(new, old, &[controller_revision::DATA])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

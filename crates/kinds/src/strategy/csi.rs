@@ -7,7 +7,6 @@ use xebec_api::error::FieldError;
 use xebec_api::name::{self, RuleResult};
 use xebec_api::object::Object;
 use xebec_model::csi_driver::spec as driver;
-use xebec_model::field::{Field, Json};
 use xebec_model::storage::ATTRIBUTES_CLASS_PROTECTION;
 use xebec_model::{
     csi_driver, csi_driver_spec, csi_node, csi_node_driver, csi_storage_capacity, csi_token_request,
@@ -19,7 +18,7 @@ use super::cell_format::{cell, or_none};
 use super::persistent_volume::add_finalizer;
 use super::pod_template::validate_label_selector;
 use super::volume_source;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 const MAX_DRIVER_NAME_BYTES: usize = 63;
@@ -30,15 +29,6 @@ pub(super) fn driver_name(text: &str) -> RuleResult {
         return Err(format!("must be no more than {MAX_DRIVER_NAME_BYTES} characters"));
     }
     name::dns_subdomain(&text.to_ascii_lowercase())
-}
-
-/// Errors for the fields that an update changes.
-fn changed_fields(new: &Object, old: &Object, fields: &[Field<Object, Json>]) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    for &field in fields {
-        FieldRef::of(new, field).validate_immutable(&FieldRef::of(old, field), &mut errors);
-    }
-    errors
 }
 
 /// The strategy of CSIDrivers.
@@ -70,9 +60,7 @@ impl Strategy for CsiDriver {
         }
         let mut audiences = BTreeSet::new();
         for request in spec.items(csi_driver_spec::TOKEN_REQUESTS) {
-            if !audiences.insert(request.get(csi_token_request::AUDIENCE)) {
-                errors.push(request.at(csi_token_request::AUDIENCE).duplicate());
-            }
+            request.at(csi_token_request::AUDIENCE).reject_duplicate(&mut audiences, &mut errors);
             request.at(csi_token_request::EXPIRATION_SECONDS).validate_at_least(600, &mut errors);
         }
         errors
@@ -80,7 +68,7 @@ impl Strategy for CsiDriver {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let fields = [driver::ATTACH_REQUIRED.untyped(), driver::VOLUME_LIFECYCLE_MODES.untyped()];
-        changed_fields(new, old, &fields)
+        validate_unchanged(new, old, &fields)
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
@@ -99,11 +87,10 @@ impl Strategy for CsiNode {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let (mut names, mut errors) = (BTreeSet::new(), Vec::new());
         for driver in FieldRef::of(object, csi_node::spec::DRIVERS).elements() {
-            driver.at(csi_node_driver::NAME).require(driver_name, &mut errors);
-            if !names.insert(driver.get(csi_node_driver::NAME)) {
-                errors.push(driver.at(csi_node_driver::NAME).duplicate());
-            }
-            driver.at(csi_node_driver::NODE_ID).require(|_| Ok(()), &mut errors);
+            let name = driver.at(csi_node_driver::NAME);
+            name.require(driver_name, &mut errors);
+            name.reject_duplicate(&mut names, &mut errors);
+            driver.at(csi_node_driver::NODE_ID).require_value(&mut errors);
             driver.at(csi_node_driver::allocatable::COUNT).validate_not_negative(&mut errors);
             for key in driver.items(csi_node_driver::TOPOLOGY_KEYS) {
                 key.require(name::qualified, &mut errors);
@@ -134,7 +121,7 @@ impl Strategy for CsiStorageCapacity {
             csi_storage_capacity::NODE_TOPOLOGY.untyped(),
             csi_storage_capacity::STORAGE_CLASS_NAME.untyped(),
         ];
-        changed_fields(new, old, &fields)
+        validate_unchanged(new, old, &fields)
     }
 }
 
@@ -168,7 +155,7 @@ impl Strategy for VolumeAttachment {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        changed_fields(new, old, &[volume_attachment::SPEC.untyped()])
+        validate_unchanged(new, old, &[volume_attachment::SPEC])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
@@ -194,16 +181,14 @@ impl Strategy for VolumeAttributesClass {
         FieldRef::of(object, volume_attributes_class::DRIVER_NAME)
             .require(|text| name::qualified(&text.to_lowercase()), &mut errors);
         let parameters = FieldRef::of(object, volume_attributes_class::PARAMETERS);
-        if parameters.is_empty() {
-            errors.push(parameters.required("must contain at least one key/value pair"));
-        }
+        parameters.require_value_with("must contain at least one key/value pair", &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let fields =
             [volume_attributes_class::DRIVER_NAME.untyped(), volume_attributes_class::PARAMETERS.untyped()];
-        changed_fields(new, old, &fields)
+        validate_unchanged(new, old, &fields)
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

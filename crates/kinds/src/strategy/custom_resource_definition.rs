@@ -16,7 +16,7 @@ use xebec_model::{
 use super::cell_format::name_and_creation_time;
 use super::webhook_client;
 use crate::custom::is_established;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of CustomResourceDefinitions.
@@ -61,13 +61,8 @@ impl Strategy for CustomResourceDefinition {
 
     /// The name fixes the group and the plural. Stored objects also depend on the scope and the kind.
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let (spec, before) = (FieldRef::of(new, crd::SPEC), FieldRef::of(old, crd::SPEC));
-        let mut errors = Vec::new();
-        if is_established(old) {
-            spec.at(spec::SCOPE).validate_immutable(&before.at(spec::SCOPE), &mut errors);
-            spec.at(spec::names::KIND).validate_immutable(&before.at(spec::names::KIND), &mut errors);
-        }
-        errors
+        let fields = [crd::spec::SCOPE.untyped(), crd::spec::names::KIND.untyped()];
+        if is_established(old) { validate_unchanged(new, old, &fields) } else { Vec::new() }
     }
 
     fn validate_status(&self, new: &Object, _old: &Object) -> Vec<FieldError> {

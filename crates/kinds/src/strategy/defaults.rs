@@ -11,6 +11,13 @@ pub(super) fn set_default_if_zero<P: Parent>(parent: &mut P, field: Field<P, Int
     }
 }
 
+/// Gives a field its stored value if an update omits it.
+pub(super) fn keep_if_omitted<T>(new: &mut Object, old: &Object, field: Field<Object, T>) {
+    if let Some(value) = field.json(old) {
+        field.set_default(new, value.clone());
+    }
+}
+
 /// Gives a new object an empty status, to which a JSON patch can add fields.
 pub(super) fn set_empty_status(object: &mut Object) {
     object::STATUS.ensure(object);

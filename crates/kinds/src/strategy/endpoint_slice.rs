@@ -11,7 +11,7 @@ use xebec_model::{Endpoint, Protocol, endpoint, endpoint_port, endpoint_slice, o
 
 use super::cell_format::truncated_list;
 use crate::address::non_special;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 const MAX_ENDPOINTS: usize = 1000;
@@ -44,10 +44,7 @@ impl Strategy for EndpointSlice {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::of(new, endpoint_slice::ADDRESS_TYPE)
-            .validate_immutable(&FieldRef::of(old, endpoint_slice::ADDRESS_TYPE), &mut errors);
-        errors
+        validate_unchanged(new, old, &[endpoint_slice::ADDRESS_TYPE])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
@@ -105,12 +102,8 @@ fn validate_ports(object: &Object, errors: &mut Vec<FieldError>) {
     let mut names = BTreeSet::new();
     for port in FieldRef::of(object, endpoint_slice::PORTS).elements() {
         let name_field = port.at(endpoint_port::NAME);
-        if !name_field.text().is_empty() {
-            name_field.validate(name::dns_label, errors);
-        }
-        if !names.insert(name_field.text()) {
-            errors.push(name_field.duplicate());
-        }
+        name_field.validate_unless_empty(name::dns_label, errors);
+        name_field.reject_duplicate(&mut names, errors);
         port.at(endpoint_port::PROTOCOL).require_choice(errors);
         port.at(endpoint_port::PORT).validate_port(errors);
     }

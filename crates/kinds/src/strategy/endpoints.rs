@@ -65,10 +65,7 @@ fn validate_subset(
         } else if ports.len() > 1 {
             errors.push(name_field.required(""));
         }
-        match port.at(endpoint_port::PORT).int() {
-            None => errors.push(port.at(endpoint_port::PORT).required("")),
-            Some(_) => port.at(endpoint_port::PORT).validate_port(errors),
-        }
+        port.at(endpoint_port::PORT).require_port(errors);
         port.at(endpoint_port::PROTOCOL).require_choice(errors);
     }
 }

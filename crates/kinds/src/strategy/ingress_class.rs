@@ -7,7 +7,7 @@ use xebec_model::field::Text;
 use xebec_model::{ingress_class, ingress_class_spec};
 
 use super::cell_format::or_none;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The maximum length of a controller's name.
@@ -27,14 +27,12 @@ impl Strategy for IngressClass {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        validate_controller(&controller(object), MAX_BYTES, &mut errors);
+        validate_controller(&FieldRef::of(object, ingress_class::spec::CONTROLLER), MAX_BYTES, &mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        controller(new).validate_immutable(&controller(old), &mut errors);
-        errors
+        validate_unchanged(new, old, &[ingress_class::spec::CONTROLLER])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {
@@ -43,10 +41,6 @@ impl Strategy for IngressClass {
             Column::new("PARAMETERS", or_none(ingress_class::spec::parameters::NAME.get(object))),
         ]
     }
-}
-
-fn controller(object: &Object) -> FieldRef<'_, Text> {
-    FieldRef::of(object, ingress_class::spec::CONTROLLER)
 }
 
 /// Validates a domain with a path, such as `acme.io/foo`.

@@ -13,7 +13,7 @@ use xebec_model::job::{self, spec, status};
 use xebec_model::{CompletionMode, PodReplacementPolicy, condition, object};
 
 use super::pod_template::{self, wide_columns};
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 use crate::unsupported::drop_disabled_fields;
 
@@ -85,9 +85,7 @@ impl Strategy for Job {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = pod_template::validate_selector_unchanged(new, old);
-        for field in IMMUTABLE_FIELDS {
-            FieldRef::of(new, field).validate_immutable(&FieldRef::of(old, field), &mut errors);
-        }
+        errors.extend(validate_unchanged(new, old, &IMMUTABLE_FIELDS));
         errors.extend(template_update::validate(new, old));
         let completions = FieldRef::of(new, spec::COMPLETIONS);
         if !is_indexed(new) {

@@ -1,5 +1,7 @@
 //! LimitRanges. [`crate::admission::limit_range`] applies them to pods and claims.
 
+use std::collections::BTreeSet;
+
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
@@ -28,13 +30,10 @@ impl Strategy for LimitRange {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let mut kinds = Vec::new();
+        let mut kinds = BTreeSet::new();
         for item in FieldRef::of(object, limit_range::spec::LIMITS).elements() {
             let kind = item.at(item::TYPE);
-            if kinds.contains(&kind.text()) {
-                errors.push(kind.duplicate());
-            }
-            kinds.push(kind.text());
+            kind.reject_duplicate(&mut kinds, &mut errors);
             if kind.text() == "Pod" {
                 for field in [item::DEFAULT, item::DEFAULT_REQUEST].map(|field| item.at(field)) {
                     if !field.is_empty() {

@@ -17,8 +17,8 @@ use super::cell_format::or_none;
 use super::csi::driver_name;
 use super::persistent_volume_claim::{short_mode, validate_access_modes};
 use super::pod_spec::validate_node_requirement;
-use super::volume_source;
-use crate::field_ref::FieldRef;
+use super::volume_source::{self, without_parent_steps};
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The fields of the spec that are maps, but not a volume source.
@@ -64,20 +64,15 @@ impl Strategy for PersistentVolume {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let (new, old, mut errors) = (
-            FieldRef::of(new, persistent_volume::SPEC),
-            FieldRef::of(old, persistent_volume::SPEC),
-            Vec::new(),
-        );
-        if immutable_source(new.part(), old.part()) != immutable_source(old.part(), old.part()) {
+        let mut errors = Vec::new();
+        let (new_spec, old_spec) = (persistent_volume::SPEC.get(new), persistent_volume::SPEC.get(old));
+        if immutable_source(new_spec, old_spec) != immutable_source(old_spec, old_spec) {
             let why = "Forbidden: spec.persistentvolumesource is immutable after creation";
             errors.push(FieldError::forbidden("spec.persistentvolumesource", why));
         }
-        new.at(persistent_volume_spec::VOLUME_MODE)
-            .validate_immutable(&old.at(persistent_volume_spec::VOLUME_MODE), &mut errors);
-        if old.has(persistent_volume_spec::NODE_AFFINITY) {
-            new.at(persistent_volume_spec::NODE_AFFINITY)
-                .validate_immutable(&old.at(persistent_volume_spec::NODE_AFFINITY), &mut errors);
+        errors.extend(validate_unchanged(new, old, &[spec::VOLUME_MODE]));
+        if spec::NODE_AFFINITY.is_set(old) {
+            errors.extend(validate_unchanged(new, old, &[spec::NODE_AFFINITY]));
         }
         errors
     }
@@ -109,9 +104,7 @@ pub(super) fn add_finalizer(object: &mut Object, finalizer: &str) {
 }
 
 fn validate_capacity(capacity: &FieldRef<'_, Map<Quantity>>, errors: &mut Vec<FieldError>) {
-    if capacity.is_empty() {
-        errors.push(capacity.required(""));
-    }
+    capacity.require_value(errors);
     for (resource, amount) in capacity.entries() {
         if resource != "storage" {
             errors.push(FieldError::not_supported(capacity.path.clone(), resource, &["storage"]));
@@ -168,10 +161,6 @@ fn validate_source(spec: &FieldRef<'_, PersistentVolumeSpec>, errors: &mut Vec<F
             secret.at(secret_reference::NAMESPACE).require(name::dns_label, errors);
         }
     }
-}
-
-fn without_parent_steps(path: &str) -> RuleResult {
-    if path.split('/').any(|part| part == "..") { Err("must not contain '..'".into()) } else { Ok(()) }
 }
 
 fn absolute_path(path: &str) -> RuleResult {

@@ -11,7 +11,7 @@ use xebec_model::{pod_certificate_request as request, pod_certificate_request_sp
 use super::cell_format::or_none;
 use super::cluster_trust_bundle::qualified_signer;
 use super::defaults::set_empty_status;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
@@ -55,9 +55,7 @@ impl Strategy for PodCertificateRequest {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::of(new, request::SPEC).validate_immutable(&FieldRef::of(old, request::SPEC), &mut errors);
-        errors
+        validate_unchanged(new, old, &[request::SPEC])
     }
 
     fn selectable_field(&self, object: &Object, field: &str) -> Option<String> {

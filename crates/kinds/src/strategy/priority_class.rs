@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::pod::SYSTEM_PRIORITIES;
 use xebec_model::{PreemptionPolicy, object, priority_class};
 
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
 
@@ -45,12 +45,11 @@ impl Strategy for PriorityClass {
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let (value, policy) =
-            (FieldRef::of(new, priority_class::VALUE), FieldRef::of(new, priority_class::PREEMPTION_POLICY));
+        let value = FieldRef::of(new, priority_class::VALUE);
         if value.value != FieldRef::of(old, priority_class::VALUE).value {
             errors.push(value.forbidden("may not be changed in an update."));
         }
-        policy.validate_immutable(&FieldRef::of(old, priority_class::PREEMPTION_POLICY), &mut errors);
+        errors.extend(validate_unchanged(new, old, &[priority_class::PREEMPTION_POLICY]));
         errors
     }
 

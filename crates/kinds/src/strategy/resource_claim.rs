@@ -14,8 +14,8 @@ use xebec_model::{
 };
 
 use super::cell_format::or_none;
-use super::defaults::set_empty_status;
-use crate::field_ref::FieldRef;
+use super::defaults::{set_default_if_zero, set_empty_status};
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
@@ -39,7 +39,7 @@ impl Strategy for ResourceClaim {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_fixed_spec(new, old)
+        validate_unchanged(new, old, &[object::SPEC])
     }
 
     fn columns(&self, claim: &Object, _now: i64) -> Vec<Column> {
@@ -71,7 +71,7 @@ impl Strategy for ResourceClaimTemplate {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        validate_fixed_spec(new, old)
+        validate_unchanged(new, old, &[object::SPEC])
     }
 }
 
@@ -106,12 +106,6 @@ impl Strategy for ResourceSlice {
     }
 }
 
-fn validate_fixed_spec(new: &Object, old: &Object) -> Vec<FieldError> {
-    let mut errors = Vec::new();
-    FieldRef::of(new, object::SPEC).validate_immutable(&FieldRef::of(old, object::SPEC), &mut errors);
-    errors
-}
-
 fn default_spec(spec: &mut ResourceClaimSpec) {
     for request in resource_claim_spec::devices::REQUESTS.items_mut(spec) {
         if let Some(exactly) = device_request::EXACTLY.find_mut(request) {
@@ -130,9 +124,8 @@ fn default_spec(spec: &mut ResourceClaimSpec) {
 
 fn default_request(request: &mut ExactDeviceRequest) {
     exact_device_request::ALLOCATION_MODE.set_default(request, AllocationMode::ExactCount);
-    let is_counted = exact_device_request::ALLOCATION_MODE.is(request, AllocationMode::ExactCount);
-    if is_counted && exact_device_request::COUNT.get(request) == 0 {
-        exact_device_request::COUNT.set(request, 1);
+    if exact_device_request::ALLOCATION_MODE.is(request, AllocationMode::ExactCount) {
+        set_default_if_zero(request, exact_device_request::COUNT, 1);
     }
     exact_device_request::TOLERATIONS.items_mut(request).for_each(default_toleration);
 }

@@ -32,9 +32,7 @@ impl Strategy for Role {
 fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for rule in FieldRef::of(role, role::RULES).elements() {
-        if rule.at(policy_rule::VERBS).is_empty() {
-            errors.push(rule.at(policy_rule::VERBS).required("verbs must contain at least one value"));
-        }
+        rule.at(policy_rule::VERBS).require_value_with("verbs must contain at least one value", &mut errors);
         let (groups, resources) = (rule.at(policy_rule::API_GROUPS), rule.at(policy_rule::RESOURCES));
         let urls = rule.at(policy_rule::NON_RESOURCE_URLS);
         if !urls.is_empty() {
@@ -48,12 +46,8 @@ fn validate_rules(role: &Object, namespaced: bool) -> Vec<FieldError> {
             }
             continue;
         }
-        if groups.is_empty() {
-            errors.push(groups.required("resource rules must supply at least one api group"));
-        }
-        if resources.is_empty() {
-            errors.push(resources.required("resource rules must supply at least one resource"));
-        }
+        groups.require_value_with("resource rules must supply at least one api group", &mut errors);
+        resources.require_value_with("resource rules must supply at least one resource", &mut errors);
     }
     errors
 }

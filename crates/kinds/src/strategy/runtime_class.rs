@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_model::runtime_class;
 
 use super::cell_format::or_none;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 
 /// The strategy of RuntimeClasses.
@@ -20,10 +20,7 @@ impl Strategy for RuntimeClass {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::of(new, runtime_class::HANDLER)
-            .validate_immutable(&FieldRef::of(old, runtime_class::HANDLER), &mut errors);
-        errors
+        validate_unchanged(new, old, &[runtime_class::HANDLER])
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

@@ -5,9 +5,10 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 use xebec_model::secret;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
+use xebec_model::well_known::{ACCOUNT_NAME, ACCOUNT_TOKEN_SECRET};
 
 use super::config_data::{count, decoded_len, validate, validate_update};
-use crate::field_ref::FieldRef;
+use crate::field_ref::validate_unchanged;
 use crate::field_selector::selected_text;
 use crate::resource::{Column, Strategy};
 
@@ -33,8 +34,7 @@ impl Strategy for Secret {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::of(new, secret::TYPE).validate_immutable(&FieldRef::of(old, secret::TYPE), &mut errors);
+        let mut errors = validate_unchanged(new, old, &[secret::TYPE]);
         errors.extend(validate_update(new, old, &[secret::DATA.untyped()]));
         errors
     }
@@ -63,10 +63,8 @@ fn validate_required_keys(object: &Object, errors: &mut Vec<FieldError>) {
             errors.push(FieldError::required(format!("data[{key}]"), "Required value"));
         }
     }
-    if secret::TYPE.get(object) == "kubernetes.io/service-account-token" {
-        let account = "kubernetes.io/service-account.name";
-        if object.annotation(account).unwrap_or_default().is_empty() {
-            errors.push(FieldError::required(format!("metadata.annotations[{account}]"), "Required value"));
-        }
+    let lacks_account = || object.annotation(ACCOUNT_NAME).is_none_or(str::is_empty);
+    if secret::TYPE.get(object) == ACCOUNT_TOKEN_SECRET && lacks_account() {
+        errors.push(FieldError::required(format!("metadata.annotations[{ACCOUNT_NAME}]"), "Required value"));
     }
 }

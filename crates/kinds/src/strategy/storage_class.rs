@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::storage::is_default_class;
 use xebec_model::{ReclaimPolicy, VolumeBindingMode, storage_class};
 
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
 
@@ -40,8 +40,7 @@ impl Strategy for StorageClass {
                 errors.push(new.forbidden(&format!("updates to {field} are forbidden.")));
             }
         }
-        FieldRef::of(new, storage_class::VOLUME_BINDING_MODE)
-            .validate_immutable(&FieldRef::of(old, storage_class::VOLUME_BINDING_MODE), &mut errors);
+        errors.extend(validate_unchanged(new, old, &[storage_class::VOLUME_BINDING_MODE]));
         errors
     }
 

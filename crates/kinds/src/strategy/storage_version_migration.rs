@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_model::{group_resource, storage_version_migration as migration, storage_version_migration_spec};
 
 use super::defaults::set_empty_status;
-use crate::field_ref::FieldRef;
+use crate::field_ref::{FieldRef, validate_unchanged};
 use crate::resource::Strategy;
 
 /// The strategy of StorageVersionMigrations.
@@ -33,9 +33,6 @@ impl Strategy for StorageVersionMigration {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let mut errors = Vec::new();
-        FieldRef::of(new, migration::SPEC)
-            .validate_immutable(&FieldRef::of(old, migration::SPEC), &mut errors);
-        errors
+        validate_unchanged(new, old, &[migration::SPEC])
     }
 }

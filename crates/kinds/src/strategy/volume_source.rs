@@ -1,6 +1,7 @@
 //! Volume sources, which pods, PersistentVolumes and VolumeAttachments share.
 
 use xebec_api::error::FieldError;
+use xebec_api::name::RuleResult;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json, Map};
 use xebec_model::{PersistentVolumeSpec, Volume, volume};
@@ -37,6 +38,11 @@ pub(super) fn default_persistent(object: &mut Object, spec: Field<Object, Persis
     if let Some(spec) = spec.json_mut(object) {
         default_fields(Volume::from_json_mut(spec));
     }
+}
+
+/// A path without `..`, which would lead out of its folder.
+pub(super) fn without_parent_steps(path: &str) -> RuleResult {
+    if path.split('/').any(|part| part == "..") { Err("must not contain '..'".into()) } else { Ok(()) }
 }
 
 /// Requires exactly one source, given the names of those that are set. Returns the first name.

@@ -40,9 +40,7 @@ pub(super) fn validate_validating(policy: &Object) -> Vec<FieldError> {
 pub(super) fn validate_mutating(policy: &Object) -> Vec<FieldError> {
     let mut errors = validate_shared_fields(policy, MUTATING_OPERATIONS);
     let mutations = FieldRef::of(policy, mutating::MUTATIONS);
-    if mutations.is_empty() {
-        errors.push(mutations.required("mutations must contain at least one item"));
-    }
+    mutations.require_value_with("mutations must contain at least one item", &mut errors);
     mutations.elements().iter().for_each(|mutation| validate_mutation(mutation, &mut errors));
     FieldRef::of(policy, mutating::REINVOCATION_POLICY).require_choice(&mut errors);
     errors

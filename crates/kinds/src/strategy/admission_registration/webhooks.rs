@@ -27,9 +27,7 @@ fn validate_webhook(webhook: &FieldRef<'_, Webhook>, errors: &mut Vec<FieldError
     webhook.at(webhook::FAILURE_POLICY).validate_choice(errors);
     webhook.at(webhook::REINVOCATION_POLICY).validate_choice(errors);
     let side_effects = webhook.at(webhook::SIDE_EFFECTS);
-    if side_effects.is_empty() {
-        errors.push(side_effects.required("must specify one of None, NoneOnDryRun"));
-    }
+    side_effects.require_value_with("must specify one of None, NoneOnDryRun", errors);
     side_effects.validate_one_of(&["None", "NoneOnDryRun"], errors);
     let timeout = webhook.at(webhook::TIMEOUT_SECONDS);
     if timeout.int().is_some_and(|seconds| !(1..=30).contains(&seconds)) {

@@ -111,9 +111,7 @@ fn validate_selectable_fields(
     for field in fields.elements().iter().take(MAX_SELECTABLE_FIELDS) {
         let path = field.at(selectable_field::JSON_PATH);
         errors.extend(check_selectable(path.text(), schema).err().map(|detail| path.invalid(detail)));
-        if !seen.insert(path.text()) {
-            errors.push(path.duplicate());
-        }
+        path.reject_duplicate(&mut seen, errors);
     }
 }
 

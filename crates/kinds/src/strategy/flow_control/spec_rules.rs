@@ -3,7 +3,7 @@
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
-use xebec_model::field::{Field, Integer, List, Part, Text};
+use xebec_model::field::{Field, List, Part, Text};
 use xebec_model::{
     FlowSubject, PolicyRulesWithSubjects, flow_schema, flow_schema_spec as schema, flow_subject,
     group_subject, limit_response, limited_priority_level_configuration as limited,
@@ -22,7 +22,7 @@ const MAX_QUEUES: i64 = 10_000_000;
 pub(super) fn validate_schema(object: &Object) -> Vec<FieldError> {
     let (spec, mut errors) = (FieldRef::of(object, flow_schema::SPEC), Vec::new());
     let precedence = spec.at(schema::MATCHING_PRECEDENCE);
-    validate_range(&precedence, 1, MAX_PRECEDENCE, &mut errors);
+    precedence.validate_between(1, MAX_PRECEDENCE, &mut errors);
     if precedence.int() == Some(1) && object.name() != "exempt" {
         errors.push(precedence.invalid("only the schema named 'exempt' may have matchingPrecedence 1"));
     }
@@ -62,16 +62,16 @@ fn validate_subject(subject: &FieldRef<'_, FlowSubject>, errors: &mut Vec<FieldE
     let kind = flow_subject::KIND;
     subject.at(kind).require_one_of(&["Group", "ServiceAccount", "User"], errors);
     if let Some(group) = union_member(subject, kind, "Group", flow_subject::GROUP, errors) {
-        group.at(group_subject::NAME).require(|_| Ok(()), errors);
+        group.at(group_subject::NAME).require_value(errors);
     }
     if let Some(account) =
         union_member(subject, kind, "ServiceAccount", flow_subject::SERVICE_ACCOUNT, errors)
     {
-        account.at(service_account_subject::NAME).require(|_| Ok(()), errors);
+        account.at(service_account_subject::NAME).require_value(errors);
         account.at(service_account_subject::NAMESPACE).require(name::dns_label, errors);
     }
     if let Some(user) = union_member(subject, kind, "User", flow_subject::USER, errors) {
-        user.at(user_subject::NAME).require(|_| Ok(()), errors);
+        user.at(user_subject::NAME).require_value(errors);
     }
 }
 
@@ -85,7 +85,7 @@ pub(super) fn validate_level(object: &Object) -> Vec<FieldError> {
     for limits in [spec.at(level::LIMITED), spec.at(level::EXEMPT).cast()] {
         limits.at(limited::NOMINAL_CONCURRENCY_SHARES).validate_not_negative(&mut errors);
         limits.at(limited::BORROWING_LIMIT_PERCENT).validate_not_negative(&mut errors);
-        validate_range(&limits.at(limited::LENDABLE_PERCENT), 0, 100, &mut errors);
+        limits.at(limited::LENDABLE_PERCENT).validate_between(0, 100, &mut errors);
     }
     let Some(limited) = union_member(&spec, level::TYPE, "Limited", level::LIMITED, &mut errors) else {
         return errors;
@@ -96,8 +96,8 @@ pub(super) fn validate_level(object: &Object) -> Vec<FieldError> {
         union_member(&response, limit_response::TYPE, "Queue", limit_response::QUEUING, &mut errors)
     {
         let queues = queuing.at(queuing::QUEUES);
-        validate_range(&queues, 1, MAX_QUEUES, &mut errors);
-        validate_range(&queuing.at(queuing::HAND_SIZE), 1, queues.int().unwrap_or(1), &mut errors);
+        queues.validate_between(1, MAX_QUEUES, &mut errors);
+        queuing.at(queuing::HAND_SIZE).validate_between(1, queues.int().unwrap_or(1), &mut errors);
         queuing.at(queuing::QUEUE_LENGTH_LIMIT).validate_at_least(1, &mut errors);
     }
     errors
@@ -128,10 +128,4 @@ fn require_lists<S: 'static, T>(
 ) {
     let empty = fields.iter().map(|field| parent.at(*field)).filter(FieldRef::is_empty);
     errors.extend(empty.map(|list| list.required("must contain at least one value")));
-}
-
-fn validate_range(field: &FieldRef<'_, Integer>, min: i64, max: i64, errors: &mut Vec<FieldError>) {
-    if field.int().is_some_and(|number| !(min..=max).contains(&number)) {
-        errors.push(field.invalid(&format!("must be between {min} and {max}, inclusive")));
-    }
 }

@@ -68,8 +68,8 @@ fn validate_names(kind: &str, source: &FieldRef<'_, ObjectMetricSource>, errors:
     let resource = source.cast::<ContainerResourceMetricSource>();
     if !kind.ends_with("Resource") {
         source.at(object_source::metric::NAME).require(name::path_segment, errors);
-    } else if resource.at(resource_source::NAME).is_empty() {
-        errors.push(resource.at(resource_source::NAME).required("must specify a resource name"));
+    } else {
+        resource.at(resource_source::NAME).require_value_with("must specify a resource name", errors);
     }
     if kind == "ContainerResource" {
         resource.at(resource_source::CONTAINER).require(name::dns_label, errors);
@@ -114,11 +114,8 @@ fn validate_rules(rules: &FieldRef<'_, HpaScalingRules>, errors: &mut Vec<FieldE
     if rules.at(rules::TOLERANCE).quantity().is_some_and(|tolerance| tolerance.is_negative()) {
         errors.push(rules.at(rules::TOLERANCE).invalid("must be greater than or equal to 0"));
     }
-    let policies = rules.items(rules::POLICIES);
-    if policies.is_empty() {
-        errors.push(rules.at(rules::POLICIES).required("must specify at least one Policy"));
-    }
-    for policy in policies {
+    rules.at(rules::POLICIES).require_value_with("must specify at least one Policy", errors);
+    for policy in rules.items(rules::POLICIES) {
         policy.at(hpa_scaling_policy::TYPE).require_one_of(&["Percent", "Pods"], errors);
         policy.at(hpa_scaling_policy::VALUE).validate_at_least(1, errors);
         validate_seconds(&policy.at(hpa_scaling_policy::PERIOD_SECONDS), 1, MAX_PERIOD_SECONDS, errors);

@@ -109,13 +109,8 @@ fn validate_backend(backend: &FieldRef<'_, IngressBackend>, errors: &mut Vec<Fie
         (true, true) => errors.push(backend.invalid("cannot set both resource and service backends")),
         (false, false) => errors.push(backend.invalid("resource or service backend is required")),
         (false, true) => {
-            for (field, why) in [
-                (typed_local_object_reference::KIND, "kind is required"),
-                (typed_local_object_reference::NAME, "name is required"),
-            ] {
-                let field = resource.at(field);
-                errors.extend(field.is_empty().then(|| field.required(why)));
-            }
+            resource.at(typed_local_object_reference::KIND).require_value_with("kind is required", errors);
+            resource.at(typed_local_object_reference::NAME).require_value_with("name is required", errors);
         }
         (true, false) => {
             service.at(ingress_service_backend::NAME).require(name::dns1035_label, errors);

@@ -96,10 +96,10 @@ pub(super) fn validate_success_policy(spec: &FieldRef<'_, JobSpec>, errors: &mut
     let policy = spec.at(job_spec::SUCCESS_POLICY);
     let Some(completions) = spec.at(job_spec::COMPLETIONS).int().filter(|_| policy.is_set()) else { return };
     let rules = policy.at(success_policy::RULES);
-    if rules.is_empty() {
-        errors
-            .push(rules.required("at least one rule must be specified when the successPolicy is specified"));
-    }
+    rules.require_value_with(
+        "at least one rule must be specified when the successPolicy is specified",
+        errors,
+    );
     rules.validate_max_items(MAX_RULES, errors);
     for rule in rules.elements().iter().take(MAX_RULES) {
         rule.at(success_policy_rule::SUCCEEDED_COUNT).validate_not_negative(errors);

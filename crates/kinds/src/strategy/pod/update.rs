@@ -14,6 +14,7 @@ use xebec_schema::equality::without_zeros;
 
 use crate::admission::pod_resize::CONTAINER_LISTS;
 use crate::field_ref::FieldRef;
+use crate::strategy::defaults::keep_if_omitted;
 
 const FORBIDDEN: &str = "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
@@ -27,9 +28,7 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
         pod::spec::PRIORITY_CLASS_NAME.untyped(),
         pod::spec::PREEMPTION_POLICY.untyped(),
     ] {
-        if let Some(value) = field.json(old) {
-            field.set_default(new, value.clone());
-        }
+        keep_if_omitted(new, old, field);
     }
 }
 

@@ -65,9 +65,6 @@ fn validate_term(term: &FieldRef<'_, PodAffinityTerm>, errors: &mut Vec<FieldErr
         namespace.validate(name::dns_label, errors);
     }
     let key = term.at(pod_affinity_term::TOPOLOGY_KEY);
-    if key.is_empty() {
-        errors.push(key.required("can not be empty"));
-    } else {
-        key.validate(name::qualified, errors);
-    }
+    key.require_value_with("can not be empty", errors);
+    key.validate_unless_empty(name::qualified, errors);
 }

@@ -13,6 +13,7 @@ use xebec_model::{
 use super::volumes::{not_found, validate_user};
 use super::{PROBES, env, probes, resources, restart};
 use crate::field_ref::FieldRef;
+use crate::strategy::volume_source::without_parent_steps;
 
 /// Validates all containers of a pod spec. `volumes` are the names that mounts may refer to.
 pub(super) fn validate(spec: &FieldRef<'_, PodSpec>, volumes: &BTreeSet<&str>, errors: &mut Vec<FieldError>) {
@@ -94,9 +95,7 @@ fn validate_ports(container: &FieldRef<'_, Container>, errors: &mut Vec<FieldErr
         let name_field = port.at(container_port::NAME);
         if !name_field.is_empty() {
             name_field.validate(name::port_name, errors);
-            if !names.insert(name_field.text()) {
-                errors.push(name_field.duplicate());
-            }
+            name_field.reject_duplicate(&mut names, errors);
         }
         let number = port.at(container_port::CONTAINER_PORT);
         match number.int() {
@@ -172,7 +171,5 @@ pub(super) fn validate_sub_path(path: &FieldRef<'_, Text>, errors: &mut Vec<Fiel
     if path.text().starts_with('/') {
         errors.push(path.invalid("must be a relative path"));
     }
-    if path.text().split('/').any(|part| part == "..") {
-        errors.push(path.invalid("must not contain '..'"));
-    }
+    path.validate(without_parent_steps, errors);
 }

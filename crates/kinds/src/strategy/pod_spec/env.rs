@@ -118,20 +118,16 @@ fn validate_field_ref(reference: &FieldRef<'_, ObjectFieldSelector>, errors: &mu
     let subscripted = ["metadata.labels['", "metadata.annotations['"]
         .iter()
         .any(|prefix| path.text().starts_with(prefix) && path.text().ends_with("']"));
-    if path.is_empty() {
-        errors.push(path.required(""));
-    } else if !subscripted && !FIELDS.contains(&path.text()) {
-        errors.push(path.not_supported(&FIELDS));
+    if !subscripted {
+        path.require_one_of(&FIELDS, errors);
     }
 }
 
 fn validate_resource_ref(reference: &FieldRef<'_, ResourceFieldSelector>, errors: &mut Vec<FieldError>) {
     let resource = reference.at(resource_field_selector::RESOURCE);
     let is_huge_pages = resource.text().contains(".hugepages-");
-    if resource.is_empty() {
-        errors.push(resource.required(""));
-    } else if !is_huge_pages && !RESOURCES.contains(&resource.text()) {
-        errors.push(resource.not_supported(&RESOURCES));
+    if !is_huge_pages {
+        resource.require_one_of(&RESOURCES, errors);
     }
 }
 

@@ -119,9 +119,7 @@ fn validate_policies(
         let resource = policy.at(resize_policy::RESOURCE_NAME);
         let restart = policy.at(resize_policy::RESTART_POLICY);
         resource.require_one_of(&RESIZABLE, errors);
-        if !seen.insert(resource.text()) {
-            errors.push(resource.duplicate());
-        }
+        resource.reject_duplicate(&mut seen, errors);
         restart.require_one_of(&["NotRequired", "RestartContainer"], errors);
         if pod_policy == Some(RestartPolicy::Never) && restart.text() == "RestartContainer" {
             errors.push(restart.invalid("must be 'NotRequired' when pod `restartPolicy` is 'Never'"));

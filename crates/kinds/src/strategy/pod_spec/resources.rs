@@ -21,20 +21,14 @@ pub(super) fn validate(resources: &FieldRef<'_, ResourceRequirements>, errors: &
         let limit = limits.key(resource);
         let (Some(requested), Some(max)) = (request.quantity(), limit.quantity()) else { continue };
         let native = is_native(resource) && !resource.starts_with("hugepages-");
-        match requested.partial_cmp(&max) {
-            Some(Ordering::Greater) => errors.push(FieldError::invalid(
-                requests.path.clone(),
-                format!(
-                    "Invalid value: {}: must be less than or equal to {resource} limit of {max}",
-                    request.value
-                ),
-            )),
-            Some(Ordering::Less) if !native => errors.push(FieldError::invalid(
-                requests.path.clone(),
-                format!("Invalid value: {}: must be equal to {resource} limit of {max}", request.value),
-            )),
-            _ => {}
-        }
+        let relation = match requested.partial_cmp(&max) {
+            Some(Ordering::Greater) => "less than or equal to",
+            Some(Ordering::Less) if !native => "equal to",
+            _ => continue,
+        };
+        let message =
+            format!("Invalid value: {}: must be {relation} {resource} limit of {max}", request.value);
+        errors.push(FieldError::invalid(requests.path.clone(), message));
     }
 }
 

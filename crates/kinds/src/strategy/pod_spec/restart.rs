@@ -18,9 +18,7 @@ pub(super) fn validate(container: &FieldRef<'_, Container>, errors: &mut Vec<Fie
     if rules.is_empty() {
         return;
     }
-    if policy.is_empty() {
-        errors.push(policy.required("must specify restartPolicy when restart rules are used"));
-    }
+    policy.require_value_with("must specify restartPolicy when restart rules are used", errors);
     rules.validate_max_items(MAX_RULES, errors);
     rules.elements().iter().for_each(|rule| validate_rule(rule, errors));
 }

@@ -62,9 +62,7 @@ fn validate_topology_spread(
             errors.push(FieldError::invalid(skew.path, message));
         }
         let key = constraint.at(topology_spread_constraint::TOPOLOGY_KEY);
-        if key.is_empty() {
-            errors.push(key.required("can not be empty"));
-        }
+        key.require_value_with("can not be empty", errors);
         let action = constraint.at(topology_spread_constraint::WHEN_UNSATISFIABLE);
         if WhenUnsatisfiable::parse(action.text()).is_none() {
             errors.push(action.not_supported(WhenUnsatisfiable::NAMES));

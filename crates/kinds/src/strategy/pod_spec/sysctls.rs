@@ -14,9 +14,7 @@ pub(super) fn validate(spec: &FieldRef<'_, PodSpec>, errors: &mut Vec<FieldError
     for sysctl in spec.items(pod_spec::security_context::SYSCTLS) {
         let name = sysctl.at(sysctl::NAME);
         name.require(validate_name, errors);
-        if !seen.insert(name.text()) {
-            errors.push(name.duplicate());
-        }
+        name.reject_duplicate(&mut seen, errors);
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use xebec_api::error::FieldError;
 use xebec_api::name;
-use xebec_model::field::Integer;
 use xebec_model::{
     PodSecurityContext, PodSpec, RestartPolicy, container, container_port, pod_security_context, pod_spec,
 };
@@ -33,7 +32,7 @@ pub(in crate::strategy) fn validate(spec: &FieldRef<'_, PodSpec>, owner: PodOwne
     let dns = ["ClusterFirstWithHostNet", "ClusterFirst", "Default", "None"];
     spec.at(pod_spec::DNS_POLICY).require_one_of(&dns, &mut errors);
     network::validate_dns_config(spec, &mut errors);
-    validate_active_deadline(&spec.at(pod_spec::ACTIVE_DEADLINE_SECONDS), &mut errors);
+    spec.at(pod_spec::ACTIVE_DEADLINE_SECONDS).validate_between(1, i32::MAX.into(), &mut errors);
     for field in [pod_spec::SERVICE_ACCOUNT_NAME, pod_spec::NODE_NAME, pod_spec::PRIORITY_CLASS_NAME] {
         spec.at(field).validate_unless_empty(name::dns_subdomain, &mut errors);
     }
@@ -59,12 +58,6 @@ fn validate_restart_policy(
         PodOwner::Job => &["OnFailure", "Never"],
     };
     policy.require_one_of(supported, errors);
-}
-
-fn validate_active_deadline(seconds: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>) {
-    if seconds.int().is_some_and(|n| !(1..=i64::from(i32::MAX)).contains(&n)) {
-        errors.push(seconds.invalid("must be between 1 and 2147483647, inclusive"));
-    }
 }
 
 fn validate_security_context(context: &FieldRef<'_, PodSecurityContext>, errors: &mut Vec<FieldError>) {

@@ -82,12 +82,7 @@ fn validate_medium(medium: &FieldRef<'_, Text>, errors: &mut Vec<FieldError>) {
 }
 
 fn validate_host_path(source: &FieldRef<'_, HostPathVolumeSource>, errors: &mut Vec<FieldError>) {
-    let path = source.at(host_path_volume_source::PATH);
-    if path.is_empty() {
-        errors.push(path.required(""));
-    } else if path.text().split('/').any(|part| part == "..") {
-        errors.push(path.invalid("must not contain '..'"));
-    }
+    source.at(host_path_volume_source::PATH).require(volume_source::without_parent_steps, errors);
     let kinds =
         ["BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket"];
     source.at(host_path_volume_source::TYPE).validate_one_of(&kinds, errors);
@@ -187,9 +182,7 @@ fn validate_default_access(volume: &FieldRef<'_, ConfigMapVolumeSource>, errors:
 
 /// Validates the ID of a user or a group.
 pub(super) fn validate_user(user: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>) {
-    if user.int().is_some_and(|id| id < 0 || id > i32::MAX.into()) {
-        errors.push(user.invalid("must be between 0 and 2147483647, inclusive"));
-    }
+    user.validate_between(0, i32::MAX.into(), errors);
 }
 
 fn validate_mode(mode: &FieldRef<'_, Integer>, errors: &mut Vec<FieldError>) {

@@ -11,6 +11,7 @@ use xebec_model::{ServicePort, ServiceType, service_port};
 
 use super::{has_node_ports, is_externally_accessible};
 use crate::field_ref::FieldRef;
+use crate::strategy::defaults::keep_if_omitted;
 
 /// The addresses of a Service, and the fields that describe them.
 const ADDRESS_FIELDS: [Field<Object, Json>; 4] = [
@@ -35,21 +36,15 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
         (true, true) => return,
         (true, false) => return drop_allocated(new, old),
         (false, true) => {}
-        (false, false) => ADDRESS_FIELDS.into_iter().for_each(|field| keep(new, old, field)),
+        (false, false) => ADDRESS_FIELDS.into_iter().for_each(|field| keep_if_omitted(new, old, field)),
     }
     if has_node_ports(new) && has_node_ports(old) {
         keep_node_ports(new, old);
         if is_load_balancer {
-            keep(new, old, spec::HEALTH_CHECK_NODE_PORT);
+            keep_if_omitted(new, old, spec::HEALTH_CHECK_NODE_PORT);
         }
     } else if !has_node_ports(new) && has_node_ports(old) {
         drop_node_ports(new, old);
-    }
-}
-
-fn keep<T>(new: &mut Object, old: &Object, field: Field<Object, T>) {
-    if let Some(value) = field.json(old) {
-        field.set_default(new, value.clone());
     }
 }
 

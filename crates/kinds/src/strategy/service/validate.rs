@@ -121,17 +121,11 @@ fn validate_port_name<'a>(
         return;
     }
     name_field.validate(name::dns_label, errors);
-    if !names.insert(name_field.text()) {
-        errors.push(name_field.duplicate());
-    }
+    name_field.reject_duplicate(names, errors);
 }
 
 fn validate_port_numbers(port: &FieldRef<'_, ServicePort>, errors: &mut Vec<FieldError>) {
-    let number = port.at(service_port::PORT);
-    match number.int() {
-        None => errors.push(number.required("")),
-        Some(_) => number.validate_port(errors),
-    }
+    port.at(service_port::PORT).require_port(errors);
     port.at(service_port::PROTOCOL).require_choice(errors);
     port.at(service_port::TARGET_PORT).validate_port_or_name(errors);
 }
