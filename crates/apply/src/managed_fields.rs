@@ -95,12 +95,13 @@ pub(crate) fn write(object: &mut Object, owners: Owners) {
 
 fn encode_entry((manager, owned): (ManagerId, OwnedFields)) -> Value {
     let operation = if manager.operation == Operation::Apply { "Apply" } else { "Update" };
-    let mut entry = json!({"operation": operation, "apiVersion": owned.version, "fieldsType": "FieldsV1"});
-    FIELDS_V1.in_json().set(&mut entry, owned.fields.encode());
-    MANAGER.in_json().set_or_omit(&mut entry, manager.name);
-    SUBRESOURCE.in_json().set_or_omit(&mut entry, manager.subresource);
-    TIME.in_json().set_or_omit(&mut entry, Value::from(owned.time));
-    entry
+    let mut entry: ManagedFieldsEntry =
+        json!({"operation": operation, "apiVersion": owned.version, "fieldsType": "FieldsV1"}).into();
+    FIELDS_V1.set(&mut entry, owned.fields.encode());
+    MANAGER.set_or_omit(&mut entry, manager.name);
+    SUBRESOURCE.set_or_omit(&mut entry, manager.subresource);
+    TIME.set_or_omit(&mut entry, Value::from(owned.time));
+    entry.into()
 }
 
 /// Merges the oldest `Update` entries, by version, until few enough are left.

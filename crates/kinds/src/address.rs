@@ -1,7 +1,8 @@
-//! IP addresses that are valid as endpoints or external addresses of a Service.
+//! Parses IP addresses and ranges, and checks the addresses of endpoints and Services.
 
 use std::net::IpAddr;
 
+use ipnet::IpNet;
 use xebec_api::name::RuleResult;
 
 /// Any IP address.
@@ -12,8 +13,15 @@ pub(crate) fn ip_address(text: &str) -> RuleResult {
     parse(text).map(|_| ())
 }
 
-fn parse(text: &str) -> Result<IpAddr, String> {
+pub(crate) fn parse(text: &str) -> Result<IpAddr, String> {
     text.parse().map_err(|_| "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned())
+}
+
+/// Parses a range such as `10.0.0.0/8`. Its address may have bits set beyond the prefix.
+pub(crate) fn parse_range(text: &str) -> Option<IpNet> {
+    // The parser of `IpNet` accepts other spellings than that of `IpAddr`.
+    let (address, length) = text.split_once('/')?;
+    IpNet::new(address.parse().ok()?, length.parse().ok()?).ok()
 }
 
 /// An address that means the same machine everywhere: not unspecified, loopback or link-local.

@@ -39,12 +39,18 @@ fn decode_with(
         return decode_custom(custom, object);
     }
     let Some(schema) = row.schema() else { return Ok(Vec::new()) };
+    let unknown = edit_as_value(object, |value| strict_decoding::decode(schema, value, prune_unknown));
+    unknown.map_err(|error| without_secrets(row, error))
+}
+
+/// Lets code that works on plain JSON change an object.
+pub(crate) fn edit_as_value<T>(object: &mut Object, edit: impl FnOnce(&mut Value) -> T) -> T {
     let mut value = std::mem::take(object).into_value();
-    let unknown = strict_decoding::decode(schema, &mut value, prune_unknown);
+    let result = edit(&mut value);
     if let Value::Object(map) = value {
         *object = Object::from_map(map);
     }
-    unknown.map_err(|error| without_secrets(row, error))
+    result
 }
 
 /// Always prunes. Only the metadata has types here: the schema checks those of the rest in validation.

@@ -115,7 +115,7 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
     let Some(root) = schema_table::for_kind(&row.api_version(), row.kind()) else { return Vec::new() };
     let mut search = UnsupportedFieldSearch::default();
     search.visit_fields(root, new.as_map(), old.map(Object::as_map), "");
-    search.into_warnings()
+    search.warnings
 }
 
 /// Removes the dropped fields from an object's spec, unless it was stored with them. Templates keep them, since

@@ -3,8 +3,6 @@
 //!
 //! This module is pure. The messages are those of Kubernetes' LimitRanger.
 
-use std::collections::BTreeMap;
-
 use xebec_api::object::Object;
 use xebec_api::quantity::Quantity;
 use xebec_model::field::{Entries, Field, List, Map};
@@ -14,14 +12,14 @@ use xebec_model::{
     object, persistent_volume_claim, pod, resource_requirements as requirements,
 };
 
+use super::quota::ResourceList;
+
 /// The annotation that lists the defaults that a pod received.
 const DEFAULTS_ANNOTATION: &str = "kubernetes.io/limit-ranger";
 
 /// The container lists of a pod, with the name of a single item.
 const CONTAINER_LISTS: [(Field<Object, List<Container>>, &str); 2] =
     [(pod::spec::CONTAINERS, "container"), (pod::spec::INIT_CONTAINERS, "init container")];
-
-type ResourceList = BTreeMap<String, Quantity>;
 
 /// The `requests` or the `limits` of a container or a pod.
 pub(super) type Requirement = Field<ResourceRequirements, Map<Quantity>>;

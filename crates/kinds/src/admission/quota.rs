@@ -200,8 +200,8 @@ fn pod_matches_scope(pod: &Object, scope: &str, operator: &str, values: &[&str])
     }
 }
 
-/// Whether a scope selector matches one of an object's classes. No named class matches an object
-/// without a class.
+/// Whether a scope selector matches one of an object's classes. An object without a class matches only
+/// `NotIn` and `DoesNotExist`.
 fn selects(operator: &str, values: &[&str], classes: &[&str]) -> bool {
     let mut classes = classes.iter().filter(|class| !class.is_empty()).peekable();
     let has_none = classes.peek().is_none();

@@ -11,6 +11,7 @@ use xebec_api::error::FieldError;
 use xebec_api::object::Object;
 
 use super::DerivedValues;
+use crate::decoding::edit_as_value;
 
 /// A compiled schema. The API server implements it, so that this crate needs no CEL.
 pub trait SchemaRules: Send + Sync {
@@ -76,13 +77,4 @@ impl VersionSchema {
         let compile = self.compiler?;
         Some(self.rules.get_or_init(|| compile(&self.to_value())).as_ref())
     }
-}
-
-fn edit_as_value<T>(object: &mut Object, edit: impl FnOnce(&mut Value) -> T) -> T {
-    let mut value = std::mem::take(object).into_value();
-    let result = edit(&mut value);
-    if let Value::Object(map) = value {
-        *object = Object::from_map(map);
-    }
-    result
 }

@@ -1,11 +1,10 @@
 //! IPAddresses, whose name is the address.
 
-use std::net::IpAddr;
-
 use xebec_api::object::Object;
 use xebec_model::ip_address;
 
 use super::cell_format::or_none;
+use crate::address;
 use crate::resource::{Column, Strategy};
 
 /// The strategy of IPAddresses.
@@ -13,11 +12,8 @@ pub(crate) struct IpAddress;
 
 impl Strategy for IpAddress {
     fn validate_name(&self, name: &str) -> Result<(), String> {
-        match name.parse::<IpAddr>() {
-            Ok(address) if address.to_string() == name => Ok(()),
-            Ok(address) => Err(format!("must be in canonical form (\"{address}\")")),
-            Err(_) => Err("must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()),
-        }
+        let canonical = address::parse(name)?.to_string();
+        if canonical == name { Ok(()) } else { Err(format!("must be in canonical form (\"{canonical}\")")) }
     }
 
     fn columns(&self, object: &Object, _now: i64) -> Vec<Column> {

@@ -1,7 +1,5 @@
 //! Nodes.
 
-use std::net::IpAddr;
-
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
@@ -9,6 +7,7 @@ use xebec_model::field::{Field, Text};
 use xebec_model::node::status::node_info as info;
 use xebec_model::{ConditionStatus, condition, node, node_address, node_spec, taint_spec};
 
+use crate::address::parse_range;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 use crate::table_view::age;
@@ -95,17 +94,9 @@ impl Strategy for Node {
 
 /// Validates that an IP range is in canonical form.
 fn canonical_cidr(text: &str) -> name::RuleResult {
-    let range =
-        text.split_once('/').filter(|(_, length)| !length.starts_with('+')).and_then(|(address, length)| {
-            let (address, length) = (address.parse::<IpAddr>().ok()?, length.parse::<u32>().ok()?);
-            let (bits, size) = match address {
-                IpAddr::V4(address) => (u128::from(u32::from(address)) << 96, 32),
-                IpAddr::V6(address) => (u128::from(address), 128),
-            };
-            (length <= size).then_some((bits, length))
-        });
-    let (bits, length) = range.ok_or("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")?;
-    if bits.checked_shl(length).unwrap_or_default() != 0 {
+    let range = parse_range(text).filter(|_| !text.contains('+'));
+    let range = range.ok_or("must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")?;
+    if range != range.trunc() {
         return Err("must not have bits set beyond the prefix length".to_owned());
     }
     Ok(())

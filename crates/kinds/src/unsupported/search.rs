@@ -10,14 +10,10 @@ use super::{FieldSupport, find_row};
 /// Collects a warning for each field without effect, in the order of the object.
 #[derive(Default)]
 pub(super) struct UnsupportedFieldSearch {
-    warnings: Vec<String>,
+    pub(super) warnings: Vec<String>,
 }
 
 impl UnsupportedFieldSearch {
-    pub(super) fn into_warnings(self) -> Vec<String> {
-        self.warnings
-    }
-
     /// Visits the fields of a value. Fields with the same value in `old` are skipped.
     #[allow(clippy::disallowed_methods, reason = "walks all fields, whatever their names")]
     pub(super) fn visit_fields(

@@ -81,6 +81,23 @@ fn forbidden_values<'a, T>(
     Some((contexts, values.into_iter().collect()))
 }
 
+/// The names of the containers for which `values` finds something, and all that it finds, sorted and without
+/// duplicates.
+fn find_in_containers<'a, T: Ord>(
+    pod: &PodSpec<'a>,
+    values: impl Fn(&'a Container) -> Vec<T>,
+) -> (Vec<&'a str>, Vec<T>) {
+    let (mut names, mut all) = (Vec::new(), BTreeSet::new());
+    for container in pod.containers() {
+        let found = values(container);
+        if !found.is_empty() {
+            names.push(container::NAME.get(container));
+        }
+        all.extend(found);
+    }
+    (names, all.into_iter().collect())
+}
+
 fn app_armor(pod: &PodSpec<'_>) -> Option<Violation> {
     let is_confining =
         |value: &str| matches!(value, "" | "runtime/default") || value.starts_with("localhost/");
@@ -105,15 +122,11 @@ fn capabilities(pod: &PodSpec<'_>) -> Option<Violation> {
 
 /// The containers that add capabilities other than the allowed ones, with these capabilities.
 pub(super) fn forbidden_capabilities(pod: &PodSpec<'_>, allowed: &[&str]) -> Option<String> {
-    let forbidden = |container: &'_ Container| -> Vec<String> {
+    let (names, all) = find_in_containers(pod, |container| {
         let added = container::security_context::capabilities::ADD.get(container);
-        added.filter(|capability| !allowed.contains(capability)).map(str::to_owned).collect()
-    };
-    let containers = pod.containers_where(|container| !forbidden(container).is_empty())?;
-    let mut all: Vec<String> = pod.containers().flat_map(forbidden).collect();
-    all.sort_unstable();
-    all.dedup();
-    let all: Vec<&str> = all.iter().map(String::as_str).collect();
+        added.filter(|capability| !allowed.contains(capability)).collect::<Vec<&str>>()
+    });
+    let containers = quoted_with_noun("container", &names)?;
     Some(format!("{containers} must not include {} in securityContext.capabilities.add", quoted(&all)))
 }
 
@@ -131,15 +144,12 @@ fn host_paths(pod: &PodSpec<'_>) -> Option<Violation> {
 }
 
 fn host_ports(pod: &PodSpec<'_>) -> Option<Violation> {
-    let ports = |container: &Container| -> Vec<i64> {
+    let (names, all) = find_in_containers(pod, |container| {
         let ports = container::PORTS.get(container).map(|port| container_port::HOST_PORT.get(port));
-        ports.filter(|port| *port > 0).collect()
-    };
-    let containers = pod.containers_where(|container| !ports(container).is_empty())?;
-    let mut all: Vec<i64> = pod.containers().flat_map(ports).collect();
-    all.sort_unstable();
-    all.dedup();
-    let verb = if containers.starts_with("containers") { "use" } else { "uses" };
+        ports.filter(|port| *port > 0).collect::<Vec<i64>>()
+    });
+    let containers = quoted_with_noun("container", &names)?;
+    let verb = if names.len() == 1 { "uses" } else { "use" };
     let plural = if all.len() == 1 { "" } else { "s" };
     let all = all.iter().map(i64::to_string).collect::<Vec<_>>().join(", ");
     Some(("hostPort", format!("{containers} {verb} hostPort{plural} {all}")))
@@ -148,7 +158,7 @@ fn host_ports(pod: &PodSpec<'_>) -> Option<Violation> {
 /// With a custom host, a probe or lifecycle hook would make the node connect to hosts that the pod
 /// cannot reach.
 fn probe_hosts(pod: &PodSpec<'_>) -> Option<Violation> {
-    let hosts = |container: &Container| -> Vec<String> {
+    let (names, all) = find_in_containers(pod, |container| {
         let probes = [container::LIVENESS_PROBE, container::READINESS_PROBE, container::STARTUP_PROBE];
         let probes = probes
             .map(|field| field.get(container))
@@ -158,14 +168,10 @@ fn probe_hosts(pod: &PodSpec<'_>) -> Option<Violation> {
             .map(|hook| {
                 [lifecycle_handler::http_get::HOST.get(hook), lifecycle_handler::tcp_socket::HOST.get(hook)]
             });
-        probes.into_iter().chain(hooks).flatten().filter(|host| !host.is_empty()).map(str::to_owned).collect()
-    };
-    let containers = pod.containers_where(|container| !hosts(container).is_empty())?;
-    let mut all: Vec<String> = pod.containers().flat_map(hosts).collect();
-    all.sort_unstable();
-    all.dedup();
-    let all: Vec<&str> = all.iter().map(String::as_str).collect();
-    let verb = if containers.starts_with("containers") { "use" } else { "uses" };
+        probes.into_iter().chain(hooks).flatten().filter(|host| !host.is_empty()).collect::<Vec<&str>>()
+    });
+    let containers = quoted_with_noun("container", &names)?;
+    let verb = if names.len() == 1 { "uses" } else { "use" };
     Some(("probe or lifecycle host", format!("{containers} {verb} probe or lifecycle host {}", quoted(&all))))
 }
 
