@@ -64,7 +64,7 @@ fn merge_items(cursor: TypeCursor<'_>, live: Vec<Value>, patch: &[Value]) -> Opt
             others_before[next].push(item);
             continue;
         };
-        // Nothing of duplicate items survives.
+        // If several live items have this identity, the patch replaces them instead of merging.
         bases[position] = Some(if bases[position].is_none() { item } else { Value::Null });
         if unplaced.first() == Some(&position) {
             unplaced.pop_first();

@@ -101,8 +101,9 @@ impl ManagedWrite<'_> {
         Ok((new, conflicts))
     }
 
-    /// A default that no applier asks for gives way to the configuration. No apply could remove it
-    /// otherwise. Updates own every default of what they write, so they do not hold it.
+    /// Removes the field that the configuration rules out, unless an applier asks for it. It is then only a
+    /// default, which no apply could remove otherwise. The managers of updates do not count as asking for it,
+    /// because they own every default of what they write.
     fn drop_ruled_out_field(&self, new: &mut Object, configuration: &Object, others: &Owners) {
         let Some(path) = self.kind.ruled_out_field(new) else { return };
         let is_applied = configuration.get(path).is_some_and(|value| !value.is_null())

@@ -67,8 +67,8 @@ fn missing_paths(schema: &MergeSchema, whole: &Object, trial: &Object) -> FieldS
     missing
 }
 
-/// Adds the declared fields that lead to members. A probe thus goes with its last owned field, and
-/// takes its defaults along.
+/// Adds the declared fields that lead to members. So when the last owned field of a probe is pruned, the
+/// whole probe is removed, including its defaults.
 fn with_declared_parents(mut fields: FieldSet, cursor: TypeCursor<'_>) -> FieldSet {
     for (step, child) in fields.children.iter_mut().filter(|(_, child)| !child.children.is_empty()) {
         *child = with_declared_parents(std::mem::take(child), cursor.child(step));

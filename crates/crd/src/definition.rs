@@ -11,7 +11,7 @@ use xebec_cel::{CostBudget, REQUEST_BUDGET};
 use xebec_model::JsonSchema;
 use xebec_model::field::{self, Part};
 use xebec_model::json_schema::{
-    self, ADDITIONAL_PROPERTIES, ITEMS, LIST_TYPE, MAX_ITEMS, MAX_PROPERTIES, TYPE,
+    self, ADDITIONAL_PROPERTIES, DEFAULT, ITEMS, LIST_TYPE, MAX_ITEMS, MAX_PROPERTIES, PROPERTIES, TYPE,
 };
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::{Field, Key};
@@ -91,7 +91,7 @@ impl SchemaChecker {
         // With a broken schema, these would only repeat its errors.
         if self.findings.errors.len() == errors_before {
             self.check_rules(schema, &node.self_type, scope, path);
-            self.check_default(node, scope, &path.child(Field("default")));
+            self.check_default(node, scope, &path.child(Field(DEFAULT.name())));
         }
     }
 
@@ -114,7 +114,7 @@ impl SchemaChecker {
                 json_schema::property(schema, name),
                 child,
                 scope,
-                &path.child(Field("properties")).child(Key(name)),
+                &path.child(Field(PROPERTIES.name())).child(Key(name)),
             );
         }
         let uncorrelated = scope.uncorrelated.or((LIST_TYPE.get(schema) != "map").then_some(path));

@@ -58,16 +58,16 @@ fn validate_metadata(metadata: &Value, path: &FieldPath<'_>, findings: &mut Find
     let metadata = ObjectMeta::from_json(metadata);
     // A template needs no name.
     if let Some(value) = object_meta::NAME.non_empty(metadata) {
-        check("name", value, name::path_segment);
+        check(object_meta::NAME.name(), value, name::path_segment);
     }
     if let Some(value) = object_meta::NAMESPACE.non_empty(metadata) {
-        check("namespace", value, name::dns_label);
+        check(object_meta::NAMESPACE.name(), value, name::dns_label);
     }
     for (key, value) in object_meta::LABELS.get(metadata) {
-        check("labels", key, name::qualified);
-        check("labels", value, name::label_value);
+        check(object_meta::LABELS.name(), key, name::qualified);
+        check(object_meta::LABELS.name(), value, name::label_value);
     }
     for key in object_meta::ANNOTATIONS.get(metadata).keys() {
-        check("annotations", &key.to_lowercase(), name::qualified);
+        check(object_meta::ANNOTATIONS.name(), &key.to_lowercase(), name::qualified);
     }
 }

@@ -16,8 +16,9 @@ pub(crate) use schedule::find_time_zone;
 /// their schedule changes, or if a release without their controller stored them.
 pub const SCHEDULED_SINCE: &str = "xebec.io/scheduled-since";
 
-/// The time up to which a CronJob owes no run. `None` if it needs [`SCHEDULED_SINCE`] first: only the
-/// CronJobs of a release without their controller have no status.
+/// The time up to which no run of a CronJob is outstanding. `None` if the CronJob must get
+/// [`SCHEDULED_SINCE`] first. That is so if it has no status, which means that a release without the CronJob
+/// controller stored it.
 #[must_use]
 pub fn handled_until(cron_job: &Object) -> Option<Timestamp> {
     let created =

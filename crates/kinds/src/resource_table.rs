@@ -178,7 +178,7 @@ pub fn subresource_kind(subresource: &str) -> Option<&'static Arc<Resource>> {
 /// Metrics kinds, which are measured on request and never stored.
 static METRICS: SharedRows = LazyLock::new(|| {
     let mut rows = vec![row!(node_metrics, [], CLUSTER, []), row!(pod_metrics, [], NAMESPACED, [])];
-    // The singular refers to the stored objects.
+    // They get no singular, so that `node` and `pod` always mean the stored kinds.
     rows.iter_mut().for_each(|row| row.names.singular.clear());
     share(rows)
 });

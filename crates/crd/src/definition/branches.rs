@@ -3,7 +3,8 @@
 use xebec_model::JsonSchema;
 use xebec_model::json_schema::{
     self, ADDITIONAL_PROPERTIES, DEFAULT, DESCRIPTION, EMBEDDED_RESOURCE, INT_OR_STRING, ITEMS,
-    LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, NULLABLE, PRESERVE_UNKNOWN_FIELDS, TITLE, TYPE, VALIDATIONS,
+    LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, NULLABLE, PRESERVE_UNKNOWN_FIELDS, PROPERTIES, TITLE, TYPE,
+    VALIDATIONS,
 };
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::{Field, Index, Key};
@@ -79,13 +80,13 @@ impl SchemaChecker {
         self.check_junctors(branch, outside, path);
         for (name, property) in json_schema::properties(branch) {
             let outside = outside.map(|outside| json_schema::property(outside, name));
-            self.check_branch(property, outside, &path.child(Field("properties")).child(Key(name)));
+            self.check_branch(property, outside, &path.child(Field(PROPERTIES.name())).child(Key(name)));
         }
         if ITEMS.get(branch).is_object() {
             self.check_branch(
                 json_schema::item_schema(branch),
                 outside.map(json_schema::item_schema),
-                &path.child(Field("items")),
+                &path.child(Field(ITEMS.name())),
             );
         }
     }

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use xebec_model::JsonSchema;
 use xebec_model::json_schema::{
-    self, DEFAULT, LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, NULLABLE, PROPERTIES, REQUIRED, TYPE,
+    self, DEFAULT, ITEMS, LIST_MAP_KEYS, LIST_TYPE, MAP_TYPE, NULLABLE, PROPERTIES, REQUIRED, TYPE,
 };
 use xebec_schema::field_path::FieldPath;
 use xebec_schema::field_path::PathSegment::{Field, Key};
@@ -24,7 +24,7 @@ impl SchemaChecker {
         if is_used(schema, LIST_MAP_KEYS) && list_type != "map" {
             self.reject(schema, LIST_TYPE, path, "must be map if x-kubernetes-list-map-keys is non-empty");
         }
-        let (items, items_path) = (json_schema::item_schema(schema), path.child(Field("items")));
+        let (items, items_path) = (json_schema::item_schema(schema), path.child(Field(ITEMS.name())));
         match list_type {
             "set" => self.check_set_items(items, &items_path),
             "map" => self.check_map_keys(schema, path),
@@ -56,7 +56,7 @@ impl SchemaChecker {
 
     fn check_map_keys(&mut self, schema: &JsonSchema, path: &FieldPath<'_>) {
         let (items, keys) = (json_schema::item_schema(schema), LIST_MAP_KEYS.get(schema));
-        self.require_type(items, "object", &path.child(Field("items")), IN_MAP_LIST);
+        self.require_type(items, "object", &path.child(Field(ITEMS.name())), IN_MAP_LIST);
         if keys.is_empty() {
             self.reject(schema, LIST_MAP_KEYS, path, "must not be empty if x-kubernetes-list-type is map");
         }

@@ -81,7 +81,7 @@ impl SchemaChecker {
             && matches!(ADDITIONAL_PROPERTIES.get(schema), Value::Bool(false) | Value::Object(_))
         {
             let violation = Violation::forbidden("additionalProperties and properties are mutual exclusive");
-            self.findings.add(&path.child(Field("additionalProperties")), violation);
+            self.findings.add(&path.child(Field(ADDITIONAL_PROPERTIES.name())), violation);
         }
         self.check_extensions(schema, path);
     }
@@ -124,7 +124,7 @@ impl SchemaChecker {
             json_schema::properties(schema).filter(|(name, _)| RESOURCE_FIELDS.contains(name))
         {
             let expected = if name == "metadata" { "object" } else { "string" };
-            self.require_type(field, expected, &path.child(Field("properties")).child(Key(name)), "");
+            self.require_type(field, expected, &path.child(Field(PROPERTIES.name())).child(Key(name)), "");
         }
     }
 }

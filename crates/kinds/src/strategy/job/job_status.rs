@@ -68,5 +68,5 @@ fn find_defects(job: &Object) -> Vec<FieldError> {
 }
 
 fn conditions_error(detail: &str) -> FieldError {
-    FieldError::invalid("status.conditions", format!("Invalid value: {detail}"))
+    FieldError::invalid(status::CONDITIONS.to_string(), format!("Invalid value: {detail}"))
 }

@@ -66,7 +66,8 @@ fn validate_within_pod(
     }
 }
 
-/// Huge pages come whole and are never overcommitted. Requests default to the limits, so they name all sizes.
+/// Huge pages are requested in whole pages, and each request needs a limit. Only the requests are checked:
+/// they default to the limits, so they include every page size that has a limit.
 fn validate_huge_pages(resources: &FieldRef<'_, ResourceRequirements>, errors: &mut Vec<FieldError>) {
     for (name, request) in resources.at(resource_requirements::REQUESTS).entries() {
         let Some(size) = name.strip_prefix(HUGE_PAGES_PREFIX) else { continue };

@@ -25,7 +25,7 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
     let mut errors = Vec::new();
     if qos_class(new) != qos_class(old) {
         let (class, why) = (qos_class(old).as_str(), "Pod QOS Class may not change as a result of resizing");
-        errors.push(FieldError::invalid("spec", format!("Invalid value: {class:?}: {why}")));
+        errors.push(FieldError::invalid(&spec.path, format!("Invalid value: {class:?}: {why}")));
     }
     let (own, old_own) = (spec.at(pod_spec::RESOURCES), old_spec.at(pod_spec::RESOURCES));
     if own.value != old_own.value {
