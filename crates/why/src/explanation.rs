@@ -1,11 +1,13 @@
 //! An explanation: reasons and fixes, each a sentence. The first reason is the cause, and the first
 //! fix resolves it. Together they form the first sentence of the paragraph.
 
+use std::fmt::Display;
+
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use crate::evidence::cluster_facts::LogKey;
-use crate::wording::uncapitalized;
+use crate::wording::{kind_and_name, uncapitalized};
 
 /// Explains the state of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,17 +25,23 @@ pub struct Explanation {
 }
 
 impl Explanation {
-    /// Creates an explanation of a healthy object.
-    pub(crate) fn healthy(subject: &Object, sentence: impl Into<String>) -> Self {
-        Self { healthy: true, ..Self::unhealthy(subject, sentence) }
+    /// Creates an explanation of a healthy object. `summary` is as for [`Self::unhealthy`].
+    pub(crate) fn healthy(subject: &Object, summary: impl Display) -> Self {
+        Self { healthy: true, ..Self::unhealthy(subject, summary) }
     }
 
-    /// Creates an explanation of an object with a problem.
-    pub(crate) fn unhealthy(subject: &Object, sentence: impl Into<String>) -> Self {
+    /// Creates an explanation of an object with a problem. Its first sentence starts with the kind and the
+    /// name of the object, and `summary` is the rest of it: `is not ready.`
+    pub(crate) fn unhealthy(subject: &Object, summary: impl Display) -> Self {
+        Self::from_sentence(subject, format!("{} {summary}", kind_and_name(subject)))
+    }
+
+    /// Like [`Self::unhealthy`], for a first sentence that starts otherwise.
+    pub(crate) fn from_sentence(subject: &Object, sentence: String) -> Self {
         Self {
             subject: format!("{}/{}", subject.kind(), subject.name()),
             healthy: false,
-            reasons: vec![sentence.into()],
+            reasons: vec![sentence],
             fixes: Vec::new(),
             missing_log: None,
         }

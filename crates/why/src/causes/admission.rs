@@ -5,14 +5,14 @@ use xebec_api::object::Object;
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{inline_message, kind_and_name};
+use crate::wording::inline_message;
 
 /// Explains why the pods of `object` cannot be created, from the API server's message.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object, message: &str) -> Explanation {
     let message = inline_message(message);
     // Omits the generated name of the pod, which does not exist.
     let cause = message.split_once(" is forbidden: ").map_or(message.as_str(), |(_, cause)| cause);
-    let summary = format!("{} cannot create its pods: {cause}.", kind_and_name(object));
+    let summary = format!("cannot create its pods: {cause}.");
     Explanation::unhealthy(object, summary).fix(suggest_fix(facts, object.namespace(), cause))
 }
 

@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_model::pod;
 
 use crate::explanation::Explanation;
-use crate::wording::{inline_message, kind_and_name};
+use crate::wording::inline_message;
 
 /// Explains the failure. `None` if the pod has no reason of its own, and its containers explain it.
 pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
@@ -42,5 +42,5 @@ pub(crate) fn explain(pod: &Object) -> Option<Explanation> {
         _ => ("was marked as failed by its node", "Delete the pod so that its controller replaces it."),
     };
     let cause = if message.is_empty() { reason } else { &message };
-    Some(Explanation::unhealthy(pod, format!("{} {outcome}: {cause}.", kind_and_name(pod))).fix(fix))
+    Some(Explanation::unhealthy(pod, format!("{outcome}: {cause}.")).fix(fix))
 }

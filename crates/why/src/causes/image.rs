@@ -7,7 +7,7 @@ use xebec_model::{event, local_object_reference, pod};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
 use crate::explanation::Explanation;
-use crate::wording::{inline_message, kind_and_name, since};
+use crate::wording::{inline_message, since};
 
 const NAME_FIX: &str = "Write the image name as NAME:TAG or REGISTRY/NAME:TAG, in lower case.";
 
@@ -33,8 +33,8 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
         let fix = format!("Correct the name if you meant another image, or import a valid one {import}.");
         (format!("cannot be used ({cause})"), fix)
     };
-    let (subject, container) = (kind_and_name(pod), container.description());
-    let summary = format!("{subject} cannot start its {container}: the image {image} {problem}.");
+    let container = container.description();
+    let summary = format!("cannot start its {container}: the image {image} {problem}.");
     let secret_warning = facts
         .latest_event(pod, "FailedToRetrieveImagePullSecret")
         .filter(|_| cause.starts_with("access denied"))
@@ -56,10 +56,7 @@ pub(crate) fn explain_running_pull(
     };
     let pulling = find_event("Pulling").filter(|_| find_event("Pulled").is_none())?;
     let since = since(event::LAST_TIMESTAMP.text(pulling), facts.now);
-    let summary = format!(
-        "{} is waiting for the image {image}, which node {node} has been pulling{since}.",
-        kind_and_name(pod)
-    );
+    let summary = format!("is waiting for the image {image}, which node {node} has been pulling{since}.");
     let fix =
         format!("Wait, or check the node's connection to {} if the image is small.", registry_host(image));
     Some(Explanation::unhealthy(pod, summary).fix(fix))

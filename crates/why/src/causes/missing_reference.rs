@@ -10,11 +10,11 @@ use crate::evidence::container::ContainerInfo;
 use crate::evidence::pod_references::{ObjectReference, data_keys, references};
 use crate::explanation::Explanation;
 use crate::similar;
-use crate::wording::{inline_message, kind_and_name, list};
+use crate::wording::{inline_message, list};
 
 /// Explains a container whose environment refers to a missing object or key.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let opening = format!("{} cannot start its {}: ", kind_and_name(pod), container.description());
+    let opening = format!("cannot start its {}: ", container.description());
     match first_missing(facts, pod, container) {
         Some((cause, fix)) => Explanation::unhealthy(pod, format!("{opening}{cause}.")).fix(fix),
         None => {
@@ -43,7 +43,7 @@ pub(crate) fn explain_volume(
     }
     let event =
         facts.latest_event(pod, "FailedMount").or_else(|| facts.latest_event(pod, "FailedAttachVolume"))?;
-    let opening = format!("{} cannot start its {}: ", kind_and_name(pod), container.description());
+    let opening = format!("cannot start its {}: ", container.description());
     if let Some((cause, fix)) = first_missing(facts, pod, container) {
         return Some(Explanation::unhealthy(pod, format!("{opening}{cause}.")).fix(fix));
     }

@@ -7,7 +7,7 @@ use xebec_model::{ConditionStatus, condition, event, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{kind_and_name, list};
+use crate::wording::list;
 
 const VICTIM_FIX: &str = "Add a node, or give the pod a higher priorityClassName.";
 
@@ -33,7 +33,7 @@ pub(crate) fn explain_nominated(facts: &ClusterFacts, pod: &Object, opening: &st
 pub(crate) fn explain_victim(facts: &ClusterFacts, pod: &Object) -> Option<Explanation> {
     condition::find_with(pod, "DisruptionTarget", ConditionStatus::True)
         .filter(|it| condition::REASON.get(it) == "PreemptionByScheduler")?;
-    let summary = victim_summary(facts, &kind_and_name(pod), facts.latest_event(pod, "Preempted"));
+    let summary = victim_summary(facts, facts.latest_event(pod, "Preempted"));
     Some(Explanation::unhealthy(pod, summary).fix(VICTIM_FIX))
 }
 
@@ -48,14 +48,14 @@ pub(crate) fn describe_removed_victim(
         let subject = [involved_object::KIND, involved_object::NAME].map(|field| field.get(event));
         event::REASON.get(event) == "Preempted" && subject == [kind, name]
     })?;
-    Some(format!("{} {VICTIM_FIX}", victim_summary(facts, "It", Some(event))))
+    Some(format!("It {} {VICTIM_FIX}", victim_summary(facts, Some(event))))
 }
 
 /// The Event names the preemptor only by its uid.
-fn victim_summary(facts: &ClusterFacts, subject: &str, event: Option<&Object>) -> String {
+fn victim_summary(facts: &ClusterFacts, event: Option<&Object>) -> String {
     let uid = event
         .and_then(|event| event::MESSAGE.get(event).strip_prefix("Preempted by pod ")?.split(' ').next());
     let preemptor = facts.objects("Pod").find(|pod| Some(pod.uid()) == uid);
     let name = preemptor.map(|pod| format!(", {}/{}", pod.namespace(), pod.name())).unwrap_or_default();
-    format!("{subject} was preempted to make room for a pod of higher priority{name}.")
+    format!("was preempted to make room for a pod of higher priority{name}.")
 }

@@ -11,7 +11,7 @@ use crate::evidence::cluster_facts::{ClusterFacts, occurrences};
 use crate::evidence::container::{ContainerInfo, format_ports};
 use crate::evidence::{event_time, log_tail};
 use crate::explanation::Explanation;
-use crate::wording::{ago, alternatives, count, inline_message, kind_and_name, since};
+use crate::wording::{ago, alternatives, count, inline_message, since};
 
 /// The time after its start in which a container may not listen yet.
 const STARTING_SECONDS: i64 = 30;
@@ -109,8 +109,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
     let Some(event) = latest_failure(facts, pod, container, kind) else {
         let since = since(container.running_since(), facts.now);
         let summary = format!(
-            "{} is not ready yet: its {} has been running{since} and has not passed its {} probe ({}).",
-            kind_and_name(pod),
+            "is not ready yet: its {} has been running{since} and has not passed its {} probe ({}).",
             container.description(),
             kind.name(),
             describe_request(probe)
@@ -132,8 +131,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
                 Some(clue) => (clue.cause, clue.fix),
                 None => cause_and_fix(facts, pod, container, probe, &result),
             };
-            let summary =
-                format!("{} is not ready: its {} {cause}.", kind_and_name(pod), container.description());
+            let summary = format!("is not ready: its {} {cause}.", container.description());
             Explanation::unhealthy(pod, summary).fix(fix)
         }
     };
@@ -148,11 +146,7 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerI
 
 fn explain_just_started(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let since = since(container.running_since(), facts.now);
-    let summary = format!(
-        "{} is not ready yet: its {} has been running{since}.",
-        kind_and_name(pod),
-        container.description()
-    );
+    let summary = format!("is not ready yet: its {} has been running{since}.", container.description());
     Explanation::unhealthy(pod, summary).fix("Check again in a few seconds, since nothing has failed so far.")
 }
 

@@ -8,7 +8,7 @@ use xebec_model::pod;
 
 use crate::evidence::container::ContainerInfo;
 use crate::explanation::Explanation;
-use crate::wording::{kind_and_name, thousandths};
+use crate::wording::thousandths;
 
 /// No container can start with less memory.
 const MIN_MEMORY_BYTES: i128 = 1 << 20;
@@ -25,8 +25,7 @@ pub(crate) fn explain_memory_limit(pod: &Object, container: &ContainerInfo<'_>) 
         && number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
     is_mistake.then(|| {
         let summary = format!(
-            "{} cannot start its {}: its resources.limits.memory is {declared}, which is {} bytes.",
-            kind_and_name(pod),
+            "cannot start its {}: its resources.limits.memory is {declared}, which is {} bytes.",
             container.description(),
             thousandths(amount.millis()),
         );

@@ -14,7 +14,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::ContainerInfo;
 use crate::evidence::log_tail::{self, LogTail};
 use crate::explanation::Explanation;
-use crate::wording::{ago, count, inline_message, kind_and_name, list};
+use crate::wording::{ago, count, inline_message, list};
 
 /// The number of log lines to show.
 const MAX_LOG_LINES: usize = 3;
@@ -26,15 +26,15 @@ const MIN_STABLE_SECONDS: i64 = 60;
 /// Explains why a container does not keep running.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let opening = match (phase(pod), container.restarts()) {
-        (PodPhase::Failed, _) => format!("{} has failed", kind_and_name(pod)),
-        (_, 0) => format!("{} does not stay up", kind_and_name(pod)),
-        (_, 1) => format!("{} was restarted", kind_and_name(pod)),
-        _ => format!("{} keeps restarting", kind_and_name(pod)),
+        (PodPhase::Failed, _) => "has failed",
+        (_, 0) => "does not stay up",
+        (_, 1) => "was restarted",
+        _ => "keeps restarting",
     };
     let explanation =
-        match (probe_kill::explain(facts, pod, container, &opening), container.last_termination()) {
+        match (probe_kill::explain(facts, pod, container, opening), container.last_termination()) {
             (Some(killed), _) => killed,
-            (None, Some(termination)) => explain_termination(facts, pod, container, termination, &opening),
+            (None, Some(termination)) => explain_termination(facts, pod, container, termination, opening),
             (None, None) => return explain_never_started(pod, container),
         };
     explanation
@@ -183,11 +183,8 @@ fn describe_next_restart(facts: &ClusterFacts, container: &ContainerInfo<'_>) ->
 
 fn explain_never_started(pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
     let message = inline_message(container.waiting_message());
-    Explanation::unhealthy(
-        pod,
-        format!("{} cannot start its {}: {message}.", kind_and_name(pod), container.description()),
-    )
-    .fix(format!("Fix this error in the spec of {}.", container.description()))
+    Explanation::unhealthy(pod, format!("cannot start its {}: {message}.", container.description()))
+        .fix(format!("Fix this error in the spec of {}.", container.description()))
 }
 
 /// Returns the cause, as the end of a sentence about the container, and the fix.

@@ -40,11 +40,7 @@ pub(crate) fn explain(
         let prefix = format!("{} has no endpoints: ", kind_and_name(dependency));
         let cause = root_cause.reasons[0].trim_end_matches('.');
         let cause = cause.strip_prefix(&prefix).unwrap_or(cause);
-        let summary = format!(
-            "{} is waiting for {}, which {state} because {cause}.",
-            kind_and_name(pod),
-            kind_and_name(dependency)
-        );
+        let summary = format!("is waiting for {}, which {state} because {cause}.", kind_and_name(dependency));
         // Further reasons of the Service's explanation do not apply to this pod.
         let explanation =
             root_cause.fixes.into_iter().fold(Explanation::unhealthy(pod, summary), Explanation::fix);

@@ -21,11 +21,7 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         return used;
     }
     explain_finalizers(facts, object).unwrap_or_else(|| {
-        let summary = format!(
-            "{} was deleted {} ago but still exists.",
-            kind_and_name(object),
-            time_since_deletion(facts, object)
-        );
+        let summary = format!("was deleted {} ago but still exists.", time_since_deletion(facts, object));
         Explanation::unhealthy(object, summary).fix("Wait a moment, since nothing blocks the deletion.")
     })
 }
@@ -39,9 +35,8 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
     if let Some(node) = node.filter(|node| !is_ready(node)) {
         let node = node.name();
         let summary = format!(
-            "{} was deleted {age} ago, but its node {node} is not ready and cannot confirm that the \
-             containers have stopped.",
-            kind_and_name(pod)
+            "was deleted {age} ago, but its node {node} is not ready and cannot confirm that the \
+             containers have stopped."
         );
         let force = facts.command(pod.namespace(), format!("delete pod {} --force", pod.name()));
         let explanation = Explanation::unhealthy(pod, summary)
@@ -55,17 +50,14 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Explanation {
         let remaining = time::human_duration(end - facts.now);
         let grace = metadata::DELETION_GRACE_PERIOD_SECONDS.get(pod);
         let summary = format!(
-            "{} was deleted {age} ago, and its containers have {remaining} left of their {grace}s grace \
-             period.",
-            kind_and_name(pod)
+            "was deleted {age} ago, and its containers have {remaining} left of their {grace}s grace period."
         );
         let explanation = Explanation::unhealthy(pod, summary)
             .fix("Wait for them to stop, or make them exit on SIGTERM if they always take this long.");
         return blocked.into_iter().fold(explanation, Explanation::merge);
     }
     blocked.unwrap_or_else(|| {
-        let summary =
-            format!("{} was deleted {age} ago, and its node has not removed it yet.", kind_and_name(pod));
+        let summary = format!("was deleted {age} ago, and its node has not removed it yet.");
         Explanation::unhealthy(pod, summary).fix("Check again in a few seconds.")
     })
 }
@@ -83,11 +75,8 @@ fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanati
         metadata::FINALIZERS.get(object).partition(|name| BUILT_IN_FINALIZERS.contains(name));
     let age = time_since_deletion(facts, object);
     if foreign.is_empty() {
-        let summary = format!(
-            "{} was deleted {age} ago and is waiting for its dependents ({}).",
-            kind_and_name(object),
-            list(&built_in)
-        );
+        let summary =
+            format!("was deleted {age} ago and is waiting for its dependents ({}).", list(&built_in));
         return (!built_in.is_empty()).then(|| {
             let kind = kind_argument(object);
             let describe = facts.command(object.namespace(), format!("describe {kind} {}", object.name()));
@@ -97,8 +86,7 @@ fn explain_finalizers(facts: &ClusterFacts, object: &Object) -> Option<Explanati
     }
     let noun = singular_or_plural(foreign.len(), "finalizer", "finalizers");
     let summary = format!(
-        "{} was deleted {age} ago but is blocked by the {noun} {}, which a controller must remove.",
-        kind_and_name(object),
+        "was deleted {age} ago but is blocked by the {noun} {}, which a controller must remove.",
         list(&foreign)
     );
     let kind = kind_argument(object);
@@ -125,8 +113,7 @@ fn explain_claim_in_use(facts: &ClusterFacts, claim: &Object) -> Option<Explanat
         return None;
     }
     let summary = format!(
-        "{} was deleted {} ago but is kept while the {} {} {} it.",
-        kind_and_name(claim),
+        "was deleted {} ago but is kept while the {} {} {} it.",
         time_since_deletion(facts, claim),
         singular_or_plural(pods.len(), "pod", "pods"),
         list(&pods),

@@ -26,8 +26,7 @@ pub(crate) fn explain_pod(facts: &ClusterFacts, pod: &Object) -> Option<Explanat
     let mut claims =
         claim_names(pod).filter_map(|name| facts.find("PersistentVolumeClaim", pod.namespace(), &name));
     let (claim, obstacle) = claims.find_map(|claim| Some((claim, find_obstacle(facts, claim)?)))?;
-    let summary = format!("{} is waiting for its volume.", kind_and_name(pod));
-    let waiting = Explanation::unhealthy(pod, summary).caused_by(obstacle);
+    let waiting = Explanation::unhealthy(pod, "is waiting for its volume.").caused_by(obstacle);
     Some(waiting.reason_if_some(describe_template(facts, pod, claim)))
 }
 
@@ -50,10 +49,7 @@ pub(crate) fn find_obstacle(facts: &ClusterFacts, claim: &Object) -> Option<Expl
         _ if volume.is_empty() => ("pending", class_obstacle(facts, claim)?),
         _ => ("pending", named_volume_obstacle(facts, claim, volume)),
     };
-    Some(
-        Explanation::unhealthy(claim, format!("{} is {state} because {cause}.", kind_and_name(claim)))
-            .fix(fix),
-    )
+    Some(Explanation::unhealthy(claim, format!("is {state} because {cause}.")).fix(fix))
 }
 
 fn lost_volume(volume: &str) -> Obstacle {

@@ -13,7 +13,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::kinds::{node, workload};
 use crate::wording::{
-    amount, bare_amount, count, inline_message, kind_and_name, list, since, singular_or_plural, uncapitalized,
+    amount, bare_amount, count, inline_message, list, since, singular_or_plural, uncapitalized,
 };
 
 /// The kinds that the scheduler's filters read, with their storage names.
@@ -32,7 +32,7 @@ const SCHEDULER_KINDS: [(&str, &str); 9] = [
 /// Explains why the pod has no node.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object) -> Explanation {
     let age = since(object::metadata::CREATION_TIMESTAMP.text(pod), facts.now);
-    let opening = format!("{} has been Pending{age}: ", kind_and_name(pod));
+    let opening = format!("has been Pending{age}: ");
     if !is_pending(pod) {
         return explain_gates_or_scheduler(pod, &opening);
     }
@@ -99,8 +99,7 @@ impl UnschedulableCause {
 /// Explains the failures, starting with the one that applies to most nodes.
 fn explain_nodes(facts: &ClusterFacts, pod: &Object, nodes: &[NodeCheck], opening: &str) -> Explanation {
     if let Some(lost) = all_lost(facts, nodes) {
-        let summary = format!("{} cannot be scheduled.", kind_and_name(pod));
-        return Explanation::unhealthy(pod, summary).caused_by(node::explain(facts, lost));
+        return Explanation::unhealthy(pod, "cannot be scheduled.").caused_by(node::explain(facts, lost));
     }
     let mut causes = shortage_causes(pod, nodes);
     causes.extend(pod_limit_causes(nodes));

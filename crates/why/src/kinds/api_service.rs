@@ -8,21 +8,19 @@ use xebec_model::{ConditionStatus, condition};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::kinds::service;
-use crate::wording::{inline_message, kind_and_name, since};
+use crate::wording::{inline_message, since};
 
 /// Explains the state of an APIService.
 pub(crate) fn explain(facts: &ClusterFacts, api: &Object) -> Explanation {
-    let subject = kind_and_name(api);
     let Some(available) = condition::find(api, "Available") else {
-        return Explanation::unhealthy(api, format!("{subject} has not been checked yet."))
-            .fix("Check again in a few seconds.");
+        return Explanation::unhealthy(api, "has not been checked yet.").fix("Check again in a few seconds.");
     };
     let since = since(condition::LAST_TRANSITION_TIME.text(available), facts.now);
     if condition::STATUS.is(available, ConditionStatus::True) {
-        return Explanation::healthy(api, format!("{subject} is healthy: it has been available{since}."));
+        return Explanation::healthy(api, format!("is healthy: it has been available{since}."));
     }
     let message = inline_message(condition::MESSAGE.get(available));
-    let outage = Explanation::unhealthy(api, format!("{subject} has been unavailable{since}: {message}."));
+    let outage = Explanation::unhealthy(api, format!("has been unavailable{since}: {message}."));
     let delete = facts.command("", format!("delete apiservice {}", api.name()));
     add_cause(facts, api, condition::REASON.get(available), outage)
         .fix(format!("If the API is no longer needed, run {delete}."))

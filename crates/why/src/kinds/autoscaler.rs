@@ -7,19 +7,16 @@ use xebec_model::{ConditionStatus, condition};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{count, inline_message, kind_and_name};
+use crate::wording::{count, inline_message};
 
 const METRIC_FAILURE_PREFIX: &str = "the HPA was unable to compute the replica count: ";
 
 /// Explains the state of a HorizontalPodAutoscaler.
 pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation {
     let [kind, name] = [scale_target_ref::KIND, scale_target_ref::NAME].map(|field| field.get(autoscaler));
-    let (subject, target) = (kind_and_name(autoscaler), format!("{kind} {name}"));
+    let target = format!("{kind} {name}");
     let argument = format!("{}/{name}", kind.to_lowercase());
     let command = |words: String| facts.command(autoscaler.namespace(), words);
-    let problem = |state: String, fix: String| {
-        Explanation::unhealthy(autoscaler, format!("{subject} {state}.")).fix(fix)
-    };
     let failed = |kind| condition::find_with(autoscaler, kind, ConditionStatus::False);
     if let Some(failure) = failed("AbleToScale").or_else(|| failed("ScalingActive")) {
         let message = condition::MESSAGE.get(failure).trim_start_matches(METRIC_FAILURE_PREFIX);
@@ -47,7 +44,7 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
                 format!("Check the metric's name, and the pods with {}.", command(format!("why {argument}")))
             }
         };
-        return problem(format!("does not scale {target}: {cause}"), fix);
+        return Explanation::unhealthy(autoscaler, format!("does not scale {target}: {cause}.")).fix(fix);
     }
     let reason = |kind| condition::REASON.get(condition::get(autoscaler, kind));
     let desired = status::DESIRED_REPLICAS.get(autoscaler);
@@ -55,13 +52,12 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
     let holds = format!("holds {target} at {replicas}");
     let why = match (reason("ScalingLimited"), reason("AbleToScale")) {
         (_, "") => {
-            return problem("has not measured its metrics yet".to_owned(), "Wait a few seconds.".to_owned());
+            return Explanation::unhealthy(autoscaler, "has not measured its metrics yet.")
+                .fix("Wait a few seconds.");
         }
         ("TooManyReplicas", _) => {
-            return problem(
-                format!("{holds}, although its metrics ask for more"),
-                "Raise its maxReplicas.".to_owned(),
-            );
+            let summary = format!("{holds}, although its metrics ask for more.");
+            return Explanation::unhealthy(autoscaler, summary).fix("Raise its maxReplicas.");
         }
         ("TooFewReplicas", _) => "that is its minReplicas",
         ("ScaleUpLimit" | "ScaleDownLimit", _) => "its behavior limits how fast the replicas change",
@@ -69,5 +65,5 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
         (_, "ScaleUpStabilized") => "the load has risen only within its stabilization window",
         _ => "its metrics ask for that",
     };
-    Explanation::healthy(autoscaler, format!("{subject} is healthy: it {holds}, because {why}."))
+    Explanation::healthy(autoscaler, format!("is healthy: it {holds}, because {why}."))
 }

@@ -21,25 +21,18 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     };
     let users = find_users(facts, object);
     if users.is_empty() {
-        let summary = format!(
-            "{} {key_count}, and nothing in namespace {} uses it.",
-            kind_and_name(object),
-            object.namespace()
-        );
+        let summary = format!("{key_count}, and nothing in namespace {} uses it.", object.namespace());
         return Explanation::healthy(object, summary);
     }
     let names: Vec<String> = users.iter().map(|user| user.name.clone()).collect();
     let first_missing = users.iter().find_map(|user| Some((&user.name, user.missing_key.as_ref()?)));
     if let Some((name, key)) = first_missing {
-        let summary = format!("{} {key_count}, but not {key}, which {name} requires.", kind_and_name(object));
+        let summary = format!("{key_count}, but not {key}, which {name} requires.");
         let fix = format!("Add the key {key}, or correct the reference in {name}.");
         return Explanation::unhealthy(object, summary).reason(describe_users(&names)).fix(fix);
     }
-    Explanation::healthy(
-        object,
-        format!("{} is healthy: it {key_count}, and no required key is missing.", kind_and_name(object)),
-    )
-    .reason(describe_users(&names))
+    Explanation::healthy(object, format!("is healthy: it {key_count}, and no required key is missing."))
+        .reason(describe_users(&names))
 }
 
 fn describe_users(names: &[String]) -> String {

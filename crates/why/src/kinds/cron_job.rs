@@ -14,38 +14,37 @@ use crate::wording::{inline_message, kind_and_name};
 
 /// Explains the state of a CronJob.
 pub(crate) fn explain(facts: &ClusterFacts, cron_job: &Object) -> Explanation {
-    let problem =
-        |state: &str| Explanation::unhealthy(cron_job, format!("{} {state}.", kind_and_name(cron_job)));
     if spec::SUSPEND.get(cron_job) {
-        return problem("is suspended, so it starts no Jobs")
+        return Explanation::unhealthy(cron_job, "is suspended, so it starts no Jobs.")
             .fix("Set its spec.suspend to false to resume it.");
     }
     let schedule = match CronSchedule::from_cron_job(cron_job) {
         Ok(schedule) => schedule,
         Err(error) => {
-            return problem(&format!("starts no Jobs because of its {error}")).fix("Correct this field.");
+            return Explanation::unhealthy(cron_job, format!("starts no Jobs because of its {error}."))
+                .fix("Correct this field.");
         }
     };
     let now = Timestamp::from_second(facts.now).unwrap_or_default();
     let previous = handled_until(cron_job).unwrap_or(now);
     let Some(next) = schedule.next_run(previous, now) else {
-        return problem("never runs, because the day in its schedule does not exist")
-            .fix("Correct its spec.schedule.");
+        let summary = "never runs, because the day in its schedule does not exist.";
+        return Explanation::unhealthy(cron_job, summary).fix("Correct its spec.schedule.");
     };
     let jobs = facts.owned("Job", cron_job);
     let due = schedule.latest_run(previous, now);
     if let Some((state, fix)) = due.and_then(|due| find_obstacle(facts, cron_job, &jobs, due)) {
-        return problem(&state).fix(fix);
+        return Explanation::unhealthy(cron_job, format!("{state}.")).fix(fix);
     }
     let wait = time::human_duration(next.as_second() - facts.now);
-    let summary = format!("{} is healthy: its next run is in {wait}.", kind_and_name(cron_job));
-    let healthy = Explanation::healthy(cron_job, summary);
+    let healthy = Explanation::healthy(cron_job, format!("is healthy: its next run is in {wait}."));
     let newest = jobs.iter().max_by_key(|job| object::metadata::CREATION_TIMESTAMP.text(job));
     match newest.map(|newest| job::explain(facts, newest)) {
         None => healthy,
         Some(last) if last.healthy => healthy.merge(last),
         Some(last) => {
-            problem(&format!("has not completed its last run; the next is in {wait}")).caused_by(last)
+            let summary = format!("has not completed its last run; the next is in {wait}.");
+            Explanation::unhealthy(cron_job, summary).caused_by(last)
         }
     }
 }

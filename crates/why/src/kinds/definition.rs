@@ -9,7 +9,7 @@ use xebec_model::{ConditionStatus, condition, object};
 use crate::causes::terminating;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{inline_message, kind_and_name, list};
+use crate::wording::{inline_message, list};
 
 /// Explains the state of a definition.
 pub(crate) fn explain(facts: &ClusterFacts, definition: &Object) -> Explanation {
@@ -19,14 +19,13 @@ pub(crate) fn explain(facts: &ClusterFacts, definition: &Object) -> Explanation 
     if let Some(refused) = explain_refusal(definition) {
         return refused;
     }
-    let subject = kind_and_name(definition);
     let served = spec::VERSIONS.get(definition).filter(|version| SERVED.get(version));
     let versions: Vec<&str> = served.map(|version| NAME.get(version)).collect();
     if versions.is_empty() {
-        return Explanation::unhealthy(definition, format!("{subject} serves no version."))
+        return Explanation::unhealthy(definition, "serves no version.")
             .fix("Set served to true in one of its spec.versions.");
     }
-    Explanation::healthy(definition, format!("{subject} is healthy: it serves {}.", list(&versions)))
+    Explanation::healthy(definition, format!("is healthy: it serves {}.", list(&versions)))
 }
 
 /// `None` if the definition is established under the names in its spec.
@@ -46,10 +45,7 @@ fn explain_refusal(definition: &Object) -> Option<Explanation> {
         ("the leader has not checked it yet".to_owned(), "Check again in a few seconds.".to_owned())
     };
     let state = if is_established(definition) { "keeps its earlier names" } else { "is not established" };
-    Some(
-        Explanation::unhealthy(definition, format!("{} {state}: {cause}.", kind_and_name(definition)))
-            .fix(fix),
-    )
+    Some(Explanation::unhealthy(definition, format!("{state}: {cause}.")).fix(fix))
 }
 
 /// Never suggests removing the cleanup finalizer, which would leave the objects behind.
@@ -57,8 +53,7 @@ fn explain_deletion(facts: &ClusterFacts, definition: &Object) -> Explanation {
     if !object::metadata::FINALIZERS.get(definition).contains(CLEANUP_FINALIZER) {
         return terminating::explain(facts, definition);
     }
-    let summary = format!("{} is waiting for its objects to be deleted.", kind_and_name(definition));
-    let waiting = Explanation::unhealthy(definition, summary);
+    let waiting = Explanation::unhealthy(definition, "is waiting for its objects to be deleted.");
     let mut objects = facts.custom_objects().get(definition.name()).into_iter().flatten();
     match objects.find(|object| object.is_terminating()) {
         Some(blocked) => waiting.caused_by(terminating::explain(facts, blocked)),

@@ -7,27 +7,25 @@ use xebec_model::pod_disruption_budget::{spec, status};
 use super::{pod, workload};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{count, kind_and_name};
+use crate::wording::count;
 
 /// Explains the state of a PodDisruptionBudget.
 pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
     let (allowed, expected) = (status::DISRUPTIONS_ALLOWED.get(budget), status::EXPECTED_PODS.get(budget));
     let (healthy, desired) = (status::CURRENT_HEALTHY.get(budget), status::DESIRED_HEALTHY.get(budget));
     if expected == 0 {
-        let summary = format!("{} covers no pods: its selector matches none.", kind_and_name(budget));
+        let summary = "covers no pods: its selector matches none.";
         return Explanation::unhealthy(budget, summary)
             .fix("Change its spec.selector to match the labels of the pods.");
     }
     if allowed > 0 {
         let summary = format!(
-            "{} is healthy: {healthy} of its {expected} pods are healthy, and {allowed} may be evicted now.",
-            kind_and_name(budget)
+            "is healthy: {healthy} of its {expected} pods are healthy, and {allowed} may be evicted now."
         );
         return Explanation::healthy(budget, summary);
     }
     let summary = format!(
-        "{} allows no evictions: it requires {} and has {healthy} of {expected}.",
-        kind_and_name(budget),
+        "allows no evictions: it requires {} and has {healthy} of {expected}.",
         count(usize::try_from(desired).unwrap_or_default(), "healthy pod")
     );
     if healthy >= expected && desired >= expected {

@@ -8,7 +8,7 @@ use xebec_model::{condition, event, object};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::{condition_health, event_time};
 use crate::explanation::Explanation;
-use crate::wording::{ago, inline_message, kind_and_name, since};
+use crate::wording::{ago, inline_message, since};
 
 /// The kind of an object, unless it is a custom one: those may be named like built-in kinds, and their
 /// group has a dot.
@@ -35,7 +35,7 @@ fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
 /// Explains an object of a kind that this version ignores. `None` for other kinds.
 pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
     let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
-    let summary = format!("{} has no effect in this version: {meaning}.", kind_and_name(object));
+    let summary = format!("has no effect in this version: {meaning}.");
     Some(
         Explanation::unhealthy(object, summary)
             .fix("See docs/reference/compatibility.md for the supported features."),
@@ -51,8 +51,7 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     if let Some(failing) = failing {
         let message = inline_message(condition::MESSAGE.get(failing));
         let summary = format!(
-            "{} has the condition {}={}{}: {}.",
-            kind_and_name(object),
+            "has the condition {}={}{}: {}.",
             condition::TYPE.get(failing),
             condition::STATUS.text(failing),
             since(condition::LAST_TRANSITION_TIME.text(failing), facts.now),
@@ -64,19 +63,12 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         let ago = ago(event_time::last_observed_at(event), facts.now)
             .map(|ago| format!(" {ago} ago"))
             .unwrap_or_default();
-        let summary = format!(
-            "{} had a warning event{ago}: {}.",
-            kind_and_name(object),
-            inline_message(event::MESSAGE.get(event))
-        );
+        let summary = format!("had a warning event{ago}: {}.", inline_message(event::MESSAGE.get(event)));
         return Explanation::unhealthy(object, summary).fix(suggest_describe(facts, object));
     }
     if let Some(ignored) = explain_unsupported(object) {
         return ignored;
     }
     let since = since(object::metadata::CREATION_TIMESTAMP.text(object), facts.now);
-    Explanation::healthy(
-        object,
-        format!("{} has existed{since} and reports no problems.", kind_and_name(object)),
-    )
+    Explanation::healthy(object, format!("has existed{since} and reports no problems."))
 }

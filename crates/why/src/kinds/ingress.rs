@@ -24,7 +24,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::format_ports;
 use crate::explanation::Explanation;
 use crate::similar;
-use crate::wording::{alternatives, count, inline_message, kind_and_name, list, singular_or_plural};
+use crate::wording::{alternatives, count, inline_message, list, singular_or_plural};
 
 /// Explains the state of an Ingress. Lists all problems, since the rules are independent.
 pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
@@ -56,8 +56,7 @@ fn explain_healthy(ingress: &Object, backends: &[RuleBackend<'_>]) -> Explanatio
     services.dedup();
     let rules = count(backends.len(), "rule");
     let summary = format!(
-        "{} is healthy: its {rules} {} to {} {}, which {} ready endpoints.",
-        kind_and_name(ingress),
+        "is healthy: its {rules} {} to {} {}, which {} ready endpoints.",
         singular_or_plural(backends.len(), "routes", "route"),
         singular_or_plural(services.len(), "Service", "the Services"),
         list(&services),
@@ -85,8 +84,8 @@ fn restriction_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explana
     let remove = facts
         .command(ingress.namespace(), format!("annotate ingress {} {}", ingress.name(), removals.join(" ")));
     let summary = format!(
-        "{} answers 403 to everybody: the built-in ingress does not enforce {}, and will not serve it unprotected.",
-        kind_and_name(ingress),
+        "answers 403 to everybody: the built-in ingress does not enforce {}, and will not serve it \
+         unprotected.",
         list(&keys)
     );
     (!keys.is_empty()).then(|| {
@@ -112,7 +111,7 @@ fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> O
     ];
     fixes.into_iter().find_map(|(reason, fix)| {
         let message = &own().find(|problem| problem.reason == reason)?.message;
-        let summary = format!("{} has a rule without effect: {message}.", kind_and_name(ingress));
+        let summary = format!("has a rule without effect: {message}.");
         Some(Explanation::unhealthy(ingress, summary).fix(fix))
     })
 }
@@ -123,10 +122,7 @@ fn class_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> 
         return None;
     }
     let unclaimed = |cause: String| {
-        let summary = format!(
-            "{} has no ingress controller: {cause}, and none has given it an address.",
-            kind_and_name(ingress)
-        );
+        let summary = format!("has no ingress controller: {cause}, and none has given it an address.");
         Explanation::unhealthy(ingress, summary)
     };
     if let Some(class) = ingress.annotation(INGRESS_CLASS) {
@@ -164,8 +160,7 @@ fn explain_missing_class(facts: &ClusterFacts, ingress: &Object, requested: &str
     };
     if requested.is_empty() {
         let summary = format!(
-            "{} has no ingress controller: it specifies no class, and there is no default class ({known}).",
-            kind_and_name(ingress)
+            "has no ingress controller: it specifies no class, and there is no default class ({known})."
         );
         let fix = match classes.first() {
             Some(class) => format!("Set its spec.ingressClassName to {class}."),
@@ -173,10 +168,7 @@ fn explain_missing_class(facts: &ClusterFacts, ingress: &Object, requested: &str
         };
         return Explanation::unhealthy(ingress, summary).fix(fix);
     }
-    let summary = format!(
-        "{} has no ingress controller: its class {requested} does not exist ({known}).",
-        kind_and_name(ingress)
-    );
+    let summary = format!("has no ingress controller: its class {requested} does not exist ({known}).");
     let suggestion = similar::similar_name(requested, classes.iter().copied()).or(classes.first().copied());
     let fix = match suggestion {
         Some(class) => format!("Set its spec.ingressClassName to {class}."),
@@ -220,7 +212,7 @@ impl<'a> RuleBackend<'a> {
 
     fn problem(&self, facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
         let namespace = ingress.namespace();
-        let opening = format!("{} has no backend for {}:", kind_and_name(ingress), self.rule);
+        let opening = format!("has no backend for {}:", self.rule);
         if facts.is_missing("Service", namespace, self.service) {
             if let Some(other) = facts.objects("Service").find(|known| known.name() == self.service) {
                 let other_namespace = other.namespace();
@@ -293,7 +285,7 @@ fn certificate_problem(
 ) -> Option<Explanation> {
     let hosts: Vec<&str> = ingress_tls::HOSTS.get(tls).collect();
     let hosts = if hosts.is_empty() { "its hosts".to_owned() } else { list(&hosts) };
-    let opening = format!("{} has no certificate for {hosts}: the Secret {name}", kind_and_name(ingress));
+    let opening = format!("has no certificate for {hosts}: the Secret {name}");
     let create = format!("create secret tls {name} --cert FILE --key FILE");
     let create = format!("Create it with {}.", facts.command(ingress.namespace(), create));
     if facts.is_missing("Secret", ingress.namespace(), name) {

@@ -13,21 +13,20 @@ use crate::causes::admission;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::event_time::last_observed_at;
 use crate::explanation::Explanation;
-use crate::wording::{count, inline_message, kind_and_name, since};
+use crate::wording::{count, inline_message, since};
 
 /// Explains the state of a Job.
 pub(crate) fn explain(facts: &ClusterFacts, job: &Object) -> Explanation {
-    let subject = kind_and_name(job);
     let true_condition = |kind: &str| condition::find_with(job, kind, ConditionStatus::True);
     if let Some(complete) = true_condition("Complete") {
         let since = since(condition::LAST_TRANSITION_TIME.text(complete), facts.now);
-        return Explanation::healthy(job, format!("{subject} is healthy: it has been complete{since}."));
+        return Explanation::healthy(job, format!("is healthy: it has been complete{since}."));
     }
     if let Some(failed) = true_condition("Failed").or_else(|| true_condition("FailureTarget")) {
         return explain_failure(facts, job, failed);
     }
     if spec::SUSPEND.get(job) {
-        let summary = format!("{subject} is suspended, so it starts no pods.");
+        let summary = "is suspended, so it starts no pods.";
         return Explanation::unhealthy(job, summary).fix("Set its spec.suspend to false to let it run.");
     }
     let mut pods = facts.owned("Pod", job);
@@ -36,15 +35,14 @@ pub(crate) fn explain(facts: &ClusterFacts, job: &Object) -> Explanation {
         return explain_idle(facts, job);
     }
     if let Some(worst) = worst_pod(&pods) {
-        return Explanation::unhealthy(job, format!("{subject} has not completed."))
-            .caused_by(pod::explain(facts, worst));
+        return Explanation::unhealthy(job, "has not completed.").caused_by(pod::explain(facts, worst));
     }
     let pods = count(pods.len(), "pod");
-    Explanation::healthy(job, format!("{subject} is running: it has {pods}, and none is failing."))
+    Explanation::healthy(job, format!("is running: it has {pods}, and none is failing."))
 }
 
 fn explain_failure(facts: &ClusterFacts, job: &Object, failed: &Condition) -> Explanation {
-    let failure = Explanation::unhealthy(job, format!("{} {}.", kind_and_name(job), outcome(job, failed)));
+    let failure = Explanation::unhealthy(job, format!("{}.", outcome(job, failed)));
     // A failure policy names the pod that matched it.
     let is_named = |pod: &&Object| condition::MESSAGE.get(failed).contains(&format!("/{} ", pod.name()));
     let pod = facts.owned("Pod", job).into_iter().find(is_named).or_else(|| newest_failed_pod(facts, job));
@@ -83,18 +81,19 @@ fn outcome(job: &Object, failed: &Condition) -> String {
 
 /// Explains an unfinished Job that runs no pod.
 fn explain_idle(facts: &ClusterFacts, job: &Object) -> Explanation {
-    let idle = |state: &str| Explanation::unhealthy(job, format!("{} {state}.", kind_and_name(job)));
     if let Some(controller) = external_controller(job) {
-        idle(&format!("is managed by {controller}, which runs no pod for it"))
+        Explanation::unhealthy(job, format!("is managed by {controller}, which runs no pod for it."))
             .fix("Check that controller, or recreate the Job without spec.managedBy.")
     } else if spec::PARALLELISM.find(job) == Some(0) {
-        idle("has a parallelism of 0, so it starts no pods").fix("Raise its spec.parallelism.")
+        Explanation::unhealthy(job, "has a parallelism of 0, so it starts no pods.")
+            .fix("Raise its spec.parallelism.")
     } else if let Some(message) = creation_error(facts, job) {
         admission::explain(facts, job, message)
     } else if let Some(pod) = newest_failed_pod(facts, job) {
-        idle("backs off before it starts another pod").caused_by(pod::explain(facts, pod))
+        Explanation::unhealthy(job, "backs off before it starts another pod.")
+            .caused_by(pod::explain(facts, pod))
     } else {
-        idle("runs no pod yet").fix(RETRY_SHORTLY)
+        Explanation::unhealthy(job, "runs no pod yet.").fix(RETRY_SHORTLY)
     }
 }
 

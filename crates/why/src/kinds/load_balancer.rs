@@ -8,7 +8,7 @@ use xebec_model::{ConditionStatus, condition, load_balancer_ingress};
 use super::service;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{inline_message, kind_and_name, list};
+use crate::wording::{inline_message, list};
 
 /// Explains the state of a Service of type LoadBalancer.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
@@ -25,7 +25,7 @@ fn port_problem(service: &Object) -> Option<Explanation> {
     let error = condition::find_with(service, LOAD_BALANCER_PORTS_ERROR, ConditionStatus::True)?;
     let message = inline_message(condition::MESSAGE.get(error));
     let (cause, fix) = message.split_once(": choose ").unwrap_or((&message, "another port in spec.ports"));
-    let summary = format!("{} lacks an external port: {cause}.", kind_and_name(service));
+    let summary = format!("lacks an external port: {cause}.");
     Some(Explanation::unhealthy(service, summary).fix(format!("Choose {fix}.")))
 }
 

@@ -11,7 +11,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::kinds::api_service;
 use crate::kinds::generic::kind_argument;
-use crate::wording::{inline_message, kind_and_name, list, since};
+use crate::wording::{inline_message, list, since};
 
 const DISCOVERY_FAILURE: &str = "NamespaceDeletionDiscoveryFailure";
 /// The conditions that hold a namespace, each with its fix. Causes come before their effects.
@@ -26,13 +26,10 @@ const BLOCKING_CONDITIONS: [(&str, &str); 4] = [
 pub(crate) fn explain(facts: &ClusterFacts, namespace: &Object) -> Explanation {
     if !namespace.is_terminating() {
         let since = since(object::metadata::CREATION_TIMESTAMP.text(namespace), facts.now);
-        return Explanation::healthy(
-            namespace,
-            format!("{} is healthy: it has existed{since}.", kind_and_name(namespace)),
-        );
+        return Explanation::healthy(namespace, format!("is healthy: it has existed{since}."));
     }
     let ago = since(object::metadata::DELETION_TIMESTAMP.text(namespace), facts.now);
-    let opening = format!("{} has been terminating{ago}", kind_and_name(namespace));
+    let opening = format!("has been terminating{ago}");
     let has_finalizers = !object::metadata::FINALIZERS.get(namespace).is_empty();
     let remaining = remaining_objects(facts, namespace.name());
     if remaining.is_empty() {

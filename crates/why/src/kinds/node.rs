@@ -8,9 +8,7 @@ use xebec_model::{Condition, ConditionStatus, TaintEffect, condition, node, obje
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{
-    ago, amount, bare_amount, inline_message, kind_and_name, list, since, singular_or_plural,
-};
+use crate::wording::{ago, amount, bare_amount, inline_message, list, since, singular_or_plural};
 
 /// Pressure conditions with their description and the fix.
 const PRESSURES: [(&str, &str, &str); 4] = [
@@ -37,14 +35,12 @@ pub(crate) fn explain(facts: &ClusterFacts, node: &Object) -> Explanation {
         Some(ConditionStatus::True) => explain_ready(facts, node, changed),
         Some(ConditionStatus::False) => {
             let cause = inline_message(condition::MESSAGE.get(ready));
-            let summary =
-                format!("{} has not been ready{}: {cause}.", kind_and_name(node), since(changed, facts.now));
+            let summary = format!("has not been ready{}: {cause}.", since(changed, facts.now));
             Explanation::unhealthy(node, summary)
                 .fix(format!("Check the agent's log on {} for details.", node.name()))
         }
         None if condition::STATUS.text(ready).is_empty() => {
-            let summary =
-                format!("{} is registered, but its agent has never reported a status.", kind_and_name(node));
+            let summary = "is registered, but its agent has never reported a status.";
             Explanation::unhealthy(node, summary).fix(suggest_agent_check(node))
         }
         _ => explain_unreachable(facts, node, ready),
@@ -60,10 +56,7 @@ fn explain_unreachable(facts: &ClusterFacts, node: &Object, ready: &Condition) -
     let last = ago(heartbeat, facts.now);
     let last = last.map(|ago| format!(", which last reported its status {ago} ago")).unwrap_or_default();
     let duration = since(condition::LAST_TRANSITION_TIME.text(ready), facts.now);
-    let summary = format!(
-        "{} has been unreachable{duration}: no master has a session with its agent{last}.",
-        kind_and_name(node)
-    );
+    let summary = format!("has been unreachable{duration}: no master has a session with its agent{last}.");
     Explanation::unhealthy(node, summary)
         .reason_if_some(describe_stranded_pods(facts, node))
         .fix(suggest_agent_check(node))
@@ -106,22 +99,13 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
     let (pressures, fixes): (Vec<&str>, Vec<&str>) =
         active_pressures.map(|(_, pressure, fix)| (pressure, fix)).unzip();
     if !pressures.is_empty() {
-        let summary = format!(
-            "{} is ready but has {}, so it accepts no new pods.",
-            kind_and_name(node),
-            list(&pressures)
-        );
+        let summary = format!("is ready but has {}, so it accepts no new pods.", list(&pressures));
         return fixes.into_iter().fold(Explanation::unhealthy(node, summary), Explanation::fix);
     }
     if node::spec::UNSCHEDULABLE.get(node) {
-        return Explanation::unhealthy(
-            node,
-            format!(
-                "{} is ready but cordoned: it keeps its pods but accepts no new ones.",
-                kind_and_name(node)
-            ),
-        )
-        .fix(format!("Make it schedulable again with `xctl uncordon {}`.", node.name()));
+        let summary = "is ready but cordoned: it keeps its pods but accepts no new ones.";
+        return Explanation::unhealthy(node, summary)
+            .fix(format!("Make it schedulable again with `xctl uncordon {}`.", node.name()));
     }
     let blocking = taints(node).into_iter().filter(|taint| taint.effect != TaintEffect::PreferNoSchedule);
     let blocking: Vec<String> = blocking.map(|taint| format!("{}:{}", taint.key, taint.effect)).collect();
@@ -133,8 +117,7 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
         )
     });
     let summary = format!(
-        "{} is healthy: it has been ready{}, and {}.",
-        kind_and_name(node),
+        "is healthy: it has been ready{}, and {}.",
         since(ready_since, facts.now),
         describe_load(facts, node)
     );

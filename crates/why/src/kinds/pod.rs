@@ -69,14 +69,14 @@ pub(crate) fn severity(pod: &Object) -> u8 {
 
 fn explain_lost_node(facts: &ClusterFacts, pod: &Object, name: &str) -> Option<Explanation> {
     if facts.is_missing("Node", "", name) {
-        let summary = format!("{} is bound to node {name}, which does not exist.", kind_and_name(pod));
+        let summary = format!("is bound to node {name}, which does not exist.");
         let delete = facts.command(pod.namespace(), format!("delete pod {}", pod.name()));
         let fix = format!("Delete the pod with {delete}, or start an agent with the node name {name}.");
         return Some(Explanation::unhealthy(pod, summary).fix(fix));
     }
     let node = facts.find("Node", "", name).filter(|node| !is_ready(node))?;
     let summary = format!("the state of {} on that node is unknown.", kind_and_name(pod));
-    Some(Explanation::unhealthy(pod, summary).caused_by(node::explain(facts, node)))
+    Some(Explanation::from_sentence(pod, summary).caused_by(node::explain(facts, node)))
 }
 
 /// Explains the problem of one container, if it has one.
@@ -137,11 +137,8 @@ fn explain_init_container(
     }
     let clue = log_clue::find(facts, pod, &log.lines);
     let cause = clue.as_ref().map(|clue| format!(" and {}", clue.cause)).unwrap_or_default();
-    let summary = format!(
-        "{} is waiting for its {}, which has been running{since}{cause}.",
-        kind_and_name(pod),
-        container.description(),
-    );
+    let summary =
+        format!("is waiting for its {}, which has been running{since}{cause}.", container.description());
     let logs = facts.command(pod.namespace(), format!("logs {} -c {}", pod.name(), container.name()));
     let fix = clue.map_or_else(|| format!("Run {logs} to see why it does not finish."), |clue| clue.fix);
     let last = log.last_line().map(|line| format!("Its log ends with: {line}."));
@@ -160,15 +157,14 @@ fn explain_not_ready(
     let ready = condition::get(pod, "Ready");
     if condition::REASON.get(ready) == "ReadinessGatesNotReady" {
         let summary = format!(
-            "{} is running, but a readiness gate is not satisfied: {}.",
-            kind_and_name(pod),
+            "is running, but a readiness gate is not satisfied: {}.",
             inline_message(condition::MESSAGE.get(ready))
         );
         return Explanation::unhealthy(pod, summary)
             .fix("Check that the controller that sets this condition is running.");
     }
     let age = since(object::metadata::CREATION_TIMESTAMP.text(pod), facts.now);
-    let opening = format!("{} has been starting on node {node}{age}", kind_and_name(pod));
+    let opening = format!("has been starting on node {node}{age}");
     match facts.latest_event(pod, "FailedCreatePodSandBox").or_else(|| facts.latest_warning(pod)) {
         Some(event) => {
             let message = event::MESSAGE.get(event);
@@ -194,7 +190,7 @@ fn explain_healthy(facts: &ClusterFacts, pod: &Object, containers: &[ContainerIn
         many => format!("its {many} containers have been ready{since}"),
     };
     let node = spec::NODE_NAME.get(pod);
-    let summary = format!("{} is healthy: it runs on node {node}, and {summary}.", kind_and_name(pod));
+    let summary = format!("is healthy: it runs on node {node}, and {summary}.");
     let restarted = containers.iter().filter(|container| container.restarts() > 0);
     let restart_note = restarted.max_by_key(|container| container.restarts()).map(|container| {
         let times = count(usize::try_from(container.restarts()).unwrap_or_default(), "time");
@@ -214,13 +210,9 @@ fn explain_succeeded(facts: &ClusterFacts, pod: &Object) -> Explanation {
         containers.iter().map(|container| state::terminated::FINISHED_AT.text(container.status)).max();
     let ago = ago(finished.unwrap_or_default(), facts.now);
     let ago = ago.map(|ago| format!(" {ago} ago")).unwrap_or_default();
-    Explanation::healthy(
-        pod,
-        format!(
-            "{} completed successfully{ago} and is not restarted because its restartPolicy is {policy}.",
-            kind_and_name(pod)
-        ),
-    )
+    let summary =
+        format!("completed successfully{ago} and is not restarted because its restartPolicy is {policy}.");
+    Explanation::healthy(pod, summary)
 }
 
 fn explain_failed(facts: &ClusterFacts, pod: &Object) -> Explanation {
@@ -234,6 +226,6 @@ fn explain_failed(facts: &ClusterFacts, pod: &Object) -> Explanation {
     if let Some(container) = containers.iter().find(has_failed) {
         return restart::explain(facts, pod, container);
     }
-    let summary = format!("{} has failed permanently, and its status gives no reason.", kind_and_name(pod));
+    let summary = "has failed permanently, and its status gives no reason.";
     Explanation::unhealthy(pod, summary).fix("Delete the pod so that its controller replaces it.")
 }

@@ -15,16 +15,13 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, format_ports};
 use crate::explanation::Explanation;
 use crate::similar;
-use crate::wording::{alternatives, count, kind_and_name, list, singular_or_plural};
+use crate::wording::{alternatives, count, list, singular_or_plural};
 
 /// Explains the state of a Service.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
     if spec::TYPE.is(service, ServiceType::ExternalName) {
         let host = spec::EXTERNAL_NAME.get(service);
-        return Explanation::healthy(
-            service,
-            format!("{} is an alias for the external name {host}.", kind_and_name(service)),
-        );
+        return Explanation::healthy(service, format!("is an alias for the external name {host}."));
     }
     if let Some(explanation) = explain_over_budget(facts, service) {
         return explanation;
@@ -54,9 +51,8 @@ fn explain_over_budget(facts: &ClusterFacts, service: &Object) -> Option<Explana
     let [services, slices] = ["Service", "EndpointSlice"].map(|kind| facts.in_namespace(kind, namespace));
     services_over_budget(&services, &slices).contains(&(namespace, service.name())).then(|| {
         let summary = format!(
-            "{} is not served: namespace {namespace} has more than {MAX_ROUTES_PER_NAMESPACE} routes (ports times \
-             endpoints, addresses and source ranges), and it is among the largest Services.",
-            kind_and_name(service)
+            "is not served: namespace {namespace} has more than {MAX_ROUTES_PER_NAMESPACE} routes \
+             (ports times endpoints, addresses and source ranges), and it is among the largest Services."
         );
         Explanation::unhealthy(service, summary).fix("Give it fewer ports, or move it to another namespace.")
     })
@@ -74,10 +70,8 @@ fn explain_no_matching_pods(
     selector: &[(&str, &str)],
 ) -> Explanation {
     let (namespace, desired) = (service.namespace(), format_selector(selector));
-    let summary = format!(
-        "{} has no endpoints: its selector {desired} matches no pod in namespace {namespace}.",
-        kind_and_name(service)
-    );
+    let summary =
+        format!("has no endpoints: its selector {desired} matches no pod in namespace {namespace}.");
     let explanation = Explanation::unhealthy(service, summary);
     let pods = facts.in_namespace("Pod", namespace);
     if let Some((nearest, names)) = similar::similar_labels(selector, &pods) {
@@ -107,8 +101,7 @@ fn explain_no_matching_pods(
 
 fn explain_no_ready_pods(facts: &ClusterFacts, service: &Object, pods: &[&Object]) -> Explanation {
     let summary = format!(
-        "{} has no ready endpoints: {} its selector, and {} ready.",
-        kind_and_name(service),
+        "has no ready endpoints: {} its selector, and {} ready.",
         match pods.len() {
             1 => "1 pod matches".to_owned(),
             many => format!("{many} pods match"),
@@ -129,9 +122,8 @@ fn explain_unknown_port_name(service: &Object, pods: &[&Object]) -> Option<Expla
             continue;
         }
         let summary = format!(
-            "{} has no endpoints for its port {}: its targetPort is {target}, and no container of {} that \
+            "has no endpoints for its port {}: its targetPort is {target}, and no container of {} that \
              it selects has a port with that name.",
-            kind_and_name(service),
             service_port::PORT.get(port),
             if pods.len() == 1 { "the pod".to_owned() } else { format!("the {} pods", pods.len()) },
         );
@@ -164,8 +156,7 @@ fn explain_undeclared_port(service: &Object, pods: &[&Object]) -> Option<Explana
         })?;
     let port_list = format_ports(&declared);
     let summary = format!(
-        "{} has ready endpoints, but its port {} targets port {target_port}, and its pods only declare {}.",
-        kind_and_name(service),
+        "has ready endpoints, but its port {} targets port {target_port}, and its pods only declare {}.",
         service_port::PORT.get(port),
         list(&port_list),
     );
@@ -218,10 +209,7 @@ pub(crate) fn is_ready(facts: &ClusterFacts, service: &Object) -> bool {
 fn explain_without_selector(facts: &ClusterFacts, service: &Object) -> Explanation {
     let found = count_ready_endpoints(facts, service);
     if found == 0 {
-        let summary = format!(
-            "{} has no endpoints: it has no selector and no EndpointSlice with a ready endpoint.",
-            kind_and_name(service)
-        );
+        let summary = "has no endpoints: it has no selector and no EndpointSlice with a ready endpoint.";
         let fix = format!(
             "Give it a selector, or create an EndpointSlice with the label {SERVICE_NAME}={}.",
             service.name()
@@ -229,20 +217,14 @@ fn explain_without_selector(facts: &ClusterFacts, service: &Object) -> Explanati
         return Explanation::unhealthy(service, summary).fix(fix);
     }
     let verb = singular_or_plural(found, "is", "are");
-    Explanation::healthy(
-        service,
-        format!(
-            "{} is healthy: it has no selector, and {} {verb} configured manually.",
-            kind_and_name(service),
-            count(found, "endpoint")
-        ),
-    )
+    let endpoints = count(found, "endpoint");
+    let summary = format!("is healthy: it has no selector, and {endpoints} {verb} configured manually.");
+    Explanation::healthy(service, summary)
 }
 
 fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: usize) -> Explanation {
     if facts.has_kind("EndpointSlice") && count_ready_endpoints(facts, service) == 0 {
-        let summary =
-            format!("{} has ready pods, which its EndpointSlices do not list yet.", kind_and_name(service));
+        let summary = "has ready pods, which its EndpointSlices do not list yet.";
         return Explanation::unhealthy(service, summary).fix(workload::RETRY_SHORTLY);
     }
     let address = match spec::CLUSTER_IP.get(service) {
@@ -259,8 +241,7 @@ fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: us
         ports => format!(" and node port {}", list(ports)),
     };
     let summary = format!(
-        "{} is healthy: it routes {address} port {}{node_port_clause} to its ready pods ({ready} of {all}).",
-        kind_and_name(service),
+        "is healthy: it routes {address} port {}{node_port_clause} to its ready pods ({ready} of {all}).",
         list(&ports),
     );
     Explanation::healthy(service, summary)

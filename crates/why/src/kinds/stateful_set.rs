@@ -51,22 +51,20 @@ fn suggest_deletion(facts: &ClusterFacts, pod: &Object) -> String {
 
 fn explain_lost_node(facts: &ClusterFacts, set: &Object, pod: &Object) -> Option<Explanation> {
     let node = facts.find("Node", "", node_name(pod)?).filter(|node| !is_ready(node))?;
-    let (set_name, pod_name, name) = (kind_and_name(set), kind_and_name(pod), node.name());
+    let (pod_name, name) = (kind_and_name(pod), node.name());
     let (summary, fix) = if let Some(claim) = find_local_claim(facts, pod, node) {
         (
-            format!(
-                "{set_name} cannot move {pod_name}, whose claim {claim} has its data on the lost node {name}."
-            ),
+            format!("cannot move {pod_name}, whose claim {claim} has its data on the lost node {name}."),
             "Bring the node back.".to_owned(),
         )
     } else if let Some(delay) = fence_delay(node).filter(|_| !renews_lease(node)) {
         (
-            format!("{set_name} replaces {pod_name} once the lost node {name} has fenced itself."),
+            format!("replaces {pod_name} once the lost node {name} has fenced itself."),
             format!("Wait about {} seconds from the loss, or bring the node back.", delay.as_secs()),
         )
     } else {
         (
-            format!("{set_name} does not replace {pod_name}, which may still run on the lost node {name}."),
+            format!("does not replace {pod_name}, which may still run on the lost node {name}."),
             format!(
                 "Bring the node back, or switch its host off and run \
                  `xctl taint node {name} node.kubernetes.io/out-of-service:NoExecute`."
@@ -92,7 +90,7 @@ fn find_local_claim(facts: &ClusterFacts, pod: &Object, node: &Object) -> Option
 
 fn explain_halt(facts: &ClusterFacts, set: &Object, blocker: &Object) -> Explanation {
     let mut cause = pod::explain(facts, blocker);
-    let halt = format!("{} is halted at {}", kind_and_name(set), blocker.name());
+    let halt = format!("is halted at {}", blocker.name());
     if is_active(blocker) && is_outdated(set, blocker) && updated_ordinals(set).contains(&ordinal(blocker)) {
         let summary = format!("{halt}, which has an old template and is not updated until it is ready.");
         return Explanation::unhealthy(set, summary).fix(suggest_deletion(facts, blocker)).merge(cause);
@@ -109,10 +107,7 @@ fn explain_update(
 ) -> Explanation {
     let name = outdated.name();
     if spec::update_strategy::TYPE.is(set, StatefulSetUpdateType::OnDelete) {
-        let summary = format!(
-            "{} has the update strategy OnDelete, so {name} keeps its old template.",
-            kind_and_name(set)
-        );
+        let summary = format!("has the update strategy OnDelete, so {name} keeps its old template.");
         return Explanation::unhealthy(set, summary).fix(suggest_deletion(facts, outdated));
     }
     if ordinal(outdated) < updated_ordinals(set).start {

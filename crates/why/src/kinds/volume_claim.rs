@@ -10,17 +10,13 @@ use super::pod;
 use crate::causes::unbound_claim;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
-use crate::wording::{kind_and_name, list};
+use crate::wording::list;
 
 /// Explains the state of a PersistentVolumeClaim.
 pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
-    let subject = kind_and_name(claim);
     if status::PHASE.is(claim, ClaimPhase::Bound) {
         let volume = spec::VOLUME_NAME.get(claim);
-        return Explanation::healthy(
-            claim,
-            format!("{subject} is healthy: it is bound to the volume {volume}."),
-        );
+        return Explanation::healthy(claim, format!("is healthy: it is bound to the volume {volume}."));
     }
     let mut users = facts.in_namespace("Pod", claim.namespace());
     users.retain(|pod| is_active(pod) && claim_names(pod).any(|name| name == claim.name()));
@@ -30,10 +26,10 @@ pub(crate) fn explain(facts: &ClusterFacts, claim: &Object) -> Explanation {
             .reason_if_some((!names.is_empty()).then(|| format!("Pods waiting for it: {}.", list(&names))));
     }
     let Some((user, facts)) = users.first().zip(facts.visit(claim)) else {
-        let summary = format!("{subject} is pending because its class waits for the first pod that uses it.");
+        let summary = "is pending because its class waits for the first pod that uses it.";
         return Explanation::unhealthy(claim, summary)
             .fix("Create that pod, and the claim gets a volume on its node.");
     };
-    let summary = format!("{subject} gets no volume until {} has a node.", user.name());
+    let summary = format!("gets no volume until {} has a node.", user.name());
     Explanation::unhealthy(claim, summary).caused_by(pod::explain(&facts, user))
 }

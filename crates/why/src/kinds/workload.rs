@@ -12,7 +12,7 @@ use crate::causes::{admission, restart};
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container;
 use crate::explanation::Explanation;
-use crate::wording::{count, inline_message, kind_and_name, since};
+use crate::wording::{count, inline_message, since};
 
 /// The state in which a workload counts a replica as up.
 #[derive(Clone, Copy)]
@@ -39,8 +39,7 @@ fn desired_replicas(object: &Object) -> i64 {
 }
 
 fn explain_not_observed(object: &Object) -> Explanation {
-    let summary =
-        format!("{} was changed, but its controller has not observed the change yet.", kind_and_name(object));
+    let summary = "was changed, but its controller has not observed the change yet.";
     Explanation::unhealthy(object, summary).fix(RETRY_SHORTLY)
 }
 
@@ -55,10 +54,7 @@ fn explain_deployment(facts: &ClusterFacts, object: &Object) -> Explanation {
     sets.sort_by_key(revision);
     let newest = sets.last().copied();
     if deployment::spec::PAUSED.get(object) && is_rollout_incomplete(object) {
-        let summary = format!(
-            "{} is paused, so the changes to its template are not rolled out.",
-            kind_and_name(object)
-        );
+        let summary = "is paused, so the changes to its template are not rolled out.";
         return Explanation::unhealthy(object, summary)
             .fix(format!("Resume it with {}.", rollout_command(facts, object, "resume")));
     }
@@ -93,9 +89,8 @@ fn is_rollout_incomplete(object: &Object) -> bool {
 pub(super) fn explain_rolling_out(facts: &ClusterFacts, object: &Object) -> Explanation {
     let (desired, updated) = (desired_replicas(object), status::UPDATED_REPLICAS.get(object));
     let summary = format!(
-        "{} is rolling out: {updated} of {desired} replicas use the current template, and nothing blocks \
-         the rollout.",
-        kind_and_name(object)
+        "is rolling out: {updated} of {desired} replicas use the current template, and nothing blocks \
+         the rollout."
     );
     Explanation::unhealthy(object, summary)
         .fix(format!("Watch its progress with {}.", rollout_command(facts, object, "status")))
@@ -116,11 +111,8 @@ pub(super) fn explain_replicas(
     if desired == 0 {
         let kind = object.kind().to_ascii_lowercase();
         let scale = facts.command(object.namespace(), format!("scale {kind}/{} --replicas 1", object.name()));
-        return Explanation::healthy(
-            object,
-            format!("{} is scaled to 0, so it has no pods.", kind_and_name(object)),
-        )
-        .fix(format!("Scale it up with {scale}."));
+        return Explanation::healthy(object, "is scaled to 0, so it has no pods.")
+            .fix(format!("Scale it up with {scale}."));
     }
     let pods = facts.owned("Pod", owner);
     let worst = worst_pod(&pods);
@@ -128,27 +120,19 @@ pub(super) fn explain_replicas(
         && worst.is_none()
         && let Some(unstable) = find_unstable_pod(facts, &pods)
     {
-        let summary = format!(
-            "{} has {ready} of {desired} replicas {state} only between restarts.",
-            kind_and_name(object)
-        );
+        let summary = format!("has {ready} of {desired} replicas {state} only between restarts.");
         return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
     }
     if ready >= desired && (worst.is_none() || !is_rollout_incomplete(object)) {
         let since = available_since(object, facts.now);
         let verb = if since.is_empty() { "are" } else { "have been" };
-        return Explanation::healthy(
-            object,
-            format!(
-                "{} is healthy: {ready} of {desired} replicas {verb} {state}{since}.",
-                kind_and_name(object)
-            ),
-        );
+        let summary = format!("is healthy: {ready} of {desired} replicas {verb} {state}{since}.");
+        return Explanation::healthy(object, summary);
     }
     let summary = if ready >= desired {
-        format!("{} still runs its old template.", kind_and_name(object))
+        "still runs its old template.".to_owned()
     } else {
-        format!("{} has {ready} of {desired} replicas {state}.", kind_and_name(object))
+        format!("has {ready} of {desired} replicas {state}.")
     };
     explain_pods(facts, object, owner, &pods, Explanation::unhealthy(object, summary), desired)
 }
@@ -227,10 +211,7 @@ fn explain_daemon_set(facts: &ClusterFacts, object: &Object) -> Explanation {
     let updated = daemon_set::status::UPDATED_NUMBER_SCHEDULED.get(object);
     let pods = facts.owned("Pod", object);
     if desired == 0 {
-        let summary = format!(
-            "{} has no pods: no node matches its nodeSelector, affinity and tolerations.",
-            kind_and_name(object)
-        );
+        let summary = "has no pods: no node matches its nodeSelector, affinity and tolerations.";
         let fix = "Change those in the template, or label a node so that it matches.";
         return Explanation::unhealthy(object, summary).fix(fix);
     }
@@ -238,24 +219,17 @@ fn explain_daemon_set(facts: &ClusterFacts, object: &Object) -> Explanation {
     if ready >= desired
         && let Some(unstable) = find_unstable_pod(facts, &pods)
     {
-        let summary =
-            format!("{} is available on {ready} of {nodes} only between restarts.", kind_and_name(object));
+        let summary = format!("is available on {ready} of {nodes} only between restarts.");
         return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
     }
     if ready >= desired && updated >= desired {
-        return Explanation::healthy(
-            object,
-            format!("{} is healthy: it is available on {ready} of {nodes}.", kind_and_name(object)),
-        );
+        return Explanation::healthy(object, format!("is healthy: it is available on {ready} of {nodes}."));
     }
     if ready >= desired {
-        let summary = format!(
-            "{} is rolling out: the pods on {updated} of {nodes} use the current template.",
-            kind_and_name(object)
-        );
+        let summary = format!("is rolling out: the pods on {updated} of {nodes} use the current template.");
         return Explanation::unhealthy(object, summary)
             .fix(format!("Watch its progress with {}.", rollout_command(facts, object, "status")));
     }
-    let summary = format!("{} is available on {ready} of {nodes}.", kind_and_name(object));
+    let summary = format!("is available on {ready} of {nodes}.");
     explain_pods(facts, object, object, &pods, Explanation::unhealthy(object, summary), desired)
 }
