@@ -61,11 +61,9 @@ impl Explanation {
     }
 
     /// Like [`Self::reason`], if there is a sentence.
-    pub(crate) fn reason_if_some(self, sentence: Option<String>) -> Self {
-        match sentence {
-            Some(sentence) => self.reason(sentence),
-            None => self,
-        }
+    pub(crate) fn reason_if_some(mut self, sentence: Option<String>) -> Self {
+        self.reasons.extend(sentence);
+        self
     }
 
     /// Adds a fix, unless it is already listed.

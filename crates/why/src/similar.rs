@@ -2,6 +2,8 @@
 
 use xebec_api::object::Object;
 
+use crate::wording::label_pairs;
+
 /// The minimum similarity, from 0 to 1, of a suggestion.
 const MIN_SIMILARITY: f64 = 0.6;
 
@@ -32,15 +34,13 @@ pub(crate) fn similar_labels(
     let has_labels =
         |object: &&Object| nearest.iter().all(|pair| object.labels().any(|label| label == *pair));
     let names = objects.iter().copied().filter(has_labels).map(|object| object.name().to_owned()).collect();
-    let pairs: Vec<String> = nearest.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    Some((pairs.join(","), names))
+    Some((label_pairs(&nearest).join(","), names))
 }
 
 /// The summed similarity of an object's labels to each pair of a selector.
 fn score(selector: &[(&str, &str)], object: &Object) -> f64 {
     let pair = |(key, value): &(&str, &str)| best_pair(key, value, object).map_or(0.0, |(score, _)| score);
-    let scores = selector.iter().map(pair);
-    let scores: Vec<f64> = scores.collect();
+    let scores: Vec<f64> = selector.iter().map(pair).collect();
     if scores.iter().all(|score| *score < MIN_SIMILARITY) { 0.0 } else { scores.iter().sum() }
 }
 

@@ -11,9 +11,15 @@ pub(crate) fn kind_and_name(object: &Object) -> String {
     format!("{} {}", object.kind(), object.name())
 }
 
-/// `1 pod`, `2 pods`.
-pub(crate) fn count(number: usize, noun: &str) -> String {
+/// `1 pod`, `2 pods`. A negative number counts as 0.
+pub(crate) fn count(number: impl TryInto<usize>, noun: &str) -> String {
+    let number: usize = number.try_into().unwrap_or_default();
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// Each label as `key=value`.
+pub(crate) fn label_pairs(labels: &[(&str, &str)]) -> Vec<String> {
+    labels.iter().map(|(key, value)| format!("{key}={value}")).collect()
 }
 
 /// `a`, `a and b`, `a, b and c`, `a, b, c, d and 3 more`.

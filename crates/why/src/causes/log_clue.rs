@@ -162,8 +162,7 @@ fn unresolved_host(facts: &ClusterFacts, pod: &Object, line: &str) -> Option<Log
     if services.iter().any(|known| known.name() == service && known.namespace() == namespace) {
         return None;
     }
-    let elsewhere: Vec<&&Object> = services.iter().filter(|known| known.name() == service).collect();
-    if let Some(known) = elsewhere.first().filter(|_| is_cluster_name) {
+    if is_cluster_name && let Some(known) = services.iter().find(|known| known.name() == service) {
         let other_namespace = known.namespace();
         return Some(LogClue {
             cause: format!(

@@ -14,22 +14,15 @@ use crate::wording::{inline_message, list};
 
 /// Explains a container whose environment refers to a missing object or key.
 pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, container: &ContainerInfo<'_>) -> Explanation {
-    let opening = format!("cannot start its {}: ", container.description());
-    match first_missing(facts, pod, container) {
-        Some((cause, fix)) => Explanation::unhealthy(pod, format!("{opening}{cause}.")).fix(fix),
-        None => {
-            let message = inline_message(container.waiting_message());
-            let fix = if message.contains("runAsNonRoot") || message.contains("non-root") {
-                "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root \
-                 user."
-            } else if message.contains("the image's USER") {
-                "Set securityContext.runAsUser and runAsGroup, or build the image with another USER."
-            } else {
-                "Correct the pod's manifest."
-            };
-            Explanation::unhealthy(pod, format!("{opening}{message}.")).fix(fix)
-        }
-    }
+    let message = inline_message(container.waiting_message());
+    let fix = if message.contains("runAsNonRoot") || message.contains("non-root") {
+        "Set securityContext.runAsUser to a number other than 0, or use an image with a non-root user."
+    } else if message.contains("the image's USER") {
+        "Set securityContext.runAsUser and runAsGroup, or build the image with another USER."
+    } else {
+        "Correct the pod's manifest."
+    };
+    explain_missing_or(facts, pod, container, message, fix)
 }
 
 /// Explains a volume that cannot be mounted. `None` if there is no event about it.
@@ -43,50 +36,42 @@ pub(crate) fn explain_volume(
     }
     let event =
         facts.latest_event(pod, "FailedMount").or_else(|| facts.latest_event(pod, "FailedAttachVolume"))?;
-    let opening = format!("cannot start its {}: ", container.description());
-    if let Some((cause, fix)) = first_missing(facts, pod, container) {
-        return Some(Explanation::unhealthy(pod, format!("{opening}{cause}.")).fix(fix));
-    }
-    let summary = format!("{opening}{}.", inline_message(event::MESSAGE.get(event)));
-    Some(
-        Explanation::unhealthy(pod, summary)
-            .fix("Correct the volume in the pod's manifest, or the object that it refers to."),
-    )
+    let fix = "Correct the volume in the pod's manifest, or the object that it refers to.";
+    Some(explain_missing_or(facts, pod, container, inline_message(event::MESSAGE.get(event)), fix))
 }
 
-/// Returns the first missing reference of a container, and the fix.
-fn first_missing(
+/// Explains the first missing reference of a container. If none is missing, quotes the node's `message` and
+/// suggests `fix`.
+fn explain_missing_or(
     facts: &ClusterFacts,
     pod: &Object,
     container: &ContainerInfo<'_>,
-) -> Option<(String, String)> {
-    let namespace = pod.namespace();
-    references(pod)
-        .into_iter()
-        .filter(|reference| {
-            !reference.optional && reference.container.is_none_or(|name| name == container.name())
-        })
-        .find_map(|reference| describe_missing(facts, namespace, &reference))
+    message: String,
+    fix: &str,
+) -> Explanation {
+    let is_needed = |reference: &&ObjectReference<'_>| {
+        !reference.optional && reference.container.is_none_or(|name| name == container.name())
+    };
+    let missing =
+        references(pod).iter().filter(is_needed).find_map(|it| describe_missing(facts, pod.namespace(), it));
+    let (cause, fix) = missing.unwrap_or_else(|| (message, fix.to_owned()));
+    Explanation::unhealthy(pod, format!("cannot start its {}: {cause}.", container.description())).fix(fix)
 }
 
+/// The cause and the fix, if the object or the key of a reference is missing.
 fn describe_missing(
     facts: &ClusterFacts,
     namespace: &str,
     reference: &ObjectReference<'_>,
 ) -> Option<(String, String)> {
-    let origin = &reference.field;
-    if facts.is_missing(reference.kind, namespace, reference.name) {
-        let names = facts.in_namespace(reference.kind, namespace).into_iter().map(Object::name);
-        let suggestion = similar::similar_name(reference.name, names);
+    let ObjectReference { kind, name, field: origin, .. } = reference;
+    if facts.is_missing(kind, namespace, name) {
+        let names = facts.in_namespace(kind, namespace).into_iter().map(Object::name);
+        let suggestion = similar::similar_name(name, names);
         let hint = suggestion.map(|suggestion| format!(" (but {suggestion} does)")).unwrap_or_default();
-        let cause = format!(
-            "{origin} refers to the {} {}, which does not exist{hint}",
-            reference.kind, reference.name
-        );
-        let create = match reference.kind {
-            "PersistentVolumeClaim" => {
-                format!("apply a manifest for the {} {}", reference.kind, reference.name)
-            }
+        let cause = format!("{origin} refers to the {kind} {name}, which does not exist{hint}");
+        let create = match *kind {
+            "PersistentVolumeClaim" => format!("apply a manifest for the {kind} {name}"),
             _ => format!("create it with {}", create_command(facts, namespace, reference)),
         };
         let fix = match suggestion {
@@ -97,25 +82,17 @@ fn describe_missing(
         };
         return Some((cause, fix));
     }
-    let object = facts.find(reference.kind, namespace, reference.name)?;
+    let object = facts.find(kind, namespace, name)?;
     let keys: Vec<&str> = data_keys(object).collect();
     let key = reference.key.filter(|key| !keys.contains(key))?;
     let existing_keys =
         if keys.is_empty() { "has no keys".to_owned() } else { format!("only has {}", list(&keys)) };
-    let cause = format!(
-        "{origin} refers to the key {key} of the {} {}, which {existing_keys}",
-        reference.kind, reference.name
-    );
+    let cause = format!("{origin} refers to the key {key} of the {kind} {name}, which {existing_keys}");
     let fix = match similar::similar_name(key, keys.iter().copied()) {
         Some(suggestion) => {
-            format!(
-                "Change the key to {suggestion} in the pod's manifest, or add {key} to the {}.",
-                reference.kind
-            )
+            format!("Change the key to {suggestion} in the pod's manifest, or add {key} to the {kind}.")
         }
-        None => {
-            format!("Add the key {key} to the {}, or correct the key in the pod's manifest.", reference.kind)
-        }
+        None => format!("Add the key {key} to the {kind}, or correct the key in the pod's manifest."),
     };
     Some((cause, fix))
 }

@@ -10,7 +10,7 @@ use xebec_model::{NodeSelectorRequirement, NodeSelectorTerm, pod};
 
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::similar;
-use crate::wording::{alternatives, list};
+use crate::wording::{alternatives, label_pairs, list};
 
 /// Returns the unmatched requirement, as the end of a sentence about the pod, and the fix. `candidates`
 /// lists the nodes that satisfy all other requirements.
@@ -22,11 +22,12 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, candidates: &[&str]) -
     let terms = NODE_SELECTOR_TERMS.get(REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION.get(pod));
     match (missing.first(), pairs.is_empty()) {
         (Some((key, value)), _) => {
-            let summary = format!("its nodeSelector requires {}, which no node has", format_labels(&missing));
+            let summary =
+                format!("its nodeSelector requires {}, which no node has", list(&label_pairs(&missing)));
             (summary, suggest_fix(facts, key, value, &missing, candidates))
         }
         (None, false) if terms.is_empty() => (
-            format!("its nodeSelector requires {}, and no node has all of them", format_labels(&pairs)),
+            format!("its nodeSelector requires {}, and no node has all of them", list(&label_pairs(&pairs))),
             "Remove one of them from the nodeSelector.".to_owned(),
         ),
         _ => (
@@ -34,11 +35,6 @@ pub(crate) fn explain(facts: &ClusterFacts, pod: &Object, candidates: &[&str]) -
             "Change the affinity, or label a node so that it matches.".to_owned(),
         ),
     }
-}
-
-fn format_labels(pairs: &[(&str, &str)]) -> String {
-    let pairs: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    list(&pairs)
 }
 
 fn suggest_fix(
@@ -68,11 +64,10 @@ fn suggest_fix(
     }
     match candidates.first() {
         Some(node) => {
-            let pairs: Vec<String> = missing.iter().map(|(key, value)| format!("{key}={value}")).collect();
             format!(
                 "Label a suitable node, for example with `xctl label node {node} {}`, or change the \
                  nodeSelector.",
-                pairs.join(" ")
+                label_pairs(missing).join(" ")
             )
         }
         None => "Change the nodeSelector, or add a node with that label.".to_owned(),

@@ -151,10 +151,7 @@ fn signal_name(number: i64) -> String {
 fn describe_history(facts: &ClusterFacts, container: &ContainerInfo<'_>) -> Option<String> {
     let mut parts = Vec::new();
     if container.restarts() > 0 {
-        parts.push(format!(
-            "was restarted {}",
-            count(usize::try_from(container.restarts()).unwrap_or_default(), "time")
-        ));
+        parts.push(format!("was restarted {}", count(container.restarts(), "time")));
     }
     let termination = container.last_termination()?;
     let [start, end] = [STARTED_AT, FINISHED_AT].map(|field| field.find(termination));

@@ -1,6 +1,8 @@
 //! Explains a pending pod. It runs the scheduler's filters for each node and describes their
 //! failures, with the numbers behind them.
 
+use std::collections::BTreeMap;
+
 use xebec_api::object::Object;
 use xebec_model::pod::is_ready;
 use xebec_model::resources::{Resources, requests};
@@ -192,14 +194,10 @@ fn quote_condition(pod: &Object, opening: &str) -> Explanation {
 }
 
 fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
-    let all: Vec<ResourceShortage<'_>> = insufficient_resources(nodes)
-        .into_iter()
-        .map(|resource| ResourceShortage::new(pod, nodes, resource))
-        .collect();
-    let lower_requests = if all.is_empty() { String::new() } else { suggest_lower_requests(&all) };
+    let all = ResourceShortage::find_all(pod, nodes);
     let mistake = quantity_mistake::suggest_millicores(pod)
         .filter(|_| all.iter().any(ResourceShortage::exceeds_every_node));
-    let fixes: Vec<String> = mistake.into_iter().chain([lower_requests]).collect();
+    let fixes: Vec<String> = mistake.into_iter().chain([suggest_lower_requests(&all)]).collect();
     all.iter()
         .map(|it| UnschedulableCause {
             summary: it.describe(),
@@ -209,21 +207,9 @@ fn shortage_causes(pod: &Object, nodes: &[NodeCheck]) -> Vec<UnschedulableCause>
         .collect()
 }
 
-/// The insufficient resources, sorted by name.
-fn insufficient_resources(nodes: &[NodeCheck]) -> Vec<String> {
-    let all = nodes.iter().flat_map(|node| &node.failures).filter_map(|failure| match failure {
-        FilterFailure::Insufficient { resource, .. } => Some(resource.clone()),
-        _ => None,
-    });
-    let mut all: Vec<String> = all.collect();
-    all.sort();
-    all.dedup();
-    all
-}
-
 /// A resource of which no node has enough left.
 struct ResourceShortage<'a> {
-    resource: String,
+    resource: &'a str,
     requested_amount: i128,
     /// Per node: its name, the free amount, and the allocatable amount. Sorted by the free amount,
     /// largest first.
@@ -231,28 +217,30 @@ struct ResourceShortage<'a> {
 }
 
 impl<'a> ResourceShortage<'a> {
-    fn new(pod: &Object, nodes: &'a [NodeCheck], desired: String) -> Self {
-        let mut free_by_node: Vec<(&str, i128, i128)> = Vec::new();
+    /// One shortage for each insufficient resource, sorted by its name.
+    fn find_all(pod: &Object, nodes: &'a [NodeCheck]) -> Vec<Self> {
+        let mut by_resource: BTreeMap<&'a str, Vec<(&'a str, i128, i128)>> = BTreeMap::new();
         for node in nodes {
             for failure in &node.failures {
-                if let FilterFailure::Insufficient { resource, free, allocatable, .. } = failure
-                    && *resource == desired
-                {
-                    free_by_node.push((&node.name, *free, *allocatable));
+                if let FilterFailure::Insufficient { resource, free, allocatable, .. } = failure {
+                    by_resource.entry(resource.as_str()).or_default().push((&node.name, *free, *allocatable));
                 }
             }
         }
-        free_by_node.sort_by_key(|(name, free, _)| (-free, (*name).to_owned()));
-        Self { requested_amount: requested(&requests(pod), &desired), resource: desired, free_by_node }
+        let shortages = by_resource.into_iter().map(|(resource, mut free_by_node)| {
+            free_by_node.sort_by_key(|(name, free, _)| (-free, *name));
+            Self { resource, requested_amount: requested(&requests(pod), resource), free_by_node }
+        });
+        shortages.collect()
     }
 
     fn describe(&self) -> String {
-        let bare = |amount| bare_amount(&self.resource, amount);
+        let bare = |amount| bare_amount(self.resource, amount);
         let describe_node = |(name, free, all): &(&str, i128, i128)| {
             format!("{name} has {} of {} free", bare(*free), bare(*all))
         };
         let free_by_node: Vec<String> = self.free_by_node.iter().map(describe_node).collect();
-        format!("It requests {}, but {}.", amount(&self.resource, self.requested_amount), list(&free_by_node))
+        format!("It requests {}, but {}.", amount(self.resource, self.requested_amount), list(&free_by_node))
     }
 
     /// The largest allocatable amount of any node.
@@ -268,7 +256,7 @@ impl<'a> ResourceShortage<'a> {
     /// every node.
     fn schedulable_amount(&self) -> String {
         let free = self.free_by_node.first().map_or(0, |(_, free, _)| *free).max(0);
-        amount(&self.resource, if self.exceeds_every_node() { self.max_allocatable() } else { free })
+        amount(self.resource, if self.exceeds_every_node() { self.max_allocatable() } else { free })
     }
 }
 
@@ -312,7 +300,7 @@ fn pod_limit_causes(nodes: &[NodeCheck]) -> Vec<UnschedulableCause> {
         _ => None,
     });
     let cause = |(allowed, names): (i128, Vec<&str>)| {
-        let allowed = count(usize::try_from(allowed).unwrap_or_default(), "pod");
+        let allowed = count(allowed, "pod");
         let verb = singular_or_plural(names.len(), "runs", "run");
         let summary = format!("{} already {verb} the maximum of {allowed}.", list(&names));
         UnschedulableCause::new(summary, "Delete unneeded pods, or add a node.", names.len())

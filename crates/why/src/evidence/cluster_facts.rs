@@ -30,7 +30,7 @@ pub struct LogKey {
 }
 
 /// The known objects and logs.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct ClusterFacts {
     /// Unix seconds.
     pub(crate) now: i64,
@@ -47,14 +47,7 @@ pub struct ClusterFacts {
 impl ClusterFacts {
     /// Creates facts without objects.
     pub fn new(now: i64, default_namespace: Option<String>) -> Self {
-        Self {
-            now,
-            default_namespace,
-            objects: Arc::default(),
-            custom_objects: Arc::default(),
-            logs: Arc::default(),
-            visited: Vec::new(),
-        }
+        Self { now, default_namespace, ..Self::default() }
     }
 
     /// Sets all objects of a kind, and replaces previous ones.

@@ -41,19 +41,15 @@ const GOOD_WHEN_FALSE: &[&str] = &[
 
 /// Returns whether the status is good, or `None` for unknown condition types.
 pub fn is_good(kind: &str, status: &str) -> Option<bool> {
-    let when_true = if GOOD_WHEN_TRUE.contains(&kind) {
-        true
+    let good = if GOOD_WHEN_TRUE.contains(&kind) {
+        ConditionStatus::True
     } else if GOOD_WHEN_FALSE.contains(&kind) {
-        false
+        ConditionStatus::False
     } else {
         return None;
     };
-    match ConditionStatus::parse(status) {
-        Some(ConditionStatus::True) => Some(when_true),
-        Some(ConditionStatus::False) => Some(!when_true),
-        // `Unknown` is bad for every condition: a node without heartbeats reports it for all of them.
-        _ => Some(false),
-    }
+    // `Unknown` is bad for every condition: a node without heartbeats reports it for all of them.
+    Some(status == good.as_str())
 }
 
 #[cfg(test)]

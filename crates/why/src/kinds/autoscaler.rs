@@ -48,7 +48,7 @@ pub(crate) fn explain(facts: &ClusterFacts, autoscaler: &Object) -> Explanation 
     }
     let reason = |kind| condition::REASON.get(condition::get(autoscaler, kind));
     let desired = status::DESIRED_REPLICAS.get(autoscaler);
-    let replicas = count(usize::try_from(desired).unwrap_or_default(), "replica");
+    let replicas = count(desired, "replica");
     let holds = format!("holds {target} at {replicas}");
     let why = match (reason("ScalingLimited"), reason("AbleToScale")) {
         (_, "") => {

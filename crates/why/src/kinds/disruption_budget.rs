@@ -26,7 +26,7 @@ pub(crate) fn explain(facts: &ClusterFacts, budget: &Object) -> Explanation {
     }
     let summary = format!(
         "allows no evictions: it requires {} and has {healthy} of {expected}.",
-        count(usize::try_from(desired).unwrap_or_default(), "healthy pod")
+        count(desired, "healthy pod")
     );
     if healthy >= expected && desired >= expected {
         let change = if spec::MIN_AVAILABLE.is_set(budget) {

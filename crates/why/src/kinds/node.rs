@@ -112,7 +112,7 @@ fn explain_ready(facts: &ClusterFacts, node: &Object, ready_since: &str) -> Expl
     let restriction = (!blocking.is_empty()).then(|| {
         format!(
             "It accepts only pods that tolerate its {} {}.",
-            if blocking.len() == 1 { "taint" } else { "taints" },
+            singular_or_plural(blocking.len(), "taint", "taints"),
             list(&blocking)
         )
     });

@@ -193,7 +193,7 @@ fn explain_healthy(facts: &ClusterFacts, pod: &Object, containers: &[ContainerIn
     let summary = format!("is healthy: it runs on node {node}, and {summary}.");
     let restarted = containers.iter().filter(|container| container.restarts() > 0);
     let restart_note = restarted.max_by_key(|container| container.restarts()).map(|container| {
-        let times = count(usize::try_from(container.restarts()).unwrap_or_default(), "time");
+        let times = count(container.restarts(), "time");
         format!(
             "Its {} was restarted {times}{}.",
             container.description(),

@@ -15,7 +15,7 @@ use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::{self, format_ports};
 use crate::explanation::Explanation;
 use crate::similar;
-use crate::wording::{alternatives, count, list, singular_or_plural};
+use crate::wording::{alternatives, count, label_pairs, list, singular_or_plural};
 
 /// Explains the state of a Service.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
@@ -58,18 +58,12 @@ fn explain_over_budget(facts: &ClusterFacts, service: &Object) -> Option<Explana
     })
 }
 
-/// Formats a selector as `app=web,tier=front`.
-fn format_selector(selector: &[(&str, &str)]) -> String {
-    let pairs: Vec<String> = selector.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    pairs.join(",")
-}
-
 fn explain_no_matching_pods(
     facts: &ClusterFacts,
     service: &Object,
     selector: &[(&str, &str)],
 ) -> Explanation {
-    let (namespace, desired) = (service.namespace(), format_selector(selector));
+    let (namespace, desired) = (service.namespace(), label_pairs(selector).join(","));
     let summary =
         format!("has no endpoints: its selector {desired} matches no pod in namespace {namespace}.");
     let explanation = Explanation::unhealthy(service, summary);
@@ -84,13 +78,11 @@ fn explain_no_matching_pods(
     }
     // If a workload's template has the selected labels, the cause is that it has no pods.
     let matcher = LabelSelector::from_pairs(selector.iter().copied());
-    let workloads = ["Deployment", "DaemonSet", "StatefulSet"]
+    let mut workloads = ["Deployment", "DaemonSet", "StatefulSet"]
         .into_iter()
         .flat_map(|kind| facts.in_namespace(kind, namespace));
-    let workload = workloads.into_iter().find(|workload| {
-        let labels = template::metadata::LABELS.get(workload);
-        matcher.matches_labels(labels)
-    });
+    let workload =
+        workloads.find(|workload| matcher.matches_labels(template::metadata::LABELS.get(workload)));
     match workload {
         Some(workload) => explanation.caused_by(workload::explain(facts, workload)),
         None => explanation.reason("No pod in the namespace has similar labels.").fix(format!(

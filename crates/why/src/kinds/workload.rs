@@ -124,7 +124,8 @@ pub(super) fn explain_replicas(
         return Explanation::unhealthy(object, summary).caused_by(pod::explain(facts, unstable));
     }
     if ready >= desired && (worst.is_none() || !is_rollout_incomplete(object)) {
-        let since = available_since(object, facts.now);
+        let since =
+            since(condition::LAST_TRANSITION_TIME.text(condition::get(object, "Available")), facts.now);
         let verb = if since.is_empty() { "are" } else { "have been" };
         let summary = format!("is healthy: {ready} of {desired} replicas {verb} {state}{since}.");
         return Explanation::healthy(object, summary);
@@ -135,11 +136,6 @@ pub(super) fn explain_replicas(
         format!("has {ready} of {desired} replicas {state}.")
     };
     explain_pods(facts, object, owner, &pods, Explanation::unhealthy(object, summary), desired)
-}
-
-fn available_since(object: &Object, now: i64) -> String {
-    let available = condition::get(object, "Available");
-    since(condition::LAST_TRANSITION_TIME.text(available), now)
 }
 
 /// Adds the explanation of the most severe pod, or of the error that prevents new pods.
@@ -215,7 +211,7 @@ fn explain_daemon_set(facts: &ClusterFacts, object: &Object) -> Explanation {
         let fix = "Change those in the template, or label a node so that it matches.";
         return Explanation::unhealthy(object, summary).fix(fix);
     }
-    let nodes = count(usize::try_from(desired).unwrap_or_default(), "node");
+    let nodes = count(desired, "node");
     if ready >= desired
         && let Some(unstable) = find_unstable_pod(facts, &pods)
     {
