@@ -2,37 +2,47 @@
 //! wording.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use xebec_model::taint::Taint;
 
 use crate::{OversizedPod, VolumeConflict};
 
 /// Why a filter rejects a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FilterFailure {
     /// The node is cordoned.
+    #[error("node(s) were unschedulable")]
     Unschedulable,
     /// The pod names another node.
+    #[error("node(s) didn't match the requested node name")]
     OtherNode,
     /// The first taint that the pod does not tolerate.
+    #[error("node(s) had untolerated taint(s)")]
     Untolerated(Taint),
     /// The pod's node affinity selects nodes by name, and not this one. Pods of a DaemonSet do
     /// that.
+    #[error("node(s) didn't satisfy plugin(s) [NodeAffinity]")]
     NotInNodeNames,
     /// The node's labels do not match the pod's node selector or affinity.
+    #[error("node(s) didn't match Pod's node affinity/selector")]
     NodeAffinity,
     /// The node's domain has no pods that match the pod's affinity.
+    #[error("node(s) didn't match pod affinity rules")]
     PodAffinity,
     /// The node's domain has pods that match the pod's anti-affinity.
+    #[error("node(s) didn't match pod anti-affinity rules")]
     PodAntiAffinity,
     /// The node's domain has pods whose anti-affinity matches the pod.
+    #[error("node(s) didn't satisfy existing pods anti-affinity rules")]
     ExistingAntiAffinity,
     /// The pod would exceed the `maxSkew` of a topology spread constraint.
+    #[error("node(s) didn't match pod topology spread constraints")]
     TopologySpread,
     /// The node lacks the topology label of a spread constraint.
+    #[error("node(s) didn't match pod topology spread constraints (missing required label)")]
     TopologyLabel,
     /// Another pod on the node uses the host port.
+    #[error("node(s) didn't have free ports for the requested pod ports")]
     PortTaken {
         /// The host's port.
         port: u64,
@@ -40,11 +50,13 @@ pub enum FilterFailure {
         protocol: String,
     },
     /// The node runs its maximum number of pods.
+    #[error("Too many pods")]
     TooManyPods {
         /// The node's maximum number of pods.
         allowed: i128,
     },
     /// The node has too little of a resource left.
+    #[error("Insufficient {resource}")]
     Insufficient {
         /// Such as `cpu` (in millicores), `memory` (in bytes) or `example.com/gpu`.
         resource: String,
@@ -56,12 +68,16 @@ pub enum FilterFailure {
         allocatable: i128,
     },
     /// The node cannot give the pod its volumes.
+    #[error("{0}")]
     Volume(VolumeConflict),
     /// Why a ResourceClaim keeps the pod from every node.
+    #[error("{0}")]
     DeviceClaim(String),
     /// Why the node cannot give the pod its devices.
+    #[error("{0}")]
     Devices(String),
     /// The pod asks more of the scheduler than its limits allow.
+    #[error("{0}")]
     Oversized(OversizedPod),
 }
 
@@ -107,33 +123,4 @@ pub(crate) fn summarize(nodes: usize, reasons: impl IntoIterator<Item = impl ToS
     let mut reasons: Vec<String> = counts.iter().map(|(reason, count)| format!("{count} {reason}")).collect();
     reasons.sort();
     format!("0/{nodes} nodes are available: {}.", reasons.join(", "))
-}
-
-impl fmt::Display for FilterFailure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unschedulable => f.write_str("node(s) were unschedulable"),
-            Self::OtherNode => f.write_str("node(s) didn't match the requested node name"),
-            Self::NotInNodeNames => f.write_str("node(s) didn't satisfy plugin(s) [NodeAffinity]"),
-            Self::Untolerated(_) => f.write_str("node(s) had untolerated taint(s)"),
-            Self::NodeAffinity => f.write_str("node(s) didn't match Pod's node affinity/selector"),
-            Self::PodAffinity => f.write_str("node(s) didn't match pod affinity rules"),
-            Self::PodAntiAffinity => f.write_str("node(s) didn't match pod anti-affinity rules"),
-            Self::ExistingAntiAffinity => {
-                f.write_str("node(s) didn't satisfy existing pods anti-affinity rules")
-            }
-            Self::TopologySpread => f.write_str("node(s) didn't match pod topology spread constraints"),
-            Self::TopologyLabel => {
-                f.write_str("node(s) didn't match pod topology spread constraints (missing required label)")
-            }
-            Self::PortTaken { .. } => {
-                f.write_str("node(s) didn't have free ports for the requested pod ports")
-            }
-            Self::TooManyPods { .. } => f.write_str("Too many pods"),
-            Self::Insufficient { resource, .. } => write!(f, "Insufficient {resource}"),
-            Self::Oversized(limit) => fmt::Display::fmt(limit, f),
-            Self::Volume(conflict) => fmt::Display::fmt(conflict, f),
-            Self::DeviceClaim(reason) | Self::Devices(reason) => f.write_str(reason),
-        }
-    }
 }

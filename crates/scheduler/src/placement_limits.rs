@@ -2,8 +2,6 @@
 //!
 //! A pod beyond a limit is unschedulable. If it is on a node already, its rules do not bind other pods.
 
-use std::fmt;
-
 use xebec_api::json_size::has_more_values;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
@@ -25,15 +23,24 @@ const MAX_RESOURCES: usize = 128;
 const MAX_HOST_PORTS: usize = 2000;
 
 /// The limit that a pod exceeds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OversizedPod {
     /// Too many terms that select pods.
+    #[error(
+        "the pod has more than {MAX_TERMS} pod affinity terms and topology spread constraints: use fewer"
+    )]
     Terms,
     /// Too many keys and values in all rules.
+    #[error(
+        "the pod has more than {MAX_RULE_VALUES} values in affinity, nodeSelector, tolerations and \
+         topologySpreadConstraints: use fewer"
+    )]
     RuleValues,
     /// Too many kinds of requested resources.
+    #[error("the pod has more than {MAX_RESOURCES} kinds of requested resources: use fewer")]
     Resources,
     /// Too many host ports.
+    #[error("the pod has more than {MAX_HOST_PORTS} host ports: use fewer")]
     HostPorts,
 }
 
@@ -51,20 +58,5 @@ impl OversizedPod {
         (resources > MAX_RESOURCES)
             .then_some(Self::Resources)
             .or((host_ports > MAX_HOST_PORTS).then_some(Self::HostPorts))
-    }
-}
-
-impl fmt::Display for OversizedPod {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (limit, what) = match self {
-            Self::Terms => (MAX_TERMS, "pod affinity terms and topology spread constraints"),
-            Self::RuleValues => (
-                MAX_RULE_VALUES,
-                "values in affinity, nodeSelector, tolerations and topologySpreadConstraints",
-            ),
-            Self::Resources => (MAX_RESOURCES, "kinds of requested resources"),
-            Self::HostPorts => (MAX_HOST_PORTS, "host ports"),
-        };
-        write!(f, "the pod has more than {limit} {what}: use fewer")
     }
 }

@@ -1,27 +1,37 @@
 //! Why a pod's volumes keep it from a node. `Display` prints Kubernetes' wording.
 
-use std::fmt;
-
 /// Why a node cannot give a pod its volumes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VolumeConflict {
     /// This claim keeps the pod from every node.
+    #[error("{}", .1.describe(.0))]
     Unusable(String, ClaimProblem),
     /// Another pod uses this `ReadWriteOncePod` claim.
+    #[error(
+        "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already \
+         in-use by another pod"
+    )]
     InUse(String),
     /// The node lacks this CSI driver, which asks that no pod goes there.
+    #[error("{0} CSI driver is not installed on the node")]
     DriverMissing(String),
     /// The node has as many volumes of this CSI driver as it can take.
+    #[error("node(s) exceed max volume count")]
     TooManyVolumes(String),
     /// The volume of this claim does not exist.
+    #[error("node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)")]
     VolumeMissing(String),
     /// The node affinity of this claim's volume excludes the node.
+    #[error("node(s) didn't match PersistentVolume's node affinity")]
     NodeAffinity(String),
     /// The volume of this claim is in another zone or region.
+    #[error("node(s) had no available volume zone")]
     Zone(String),
     /// The node has no free volume for this claim, and none can be provisioned there.
+    #[error("node(s) didn't find available persistent volumes to bind")]
     NoVolume(String),
     /// The CSI driver reports too little capacity for this claim.
+    #[error("node(s) did not have enough free storage")]
     NoCapacity(String),
 }
 
@@ -47,50 +57,25 @@ pub enum ClaimProblem {
     Unbound,
 }
 
-impl fmt::Display for VolumeConflict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unusable(claim, problem) => return problem.describe(claim, f),
-            Self::DriverMissing(driver) => {
-                return write!(f, "{driver} CSI driver is not installed on the node");
-            }
-            Self::InUse(_) => {
-                "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already \
-                 in-use by another pod"
-            }
-            Self::TooManyVolumes(_) => "node(s) exceed max volume count",
-            Self::VolumeMissing(_) => {
-                "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
-            }
-            Self::NodeAffinity(_) => "node(s) didn't match PersistentVolume's node affinity",
-            Self::Zone(_) => "node(s) had no available volume zone",
-            Self::NoVolume(_) => "node(s) didn't find available persistent volumes to bind",
-            Self::NoCapacity(_) => "node(s) did not have enough free storage",
-        })
-    }
-}
-
 impl ClaimProblem {
-    fn describe(&self, claim: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn describe(&self, claim: &str) -> String {
         match self {
-            Self::Missing => write!(f, "persistentvolumeclaim {claim:?} not found"),
+            Self::Missing => format!("persistentvolumeclaim {claim:?} not found"),
             Self::NotCreated => {
-                write!(
-                    f,
+                format!(
                     "waiting for ephemeral volume controller to create the persistentvolumeclaim {claim:?}"
                 )
             }
             Self::NotOwned { namespace, pod } => {
-                write!(
-                    f,
+                format!(
                     "PVC {namespace}/{claim} was not created for pod {namespace}/{pod} (pod is not owner)"
                 )
             }
-            Self::Terminating => write!(f, "persistentvolumeclaim {claim:?} is being deleted"),
+            Self::Terminating => format!("persistentvolumeclaim {claim:?} is being deleted"),
             Self::Lost(volume) => {
-                write!(f, "persistentvolumeclaim {claim:?} bound to non-existent persistentvolume {volume:?}")
+                format!("persistentvolumeclaim {claim:?} bound to non-existent persistentvolume {volume:?}")
             }
-            Self::Unbound => f.write_str("pod has unbound immediate PersistentVolumeClaims"),
+            Self::Unbound => "pod has unbound immediate PersistentVolumeClaims".to_owned(),
         }
     }
 }
