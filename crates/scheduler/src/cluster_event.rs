@@ -30,10 +30,7 @@ pub enum ClusterEvent {
 }
 
 /// The events that can help a pod which the nodes reject with these failures.
-pub(crate) fn helpful_events<'a>(
-    pod: &PodInfo,
-    failures: impl Iterator<Item = &'a FilterFailure>,
-) -> Vec<ClusterEvent> {
+pub(crate) fn helpful_events(pod: &PodInfo, failures: &[FilterFailure]) -> Vec<ClusterEvent> {
     let mut events = BTreeSet::from([ClusterEvent::AnyNode]);
     let mut seen = Vec::new();
     for failure in failures {

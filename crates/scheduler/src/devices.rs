@@ -23,6 +23,7 @@ use xebec_model::resource_claim::status::{ALLOCATION, RESERVED_FOR, allocation};
 use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 
 use self::device_search::DeviceSearch;
+pub(crate) use self::inventory::DEVICE_CLAIMS;
 pub use self::inventory::DeviceInventory;
 pub use self::pod_claims::PodDeviceClaims;
 use self::request_options::request_options;

@@ -17,7 +17,7 @@ use crate::devices::DeviceInventory;
 use crate::volumes::VolumeFit;
 use crate::{FilterFailure, NodeInfo, PodInfo, SchedulingCache, SchedulingOutcome};
 
-pub(crate) use devices::{DEVICE_CLAIMS, deallocate};
+pub(crate) use devices::deallocate;
 use inter_pod_affinity::InterPodAffinity;
 pub(crate) use taints::{blocks_scheduling, is_tolerated};
 use topology_spread::TopologySpread;

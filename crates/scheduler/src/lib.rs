@@ -1,5 +1,5 @@
 //! The scheduler, without I/O. The driver in the master feeds changed objects to a [`SchedulingCache`] and a
-//! [`SchedulingQueue`], calls [`schedule`] for the pods that are ready, and writes the decisions.
+//! [`SchedulingQueue`], calls [`schedule_in_order`] for the pods that are ready, and writes the decisions.
 //!
 //! Filters (one file each under `filter/`) determine the feasible nodes. For every other node they
 //! return a [`FilterFailure`], which prints in Kubernetes' wording. Scores (under `score/`) rank
@@ -42,7 +42,7 @@ use node_info::NodeInfo;
 pub use placement_limits::OversizedPod;
 pub use pod_info::{PodInfo, is_pending};
 pub use queue::SchedulingQueue;
-pub use schedule::{schedule, schedule_in_order};
+pub use schedule::schedule_in_order;
 pub use volumes::{ClaimProblem, VolumeConflict};
 
 #[cfg(test)]

@@ -12,32 +12,19 @@ use crate::filter::{PodFilters, deallocate};
 use crate::filter_failure::summarize;
 use crate::node_sample::sample_nodes;
 use crate::preemption::preempt;
-use crate::queue::queue_position;
 use crate::score::pick_node;
 use crate::{
     ClusterEvent, FilterFailure, NamespacedName, ObjectUpdate, PodInfo, PodReference, SchedulingCache,
     SchedulingDecision, SchedulingOutcome,
 };
 
-/// Schedules pods by descending priority, then by age. A nominated pod goes first among its equals.
+/// Schedules pods in the order of `pods`. Takes each pod only after the one before it has its decision.
 ///
 /// The cache assumes each decision at once. A pod that gets a node or a nomination holds its room there until
 /// it is bound, deleted or scheduled again. If a write fails, the caller applies the stored version of each
 /// updated object and each victim.
 ///
 /// `list_budgets` returns the PodDisruptionBudgets of a namespace. Only a preemption calls it.
-#[must_use]
-pub fn schedule(
-    cache: &mut SchedulingCache,
-    pods: &[Arc<PodInfo>],
-    list_budgets: &dyn Fn(&str) -> Vec<Object>,
-) -> Vec<SchedulingDecision> {
-    let mut sorted = pods.to_vec();
-    sorted.sort_by_cached_key(|pod| queue_position(pod));
-    schedule_in_order(cache, sorted.into_iter(), list_budgets)
-}
-
-/// Like [`schedule`], in the order of `pods`. Takes each pod only after the one before it has its decision.
 #[must_use]
 pub fn schedule_in_order(
     cache: &mut SchedulingCache,
@@ -118,7 +105,7 @@ fn make_room(
     failures: &[FilterFailure],
     budgets: &mut DisruptionBudgets<'_>,
 ) -> (SchedulingOutcome, Vec<ClusterEvent>) {
-    let (message, awaited) = (summarize_failures(cache, failures), helpful_events(pod, failures.iter()));
+    let (message, awaited) = (summarize_failures(cache, failures), helpful_events(pod, failures));
     let updates = deallocate(pod, failures, &cache.devices);
     if !updates.is_empty() {
         return (SchedulingOutcome::Deallocate { updates }, awaited);

@@ -4,12 +4,16 @@ mod isolation;
 mod placement_cost;
 
 use std::cell::Cell;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 
-use crate::{SchedulingCache, SchedulingDecision, SchedulingOutcome, SchedulingQueue, schedule_in_order};
+use crate::queue::queue_position;
+use crate::{
+    PodInfo, SchedulingCache, SchedulingDecision, SchedulingOutcome, SchedulingQueue, schedule_in_order,
+};
 
 thread_local! {
     /// The number of nodes and pods that the scheduler has looked at.
@@ -37,6 +41,17 @@ pub(crate) fn cache_with(nodes: &[TestNode]) -> SchedulingCache {
         }
     }
     cache
+}
+
+/// Schedules pods by descending priority, then by age. A nominated pod goes first among its equals.
+pub(crate) fn schedule(
+    cache: &mut SchedulingCache,
+    pods: &[Arc<PodInfo>],
+    list_budgets: &dyn Fn(&str) -> Vec<Object>,
+) -> Vec<SchedulingDecision> {
+    let mut sorted = pods.to_vec();
+    sorted.sort_by_cached_key(|pod| queue_position(pod));
+    schedule_in_order(cache, sorted.into_iter(), list_budgets)
 }
 
 /// One line for a decision.

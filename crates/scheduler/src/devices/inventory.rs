@@ -1,7 +1,6 @@
 //! The classes, slices, taint rules and claims of a cluster, updated object by object.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use xebec_api::object::Object;
 use xebec_model::device_request_allocation_result::{DEVICE, DRIVER, POOL};
@@ -14,22 +13,22 @@ use xebec_model::{
 use super::device_selector::DeviceSelector;
 use super::resource_slice::{DeviceId, PoolId, PublishedDevice, ResourceSlice, parse_taint};
 
-const CLAIMS: &str = "resource.k8s.io/resourceclaims";
+pub(crate) const DEVICE_CLAIMS: &str = "resource.k8s.io/resourceclaims";
 const CLASSES: &str = "resource.k8s.io/deviceclasses";
 const SLICES: &str = "resource.k8s.io/resourceslices";
 const TAINT_RULES: &str = "resource.k8s.io/devicetaintrules";
 
 /// The devices of a cluster and the claims to them.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct DeviceInventory {
-    classes: BTreeMap<String, Arc<DeviceClass>>,
-    slices: BTreeMap<String, Arc<ResourceSlice>>,
+    classes: BTreeMap<String, DeviceClass>,
+    slices: BTreeMap<String, ResourceSlice>,
     /// The names of slices by [`ResourceSlice::node`].
     slices_by_node: BTreeMap<String, BTreeSet<String>>,
     slices_by_pool: BTreeMap<PoolId, BTreeSet<String>>,
     /// The `deviceSelector` and the taint of each rule.
     taint_rules: BTreeMap<String, (Option<DeviceTaintSelector>, Option<Taint>)>,
-    claims: BTreeMap<(String, String), Arc<Object>>,
+    claims: BTreeMap<(String, String), Object>,
     /// The names of the claims that hold each device, with their namespaces.
     holders: BTreeMap<DeviceId, BTreeSet<String>>,
 }
@@ -50,19 +49,19 @@ pub(super) struct NodeDevices<'a> {
 
 impl DeviceInventory {
     /// The storage names of the resources that [`DeviceInventory::apply`] reads.
-    pub const RESOURCES: &[&str] = &[CLAIMS, CLASSES, SLICES, TAINT_RULES];
+    pub const RESOURCES: &[&str] = &[DEVICE_CLAIMS, CLASSES, SLICES, TAINT_RULES];
 
     /// Takes note of a new, changed or deleted object.
     pub fn apply(&mut self, resource: &str, object: &Object, deleted: bool) {
         let name = object.name().to_owned();
         match resource {
-            CLAIMS => self.apply_claim(object, deleted),
+            DEVICE_CLAIMS => self.apply_claim(object, deleted),
             SLICES => self.apply_slice(object, deleted),
             CLASSES if deleted => drop(self.classes.remove(&name)),
             CLASSES => {
                 let config = device_class::spec::CONFIG.get(object).cloned().collect();
                 let selector = DeviceSelector::parse(device_class::spec::SELECTORS.get(object));
-                self.classes.insert(name, Arc::new(DeviceClass { selector, config }));
+                self.classes.insert(name, DeviceClass { selector, config });
             }
             TAINT_RULES if deleted => drop(self.taint_rules.remove(&name)),
             TAINT_RULES => {
@@ -84,7 +83,7 @@ impl DeviceInventory {
             for device in held_devices(claim) {
                 self.holders.entry(device).or_default().insert(holder.clone());
             }
-            self.claims.insert(key, Arc::new(claim.clone()));
+            self.claims.insert(key, claim.clone());
         }
     }
 
@@ -98,16 +97,16 @@ impl DeviceInventory {
             let slice = ResourceSlice::from_object(object);
             self.slices_by_node.entry(slice.node.clone()).or_default().insert(name.to_owned());
             self.slices_by_pool.entry(slice.pool.clone()).or_default().insert(name.to_owned());
-            self.slices.insert(name.to_owned(), Arc::new(slice));
+            self.slices.insert(name.to_owned(), slice);
         }
     }
 
     pub(super) fn claim(&self, namespace: &str, name: &str) -> Option<&Object> {
-        self.claims.get(&(namespace.to_owned(), name.to_owned())).map(AsRef::as_ref)
+        self.claims.get(&(namespace.to_owned(), name.to_owned()))
     }
 
     pub(super) fn class(&self, name: &str) -> Option<&DeviceClass> {
-        self.classes.get(name).map(AsRef::as_ref)
+        self.classes.get(name)
     }
 
     pub(super) fn is_held(&self, device: &DeviceId) -> bool {
@@ -156,7 +155,7 @@ impl DeviceInventory {
         &'a self,
         names: Option<&'a BTreeSet<String>>,
     ) -> impl Iterator<Item = &'a ResourceSlice> {
-        names.into_iter().flatten().filter_map(|name| self.slices.get(name)).map(AsRef::as_ref)
+        names.into_iter().flatten().filter_map(|name| self.slices.get(name))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use xebec_api::object::Object;
 use xebec_model::exact_device_request::{
-    ADMIN_ACCESS, ALLOCATION_MODE, COUNT, DERIVED_ATTRIBUTES, DEVICE_CLASS_NAME, SELECTORS, TOLERATIONS,
-    capacity,
+    ADMIN_ACCESS, ALLOCATION_MODE, CAPACITY, COUNT, DERIVED_ATTRIBUTES, DEVICE_CLASS_NAME, SELECTORS,
+    TOLERATIONS, capacity,
 };
 use xebec_model::field::{Items, Text};
 use xebec_model::resource_claim::spec;
@@ -57,9 +57,9 @@ impl<'a> RequestOption<'a> {
         spec: &'a ExactDeviceRequest,
     ) -> Result<Self, String> {
         let unsupported = [
-            ("adminAccess", ADMIN_ACCESS.get(spec)),
-            ("capacity", capacity::REQUESTS.is_set(spec)),
-            ("derivedAttributes", !DERIVED_ATTRIBUTES.get(spec).is_empty()),
+            (ADMIN_ACCESS.name(), ADMIN_ACCESS.get(spec)),
+            (CAPACITY.name(), capacity::REQUESTS.is_set(spec)),
+            (DERIVED_ATTRIBUTES.name(), !DERIVED_ATTRIBUTES.get(spec).is_empty()),
         ];
         if let Some((field, _)) = unsupported.iter().find(|(_, is_used)| *is_used) {
             return Err(format!("{field} is not supported"));

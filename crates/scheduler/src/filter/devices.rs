@@ -2,10 +2,8 @@
 
 use xebec_api::object::Object;
 
-use crate::devices::DeviceInventory;
+use crate::devices::{DEVICE_CLAIMS, DeviceInventory};
 use crate::{FilterFailure, NodeInfo, ObjectUpdate, PodInfo};
-
-pub(crate) const DEVICE_CLAIMS: &str = "resource.k8s.io/resourceclaims";
 
 /// The writes that allocate the pod's claims on a node and reserve them. Empty once they are made.
 pub(super) fn allocate(

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 
 use super::*;
-use crate::tests::cache_with;
-use crate::{SchedulingDecision, SchedulingOutcome, schedule};
+use crate::tests::{cache_with, schedule};
+use crate::{SchedulingDecision, SchedulingOutcome};
 
 /// A pod whose label `app` is the first letter of its name.
 fn pod(name: &str, priority: i64, cpu: u32) -> Object {

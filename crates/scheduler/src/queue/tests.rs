@@ -3,8 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::schedule;
-use crate::tests::{TestScheduler, node, pod, with};
+use crate::tests::{TestScheduler, node, pod, schedule, with};
 
 const NO_CPU: &str = "p: 0/2 nodes are available: 2 Insufficient cpu.";
 

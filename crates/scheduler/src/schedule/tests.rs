@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::tests::{TestNode, cache_with, describe};
+use crate::tests::{TestNode, cache_with, describe, schedule};
 
 fn object(value: Value) -> Object {
     Object::from_json(value.to_string().as_bytes()).expect("the value is a map")

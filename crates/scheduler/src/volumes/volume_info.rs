@@ -2,11 +2,11 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
+use xebec_model::VolumePhase;
 use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{BOUND_BY_CONTROLLER, capacity_bytes};
-use xebec_model::{VolumePhase, object_reference};
 
 use super::claim_info::{ClaimInfo, StorageTerms};
 use crate::NamespacedName;
@@ -38,22 +38,17 @@ pub(super) struct VolumeInfo {
 
 impl VolumeInfo {
     pub(super) fn from_object(volume: &Object) -> Self {
-        let reference = spec::CLAIM_REF.get(volume);
-        let is_claimed = !object_reference::NAME.get(reference).is_empty();
+        let claim_name = spec::claim_ref::NAME.non_empty(volume);
         let required = spec::node_affinity::REQUIRED.find(volume);
         let labels = metadata::LABELS.get(volume);
         Self {
             name: volume.name().to_owned(),
             terms: StorageTerms::from_object(volume, capacity_bytes(volume)),
             csi_driver: spec::csi::DRIVER.non_empty(volume).map(str::to_owned),
-            claim: is_claimed.then(|| {
-                NamespacedName::new(
-                    object_reference::NAMESPACE.get(reference),
-                    object_reference::NAME.get(reference),
-                )
-            }),
-            claim_uid: object_reference::UID.get(reference).to_owned(),
-            free: (!is_claimed && status::PHASE.is(volume, VolumePhase::Available)).then(|| volume.clone()),
+            claim: claim_name.map(|name| NamespacedName::new(spec::claim_ref::NAMESPACE.get(volume), name)),
+            claim_uid: spec::claim_ref::UID.get(volume).to_owned(),
+            free: (claim_name.is_none() && status::PHASE.is(volume, VolumePhase::Available))
+                .then(|| volume.clone()),
             affinity: required.map(NodeAffinity::from_node_selector).unwrap_or_default(),
             topology: TOPOLOGY_LABELS.map(|(label, _)| labels.text(label).to_owned()),
             is_terminating: volume.is_terminating(),
