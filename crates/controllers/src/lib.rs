@@ -19,6 +19,7 @@ mod api;
 mod conditions;
 mod controller;
 mod ensure;
+mod finalizers;
 mod hash;
 pub mod message;
 mod network;

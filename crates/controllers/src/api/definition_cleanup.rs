@@ -5,12 +5,11 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_kinds::custom::{self, CLEANUP_FINALIZER, DEFINITIONS};
 use xebec_model::ConditionStatus::{False, True};
-use xebec_model::object::metadata;
 use xebec_model::{ResourceScope, custom_resource_definition as crd};
 
-use crate::api::garbage_collector::without_finalizer;
 use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
+use crate::finalizers::{has_finalizer, without_finalizer};
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
@@ -35,7 +34,7 @@ impl Controller for DefinitionCleanup {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let found = view.get(DEFINITIONS, "", &key.name).filter(Object::is_terminating);
-        if let Some(old) = found.filter(|found| metadata::FINALIZERS.get(found).contains(CLEANUP_FINALIZER)) {
+        if let Some(old) = found.filter(|found| has_finalizer(found, CLEANUP_FINALIZER)) {
             clean_up(view, &old, now, &mut plan);
         }
         plan

@@ -19,6 +19,7 @@ use xebec_model::object::metadata;
 use xebec_model::{OwnerReference, owner_reference};
 
 use crate::controller::{Controller, ObjectKey};
+use crate::finalizers::{has_finalizer, without_finalizer};
 use crate::owner::{owner_references, without_owner};
 use crate::plan::Plan;
 use crate::view::ClusterView;
@@ -93,17 +94,6 @@ fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
         has_finalizer(&owner, FOREGROUND).then(|| ObjectKey::from_object(&resource, &owner))
     });
     keys.collect()
-}
-
-fn has_finalizer(object: &Object, finalizer: &str) -> bool {
-    metadata::FINALIZERS.get(object).contains(finalizer)
-}
-
-pub(crate) fn without_finalizer(object: &Object, finalizer: &str) -> Object {
-    let others = metadata::FINALIZERS.get(object).filter(|other| *other != finalizer);
-    let mut updated = object.clone();
-    metadata::FINALIZERS.set_or_omit(&mut updated, others.collect::<Vec<_>>());
-    updated
 }
 
 /// Deletes an object if none of its owners exists. Otherwise removes the references to owners that

@@ -8,11 +8,11 @@ use ipnet::Ipv4Net;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::ConditionStatus::{False, True};
-use xebec_model::object::metadata;
 use xebec_model::{node, node_address, service_cidr};
 
 use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
+use crate::finalizers::{has_finalizer, with_finalizer, without_finalizer};
 use crate::network::ip_address::cluster_ip;
 use crate::plan::Plan;
 use crate::resources::{IP_ADDRESSES, NODES, SERVICE_CIDRS, SERVICES};
@@ -47,22 +47,17 @@ impl Controller for ServiceCidr {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(cidr) = view.get(SERVICE_CIDRS, "", &key.name) else { return plan };
-        let mut new = cidr.clone();
-        let others = metadata::FINALIZERS.get(&cidr).filter(|name| *name != FINALIZER);
-        match (cidr.is_terminating(), metadata::FINALIZERS.get(&cidr).contains(FINALIZER)) {
-            (false, false) => {
-                metadata::FINALIZERS.set(&mut new, others.chain([FINALIZER]).collect::<Vec<_>>())
-            }
+        match (cidr.is_terminating(), has_finalizer(&cidr, FINALIZER)) {
+            (false, false) => plan.update(&cidr, with_finalizer(&cidr, FINALIZER)),
             (true, true) if !is_needed(view, &cidr) => {
-                metadata::FINALIZERS.set_or_omit(&mut new, others.collect::<Vec<_>>())
+                plan.update(&cidr, without_finalizer(&cidr, FINALIZER))
             }
             _ => {
+                let mut new = cidr.clone();
                 conditions::replace(&mut new, &readiness(view, &cidr), now);
                 plan.update_status(&cidr, new);
-                return plan;
             }
         }
-        plan.update(&cidr, new);
         plan
     }
 

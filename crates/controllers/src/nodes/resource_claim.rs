@@ -7,7 +7,6 @@ mod generated_claims;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::object::metadata;
 use xebec_model::pod::{device_claims, node_name};
 use xebec_model::well_known::DEVICE_CLAIM_FINALIZER;
 use xebec_model::{
@@ -16,6 +15,7 @@ use xebec_model::{
 
 pub(crate) use self::generated_claims::generated_name;
 use crate::controller::{Controller, ObjectKey};
+use crate::finalizers::{has_finalizer, without_finalizer};
 use crate::owner::controller_name;
 use crate::plan::Plan;
 use crate::resources::{PODS, RESOURCE_CLAIMS};
@@ -66,10 +66,10 @@ impl Controller for ResourceClaim {
 fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
     let reserved = resource_claim::status::RESERVED_FOR.get(claim);
     let remaining: Vec<_> = reserved.clone().filter(|it| is_in_use_by(view, claim, it)).collect();
-    let has_finalizer = metadata::FINALIZERS.get(claim).contains(DEVICE_CLAIM_FINALIZER);
+    let is_from_scheduler = has_finalizer(claim, DEVICE_CLAIM_FINALIZER);
     let mut new = claim.clone();
     // A claim without the finalizer was not allocated by the scheduler, so its allocation stays.
-    if remaining.is_empty() && has_finalizer && (!reserved.is_empty() || claim.is_terminating()) {
+    if remaining.is_empty() && is_from_scheduler && (!reserved.is_empty() || claim.is_terminating()) {
         resource_claim::status::ALLOCATION.remove(&mut new);
         resource_claim::status::DEVICES.remove(&mut new);
     }
@@ -80,9 +80,7 @@ fn release(view: &dyn ClusterView, claim: &Object, plan: &mut Plan) {
         return;
     }
     if claim.is_terminating() {
-        let others = metadata::FINALIZERS.get(claim).filter(|name| *name != DEVICE_CLAIM_FINALIZER);
-        metadata::FINALIZERS.set_or_omit(&mut new, others.collect::<Vec<_>>());
-        plan.update(claim, new);
+        plan.update(claim, without_finalizer(&new, DEVICE_CLAIM_FINALIZER));
     } else if let Some((name, uid)) = controller_name(claim, "Pod").zip(claim.controller_uid())
         && !may_still_run(view, claim.namespace(), name, uid)
     {

@@ -20,7 +20,6 @@ mod secrets;
 mod task;
 
 use xebec_api::object::Object;
-use xebec_model::object::metadata;
 use xebec_model::{persistent_volume as pv, volume_attachment as attachment};
 
 pub use self::call::{
@@ -31,6 +30,7 @@ pub use self::secrets::CallSecrets;
 pub use self::task::{CsiTask, PreparedCall};
 use super::volume_key;
 use crate::controller::ObjectKey;
+use crate::finalizers;
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, STORAGE_CLASSES, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
 
@@ -113,13 +113,11 @@ fn find_again(view: &dyn CsiView, resource: &str, old: &Object) -> Option<Object
 
 /// A copy of an object that has a finalizer, or that lacks it.
 fn with_finalizer(object: &Object, finalizer: &str, is_present: bool) -> Object {
-    let mut changed = object.clone();
-    if metadata::FINALIZERS.get(object).contains(finalizer) != is_present {
-        let others = metadata::FINALIZERS.get(object).filter(|other| *other != finalizer);
-        metadata::FINALIZERS
-            .set_or_omit(&mut changed, others.chain(is_present.then_some(finalizer)).collect::<Vec<_>>());
+    match (finalizers::has_finalizer(object, finalizer), is_present) {
+        (false, true) => finalizers::with_finalizer(object, finalizer),
+        (true, false) => finalizers::without_finalizer(object, finalizer),
+        _ => object.clone(),
     }
-    changed
 }
 
 /// The update of an object, if it has changed.

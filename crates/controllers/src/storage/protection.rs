@@ -4,7 +4,6 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::object::metadata;
 use xebec_model::pod::node_name;
 use xebec_model::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
 use xebec_model::{VolumePhase, persistent_volume as pv, volume_attachment as attachment};
@@ -12,6 +11,7 @@ use xebec_model::{VolumePhase, persistent_volume as pv, volume_attachment as att
 use super::attach_detach::attachments;
 use super::{claim_keys, pods_of_claim, volume_key};
 use crate::controller::{Controller, ObjectKey};
+use crate::finalizers::{has_finalizer, with_finalizer, without_finalizer};
 use crate::plan::Plan;
 use crate::pods::is_force_deleted;
 use crate::resources::{ATTRIBUTES_CLASSES, PODS, VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES};
@@ -51,17 +51,13 @@ impl Controller for StorageProtection {
             VOLUMES => VOLUME_PROTECTION,
             _ => ATTRIBUTES_CLASS_PROTECTION,
         };
-        let mut finalizers: Vec<&str> = metadata::FINALIZERS.get(&object).collect();
-        match (object.is_terminating(), finalizers.contains(&finalizer)) {
-            (false, false) => finalizers.push(finalizer),
+        match (object.is_terminating(), has_finalizer(&object, finalizer)) {
+            (false, false) => plan.update(&object, with_finalizer(&object, finalizer)),
             (true, true) if !is_used(view, &key.resource, &object) => {
-                finalizers.retain(|other| *other != finalizer)
+                plan.update(&object, without_finalizer(&object, finalizer));
             }
-            _ => return plan,
+            _ => {}
         }
-        let mut changed = object.clone();
-        metadata::FINALIZERS.set_or_omit(&mut changed, finalizers);
-        plan.update(&object, changed);
         plan
     }
 

@@ -17,6 +17,7 @@ use super::placement::registration;
 use super::secrets::CallSecrets;
 use super::task::{PreparedCall, VolumeOperation};
 use super::{CsiView, CsiWork, find_again, is_called, with_finalizer};
+use crate::finalizers::has_finalizer;
 use crate::plan::Plan;
 use crate::resources::{VOLUME_ATTACHMENTS, VOLUMES};
 
@@ -33,7 +34,7 @@ pub(super) fn find_work(view: &dyn CsiView, attachment: &Object) -> Option<CsiWo
     let volume = volume.filter(|volume| pv::spec::csi::DRIVER.get(volume) == driver)?;
     let attachment = attachment.clone();
     if attachment.is_terminating() {
-        let is_due = metadata::FINALIZERS.get(&attachment).contains(&finalizer(driver));
+        let is_due = has_finalizer(&attachment, &finalizer(driver));
         is_due.then(|| VolumeOperation::Detach { attachment, volume }.into_work())
     } else {
         let is_due = !attachment::status::ATTACHED.get(&attachment);

@@ -2,11 +2,11 @@
 //! `CreateVolume` needs it too.
 
 use xebec_api::object::Object;
-use xebec_model::object::metadata;
 use xebec_model::persistent_volume_claim as pvc;
 
 use super::{CsiView, CsiWork, update_work, with_finalizer};
 use crate::controller::ObjectKey;
+use crate::finalizers::has_finalizer;
 use crate::plan::Plan;
 use crate::resources::VOLUME_CLAIMS;
 
@@ -26,7 +26,7 @@ pub(super) fn protect(view: &dyn CsiView, clone: &Object, plan: &mut Plan) {
 }
 
 pub(super) fn is_protected(source: &Object) -> bool {
-    metadata::FINALIZERS.get(source).contains(FINALIZER)
+    has_finalizer(source, FINALIZER)
 }
 
 /// Ends the protection once every clone is bound or gone. So would the driver's sidecars.

@@ -24,6 +24,7 @@ use super::{
     COMPONENT, CsiView, CsiWork, clone_source, delete, find_again, is_called, placement, update_work,
     with_finalizer,
 };
+use crate::finalizers::has_finalizer;
 use crate::plan::Plan;
 use crate::resources::{ATTRIBUTES_CLASSES, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
 use crate::storage::claim_binder::{claim_reference, waits_for_consumer};
@@ -57,7 +58,7 @@ fn find_class_if_due(view: &dyn CsiView, claim: &Object) -> Option<Object> {
     let is_wanted = pvc::spec::VOLUME_NAME.get(claim).is_empty()
         && !claim.is_terminating()
         && (claim.annotation(SELECTED_NODE).is_some() || !waits_for_consumer(&class));
-    let is_due = (is_wanted || metadata::FINALIZERS.get(claim).contains(FINALIZER))
+    let is_due = (is_wanted || has_finalizer(claim, FINALIZER))
         && storage_class::PROVISIONER.get(&class) == driver
         && view.find(VOLUMES, "", &volume_name(claim)).is_none();
     is_due.then_some(class)

@@ -17,6 +17,7 @@ use super::task::{PreparedCall, VolumeOperation};
 use super::{
     COMPONENT, CsiView, CsiWork, attach, claim_key, find_again, is_called, update_work, with_finalizer,
 };
+use crate::finalizers::has_finalizer;
 use crate::plan::Plan;
 use crate::resources::VOLUMES;
 use crate::storage::is_reserved_for;
@@ -45,8 +46,7 @@ pub(super) fn find_work(view: &dyn CsiView, volume: &Object) -> Option<CsiWork> 
     // A terminating volume can get no finalizer. Without a claim to wait for, it goes and its data stays.
     let is_held = is_disposable(volume)
         && (!volume.is_terminating()
-            || (metadata::FINALIZERS.get(volume).contains(FINALIZER)
-                && !pv::spec::claim_ref::UID.get(volume).is_empty()));
+            || (has_finalizer(volume, FINALIZER) && !pv::spec::claim_ref::UID.get(volume).is_empty()));
     if is_held && !is_attached && is_released(view, volume) {
         return Some(VolumeOperation::Delete { volume: volume.clone() }.into_work());
     }

@@ -2,11 +2,11 @@
 
 use xebec_api::object::Object;
 use xebec_kinds::batch::{external_controller, final_condition};
-use xebec_model::object::metadata;
 use xebec_model::owner_reference;
 
 use crate::api::namespace::is_namespace_terminating;
 use crate::controller::ObjectKey;
+use crate::finalizers;
 use crate::owner::find_controller;
 use crate::plan::Plan;
 use crate::resources::{JOBS, NAMESPACES, PODS};
@@ -15,24 +15,16 @@ use crate::view::ClusterView;
 const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 
 pub(super) fn is_tracked(pod: &Object) -> bool {
-    metadata::FINALIZERS.get(pod).contains(FINALIZER)
+    finalizers::has_finalizer(pod, FINALIZER)
 }
 
 pub(super) fn with_finalizer(pod: &Object) -> Object {
-    let mut new = pod.clone();
-    metadata::FINALIZERS.set(&mut new, other_finalizers(pod).chain([FINALIZER]).collect::<Vec<_>>());
-    new
+    finalizers::with_finalizer(pod, FINALIZER)
 }
 
 /// Removes the finalizer, if the pod has it.
 pub(crate) fn release(pod: &Object, plan: &mut Plan) {
-    let mut new = pod.clone();
-    metadata::FINALIZERS.set_or_omit(&mut new, other_finalizers(pod).collect::<Vec<_>>());
-    plan.update(pod, new);
-}
-
-fn other_finalizers(pod: &Object) -> impl Iterator<Item = &str> {
-    metadata::FINALIZERS.get(pod).filter(|finalizer| *finalizer != FINALIZER)
+    plan.update(pod, finalizers::without_finalizer(pod, FINALIZER));
 }
 
 /// Whether the finalizer holds a pod that no Job will count.
