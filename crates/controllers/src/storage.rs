@@ -24,7 +24,7 @@ mod volume_phase;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::storage::claim_names;
-use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc};
+use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc, volume_attachment};
 
 pub(crate) use attach_detach::AttachDetach;
 pub(crate) use attached_volumes::AttachedVolumes;
@@ -80,6 +80,18 @@ fn claim_keys(pod: &Object) -> impl Iterator<Item = ObjectKey> {
 /// The key of the volume with this name, unless the name is empty.
 fn volume_key(name: &str) -> Option<ObjectKey> {
     (!name.is_empty()).then(|| ObjectKey::new(VOLUMES, "", name))
+}
+
+/// The key of the volume that a VolumeAttachment names.
+fn attached_volume_key(attachment: &Object) -> Option<ObjectKey> {
+    volume_key(volume_attachment::spec::source::PERSISTENT_VOLUME_NAME.get(attachment))
+}
+
+/// The key of the claim that a volume's `claimRef` names.
+fn claim_key(volume: &Object) -> ObjectKey {
+    let [namespace, name] =
+        [pv::spec::claim_ref::NAMESPACE, pv::spec::claim_ref::NAME].map(|field| field.get(volume));
+    ObjectKey::new(VOLUME_CLAIMS, namespace, name)
 }
 
 fn object_keys(resource: &str, objects: &[Object]) -> Vec<ObjectKey> {

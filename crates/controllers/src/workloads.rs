@@ -18,6 +18,10 @@ use xebec_api::object::Object;
 use xebec_model::field::IntOrString;
 use xebec_model::workload;
 
+use crate::hash::{Fnv, suffix};
+use crate::plan::Plan;
+use crate::resources::PODS;
+
 /// `spec.replicas`. 1 if absent.
 pub(crate) fn replicas(workload: &Object) -> i64 {
     workload::spec::REPLICAS.find(workload).unwrap_or(1)
@@ -33,10 +37,31 @@ pub(crate) fn revision_history_limit(workload: &Object) -> usize {
     usize::try_from(workload::spec::REVISION_HISTORY_LIMIT.find(workload).unwrap_or(10)).unwrap_or(usize::MAX)
 }
 
+/// The hash of a template's text. It includes the workload's collision count.
+fn hash_template(workload: &Object, template: &str) -> String {
+    let mut hash = Fnv::default();
+    hash.write(template.as_bytes());
+    if let Some(count) = workload::status::COLLISION_COUNT.find(workload) {
+        hash.write(&count.to_be_bytes());
+    }
+    suffix(hash.finish(), 10)
+}
+
 /// Counts a name collision, which changes the hash of the template.
 pub(crate) fn increase_collision_count(workload: &mut Object) {
     let count = workload::status::COLLISION_COUNT.get(workload);
     workload::status::COLLISION_COUNT.set(workload, count + 1);
+}
+
+/// Deletes a pod, and records that as an event of its owner.
+fn delete_pod(component: &'static str, owner: &Object, pod: &Object, plan: &mut Plan) {
+    plan.delete(PODS, pod);
+    plan.record(component, owner, "SuccessfulDelete", format!("Deleted pod: {}", pod.name()));
+}
+
+/// The number of items, in the type of a spec's counts.
+fn count(items: impl Iterator) -> i64 {
+    i64::try_from(items.count()).unwrap_or(i64::MAX)
 }
 
 /// The direction in which a percentage is rounded to whole pods.

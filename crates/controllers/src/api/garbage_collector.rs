@@ -24,7 +24,7 @@ use crate::owner::{owner_references, without_owner};
 use crate::plan::Plan;
 use crate::view::ClusterView;
 
-use owners::{OwnerState, referenced_resource, storage_name};
+use owners::{OwnerState, referenced_resource};
 
 const FOREGROUND: &str = "foregroundDeletion";
 const ORPHAN: &str = "orphan";
@@ -52,7 +52,9 @@ impl Controller for GarbageCollector {
                 view.owned_by(object.uid()).iter().filter_map(|dependent| object_key(view, dependent)),
             );
         }
-        if gone || owner_references(object).any(|reference| !blocks_owner_deletion(reference)) {
+        if gone
+            || owner_references(object).any(|reference| !owner_reference::BLOCK_OWNER_DELETION.get(reference))
+        {
             keys.extend(waiting_owners(view, object));
         }
         keys
@@ -83,7 +85,8 @@ impl Controller for GarbageCollector {
 }
 
 fn object_key(view: &dyn ClusterView, object: &Object) -> Option<ObjectKey> {
-    Some(ObjectKey::from_object(&storage_name(view, object)?, object))
+    let resource = view.kinds().stored_by_kind(object.api_version(), object.kind())?.storage_name();
+    Some(ObjectKey::from_object(&resource, object))
 }
 
 fn waiting_owners(view: &dyn ClusterView, object: &Object) -> Vec<ObjectKey> {
@@ -171,13 +174,8 @@ fn blocks(dependent: &Object, owner: &Object) -> bool {
     in_scope
         && owner_references(dependent).any(|reference| {
             let names_owner = owner_reference::UID.find(reference) == Some(owner.uid());
-            names_owner && blocks_owner_deletion(reference)
+            names_owner && owner_reference::BLOCK_OWNER_DELETION.get(reference)
         })
-}
-
-/// Whether the reference has `blockOwnerDeletion`.
-fn blocks_owner_deletion(reference: &OwnerReference) -> bool {
-    owner_reference::BLOCK_OWNER_DELETION.get(reference)
 }
 
 /// Whether an object is terminating and waits for its dependents.

@@ -50,9 +50,8 @@ impl Controller for Namespace {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let mut namespaces = view.list(NAMESPACES, None);
-        namespaces.retain(Object::is_terminating);
-        namespaces.iter().map(|namespace| ObjectKey::from_object(NAMESPACES, namespace)).collect()
+        let terminating = view.scan(NAMESPACES, None).filter(Object::is_terminating);
+        terminating.map(|namespace| ObjectKey::from_object(NAMESPACES, &namespace)).collect()
     }
 }
 

@@ -70,7 +70,7 @@ impl Controller for StorageMigration {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.names(MIGRATIONS).into_iter().map(|name| ObjectKey::new(MIGRATIONS, "", name)).collect()
+        view.object_keys(MIGRATIONS)
     }
 }
 

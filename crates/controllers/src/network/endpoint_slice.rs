@@ -105,11 +105,9 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
         }
         if by_ports.is_empty() {
             let ports = port_groups::numbered_ports(service);
-            contents.insert((family, ports.to_string()), (ports, Vec::new()));
+            contents.insert((family, ports.to_string()), PortGroup { ports, endpoints: Vec::new() });
         }
-        for (text, PortGroup { ports, endpoints }) in by_ports {
-            contents.insert((family, text), (ports, endpoints));
-        }
+        contents.extend(by_ports.into_iter().map(|(text, group)| ((family, text), group)));
     }
     slices.write(view, contents, plan);
 }

@@ -62,16 +62,12 @@ impl Controller for IpAddress {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        address_keys(view).chain(view.object_keys(SERVICES)).collect()
+        [IP_ADDRESSES, SERVICES].into_iter().flat_map(|resource| view.object_keys(resource)).collect()
     }
 }
 
 pub(crate) fn cluster_ip(service: &Object) -> Option<Ipv4Addr> {
     service::spec::CLUSTER_IP.get(service).parse().ok()
-}
-
-fn address_keys(view: &dyn ClusterView) -> impl Iterator<Item = ObjectKey> {
-    view.names(IP_ADDRESSES).into_iter().map(|name| ObjectKey::new(IP_ADDRESSES, "", name))
 }
 
 fn is_managed(address: &Object) -> bool {

@@ -52,7 +52,7 @@ impl Controller for RouteBudget {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.names(NAMESPACES).into_iter().map(|name| ObjectKey::new(NAMESPACES, "", name)).collect()
+        view.object_keys(NAMESPACES)
     }
 }
 

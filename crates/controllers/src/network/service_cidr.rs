@@ -62,7 +62,7 @@ impl Controller for ServiceCidr {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.names(SERVICE_CIDRS).into_iter().map(|name| ObjectKey::new(SERVICE_CIDRS, "", name)).collect()
+        view.object_keys(SERVICE_CIDRS)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Frees the names of a StatefulSet's pods on a node that has fenced itself. The node's other pods may still run.
 //!
-//! The mark ends when the node is heard again. Both happen under one key, so no deletion is under way when
-//! the node gets its lease back.
+//! The controller also removes the taint `xebec.io/fenced` when the node's heartbeats resume. One key does
+//! both, so no deletion of a pod is under way when the node gets its lease back.
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
@@ -41,7 +41,7 @@ impl Controller for FencedNodes {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(node) = view.get(NODES, "", &key.name) else { return plan };
-        if node_health::is_heard(view, &node, now) {
+        if node_health::is_heard(view, node.name(), now) {
             plan.update(&node, without_mark(node.clone()));
         } else if node_health::is_fenced(&node) {
             delete_pods(view, &node, now, &mut plan);

@@ -36,12 +36,8 @@ fn time_since(time: Timestamp, now: Timestamp) -> Duration {
     Duration::try_from(now.duration_since(time)).unwrap_or_default()
 }
 
-/// Whether the node's heartbeats arrive now.
-pub(crate) fn is_heard(view: &dyn ClusterView, node: &Object, now: Timestamp) -> bool {
-    has_recent_heartbeat(view, node.name(), now)
-}
-
-fn has_recent_heartbeat(view: &dyn ClusterView, node: &str, now: Timestamp) -> bool {
+/// Whether the heartbeats of the node with this name arrive now.
+pub(crate) fn is_heard(view: &dyn ClusterView, node: &str, now: Timestamp) -> bool {
     view.last_seen(node).is_some_and(|seen| time_since(seen, now) < RECENT_HEARTBEAT)
 }
 
@@ -60,7 +56,7 @@ pub(crate) fn healthy_peers<'a>(
     now: Timestamp,
 ) -> impl Iterator<Item = Object> + 'a {
     let others = std::iter::once(NODES).flat_map(move |resource| view.names(resource));
-    let heard = others.filter(move |name| name != node.name() && has_recent_heartbeat(view, name, now));
+    let heard = others.filter(move |name| name != node.name() && is_heard(view, name, now));
     heard.filter_map(move |name| view.get(NODES, "", &name)).filter(is_ready)
 }
 

@@ -98,7 +98,7 @@ fn update_ready_condition(view: &dyn ClusterView, node: &mut Object, timed_out: 
         conditions::set(node, &condition, now);
     }
     let marked = unknown && conditions::reason(node, "Ready") == HEARTBEAT_LOST;
-    if !timed_out && marked && node_health::is_heard(view, node, now) {
+    if !timed_out && marked && node_health::is_heard(view, node.name(), now) {
         let message = "the node's agent resumed its heartbeats".to_owned();
         let condition = NewCondition { kind: "Ready", status: True, reason: "KubeletReady", message };
         conditions::set(node, &condition, now);

@@ -15,7 +15,7 @@ use xebec_model::{
     volume_attachment as attachment,
 };
 
-use super::{claim_keys, pods_of_volume, volume_key};
+use super::{attached_volume_key, claim_keys, pods_of_volume, volume_key};
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::node_health::{is_fenced, is_out_of_service};
 use crate::plan::Plan;
@@ -34,18 +34,15 @@ impl Controller for AttachDetach {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let of_attachment = |attachment: &Object| {
-            volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(attachment))
-        };
         match resource {
             VOLUMES => vec![ObjectKey::from_object(resource, object)],
             VOLUME_CLAIMS => volume_key(pvc::spec::VOLUME_NAME.get(object)).into_iter().collect(),
-            VOLUME_ATTACHMENTS => of_attachment(object).into_iter().collect(),
+            VOLUME_ATTACHMENTS => attached_volume_key(object).into_iter().collect(),
             PODS if node_name(object).is_some() => volume_keys(view, object),
             NODES => {
                 let attached = view.linked(&StorageLink::AttachmentsOnNode(object.name().into()));
                 let wanted = view.pods_on(object.name()).into_iter().flat_map(|pod| volume_keys(view, &pod));
-                attached.iter().filter_map(of_attachment).chain(wanted).collect()
+                attached.iter().filter_map(attached_volume_key).chain(wanted).collect()
             }
             CSI_DRIVERS => self.initial_keys(view),
             _ => Vec::new(),
@@ -86,7 +83,7 @@ impl Controller for AttachDetach {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.names(VOLUMES).iter().filter_map(|name| volume_key(name)).collect()
+        view.object_keys(VOLUMES)
     }
 }
 

@@ -54,7 +54,7 @@ impl Controller for AttachedVolumes {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.names(NODES).into_iter().map(|name| ObjectKey::new(NODES, "", name)).collect()
+        view.object_keys(NODES)
     }
 }
 

@@ -15,7 +15,7 @@ use xebec_model::{
 };
 
 use super::claim_events::{COMPONENT, warn};
-use super::{claim_keys, expansion, is_reserved_for, object_keys, provisioning};
+use super::{claim_key, claim_keys, expansion, is_reserved_for, object_keys, provisioning};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{CSI_DRIVERS, EVENTS, NODES, PODS, STORAGE_CLASSES, VOLUME_CLAIMS, VOLUMES};
@@ -42,9 +42,7 @@ impl Controller for ClaimBinder {
                         Vec::new()
                     }
                     "" => linked(StorageLink::UnboundClaims(class.into())),
-                    name => {
-                        vec![ObjectKey::new(VOLUME_CLAIMS, pv::spec::claim_ref::NAMESPACE.get(object), name)]
-                    }
+                    _ => vec![claim_key(object)],
                 };
                 [takers, linked(StorageLink::ClaimsOfVolume(name()))].concat()
             }
@@ -90,7 +88,7 @@ impl Controller for ClaimBinder {
     }
 }
 
-/// A claim that still waits says so again.
+/// Whether this is a claim's event that no longer exists. If the claim still waits, it gets the event again.
 fn is_expired_claim_event(view: &dyn ClusterView, event: &Object) -> bool {
     event::involved_object::KIND.get(event) == "PersistentVolumeClaim"
         && view.get(EVENTS, event.namespace(), event.name()).is_none()
@@ -149,7 +147,7 @@ fn bind(claim: &Object, volume: &Object, plan: &mut Plan) {
     assert!(named.is_empty() || named == volume.name(), "a claim never gets another volume");
     reserve(volume, claim, plan);
     let mut bound = claim.clone();
-    if pvc::spec::VOLUME_NAME.get(claim).is_empty() {
+    if named.is_empty() {
         pvc::spec::VOLUME_NAME.set(&mut bound, volume.name());
         metadata::ANNOTATIONS.insert(&mut bound, BOUND_BY_CONTROLLER, "yes");
     }

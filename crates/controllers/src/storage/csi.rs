@@ -20,7 +20,6 @@ mod secrets;
 mod task;
 
 use xebec_api::object::Object;
-use xebec_model::{persistent_volume as pv, volume_attachment as attachment};
 
 pub use self::call::{
     AccessMode, CallFailure, CreatedVolume, CsiAnswer, CsiRequest, DriverCapabilities, FailureKind,
@@ -28,7 +27,7 @@ pub use self::call::{
 };
 pub use self::secrets::CallSecrets;
 pub use self::task::{CsiTask, PreparedCall};
-use super::volume_key;
+use super::{attached_volume_key, claim_key};
 use crate::controller::ObjectKey;
 use crate::finalizers;
 use crate::plan::Plan;
@@ -68,7 +67,7 @@ pub fn affected_keys(view: &dyn CsiView, resource: &str, object: &Object) -> Vec
         CSI_DRIVERS => {
             return [VOLUME_ATTACHMENTS, VOLUME_CLAIMS, VOLUMES].map(|all| view.keys(all, None)).concat();
         }
-        VOLUME_ATTACHMENTS => volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)),
+        VOLUME_ATTACHMENTS => attached_volume_key(object),
         STORAGE_CLASSES => return view.keys(VOLUME_CLAIMS, None),
         VOLUME_CLAIMS => clone_source::key(object),
         VOLUMES => Some(claim_key(object)),
@@ -96,14 +95,6 @@ pub(super) fn wants_calls(driver: &Object) -> bool {
 
 fn is_called(view: &dyn CsiView, driver: &str) -> bool {
     view.find(CSI_DRIVERS, "", driver).as_ref().is_some_and(wants_calls)
-}
-
-fn claim_key(volume: &Object) -> ObjectKey {
-    ObjectKey::new(
-        VOLUME_CLAIMS,
-        pv::spec::claim_ref::NAMESPACE.get(volume),
-        pv::spec::claim_ref::NAME.get(volume),
-    )
 }
 
 /// The newest version of an object, unless it is gone or replaced.

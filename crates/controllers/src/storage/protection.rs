@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::pod::node_name;
 use xebec_model::storage::{ATTRIBUTES_CLASS_PROTECTION, CLAIM_PROTECTION, VOLUME_PROTECTION};
-use xebec_model::{VolumePhase, persistent_volume as pv, volume_attachment as attachment};
+use xebec_model::{VolumePhase, persistent_volume as pv};
 
 use super::attach_detach::attachments;
-use super::{claim_keys, pods_of_claim, volume_key};
+use super::{attached_volume_key, claim_keys, pods_of_claim};
 use crate::controller::{Controller, ObjectKey};
 use crate::finalizers::{has_finalizer, with_finalizer, without_finalizer};
 use crate::plan::Plan;
@@ -29,14 +29,11 @@ impl Controller for StorageProtection {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             PODS => claim_keys(object).collect(),
-            VOLUME_ATTACHMENTS => {
-                volume_key(attachment::spec::source::PERSISTENT_VOLUME_NAME.get(object)).into_iter().collect()
-            }
+            VOLUME_ATTACHMENTS => attached_volume_key(object).into_iter().collect(),
             // All classes are checked, because the one that the object used before is not known. There are
             // few.
             VOLUME_CLAIMS | VOLUMES | ATTRIBUTES_CLASSES => {
-                let classes = view.names(ATTRIBUTES_CLASSES).into_iter();
-                let classes = classes.map(|name| ObjectKey::new(ATTRIBUTES_CLASSES, "", name));
+                let classes = view.object_keys(ATTRIBUTES_CLASSES).into_iter();
                 classes.chain([ObjectKey::from_object(resource, object)]).collect()
             }
             _ => Vec::new(),

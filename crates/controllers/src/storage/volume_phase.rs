@@ -10,7 +10,7 @@ use xebec_model::storage::{BOUND_BY_CONTROLLER, PROVISIONED_BY};
 use xebec_model::{ReclaimPolicy, VolumePhase, persistent_volume as pv, persistent_volume_claim as pvc};
 
 use super::claim_events::COMPONENT;
-use super::{claim_of_volume, object_keys, volume_key};
+use super::{claim_of_volume, object_keys};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{VOLUME_CLAIMS, VOLUMES};
@@ -64,7 +64,7 @@ impl Controller for VolumePhases {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.names(VOLUMES).iter().filter_map(|name| volume_key(name)).collect()
+        view.object_keys(VOLUMES)
     }
 }
 

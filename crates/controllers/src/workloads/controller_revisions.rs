@@ -8,7 +8,6 @@ use xebec_model::well_known::CHANGE_CAUSE;
 use xebec_model::{controller_revision, workload};
 use xebec_schema::{equality, schema_table};
 
-use crate::hash::{Fnv, suffix};
 use crate::owner::{candidates, claim, set_dependent_metadata};
 use crate::plan::Plan;
 use crate::resources::CONTROLLER_REVISIONS;
@@ -20,13 +19,8 @@ pub(crate) const HASH_LABEL: &str = "controller-revision-hash";
 
 /// The hash of the set's template. It includes the collision count.
 pub(crate) fn template_hash(set: &Object) -> String {
-    let mut hash = Fnv::default();
     let template = workload::spec::TEMPLATE.json(set).map(ToString::to_string).unwrap_or_default();
-    hash.write(template.as_bytes());
-    if let Some(count) = workload::status::COLLISION_COUNT.find(set) {
-        hash.write(&count.to_be_bytes());
-    }
-    suffix(hash.finish(), 10)
+    workloads::hash_template(set, &template)
 }
 
 /// The template hash of a pod or revision.

@@ -125,7 +125,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
     pods_of_deleted_nodes
         .iter()
         .filter(|pod| pod::node_name(pod).is_none() && !pod.is_terminating())
-        .for_each(|pod| delete_pod(set, pod, plan));
+        .for_each(|pod| workloads::delete_pod(COMPONENT, set, pod, plan));
     let rollout = RolloutContext::new(set, hash_label(&revision), now);
     for node_pods in nodes_by_name.values_mut() {
         // The key of their node deletes them.
@@ -176,11 +176,6 @@ impl<'a> RolloutContext<'a> {
     fn is_available(&self, pod: &Object) -> bool {
         pods::time_until_available(pod, self.min_ready, self.now).is_some_and(|wait| wait.is_zero())
     }
-}
-
-fn delete_pod(set: &Object, pod: &Object, plan: &mut Plan) {
-    plan.delete(PODS, pod);
-    plan.record(COMPONENT, set, "SuccessfulDelete", format!("Deleted pod: {}", pod.name()));
 }
 
 /// Writes the status. `new` may already contain some changes.

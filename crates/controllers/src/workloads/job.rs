@@ -35,6 +35,7 @@ use crate::owner::{candidates, claim, owner_selector};
 use crate::plan::Plan;
 use crate::resources::{JOBS, PODS};
 use crate::view::ClusterView;
+use crate::workloads::delete_pod;
 use crate::workloads::pod_creation::{self, MAX_PODS_PER_PLAN};
 use crate::workloads::replica_set::owner_keys;
 use crate::{conditions, pods};
@@ -93,10 +94,11 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, job: &Object, now: Timestamp, p
     let recorded = job_status::update(&progress, verdict.as_ref(), now, plan);
     recorded.iter().for_each(|pod| tracking::release(pod.object, plan));
     if verdict.is_some() {
-        // The others wait for a later plan, since their deletion would change how they count.
+        // Only pods that the status has recorded are deleted now. Deleting the others would change how they
+        // count, so they wait for a later plan.
         let released = pods.iter().filter(|pod| !pod.is_tracked).chain(recorded);
         let active = released.filter(|pod| pod.is_active()).take(MAX_PODS_PER_PLAN);
-        return active.for_each(|pod| delete_pod(job, pod, plan));
+        return active.for_each(|pod| delete_pod(COMPONENT, job, pod.object, plan));
     }
     if let Some(deadline) = verdict::deadline(job) {
         plan.requeue_at(deadline, now);
@@ -109,7 +111,7 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, job: &Object, now: Timestamp, p
     for pod in surplus.iter().take(MAX_PODS_PER_PLAN) {
         // Without the finalizer, the deletion is no failure.
         tracking::release(pod.object, plan);
-        delete_pod(job, pod, plan);
+        delete_pod(COMPONENT, job, pod.object, plan);
     }
     if surplus.is_empty() && parallelism::count_missing(&progress) > 0 {
         let allowed = pod_creation::allowed_count(view, key, COMPONENT, job, &owned, plan);
@@ -139,18 +141,9 @@ fn create_pods(job: &Object, pods: impl Iterator<Item = Object>, rejection: Opti
     }
 }
 
-fn delete_pod(job: &Object, pod: &JobPod<'_>, plan: &mut Plan) {
-    plan.delete(PODS, pod.object);
-    plan.record(COMPONENT, job, "SuccessfulDelete", format!("Deleted pod: {}", pod.object.name()));
-}
-
 /// `None` stands for never, as does a time beyond the calendar.
 fn add_seconds(start: Option<Timestamp>, seconds: Option<i64>) -> Option<Timestamp> {
     start?.checked_add(SignedDuration::from_secs(seconds?)).ok()
-}
-
-fn count(items: impl Iterator) -> i64 {
-    i64::try_from(items.count()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

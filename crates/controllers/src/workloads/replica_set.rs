@@ -105,8 +105,7 @@ pub(crate) fn sync(
     } else if !set.is_terminating() && active.len() > desired {
         let surplus = (active.len() - desired).min(MAX_PODS_PER_PLAN);
         for pod in scale_down::pods_to_delete(view, set, &mut active, surplus) {
-            plan.delete(PODS, &pod);
-            plan.record(component, set, "SuccessfulDelete", format!("Deleted pod: {}", pod.name()));
+            workloads::delete_pod(component, set, &pod, plan);
         }
     }
     update_status(set, &active, None, now, plan);
@@ -127,12 +126,11 @@ fn update_status(
         plan.requeue(*soonest);
     }
     let labeled = active.iter().filter(|pod| has_template_labels(set, pod)).count();
-    let count = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
     let mut new = set.clone();
-    status::REPLICAS.set(&mut new, count(active.len()));
-    status::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, count(labeled));
-    status::READY_REPLICAS.set_or_omit(&mut new, count(waits.len()));
-    status::AVAILABLE_REPLICAS.set_or_omit(&mut new, count(available));
+    status::REPLICAS.set(&mut new, active.len());
+    status::FULLY_LABELED_REPLICAS.set_or_omit(&mut new, labeled);
+    status::READY_REPLICAS.set_or_omit(&mut new, waits.len());
+    status::AVAILABLE_REPLICAS.set_or_omit(&mut new, available);
     status::OBSERVED_GENERATION.set_or_omit(&mut new, set.generation());
     match create_error {
         Some(message) => {

@@ -66,16 +66,7 @@ pub(super) fn referenced_resource(
     view: &dyn ClusterView,
     reference: &OwnerReference,
 ) -> Option<(String, bool)> {
-    resource_for_kind(view, owner_reference::API_VERSION.get(reference), owner_reference::KIND.get(reference))
-}
-
-/// The storage name of an object's kind.
-pub(super) fn storage_name(view: &dyn ClusterView, object: &Object) -> Option<String> {
-    resource_for_kind(view, object.api_version(), object.kind()).map(|(resource, _)| resource)
-}
-
-fn resource_for_kind(view: &dyn ClusterView, api_version: &str, kind: &str) -> Option<(String, bool)> {
-    let kinds = view.kinds();
-    let row = kinds.stored_by_kind(api_version, kind)?;
+    let (kinds, api_version) = (view.kinds(), owner_reference::API_VERSION.get(reference));
+    let row = kinds.stored_by_kind(api_version, owner_reference::KIND.get(reference))?;
     Some((row.storage_name(), row.namespaced))
 }

@@ -15,7 +15,7 @@ use xebec_model::{
 
 use super::port_groups::protocol_or_tcp;
 use super::slices::{SliceContents, SliceSet};
-use super::{IpFamily, MANAGED_BY};
+use super::{IpFamily, MANAGED_BY, PortGroup};
 use crate::controller::{Controller, ObjectKey};
 use crate::network::endpoints::is_generated;
 use crate::plan::Plan;
@@ -88,7 +88,8 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
         }
         for (family, members) in by_family {
             let entry = contents.entry((family, ports.to_string()));
-            entry.or_insert_with(|| (ports.clone(), Vec::new())).1.extend(members);
+            let group = entry.or_insert_with(|| PortGroup { ports: ports.clone(), endpoints: Vec::new() });
+            group.endpoints.extend(members);
         }
     }
     contents

@@ -6,14 +6,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
 use xebec_api::json_size::{object_tree_bytes, tree_bytes};
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{Endpoint, endpoint, endpoint_slice};
 
-use super::{IpFamily, MANAGED_BY};
+use super::{IpFamily, MANAGED_BY, PortGroup};
 use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -31,9 +30,8 @@ const MAX_REPEATED_BYTES: usize = 64 << 20;
 /// Identifies an endpoint by its address and the uid of its pod.
 type EndpointIdentity = (String, String);
 
-/// The desired endpoints. The key is the IP family and the ports as text. The value is the ports
-/// and the endpoints.
-pub(super) type SliceContents = BTreeMap<(IpFamily, String), (Value, Vec<Endpoint>)>;
+/// The desired endpoints, by their IP family and their ports as text.
+pub(super) type SliceContents = BTreeMap<(IpFamily, String), PortGroup>;
 
 /// The EndpointSlices of one owner.
 pub(super) struct SliceSet<'a> {
@@ -57,7 +55,7 @@ impl SliceSet<'_> {
             managed.map(|slice| (slice.name().to_owned(), slice)).collect();
         let metadata_bytes = object_tree_bytes(&self.slice_metadata(None, ""));
         let (mut count, mut repeated_bytes) = (0, 0);
-        'groups: for ((family, ports_key), (ports, endpoints)) in contents {
+        'groups: for ((family, ports_key), PortGroup { ports, endpoints }) in contents {
             let name = |index: usize| self.name(family, &ports_key, index);
             let members = |index: usize| Some((index, identities(stored.get(&name(index))?)));
             let members = (0..=stored.len()).filter_map(members).collect();

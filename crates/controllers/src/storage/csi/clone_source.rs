@@ -29,7 +29,7 @@ pub(super) fn is_protected(source: &Object) -> bool {
     has_finalizer(source, FINALIZER)
 }
 
-/// Ends the protection once every clone is bound or gone. So would the driver's sidecars.
+/// Ends the protection once every clone is bound or gone, as the driver's sidecars would.
 pub(super) fn find_work(view: &dyn CsiView, source: &Object) -> Option<CsiWork> {
     is_protected(source).then_some(())?;
     let source_key = Some(ObjectKey::from_object(VOLUME_CLAIMS, source));

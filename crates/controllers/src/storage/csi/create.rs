@@ -216,7 +216,8 @@ fn report_failure(
     let Some(claim) = find_again(view, VOLUME_CLAIMS, claim) else { return };
     match failure.kind {
         FailureKind::Uncertain => return,
-        // An earlier call may have been uncertain. But the Secret of a namespace that is deleted never returns.
+        // The finalizer stays, because an earlier call may have created a volume. A terminating claim loses
+        // it all the same: if its namespace is being deleted, the Secret that the call needs never returns.
         FailureKind::Invalid if !claim.is_terminating() => return,
         _ => {}
     }

@@ -52,7 +52,7 @@ pub(super) fn find_work(view: &dyn CsiView, volume: &Object) -> Option<CsiWork> 
     }
     let mut changed = with_finalizer(volume, FINALIZER, is_held);
     if !is_attached {
-        // The driver's attacher has left this one, if it ever ran.
+        // If the driver's attacher sidecar ever ran, it has left its own finalizer on the volume.
         changed = with_finalizer(&changed, &attach::finalizer(driver), false);
     }
     update_work(volume, changed)

@@ -7,7 +7,7 @@ use xebec_model::object::metadata;
 use xebec_model::pod;
 
 use super::placement::{self, Placement, PlacementRules};
-use super::{COMPONENT, RolloutContext, delete_pod, rolling_update};
+use super::{COMPONENT, RolloutContext, rolling_update};
 use crate::api::namespace::is_namespace_terminating;
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
@@ -17,6 +17,7 @@ use crate::pods;
 use crate::resources::{DAEMON_SETS, PODS};
 use crate::view::ClusterView;
 use crate::workloads::controller_revisions::{self, hash_label};
+use crate::workloads::delete_pod;
 
 /// A node's placement and the set's pods on it.
 pub(super) struct NodePods {
@@ -79,7 +80,7 @@ pub(super) fn sync(
     owned.retain(|pod| pod.namespace() == set.namespace() && is_selected(pod));
     let mut node_pods = NodePods::new(PlacementRules::new(set).for_node(node), owned);
     delete_failed_pods(&rollout, node.name(), &node_pods, plan);
-    node_pods.take_surplus(&rollout).iter().for_each(|pod| delete_pod(set, pod, plan));
+    node_pods.take_surplus(&rollout).iter().for_each(|pod| delete_pod(COMPONENT, set, pod, plan));
     if node_pods.placement == Placement::Run && node_pods.pods.is_empty() {
         create_pods(view, key, &rollout, &[node.name().to_owned()], plan);
     }

@@ -6,7 +6,7 @@ use xebec_model::node_affinity::NodeAffinity;
 use xebec_model::object::metadata;
 use xebec_model::pod::is_host_network;
 use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_AFFINITY;
-use xebec_model::taint::{Toleration, taints, tolerations};
+use xebec_model::taint::{NOT_READY, Toleration, UNREACHABLE, taints, tolerations};
 use xebec_model::{
     TaintEffect, TolerationSpec, node_selector, node_selector_requirement, node_selector_term, pod,
 };
@@ -28,8 +28,8 @@ pub(super) enum Placement {
 
 /// Tolerations that every daemon pod has, as in Kubernetes.
 const DEFAULT_TOLERATIONS: [(&str, TaintEffect); 6] = [
-    ("node.kubernetes.io/not-ready", TaintEffect::NoExecute),
-    ("node.kubernetes.io/unreachable", TaintEffect::NoExecute),
+    (NOT_READY, TaintEffect::NoExecute),
+    (UNREACHABLE, TaintEffect::NoExecute),
     ("node.kubernetes.io/disk-pressure", TaintEffect::NoSchedule),
     ("node.kubernetes.io/memory-pressure", TaintEffect::NoSchedule),
     ("node.kubernetes.io/pid-pressure", TaintEffect::NoSchedule),
@@ -69,16 +69,14 @@ impl PlacementRules {
             }
             match taint.effect {
                 TaintEffect::NoExecute => return Placement::Evict,
-                TaintEffect::NoSchedule if !is_readiness_taint(&taint.key) => placement = Placement::Keep,
+                TaintEffect::NoSchedule if !matches!(taint.key.as_str(), NOT_READY | UNREACHABLE) => {
+                    placement = Placement::Keep
+                }
                 _ => {}
             }
         }
         placement
     }
-}
-
-fn is_readiness_taint(key: &str) -> bool {
-    matches!(key, "node.kubernetes.io/not-ready" | "node.kubernetes.io/unreachable")
 }
 
 fn add_default_tolerations(pod: &mut Object) {

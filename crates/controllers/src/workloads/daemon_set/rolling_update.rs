@@ -12,9 +12,9 @@ use xebec_model::{DaemonSetUpdateType, pod};
 
 use super::node_pods::NodePods;
 use super::placement::Placement;
-use super::{RolloutContext, delete_pod};
+use super::{COMPONENT, RolloutContext};
 use crate::plan::Plan;
-use crate::workloads::{self, Rounding};
+use crate::workloads::{self, Rounding, count, delete_pod};
 
 fn is_rolling(set: &Object) -> bool {
     !spec::update_strategy::TYPE.is(set, DaemonSetUpdateType::OnDelete)
@@ -52,10 +52,6 @@ fn eligible_nodes(nodes_by_name: &mut BTreeMap<String, NodePods>) -> Vec<(&Strin
     nodes_by_name.iter_mut().filter(|(_, node_pods)| node_pods.placement == Placement::Run).collect()
 }
 
-fn to_i64(count: usize) -> i64 {
-    i64::try_from(count).unwrap_or(i64::MAX)
-}
-
 /// Deletes old pods: all that are unavailable, and as many available ones as `maxUnavailable`
 /// allows.
 fn delete_then_create(
@@ -68,8 +64,8 @@ fn delete_then_create(
     let unavailable = nodes
         .iter()
         .filter(|(_, node_pods)| !node_pods.active_pod().is_some_and(|pod| rollout.is_available(pod)));
-    let mut allowed = workloads::int_or_percent(limit, "1", to_i64(nodes.len()), Rounding::Up).max(1)
-        - to_i64(unavailable.count());
+    let mut allowed =
+        workloads::int_or_percent(limit, "1", count(nodes.iter()), Rounding::Up).max(1) - count(unavailable);
     for (_, node_pods) in nodes {
         let Some(pod) = node_pods.active_pod().filter(|pod| !rollout.is_current(pod)).cloned() else {
             continue;
@@ -92,7 +88,7 @@ fn create_then_delete(
     plan: &mut Plan,
 ) -> Vec<String> {
     let nodes = eligible_nodes(nodes_by_name);
-    let mut surge_left = max_surge(rollout.set, to_i64(nodes.len()));
+    let mut surge_left = max_surge(rollout.set, count(nodes.iter()));
     let (mut to_create, mut waiting) = (Vec::new(), Vec::new());
     for (node, node_pods) in nodes {
         let active = || node_pods.pods.iter().filter(|pod| pod::is_active(pod));
@@ -113,6 +109,6 @@ fn create_then_delete(
 }
 
 fn delete_old_pod(rollout: &RolloutContext<'_>, node_pods: &mut NodePods, pod: &Object, plan: &mut Plan) {
-    delete_pod(rollout.set, pod, plan);
+    delete_pod(COMPONENT, rollout.set, pod, plan);
     node_pods.pods.retain(|other| other.uid() != pod.uid());
 }

@@ -24,7 +24,7 @@ pub(super) fn delete_old(deployment: &Object, new: &Object, sets: &ReplicaSets, 
     empty.sort_by_key(|set| template::revision(set));
     // ReplicaSets that are already terminating do not count.
     let kept = sets.old.iter().filter(|set| !set.object.is_terminating()).count();
-    let surplus = kept.saturating_sub(limit).min(empty.len());
+    let surplus = kept.saturating_sub(limit);
     for set in empty.into_iter().take(surplus) {
         plan.delete(REPLICA_SETS, set);
     }

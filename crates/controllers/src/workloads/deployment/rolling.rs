@@ -19,11 +19,7 @@ fn scale_up(bounds: &RolloutBounds, sets: &mut ReplicaSets) -> bool {
     let surge_left = bounds.max_total() - sets.replicas();
     let Some(current) = &mut sets.current else { return false };
     let replicas = current.replicas();
-    let target = if replicas > bounds.replicas {
-        bounds.replicas
-    } else {
-        replicas + surge_left.max(0).min(bounds.replicas - replicas)
-    };
+    let target = (replicas + surge_left.max(0)).min(bounds.replicas);
     if target != replicas {
         current.scale(target);
     }

@@ -1,14 +1,14 @@
 //! Builds the ReplicaSet of a pod template: its name, labels, selector and annotations.
 
 use serde_json::Value;
-use xebec_api::object::Object;
+use xebec_api::object::{LAST_APPLIED, Object};
 use xebec_model::object::metadata;
 use xebec_model::well_known::REVISION;
 use xebec_model::{pod_template_spec, workload};
 use xebec_schema::equality::is_same_template;
 
-use crate::hash::{Fnv, suffix};
 use crate::owner::set_dependent_metadata;
+use crate::workloads;
 
 pub(super) const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 pub(super) const DESIRED_REPLICAS: &str = "deployment.kubernetes.io/desired-replicas";
@@ -18,7 +18,7 @@ pub(super) const HASH_LABEL: &str = "pod-template-hash";
 
 /// Annotations that are not copied from a Deployment to its ReplicaSets.
 const NOT_COPIED: [&str; 6] = [
-    "kubectl.kubernetes.io/last-applied-configuration",
+    LAST_APPLIED,
     "deprecated.deployment.rollback.to",
     REVISION,
     REVISION_HISTORY,
@@ -59,12 +59,7 @@ pub(super) fn is_equivalent(deployment: &Object, set: &Object) -> bool {
 
 /// The hash of the current template. It includes the collision count.
 pub(super) fn hash(deployment: &Object) -> String {
-    let mut hash = Fnv::default();
-    hash.write(template_without_hash(deployment).to_string().as_bytes());
-    if let Some(count) = workload::status::COLLISION_COUNT.find(deployment) {
-        hash.write(&count.to_be_bytes());
-    }
-    suffix(hash.finish(), 10)
+    workloads::hash_template(deployment, &template_without_hash(deployment).to_string())
 }
 
 /// Builds the ReplicaSet of the current template with zero replicas.

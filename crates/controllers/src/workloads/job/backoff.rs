@@ -5,9 +5,10 @@ use xebec_api::object::Object;
 use xebec_model::container_status;
 use xebec_model::object::metadata;
 
+use super::add_seconds;
 use super::indexed_pods::IndexFailures;
 use super::job_pod::{JobPod, PodOutcome};
-use super::{add_seconds, count};
+use crate::workloads::count;
 use crate::{conditions, pods};
 
 /// The delay after one failure. It doubles with each further one.

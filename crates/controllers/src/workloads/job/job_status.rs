@@ -12,9 +12,10 @@ use super::indexed_pods::is_indexed;
 use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
 use super::verdict::{JobOutcome, JobVerdict};
-use super::{COMPONENT, MAX_PODS_PER_PLAN, count};
+use super::{COMPONENT, MAX_PODS_PER_PLAN};
 use crate::conditions::{self, NewCondition};
 use crate::plan::Plan;
+use crate::workloads::count;
 
 /// Plans the write, and returns the pods that need no finalizer after it.
 pub(super) fn update<'a>(

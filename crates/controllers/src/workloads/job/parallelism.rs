@@ -12,9 +12,10 @@ use xebec_model::{PodPhase, pod};
 use super::indexed_pods::{self, IndexFailures, is_indexed};
 use super::job_pod::{JobPod, PodOutcome};
 use super::progress::JobProgress;
-use super::{MAX_PODS_PER_PLAN, backoff, count};
+use super::{MAX_PODS_PER_PLAN, backoff};
 use crate::plan::Plan;
 use crate::pods;
+use crate::workloads::count;
 
 fn desired_active(progress: &JobProgress<'_>) -> usize {
     let parallelism = spec::PARALLELISM.find(progress.job).unwrap_or(1);

@@ -6,10 +6,10 @@ use xebec_api::object::Object;
 use xebec_kinds::batch::IndexSet;
 use xebec_model::job::{spec, status};
 
-use super::count;
 use super::failure_policy::FailureAction;
 use super::indexed_pods::{IndexFailures, is_indexed};
 use super::job_pod::{JobPod, PodOutcome};
+use crate::workloads::count;
 
 /// A Job, its pods and their totals.
 pub(super) struct JobProgress<'a> {

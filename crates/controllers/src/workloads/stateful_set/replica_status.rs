@@ -8,6 +8,7 @@ use xebec_model::stateful_set::status;
 use super::members::SetMembers;
 use crate::plan::Plan;
 use crate::workloads::controller_revisions::hash_label;
+use crate::workloads::count;
 
 /// Writes the status. `new` names the revisions already.
 pub(super) fn update(members: &SetMembers<'_>, mut new: Object, plan: &mut Plan) {
@@ -29,8 +30,4 @@ pub(super) fn update(members: &SetMembers<'_>, mut new: Object, plan: &mut Plan)
     status::UPDATED_REPLICAS.set_or_omit(&mut new, updated);
     status::OBSERVED_GENERATION.set_or_omit(&mut new, members.set.generation());
     plan.update_status(members.set, new);
-}
-
-fn count(items: impl Iterator) -> i64 {
-    i64::try_from(items.count()).unwrap_or(i64::MAX)
 }
