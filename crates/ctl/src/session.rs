@@ -10,7 +10,7 @@ pub(crate) mod update;
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_client::Client;
+use xebec_client::{ApiError, Client, ListParams, ResourceName};
 use xebec_kinds::resource::Resource;
 use xebec_model::object;
 
@@ -38,6 +38,15 @@ impl Session {
     /// The namespace for objects of this kind, or `""` for cluster-scoped kinds.
     pub(crate) fn namespace_for(&self, resource: &Resource) -> &str {
         if resource.namespaced { &self.namespace } else { "" }
+    }
+
+    /// Lists the objects of a kind without a selector. The namespace `""` means all.
+    pub(crate) async fn list(
+        &self,
+        resource: impl Into<ResourceName>,
+        namespace: &str,
+    ) -> Result<Vec<Object>, ApiError> {
+        Ok(self.client.list(resource, namespace, &ListParams::default()).await?.items)
     }
 }
 

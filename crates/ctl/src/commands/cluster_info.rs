@@ -2,12 +2,11 @@
 
 use anyhow::Result;
 use xebec_api::object::Object;
-use xebec_client::{ListParams, Reason};
-use xebec_model::service::spec;
+use xebec_client::Reason;
+use xebec_model::service::{self, spec};
 use xebec_model::service_port::NODE_PORT;
 
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The namespace of the cluster's own services.
@@ -22,12 +21,8 @@ pub(crate) async fn run(session: &Session, out: &mut Output) -> Result<()> {
         let prefix = if index == 0 { "Kubernetes control plane is running at" } else { "  and at" };
         out.line(format!("{prefix} {server}"))?;
     }
-    let services = session
-        .client
-        .list(resource_arg::resolve_kind("services")?, SYSTEM_NAMESPACE, &ListParams::default())
-        .await;
-    let services = match services {
-        Ok(list) => list.items,
+    let services = match session.list(service::KIND, SYSTEM_NAMESPACE).await {
+        Ok(services) => services,
         // Without permission to list services, only the API's addresses are printed.
         Err(error) if error.reason == Reason::Forbidden => Vec::new(),
         Err(error) => return Err(error.into()),

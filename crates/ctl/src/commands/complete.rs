@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
-use xebec_client::ListParams;
 use xebec_kinds::resource_table;
 use xebec_model::{container, pod};
 
@@ -83,11 +82,8 @@ async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<St
         Candidates::Names { kind, prefix } => {
             let session = open_session(global, words)?;
             let resource = session.resolve_kind(&kind).await?;
-            let list = session
-                .client
-                .list(resource, session.namespace_for(resource), &ListParams::default())
-                .await?;
-            Ok(list.items.iter().map(|object| format!("{prefix}{}", object.name())).collect())
+            let objects = session.list(resource, session.namespace_for(resource)).await?;
+            Ok(objects.iter().map(|object| format!("{prefix}{}", object.name())).collect())
         }
         Candidates::Containers { pod } => {
             let pod = pod_lookup::find_pod(&open_session(global, words)?, &pod).await?;

@@ -25,12 +25,11 @@ pub(crate) struct NodeArgs {
 impl NodeArgs {
     /// Resolves the names of the selected nodes.
     pub(super) async fn names(&self, session: &Session) -> Result<Vec<String>> {
-        let resource = resource_arg::resolve_kind("nodes")?;
         let Some(label_selector) = self.selector.clone() else {
             return self.nodes.iter().map(|word| node_name(word)).collect();
         };
         let params = ListParams { label_selector, ..ListParams::default() };
-        let list = session.client.list(resource, "", &params).await?;
+        let list = session.client.list(node::KIND, "", &params).await?;
         if list.items.is_empty() {
             bail!("no node has these labels: `xctl get nodes --show-labels` lists the existing labels");
         }
@@ -77,16 +76,14 @@ pub(super) async fn set_unschedulable(
     out: &mut Output,
 ) -> Result<()> {
     let word = if unschedulable { "cordoned" } else { "uncordoned" };
-    let resource = resource_arg::resolve_kind("nodes")?;
-    let node = session.client.get(resource, "", name).await?;
+    let node = session.client.get(node::KIND, "", name).await?;
     if node::spec::UNSCHEDULABLE.get(&node) == unschedulable {
         return Ok(out.line(format!("node/{name} already {word}"))?);
     }
-    if dry_run.is_client() {
-        return Ok(out.line(format!("node/{name} {word}{}", dry_run.suffix()))?);
+    if !dry_run.is_client() {
+        let value = if unschedulable { Value::Bool(true) } else { Value::Null };
+        let patch = Patch::Merge(json!({"spec": {"unschedulable": value}}));
+        dry_run.writing_session(session).client.patch(node::KIND, "", name, &patch).await?;
     }
-    let value = if unschedulable { Value::Bool(true) } else { Value::Null };
-    let patch = Patch::Merge(json!({"spec": {"unschedulable": value}}));
-    dry_run.writing_session(session).client.patch(resource, "", name, &patch).await?;
     Ok(out.line(format!("node/{name} {word}{}", dry_run.suffix()))?)
 }

@@ -16,7 +16,7 @@ use xebec_model::{ContainerStatus, container, container_status};
 use crate::commands::attach::attach;
 use crate::commands::run::{parse_pairs, print_logs};
 use crate::output::Output;
-use crate::selection::{pod_lookup, resource_arg};
+use crate::selection::pod_lookup;
 use crate::session::Session;
 use crate::session::container_process::StreamOptions;
 
@@ -104,10 +104,9 @@ pub(crate) async fn run(session: &Session, args: &DebugArgs, out: &mut Output) -
     }
     let name = args.container.clone().unwrap_or_else(|| free_name(&pod));
     let patch = Patch::Strategic(json!({"spec": {"ephemeralContainers": [build_container(args, &name)?]}}));
-    let pods = resource_arg::resolve_kind("pods")?;
     session
         .client
-        .patch_subresource(pods, pod.namespace(), pod.name(), "ephemeralcontainers", &patch)
+        .patch_subresource(pod::KIND, pod.namespace(), pod.name(), "ephemeralcontainers", &patch)
         .await?;
     out.note(format!("Added the container {name} to pod {}.", pod.name()))?;
     if !args.attach && !args.stdin {

@@ -14,15 +14,16 @@ mod service;
 mod volumes;
 mod workload;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail};
 use clap::{ArgAction, Args};
 use xebec_api::object::Object;
 use xebec_client::{ListParams, Reason};
 use xebec_kinds::resource::Resource;
 
-use crate::manifest::{self, ManifestArgs};
+use crate::manifest::ManifestArgs;
 use crate::output::Output;
 use crate::output::error_hints::is_forbidden;
+use crate::selection::object_selector::{self, ObjectSelector};
 use crate::session::Session;
 use page::DescriptionPage;
 
@@ -61,14 +62,11 @@ pub(crate) async fn run(session: &Session, args: &DescribeArgs, out: &mut Output
 }
 
 async fn fetch_objects(session: &Session, args: &DescribeArgs) -> Result<Vec<(&'static Resource, Object)>> {
-    let mut objects = Vec::new();
     if !args.files.is_empty() {
-        for document in manifest::read_documents(session, &args.files).await? {
-            let (resource, object) = document.map_err(|error| anyhow!(error))?;
-            objects.push((resource, session.client.get(resource, object.namespace(), object.name()).await?));
-        }
-        return Ok(objects);
+        let selector = ObjectSelector { files: args.files.clone(), ..ObjectSelector::default() };
+        return object_selector::fetch_objects(session, &[], &selector).await;
     }
+    let mut objects = Vec::new();
     for arg in session.resource_args(&args.words).await? {
         let resource = arg.resource;
         if arg.names.is_empty() {
@@ -78,12 +76,8 @@ async fn fetch_objects(session: &Session, args: &DescribeArgs) -> Result<Vec<(&'
             objects.extend(found.into_iter().map(|object| (resource, object)));
         }
         for name in &arg.names {
-            objects.extend(
-                find_by_name_prefix(session, resource, name)
-                    .await?
-                    .into_iter()
-                    .map(|object| (resource, object)),
-            );
+            let found = find_by_name_prefix(session, resource, name).await?;
+            objects.extend(found.into_iter().map(|object| (resource, object)));
         }
     }
     Ok(objects)
@@ -101,7 +95,7 @@ async fn find_by_name_prefix(
         Err(error) if error.reason == Reason::NotFound => error,
         Err(error) => return Err(error.into()),
     };
-    let mut matching = session.client.list(resource, namespace, &ListParams::default()).await?.items;
+    let mut matching = session.list(resource, namespace).await?;
     matching.retain(|object| object.name().starts_with(name));
     if matching.is_empty() { Err(error.into()) } else { Ok(matching) }
 }

@@ -11,14 +11,13 @@ use futures::future::join_all;
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_client::{ApiError, ListParams, Reason};
-use xebec_model::{eviction, object};
+use xebec_model::{eviction, object, pod};
 
 use crate::cli::dry_run::DryRunArgs;
 use crate::cli::durations;
 use crate::commands::cordon::{self, NodeArgs};
 use crate::commands::create::new_object;
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Delay before a refused eviction is retried, as in kubectl.
@@ -76,7 +75,7 @@ async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut O
         field_selector: format!("spec.nodeName={name}"),
         label_selector: args.pod_selector.clone(),
     };
-    let pods = session.client.list(resource_arg::resolve_kind("pods")?, "", &params).await?.items;
+    let pods = session.client.list(pod::KIND, "", &params).await?.items;
     let plan = plan::plan_drain(&pods, args);
     if !plan.errors.is_empty() {
         bail!("unable to drain node {name:?}: {}", plan.errors.join(", "));
@@ -100,8 +99,6 @@ async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut O
 
 /// Evicts a pod and waits until it is gone. An eviction that a PodDisruptionBudget refuses is retried.
 async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> Result<(), ApiError> {
-    let resource = resource_arg::resolve_kind("pods")
-        .map_err(|error| ApiError::new(Reason::InternalError, error.to_string()))?;
     let session = &args.dry_run.writing_session(session);
     let mut eviction = new_object("policy/v1", "Eviction", pod.name());
     object::metadata::NAMESPACE.set(&mut eviction, pod.namespace());
@@ -111,7 +108,7 @@ async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> 
     loop {
         let evicted = session
             .client
-            .create_subresource(resource, pod.namespace(), pod.name(), "eviction", &eviction)
+            .create_subresource(pod::KIND, pod.namespace(), pod.name(), "eviction", &eviction)
             .await;
         match evicted {
             Ok(_) => break,
@@ -123,7 +120,7 @@ async fn evict_until_gone(session: &Session, args: &DrainArgs, pod: &Object) -> 
     if !args.dry_run.is_enabled() {
         while session
             .client
-            .find(resource, pod.namespace(), pod.name())
+            .find(pod::KIND, pod.namespace(), pod.name())
             .await?
             .is_some_and(|it| it.uid() == pod.uid())
         {

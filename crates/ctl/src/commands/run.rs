@@ -189,10 +189,9 @@ async fn attach_when_running(
     streams: StreamOptions,
     out: &mut Output,
 ) -> Result<Option<i32>> {
-    let pods = resource_arg::resolve_kind("pods")?;
     let started = Instant::now();
     loop {
-        let pod = session.client.get(pods, &session.namespace, name).await?;
+        let pod = session.client.get(pod::KIND, &session.namespace, name).await?;
         match phase(&pod) {
             PodPhase::Running => return attach(session, &pod, name, streams, out).await,
             // The container exited before the command could attach.

@@ -2,14 +2,12 @@
 
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand, ValueEnum};
-use xebec_client::ListParams;
 use xebec_model::node;
 use xebec_model::resources::Resources;
 use xebec_rpc::v1::metrics_client::MetricsClient;
 use xebec_rpc::v1::{NodeMetricsRequest, PodMetricsRequest, Usage};
 
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 const MIB: u64 = 1 << 20;
@@ -101,8 +99,7 @@ async fn show_nodes(session: &Session, args: &TopNodesArgs, out: &mut Output) ->
         async move { Ok(MetricsClient::new(channel).nodes(request).await?.into_inner()) }
     });
     let measured = response.await?.nodes;
-    let known =
-        session.client.list(resource_arg::resolve_kind("nodes")?, "", &ListParams::default()).await?.items;
+    let known = session.list(node::KIND, "").await?;
     let mut rows = Vec::new();
     for node in measured {
         let Some(usage) = node.usage else {

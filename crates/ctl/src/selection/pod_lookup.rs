@@ -8,7 +8,6 @@ use xebec_client::ListParams;
 use xebec_model::{PodPhase, container, pod, service, workload};
 
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The annotation that names a pod's default container.
@@ -28,9 +27,7 @@ pub(crate) async fn find_pod(session: &Session, word: &str) -> Result<Object> {
 /// The object does not exist or has no pods.
 pub(crate) async fn find_pods(session: &Session, word: &str) -> Result<Vec<Object>> {
     let Some((kind, name)) = word.split_once('/') else {
-        return Ok(vec![
-            session.client.get(resource_arg::resolve_kind("pods")?, &session.namespace, word).await?,
-        ]);
+        return Ok(vec![session.client.get(pod::KIND, &session.namespace, word).await?]);
     };
     let owner = session.resolve_kind(kind).await?;
     let object = session.client.get(owner, session.namespace_for(owner), name).await?;
@@ -85,8 +82,7 @@ pub(crate) fn select_container(pod: &Object, requested: &str, out: &mut Output) 
 /// No pod has these labels.
 pub(crate) async fn list_selected_pods(session: &Session, label_selector: String) -> Result<Vec<Object>> {
     let params = ListParams { label_selector, ..ListParams::default() };
-    let pods =
-        session.client.list(resource_arg::resolve_kind("pods")?, &session.namespace, &params).await?.items;
+    let pods = session.client.list(pod::KIND, &session.namespace, &params).await?.items;
     if pods.is_empty() {
         bail!(
             "no matching pods in namespace {}: `xctl get pods --show-labels` lists the existing labels",

@@ -7,12 +7,11 @@ use anyhow::{Result, anyhow};
 use clap::Args;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_model::object;
 use xebec_model::token_request::{spec, status};
+use xebec_model::{object, service_account};
 
 use crate::cli::durations;
 use crate::output::Output;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 #[derive(Args)]
@@ -29,10 +28,14 @@ pub(crate) struct TokenArgs {
 
 /// Prints the token.
 pub(super) async fn run(session: &Session, args: &TokenArgs, out: &mut Output) -> Result<ExitCode> {
-    let accounts = resource_arg::resolve_kind("serviceaccounts")?;
     let request = token_request(args);
-    let created =
-        session.client.create_subresource(accounts, &session.namespace, &args.name, "token", &request);
+    let created = session.client.create_subresource(
+        service_account::KIND,
+        &session.namespace,
+        &args.name,
+        "token",
+        &request,
+    );
     let created = created.await?;
     let token = status::TOKEN.find(&created);
     out.line(token.ok_or_else(|| anyhow!("the server returned no token"))?)?;

@@ -2,21 +2,15 @@
 
 use anyhow::Result;
 use xebec_api::object::Object;
-use xebec_client::ListParams;
 use xebec_model::{pod, volume};
 
 use super::generic;
 use super::page::DescriptionPage;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The names of the pods that mount the claim.
 pub(super) async fn list_pods_using(session: &Session, claim: &Object) -> Result<Vec<String>> {
-    let mut pods = session
-        .client
-        .list(resource_arg::resolve_kind("pods")?, claim.namespace(), &ListParams::default())
-        .await?
-        .items;
+    let mut pods = session.list(pod::KIND, claim.namespace()).await?;
     pods.retain(|pod| {
         let mut volumes = pod::spec::VOLUMES.get(pod);
         volumes.any(|volume| volume::persistent_volume_claim::CLAIM_NAME.get(volume) == claim.name())

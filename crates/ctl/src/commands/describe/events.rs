@@ -4,12 +4,10 @@ use anyhow::Result;
 use xebec_api::object::Object;
 use xebec_api::time;
 use xebec_client::ListParams;
-
-use super::page::DescriptionPage;
 use xebec_model::event;
 use xebec_why::event_time;
 
-use crate::selection::resource_arg;
+use super::page::DescriptionPage;
 use crate::session::Session;
 
 /// Lists the events of an object. Events of cluster-scoped objects are in the namespace `default`.
@@ -18,8 +16,7 @@ pub(super) async fn list_events(session: &Session, object: &Object) -> Result<Ve
     let field_selector =
         format!("involvedObject.name={},involvedObject.kind={}", object.name(), object.kind());
     let params = ListParams { field_selector, ..ListParams::default() };
-    let mut events =
-        session.client.list(resource_arg::resolve_kind("events")?, namespace, &params).await?.items;
+    let mut events = session.client.list(event::KIND, namespace, &params).await?.items;
     // Drops events of an earlier object of the same name. Agents use a node's name as its uid.
     events.retain(|event| {
         let uid = event::involved_object::UID.get(event);

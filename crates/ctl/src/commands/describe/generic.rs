@@ -5,6 +5,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_model::{config_map, object, secret};
 
 use super::page::{DescriptionPage, scalar};
 
@@ -12,12 +13,16 @@ use super::page::{DescriptionPage, scalar};
 pub(super) fn describe(object: &Object, page: &mut DescriptionPage) {
     page.metadata(object);
     let (is_secret, is_config) = (object.kind() == "Secret", object.kind() == "ConfigMap");
+    let common_fields = [object::METADATA.name(), object::KIND.name(), object::API_VERSION.name()];
     for (key, value) in object.as_map() {
         match key.as_str() {
-            "metadata" | "kind" | "apiVersion" => {}
-            "data" | "stringData" if is_secret => entry_sizes("Data", key == "data", value, page),
-            "data" if is_config => text_entries(value, page),
-            "binaryData" if is_config => entry_sizes("Binary Data", true, value, page),
+            key if common_fields.contains(&key) => {}
+            key if is_secret && key == secret::DATA.name() => entry_sizes("Data", true, value, page),
+            key if is_secret && key == secret::STRING_DATA.name() => entry_sizes("Data", false, value, page),
+            key if is_config && key == config_map::DATA.name() => text_entries(value, page),
+            key if is_config && key == config_map::BINARY_DATA.name() => {
+                entry_sizes("Binary Data", true, value, page)
+            }
             _ => self::value(&field_title(key), value, page),
         }
     }

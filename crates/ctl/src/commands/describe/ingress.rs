@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use xebec_api::error::Reason;
 use xebec_api::object::Object;
 use xebec_model::ingress::{spec, status};
 use xebec_model::{
@@ -13,7 +12,6 @@ use xebec_model::{
 
 use super::page::{DescriptionPage, join, scalar};
 use super::service;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// The Services of an Ingress by name, with their EndpointSlices. `None` for a missing Service.
@@ -22,16 +20,15 @@ pub(super) type Backends = BTreeMap<String, Option<(Object, Vec<Object>)>>;
 /// Fetches the Services of an Ingress and their EndpointSlices.
 pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Result<Backends> {
     let mut found = Backends::new();
-    let resource = resource_arg::resolve_kind("services")?;
     for backend in all_backends(ingress) {
         let name = ingress_backend::service::NAME.get(backend);
         if name.is_empty() || found.contains_key(name) {
             continue;
         }
-        let service = match session.client.get(resource, ingress.namespace(), name).await {
-            Ok(service) => Some((service.clone(), service::list_endpoint_slices(session, &service).await?)),
-            Err(error) if error.reason == Reason::NotFound => None,
-            Err(error) => return Err(error.into()),
+        let service = match session.client.find(xebec_model::service::KIND, ingress.namespace(), name).await?
+        {
+            Some(service) => Some((service.clone(), service::list_endpoint_slices(session, &service).await?)),
+            None => None,
         };
         found.insert(name.to_owned(), service);
     }

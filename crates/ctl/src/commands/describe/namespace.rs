@@ -4,22 +4,20 @@ use std::collections::BTreeSet;
 
 use anyhow::Result;
 use xebec_api::object::Object;
-use xebec_client::{ListParams, Reason};
-use xebec_model::resource_quota::status;
+use xebec_client::Reason;
+use xebec_model::resource_quota::{self, status};
 use xebec_model::{LimitRangeItem, limit_range, limit_range_item};
 
 use super::generic;
 use super::page::{DescriptionPage, scalar};
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the ResourceQuotas and LimitRanges. The list is empty without permission to read them.
 pub(super) async fn list_limits(session: &Session, namespace: &Object) -> Result<Vec<Object>> {
     let mut found = Vec::new();
-    for kind in ["resourcequotas", "limitranges"] {
-        let row = resource_arg::resolve_kind(kind)?;
-        match session.client.list(row, namespace.name(), &ListParams::default()).await {
-            Ok(list) => found.extend(list.items),
+    for kind in [resource_quota::KIND, limit_range::KIND] {
+        match session.list(kind, namespace.name()).await {
+            Ok(objects) => found.extend(objects),
             Err(error) if error.reason == Reason::Forbidden => {}
             Err(error) => return Err(error.into()),
         }

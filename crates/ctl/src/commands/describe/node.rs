@@ -11,14 +11,13 @@ use xebec_model::resources::{self, Resources};
 use xebec_model::{Container, container, node_address, pod, taint};
 
 use super::page::{DescriptionPage, join, scalar};
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the pods that are bound to the node.
 pub(super) async fn list_pods(session: &Session, node: &Object) -> Result<Vec<Object>> {
     let field_selector = format!("spec.nodeName={}", node.name());
     let params = ListParams { field_selector, ..ListParams::default() };
-    let mut pods = session.client.list(resource_arg::resolve_kind("pods")?, "", &params).await?.items;
+    let mut pods = session.client.list(pod::KIND, "", &params).await?.items;
     pods.retain(|pod| !pod::is_terminal(pod));
     Ok(pods)
 }
@@ -28,14 +27,11 @@ pub(super) fn describe(node: &Object, pods: &[Object], page: &mut DescriptionPag
     page.metadata(node);
     let roles = node.labels().filter_map(|(key, _)| key.strip_prefix("node-role.kubernetes.io/"));
     page.field("Roles", roles.collect::<Vec<_>>().join(", "));
-    let taints: Vec<String> = taint::taints(node)
-        .into_iter()
-        .map(|taint| {
-            let equals = if taint.value.is_empty() { String::new() } else { format!("={}", taint.value) };
-            format!("{}{equals}:{}", taint.key, taint.effect)
-        })
-        .collect();
-    page.field("Taints", taints.join("\n"));
+    let taints = taint::taints(node).into_iter().map(|taint| {
+        let equals = if taint.value.is_empty() { "" } else { "=" };
+        format!("{}{equals}{}:{}", taint.key, taint.value, taint.effect)
+    });
+    page.field("Taints", join(taints, "\n"));
     page.field("Unschedulable", spec::UNSCHEDULABLE.get(node).to_string());
     page.conditions(node);
     let address = |it| format!("{}: {}", node_address::TYPE.get(it), node_address::ADDRESS.get(it));

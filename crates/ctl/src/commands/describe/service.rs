@@ -8,15 +8,13 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{endpoint, endpoint_port, endpoint_slice, load_balancer_ingress, service_port};
 
 use super::page::{DescriptionPage, join, pairs, scalar};
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the EndpointSlices of a Service.
 pub(super) async fn list_endpoint_slices(session: &Session, service: &Object) -> Result<Vec<Object>> {
     let label_selector = format!("{SERVICE_NAME}={}", service.name());
     let params = ListParams { label_selector, ..ListParams::default() };
-    let resource = resource_arg::resolve_kind("endpointslices.discovery.k8s.io")?;
-    Ok(session.client.list(resource, service.namespace(), &params).await?.items)
+    Ok(session.client.list(endpoint_slice::KIND, service.namespace(), &params).await?.items)
 }
 
 /// Describes a Service.

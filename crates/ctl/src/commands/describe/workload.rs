@@ -2,17 +2,15 @@
 
 use anyhow::Result;
 use xebec_api::object::Object;
-use xebec_client::ListParams;
 use xebec_model::well_known::REVISION;
 use xebec_model::workload::{spec, status};
 use xebec_model::{
     PersistentVolumeClaimTemplate, daemon_set, deployment, persistent_volume_claim_template as claim,
-    stateful_set,
+    replica_set, stateful_set,
 };
 
 use super::page::{DescriptionPage, join, pairs, scalar};
 use super::pod;
-use crate::selection::resource_arg;
 use crate::session::Session;
 
 /// Lists the ReplicaSets of a Deployment. Other kinds have none.
@@ -20,8 +18,7 @@ pub(super) async fn list_replica_sets(session: &Session, owner: &Object) -> Resu
     if owner.kind() != "Deployment" {
         return Ok(Vec::new());
     }
-    let resource = resource_arg::resolve_kind("replicasets.apps")?;
-    let mut sets = session.client.list(resource, owner.namespace(), &ListParams::default()).await?.items;
+    let mut sets = session.list(replica_set::KIND, owner.namespace()).await?;
     sets.retain(|set| set.controller_uid() == Some(owner.uid()));
     Ok(sets)
 }

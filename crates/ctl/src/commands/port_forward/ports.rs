@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, anyhow, bail};
 use xebec_api::object::Object;
 use xebec_model::{ServicePort, container, container_port, pod, service, service_port};
 
-use crate::selection::{pod_lookup, resource_arg};
+use crate::selection::pod_lookup;
 use crate::session::Session;
 
 /// A local port and the pod's port behind it.
@@ -25,7 +25,7 @@ pub(super) async fn resolve_mappings(
     let pod = pod_lookup::find_pod(session, target).await?;
     let service = match target.split_once('/') {
         Some((kind, name)) if session.resolve_kind(kind).await?.built_in_kind() == Some("Service") => {
-            Some(session.client.get(resource_arg::resolve_kind("services")?, &session.namespace, name).await?)
+            Some(session.client.get(service::KIND, &session.namespace, name).await?)
         }
         _ => None,
     };

@@ -3,15 +3,13 @@
 use anyhow::{Result, bail};
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_client::ListParams;
 use xebec_kinds::resource::Resource;
 use xebec_model::field::Parent as _;
 use xebec_model::well_known::{CHANGE_CAUSE, REVISION};
-use xebec_model::{PodTemplateSpec, controller_revision, pod_template_spec, workload};
+use xebec_model::{PodTemplateSpec, controller_revision, pod_template_spec, replica_set, workload};
 
 use crate::output::Output;
 use crate::output::printable::printable_yaml;
-use crate::selection::resource_arg;
 use crate::session::{Session, reference};
 
 /// The label that distinguishes ReplicaSets. It is not part of the user's template.
@@ -65,12 +63,8 @@ pub(super) async fn revisions(
     resource: &'static Resource,
     object: &Object,
 ) -> Result<Vec<(i64, Object)>> {
-    let kind = if resource.kind() == "Deployment" { "replicasets.apps" } else { "controllerrevisions.apps" };
-    let stored = session
-        .client
-        .list(resource_arg::resolve_kind(kind)?, object.namespace(), &ListParams::default())
-        .await?
-        .items;
+    let kind = if resource.kind() == "Deployment" { replica_set::KIND } else { controller_revision::KIND };
+    let stored = session.list(kind, object.namespace()).await?;
     let owned = stored.into_iter().filter(|stored| stored.controller_uid() == Some(object.uid()));
     let number = |stored: &Object| {
         let annotated = stored.annotation(REVISION).and_then(|text| text.parse().ok());

@@ -4,7 +4,7 @@
 use anyhow::Result;
 use futures::StreamExt as _;
 use xebec_api::object::Object;
-use xebec_client::{ApiError, ListParams, Reason};
+use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_model::api_service;
@@ -77,13 +77,8 @@ pub(super) async fn add_related(
             add_kind(session, resolve_kind(kind)?, namespace, facts).await?;
         }
     }
-    add_kind(
-        session,
-        resolve_kind("events")?,
-        if namespace.is_empty() { "default" } else { namespace },
-        facts,
-    )
-    .await?;
+    let event_namespace = if namespace.is_empty() { "default" } else { namespace };
+    add_kind(session, resolve_kind("events")?, event_namespace, facts).await?;
     if facts.objects("Pod").next().is_some() {
         add_kind(session, resolve_kind("nodes")?, "", facts).await?;
     }
@@ -146,9 +141,9 @@ async fn add_custom_kinds(
     for row in first_versions(session.custom_rows().await?) {
         // A list also fails once the kind's conversion webhook is gone. The kind stays unknown then.
         if is_wanted(row)
-            && let Ok(list) = session.client.list(row, namespace, &ListParams::default()).await
+            && let Ok(objects) = session.list(row, namespace).await
         {
-            facts.set_custom_objects(row.qualified_name(), list.items);
+            facts.set_custom_objects(row.qualified_name(), objects);
         }
     }
     Ok(())
@@ -162,9 +157,9 @@ async fn add_kind(
     facts: &mut ClusterFacts,
 ) -> Result<bool> {
     let namespace = if resource.namespaced { namespace } else { "" };
-    match session.client.list(resource, namespace, &ListParams::default()).await {
-        Ok(list) => {
-            let known = list.items.into_iter().map(|object| with_kind(resource, object));
+    match session.list(resource, namespace).await {
+        Ok(objects) => {
+            let known = objects.into_iter().map(|object| with_kind(resource, object));
             facts.set_objects(resource.kind(), known.collect());
             Ok(true)
         }

@@ -1,7 +1,6 @@
 //! Handles a name without a kind, as in `xctl why ledger`: suggests the objects with this name.
 
 use anyhow::{Result, bail};
-use xebec_client::ListParams;
 use xebec_why::similar_name;
 
 use crate::selection::resource_arg;
@@ -36,12 +35,8 @@ pub(super) async fn reject_bare_name(session: &Session, words: &[String]) -> Res
     for kind in KINDS {
         let resource = resource_arg::resolve_kind(kind)?;
         // Kinds that the user may not read are skipped.
-        let Ok(list) =
-            session.client.list(resource, session.namespace_for(resource), &ListParams::default()).await
-        else {
-            continue;
-        };
-        let names = || list.items.iter().map(|object| object.name());
+        let Ok(objects) = session.list(resource, session.namespace_for(resource)).await else { continue };
+        let names = || objects.iter().map(|object| object.name());
         if names().any(|known| known == name) {
             exact.push(format!("{}/{name}", resource.singular()));
         } else if let Some(similar_match) = similar_name(name, names()) {
