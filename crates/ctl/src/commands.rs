@@ -55,25 +55,25 @@ use crate::session::{Session, connection};
 /// Runs a command against the cluster of the kubeconfig.
 pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
     match &cli.command {
-        Command::Config(command) => return config::run(&cli.global, command, out),
+        Command::Config(command) => config::run(&cli.global, command, out)?,
         Command::Explain(args)
             if !args.needs_cluster() || connection::kubeconfig_path(&cli.global).is_err() =>
         {
-            return explain::run_offline(args, out);
+            explain::run_offline(args, out)?;
         }
-        Command::Version(args) => return Box::pin(version::run(&cli.global, args, out)).await,
-        Command::Completion(args) => return complete::print_script(args, out),
-        Command::Complete(args) => return Box::pin(complete::run(&cli.global, args, out)).await,
-        Command::Cluster(cluster::ClusterCommand::Restore(args)) => {
-            return cluster::restore::run(args, out).map(|()| ExitCode::SUCCESS);
+        Command::Version(args) => Box::pin(version::run(&cli.global, args, out)).await?,
+        Command::Completion(args) => complete::print_script(args, out)?,
+        Command::Complete(args) => Box::pin(complete::run(&cli.global, args, out)).await?,
+        Command::Cluster(cluster::ClusterCommand::Restore(args)) => cluster::restore::run(args, out)?,
+        _ => {
+            let (session, warning) = connection::open_session_with_warning(&cli.global)?;
+            if let Some(warning) = warning {
+                crate::output::warning(&warning);
+            }
+            return execute(&session, cli.command, out).await;
         }
-        _ => {}
     }
-    let (session, warning) = connection::open_session_with_warning(&cli.global)?;
-    if let Some(warning) = warning {
-        crate::output::warning(&warning);
-    }
-    execute(&session, cli.command, out).await
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Runs a command in an existing session.
@@ -83,9 +83,9 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Create(args) => return Box::pin(create::run(session, &args, out)).await,
         Command::Delete(args) => return Box::pin(delete::run(session, &args, out)).await,
         Command::Exec(args) => return Box::pin(exec::run(session, &args, out)).await,
-        Command::Why(args) => return Box::pin(why::run(session, &args, out)).await,
+        Command::Why(args) => Box::pin(why::run(session, &args, out)).await?,
         Command::Auth(command) => return Box::pin(auth::run(session, &command, out)).await,
-        Command::Drain(args) => return Box::pin(drain::run(session, &args, out)).await,
+        Command::Drain(args) => Box::pin(drain::run(session, &args, out)).await?,
         Command::Replace(args) => return Box::pin(replace::run(session, &args, out)).await,
         Command::Edit(args) => Box::pin(edit::run(session, &args, out)).await?,
         Command::Events(args) => Box::pin(events::run(session, &args, out)).await?,
@@ -116,7 +116,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Cluster(command) => Box::pin(cluster::run(session, &command, out)).await?,
         Command::ClusterInfo => Box::pin(cluster_info::run(session, out)).await?,
         Command::ApiVersions => Box::pin(api_versions::run(session, out)).await?,
-        Command::Explain(args) => return Box::pin(explain::run(session, &args, out)).await,
+        Command::Explain(args) => Box::pin(explain::run(session, &args, out)).await?,
         Command::Diff(args) => return Box::pin(diff::run(session, &args, out)).await,
         Command::Config(_) | Command::Completion(_) | Command::Complete(_) | Command::Version(_) => {
             bail!("this command runs without a session")

@@ -66,6 +66,11 @@ impl Output {
         self.styled_line(printable(&text.to_string()))
     }
 
+    /// Prints a line for each item.
+    pub(crate) fn lines(&mut self, lines: impl IntoIterator<Item = impl Display>) -> io::Result<()> {
+        lines.into_iter().try_for_each(|line| self.line(line))
+    }
+
     /// Prints one line with xctl's own colors. The caller has escaped the text between them.
     pub(crate) fn styled_line(&mut self, text: impl Display) -> io::Result<()> {
         writeln!(self.stdout, "{text}")

@@ -9,8 +9,9 @@ pub(crate) mod update;
 
 use std::sync::Arc;
 
+use tokio::sync::broadcast::Receiver;
 use xebec_api::object::Object;
-use xebec_client::{ApiError, Client, ListParams, ResourceName};
+use xebec_client::{ApiError, Cache, CacheSelection, Change, Client, ListParams, ResourceName};
 use xebec_kinds::resource::Resource;
 use xebec_model::object;
 
@@ -47,6 +48,21 @@ impl Session {
         namespace: &str,
     ) -> Result<Vec<Object>, ApiError> {
         Ok(self.client.list(resource, namespace, &ListParams::default()).await?.items)
+    }
+
+    /// Starts a cache of the one object with this name.
+    pub(crate) fn watch_object(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        name: &str,
+    ) -> (Arc<Cache>, Receiver<Change>) {
+        let selection = CacheSelection {
+            namespace: namespace.to_owned(),
+            field_selector: format!("metadata.name={name}"),
+            ..CacheSelection::all(resource)
+        };
+        Cache::start(self.client.clone(), selection)
     }
 }
 

@@ -17,6 +17,11 @@ pub(crate) fn parse(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| format!("invalid duration {text:?}: expected a value such as 30s, 10m or 1h30m"))
 }
 
+/// Parses a time limit, where 0 means no limit.
+pub(crate) fn parse_limit(text: &str) -> Result<Duration, String> {
+    parse(text).map(|limit| if limit.is_zero() { Duration::MAX } else { limit })
+}
+
 /// Parses one number with its unit.
 fn parse_term(term: &str) -> Option<Duration> {
     match term.strip_suffix('d') {

@@ -1,8 +1,11 @@
 //! `api-resources`: lists the resource kinds of the server.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
 use clap::{ArgAction, Args};
 
+use crate::commands::api_versions::api_version;
 use crate::commands::delete::NameFormat;
 use crate::output::Output;
 use crate::session::Session;
@@ -35,20 +38,14 @@ pub(crate) async fn run(session: &Session, args: &ApiResourcesArgs, out: &mut Ou
         let qualified_name = |resource: &str, group: &str| {
             if group.is_empty() { resource.to_owned() } else { format!("{resource}.{group}") }
         };
-        let mut names: Vec<String> =
+        let names: BTreeSet<_> =
             kinds.iter().map(|kind| qualified_name(&kind.resource, &kind.group)).collect();
-        names.sort();
-        names.dedup();
-        for name in names {
-            out.line(name)?;
-        }
-        return Ok(());
+        return Ok(out.lines(names)?);
     }
     let mut rows: Vec<Vec<String>> = kinds
         .into_iter()
         .map(|kind| {
-            let version =
-                if kind.group.is_empty() { kind.version } else { format!("{}/{}", kind.group, kind.version) };
+            let version = api_version(&kind);
             vec![kind.resource, kind.short_names.join(","), version, kind.namespaced.to_string(), kind.kind]
         })
         .collect();

@@ -1,6 +1,9 @@
 //! `api-versions`: lists the API groups and versions of the server.
 
+use std::collections::BTreeSet;
+
 use anyhow::Result;
+use xebec_rpc::v1::ResourceInfo;
 
 use crate::output::Output;
 use crate::session::Session;
@@ -8,14 +11,10 @@ use crate::session::Session;
 /// Prints each group and version once.
 pub(crate) async fn run(session: &Session, out: &mut Output) -> Result<()> {
     let kinds = session.client.discover().await?.resources;
-    let version = |group: &str, version: &str| {
-        if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") }
-    };
-    let mut versions: Vec<String> = kinds.iter().map(|kind| version(&kind.group, &kind.version)).collect();
-    versions.sort();
-    versions.dedup();
-    for version in versions {
-        out.line(version)?;
-    }
-    Ok(())
+    Ok(out.lines(kinds.iter().map(api_version).collect::<BTreeSet<_>>())?)
+}
+
+/// The `apiVersion` of a kind's objects.
+pub(super) fn api_version(kind: &ResourceInfo) -> String {
+    if kind.group.is_empty() { kind.version.clone() } else { format!("{}/{}", kind.group, kind.version) }
 }

@@ -12,27 +12,20 @@ use serde_json::{Value, json};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, RemoveMasterRequest};
 
-use crate::commands::get::{StructuredFormat, print_value};
+use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
 use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum ClusterCommand {
     /// Show the masters and the current leader
-    Status(StatusArgs),
+    Status(FormatArgs),
     /// Save all objects and the cluster's keys to an encrypted file
     Backup(backup::BackupArgs),
     /// Prepare this host's stopped master to found a cluster from a backup
     Restore(restore::RestoreArgs),
     /// Remove a master permanently, even if it is unreachable
     RemoveMaster(RemoveMasterArgs),
-}
-
-#[derive(Args)]
-pub(crate) struct StatusArgs {
-    /// Output format
-    #[arg(short, long, value_enum)]
-    pub(crate) output: Option<StructuredFormat>,
 }
 
 #[derive(Args)]
@@ -71,7 +64,7 @@ pub(crate) async fn fetch_status(session: &Session) -> Result<ClusterStatusRespo
     Ok(status.await?)
 }
 
-async fn status(session: &Session, args: &StatusArgs, out: &mut Output) -> Result<()> {
+async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<()> {
     let status = fetch_status(session).await?;
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {

@@ -27,9 +27,7 @@ pub(crate) async fn run(session: &Session, out: &mut Output) -> Result<()> {
         Err(error) if error.reason == Reason::Forbidden => Vec::new(),
         Err(error) => return Err(error.into()),
     };
-    for line in services.iter().filter_map(service_address) {
-        out.line(line)?;
-    }
+    out.lines(services.iter().filter_map(service_address))?;
     Ok(out.note("\n`xctl cluster status` shows the masters and the current leader.")?)
 }
 

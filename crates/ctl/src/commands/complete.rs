@@ -2,7 +2,6 @@
 //! prints candidates for the last word.
 
 use std::collections::BTreeSet;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -39,9 +38,9 @@ pub(crate) struct CompletionArgs {
 }
 
 /// Prints the completion script of a shell.
-pub(crate) fn print_script(args: &CompletionArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) fn print_script(args: &CompletionArgs, out: &mut Output) -> Result<()> {
     out.write_bytes(args.shell.script(&program_name()).as_bytes())?;
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// The command by which the script calls this program. A name without a path is left to the shell's search
@@ -59,14 +58,12 @@ fn program_name() -> String {
 }
 
 /// Prints the candidates for the last word. Prints nothing if the cluster does not answer.
-pub(crate) async fn run(global: &GlobalArgs, args: &CompleteArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) async fn run(global: &GlobalArgs, args: &CompleteArgs, out: &mut Output) -> Result<()> {
     let last = args.words.last().cloned().unwrap_or_default();
     let candidates = tokio::time::timeout(RESPONSE_TIMEOUT, list_candidates(global, &args.words)).await;
     let candidates = candidates.unwrap_or_else(|_| Ok(Vec::new())).unwrap_or_default();
-    for word in candidates.into_iter().filter(|word| word.starts_with(&last)).take(MAX_CANDIDATES) {
-        out.line(word)?;
-    }
-    Ok(ExitCode::SUCCESS)
+    out.lines(candidates.iter().filter(|word| word.starts_with(&last)).take(MAX_CANDIDATES))?;
+    Ok(())
 }
 
 async fn list_candidates(global: &GlobalArgs, words: &[String]) -> Result<Vec<String>> {

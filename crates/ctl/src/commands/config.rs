@@ -6,7 +6,6 @@ mod set;
 mod view;
 
 use std::path::Path;
-use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, Subcommand};
@@ -91,7 +90,7 @@ pub(crate) struct SetContextArgs {
 }
 
 /// Runs a `config` subcommand. It does not contact the cluster.
-pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output) -> Result<ExitCode> {
+pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output) -> Result<()> {
     let path = kubeconfig_path(global)?;
     let text = std::fs::read(&path).and_then(text_file::decode);
     let text = text.with_context(|| format!("cannot read {}", path.display()))?;
@@ -157,7 +156,7 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
         }
         ConfigCommand::View(args) => view::run(global, args, config, out)?,
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// The names of the contexts, for shell completion.

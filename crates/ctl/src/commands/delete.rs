@@ -7,7 +7,7 @@ use anyhow::{Result, anyhow};
 use clap::{ArgAction, Args, ValueEnum};
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_client::{ApiError, Cache, CacheSelection, DeleteParams, Propagation, Reason};
+use xebec_client::{ApiError, DeleteParams, Propagation, Reason};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::dry_run::DryRunArgs;
@@ -37,7 +37,7 @@ pub(crate) struct DeleteArgs {
     #[arg(long, default_value_t = true, action = ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub(crate) wait: bool,
     /// Maximum time to wait; 0 waits forever
-    #[arg(long, value_parser = durations::parse, default_value = "0s")]
+    #[arg(long, value_parser = durations::parse_limit, default_value = "0s")]
     pub(crate) timeout: Duration,
     /// How to handle dependent objects
     #[arg(long, value_enum, default_value_t = Cascade::Background, num_args = 0..=1, default_missing_value = "background", require_equals = true)]
@@ -177,9 +177,6 @@ async fn wait_for_deletion(
         }
         Ok::<(), ApiError>(())
     };
-    if args.timeout.is_zero() {
-        return Ok(all.await?);
-    }
     out.write_bytes(b"")?;
     let timeout_message =
         "timed out waiting for the deletion: use `xctl get` to check for finalizers or a grace period";
@@ -196,18 +193,9 @@ pub(super) async fn wait_until_gone(
         Some(found) if found.uid() == object.uid() => {}
         _ => return Ok(()),
     }
-    let selection = CacheSelection {
-        namespace: object.namespace().to_owned(),
-        field_selector: format!("metadata.name={}", object.name()),
-        ..CacheSelection::all(resource)
-    };
-    let (cache, mut changes) = Cache::start(session.client.clone(), selection);
+    let (cache, mut changes) = session.watch_object(resource, object.namespace(), object.name());
     cache.synced().await;
-    loop {
-        match cache.get(object.namespace(), object.name()) {
-            Some(found) if found.uid() == object.uid() => {}
-            _ => break,
-        }
+    while cache.get(object.namespace(), object.name()).is_some_and(|found| found.uid() == object.uid()) {
         if let Err(tokio::sync::broadcast::error::RecvError::Closed) = changes.recv().await {
             break;
         }

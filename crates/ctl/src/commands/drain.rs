@@ -2,7 +2,6 @@
 
 mod plan;
 
-use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
@@ -43,7 +42,7 @@ pub(crate) struct DrainArgs {
     #[arg(long, default_value_t = -1, allow_hyphen_values = true)]
     pub(crate) grace_period: i64,
     /// Maximum time to wait; 0 waits forever
-    #[arg(long, value_parser = durations::parse, default_value = "0s")]
+    #[arg(long, value_parser = durations::parse_limit, default_value = "0s")]
     pub(crate) timeout: Duration,
     /// Evict only pods with these labels
     #[arg(long, default_value = "")]
@@ -53,21 +52,17 @@ pub(crate) struct DrainArgs {
 }
 
 /// Drains the nodes one after the other.
-pub(crate) async fn run(session: &Session, args: &DrainArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) async fn run(session: &Session, args: &DrainArgs, out: &mut Output) -> Result<()> {
     for name in args.nodes.names(session).await? {
         let name = name.as_str();
         cordon::set_unschedulable(session, args.dry_run, true, name, out).await?;
         let drained = evict_pods(session, args, name, out);
-        if args.timeout.is_zero() {
-            drained.await?;
-        } else {
-            let timeout_error =
-                || anyhow!("unable to drain node {name:?}: global timeout reached: {:?}", args.timeout);
-            timeout(args.timeout, drained).await.map_err(|_| timeout_error())??;
-        }
+        let timeout_error =
+            |_| anyhow!("unable to drain node {name:?}: global timeout reached: {:?}", args.timeout);
+        timeout(args.timeout, drained).await.map_err(timeout_error)??;
         out.line(format!("node/{name} drained{}", args.dry_run.suffix()))?;
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut Output) -> Result<()> {

@@ -3,7 +3,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "the JSON here is an OpenAPI document")]
 
-use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::{Result, anyhow, bail};
@@ -47,7 +46,7 @@ impl ExplainArgs {
 }
 
 /// Explains a built-in or custom kind.
-pub(crate) async fn run(session: &Session, args: &ExplainArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) async fn run(session: &Session, args: &ExplainArgs, out: &mut Output) -> Result<()> {
     let (row, fields) = split_path(&args.path, &session.custom_rows().await?)?;
     if row.custom.is_none() {
         return run_offline(args, out);
@@ -56,15 +55,15 @@ pub(crate) async fn run(session: &Session, args: &ExplainArgs, out: &mut Output)
 }
 
 /// Explains a built-in kind.
-pub(crate) fn run_offline(args: &ExplainArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) fn run_offline(args: &ExplainArgs, out: &mut Output) -> Result<()> {
     let (row, fields) = split_built_in_path(&args.path)?;
     print(row, fields, args.recursive, out)
 }
 
-fn print(row: &Arc<Resource>, fields: &str, recursive: bool, out: &mut Output) -> Result<ExitCode> {
+fn print(row: &Arc<Resource>, fields: &str, recursive: bool, out: &mut Output) -> Result<()> {
     let text = explain(row, fields, recursive, out.columns().unwrap_or(DEFAULT_COLUMNS))?;
     out.write_bytes(printable(&text).as_bytes())?;
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 /// Splits a path into the kind and the fields. Groups have dots too, so the longest name of a kind counts.

@@ -80,6 +80,14 @@ pub(crate) enum StructuredFormat {
     Name,
 }
 
+// The only option of the commands that list masters, locks and tokens.
+#[derive(Args)]
+pub(crate) struct FormatArgs {
+    /// Output format
+    #[arg(short, long, value_enum)]
+    pub(crate) output: Option<StructuredFormat>,
+}
+
 /// Prints the selected objects.
 pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> Result<()> {
     let output = OutputFormat::with_template(args.output.as_ref(), args.template.as_deref())
@@ -151,11 +159,8 @@ async fn fetch_objects(
     if arg.names.is_empty() {
         let params =
             ListParams { label_selector: args.selector.clone(), field_selector: args.field_selector.clone() };
-        return Ok(session
-            .client
-            .list(arg.resource, request_namespace(session, args, arg.resource), &params)
-            .await?
-            .items);
+        let namespace = request_namespace(session, args, arg.resource);
+        return Ok(session.client.list(arg.resource, namespace, &params).await?.items);
     }
     if args.all_namespaces || !args.selector.is_empty() || !args.field_selector.is_empty() {
         bail!("names cannot be combined with -A, -l or --field-selector");

@@ -71,9 +71,7 @@ async fn list_values(
             out.line(format!("Listing {} for {}:", field.name(), reference(resource, object.name())))?;
         }
         let indent = if objects.len() > 1 { " " } else { "" };
-        for (key, value) in field.get(object) {
-            out.line(format!("{indent}{key}={value}"))?;
-        }
+        out.lines(field.get(object).map(|(key, value)| format!("{indent}{key}={value}")))?;
     }
     Ok(())
 }

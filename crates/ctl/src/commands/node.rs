@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{ListNodeLocksRequest, LockNodeRequest, NodeLock, UnlockNodeRequest};
 
-use crate::commands::get::{StructuredFormat, print_value};
+use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
 use crate::session::Session;
 
@@ -15,7 +15,7 @@ pub(crate) enum NodeCommand {
     /// Lock a node's key out of the cluster, also after its Node is deleted
     Lock(NodeNameArgs),
     /// List the nodes that are locked out
-    Locks(ListLocksArgs),
+    Locks(FormatArgs),
     /// Remove a lock, so that the node's old certificates work again
     Unlock(NodeNameArgs),
 }
@@ -24,13 +24,6 @@ pub(crate) enum NodeCommand {
 pub(crate) struct NodeNameArgs {
     /// The node's name
     pub(crate) name: String,
-}
-
-#[derive(Args)]
-pub(crate) struct ListLocksArgs {
-    /// Output format
-    #[arg(short, long, value_enum)]
-    pub(crate) output: Option<StructuredFormat>,
 }
 
 /// Runs a `node` subcommand.
@@ -45,12 +38,9 @@ pub(crate) async fn run(session: &Session, command: &NodeCommand, out: &mut Outp
 async fn lock(session: &Session, name: &str, out: &mut Output) -> Result<()> {
     // Safe to retry: a second lock only repeats the first.
     let locked = session.client.call_service(true, |channel| async move {
-        Ok(ClusterClient::new(channel)
-            .lock_node(LockNodeRequest { name: name.to_owned() })
-            .await?
-            .into_inner())
+        ClusterClient::new(channel).lock_node(LockNodeRequest { name: name.to_owned() }).await
     });
-    let locked = locked.await?;
+    let locked = locked.await?.into_inner();
     out.line(format!("node/{name} locked out"))?;
     out.note(if locked.has_node {
         format!(
@@ -74,7 +64,7 @@ async fn unlock(session: &Session, name: &str, out: &mut Output) -> Result<()> {
     Ok(out.line(format!("node/{name} unlocked"))?)
 }
 
-async fn list(session: &Session, args: &ListLocksArgs, out: &mut Output) -> Result<()> {
+async fn list(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<()> {
     let response = session.client.call_service(true, |channel| async move {
         Ok(ClusterClient::new(channel).list_node_locks(ListNodeLocksRequest {}).await?.into_inner())
     });
@@ -83,7 +73,7 @@ async fn list(session: &Session, args: &ListLocksArgs, out: &mut Output) -> Resu
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
             print_value(&json!({"locks": locks.iter().map(to_json).collect::<Value>()}), args.output, out)
         }
-        Some(StructuredFormat::Name) => Ok(locks.iter().try_for_each(|lock| out.line(&lock.name))?),
+        Some(StructuredFormat::Name) => Ok(out.lines(locks.iter().map(|lock| &lock.name))?),
         Some(StructuredFormat::Wide) | None if locks.is_empty() => Ok(out.note("No node is locked out.")?),
         Some(StructuredFormat::Wide) | None => {
             let rows: Vec<Vec<String>> = locks.iter().map(table_row).collect();

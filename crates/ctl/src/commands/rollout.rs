@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
-use xebec_client::{Cache, CacheSelection, ListParams, Patch};
+use xebec_client::{ListParams, Patch};
 use xebec_kinds::resource::Resource;
 use xebec_model::deployment;
 
@@ -59,7 +59,7 @@ pub(crate) struct StatusArgs {
     #[arg(short, long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, default_missing_value = "true")]
     pub(crate) watch: bool,
     /// Maximum time to wait; 0 waits forever
-    #[arg(long, value_parser = durations::parse, default_value = "0s")]
+    #[arg(long, value_parser = durations::parse_limit, default_value = "0s")]
     pub(crate) timeout: Duration,
 }
 
@@ -87,17 +87,10 @@ pub(crate) async fn run(session: &Session, command: &RolloutCommand, out: &mut O
         RolloutCommand::Status(args) => {
             for (resource, name) in resolve_workloads(session, &args.workloads).await? {
                 let followed = follow_status(session, args.watch, resource, &name, out);
-                if args.timeout.is_zero() {
-                    followed.await?;
-                } else {
-                    let timeout_error = || {
-                        anyhow!(
-                            "{} is not rolled out yet: see `xctl describe` for details",
-                            reference(resource, &name)
-                        )
-                    };
-                    timeout(args.timeout, followed).await.map_err(|_| timeout_error())??;
-                }
+                timeout(args.timeout, followed).await.map_err(|_| {
+                    let workload = reference(resource, &name);
+                    anyhow!("{workload} is not rolled out yet: see `xctl describe` for details")
+                })??;
             }
         }
         RolloutCommand::Restart(args) => {
@@ -194,12 +187,7 @@ async fn follow_status(
             progress::rollout_progress(&object);
         return Ok(out.line(text)?);
     }
-    let selection = CacheSelection {
-        namespace: session.namespace.clone(),
-        field_selector: format!("metadata.name={name}"),
-        ..CacheSelection::all(resource)
-    };
-    let (cache, mut changes) = Cache::start(session.client.clone(), selection);
+    let (cache, mut changes) = session.watch_object(resource, &session.namespace, name);
     cache.synced().await;
     let mut live = out.progress();
     let outcome = loop {

@@ -15,7 +15,7 @@ use xebec_rpc::v1::{
 
 use crate::cli::durations;
 use crate::commands::cluster;
-use crate::commands::get::{StructuredFormat, print_value};
+use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
 use crate::session::Session;
 
@@ -25,7 +25,7 @@ pub(crate) enum TokenCommand {
     Create(CreateTokenArgs),
     /// List the valid tokens
     #[command(visible_alias = "list")]
-    Ls(ListTokensArgs),
+    Ls(FormatArgs),
     /// Revoke tokens
     #[command(visible_alias = "delete")]
     Rm(RemoveTokensArgs),
@@ -48,13 +48,6 @@ pub(crate) struct CreateTokenArgs {
     /// Print the command to join instead of the token, also if the output is not a terminal
     #[arg(long)]
     pub(crate) print_join_command: bool,
-}
-
-#[derive(Args)]
-pub(crate) struct ListTokensArgs {
-    /// Output format
-    #[arg(short, long, value_enum)]
-    pub(crate) output: Option<StructuredFormat>,
 }
 
 #[derive(Args)]
@@ -106,7 +99,7 @@ async fn join_command(session: &Session, args: &CreateTokenArgs, token: &str) ->
     Ok(format!("xebec join{role} {} --token {token}", addresses.join(" ")))
 }
 
-async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Result<()> {
+async fn list(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<()> {
     let response = session.client.call_service(true, |channel| async move {
         Ok(ClusterClient::new(channel).list_tokens(ListTokensRequest {}).await?.into_inner())
     });
@@ -116,12 +109,7 @@ async fn list(session: &Session, args: &ListTokensArgs, out: &mut Output) -> Res
             let tokens: Vec<Value> = tokens.iter().map(to_json).collect();
             return print_value(&json!({"tokens": tokens}), args.output, out);
         }
-        Some(StructuredFormat::Name) => {
-            for token in &tokens {
-                out.line(&token.id)?;
-            }
-            return Ok(());
-        }
+        Some(StructuredFormat::Name) => return Ok(out.lines(tokens.iter().map(|token| &token.id))?),
         Some(StructuredFormat::Wide) | None => {}
     }
     if tokens.is_empty() {

@@ -2,8 +2,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "the printed versions are not a Kubernetes object")]
 
-use std::process::ExitCode;
-
 use anyhow::Result;
 use clap::Args;
 use serde_json::json;
@@ -26,7 +24,7 @@ pub(crate) struct VersionArgs {
 }
 
 /// Prints both versions. The client's version is printed even if no server answers.
-pub(crate) async fn run(global: &GlobalArgs, args: &VersionArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) async fn run(global: &GlobalArgs, args: &VersionArgs, out: &mut Output) -> Result<()> {
     let client = format!("v{}", env!("CARGO_PKG_VERSION"));
     if let Some(form) = args.output {
         let mut value = json!({"clientVersion": {"gitVersion": client}});
@@ -34,15 +32,14 @@ pub(crate) async fn run(global: &GlobalArgs, args: &VersionArgs, out: &mut Outpu
             let response = connection::open_session(global)?.client.discover().await?;
             value["serverVersion"] = json!({"gitVersion": format!("v{}", response.version)});
         }
-        print_value(&value, Some(form.into()), out)?;
-        return Ok(ExitCode::SUCCESS);
+        return print_value(&value, Some(form.into()), out);
     }
     out.line(format!("Client Version: {client}"))?;
     if !args.client {
         let response = connection::open_session(global)?.client.discover().await?;
         out.line(format!("Server Version: v{}", response.version))?;
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 #[cfg(test)]

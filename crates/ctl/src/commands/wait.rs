@@ -8,7 +8,6 @@ use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::{Instant, timeout_at};
-use xebec_client::{Cache, CacheSelection};
 use xebec_kinds::resource::Resource;
 
 use crate::cli::durations;
@@ -87,12 +86,7 @@ async fn wait_for_object(
             Into::into,
         ));
     }
-    let selection = CacheSelection {
-        namespace: namespace.to_owned(),
-        field_selector: format!("metadata.name={name}"),
-        ..CacheSelection::all(resource)
-    };
-    let (cache, mut changes) = Cache::start(session.client.clone(), selection);
+    let (cache, mut changes) = session.watch_object(resource, namespace, name);
     let watch = async {
         cache.synced().await;
         loop {

@@ -4,8 +4,6 @@
 mod facts_query;
 mod kind_suggestion;
 
-use std::process::ExitCode;
-
 use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use serde_json::Value;
@@ -52,7 +50,7 @@ impl From<DataFormat> for StructuredFormat {
 }
 
 /// Explains each object.
-pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> Result<ExitCode> {
+pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> Result<()> {
     let mut explanations = Vec::new();
     kind_suggestion::reject_bare_name(session, &args.words).await?;
     for (resource, name) in session.named_objects(&args.words).await? {
@@ -63,12 +61,11 @@ pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> 
         for explanation in &explanations {
             out.line(wrap::wrap_text(&printable(&explanation.paragraph()), columns))?;
         }
-        return Ok(ExitCode::SUCCESS);
+        return Ok(());
     };
     let mut values: Vec<Value> = explanations.iter().map(Explanation::to_json).collect();
     let value = if values.len() == 1 { values.remove(0) } else { Value::Array(values) };
-    print_value(&value, Some(format.into()), out)?;
-    Ok(ExitCode::SUCCESS)
+    print_value(&value, Some(format.into()), out)
 }
 
 async fn explain_object(session: &Session, resource: &'static Resource, name: &str) -> Result<Explanation> {

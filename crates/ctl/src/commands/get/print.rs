@@ -27,22 +27,20 @@ pub(super) fn print_objects(
 ) -> Result<()> {
     match &args.output {
         Some(OutputFormat::Name) => {
-            for (resource, object) in
-                groups.iter().flat_map(|(resource, all)| all.iter().map(move |o| (resource, o)))
-            {
-                out.line(reference(resource, object.name()))?;
+            for (resource, objects) in &groups {
+                print_names(resource, objects, out)?;
             }
             Ok(())
         }
-        Some(OutputFormat::Columns(columns)) => {
-            let objects = groups
-                .into_iter()
-                .flat_map(|(resource, all)| all.into_iter().map(move |it| full_value(resource, it)));
-            print_columns(args, columns, &objects.collect::<Vec<_>>(), out)
-        }
+        Some(OutputFormat::Columns(columns)) => print_columns(args, columns, &full_values(groups), out),
         Some(OutputFormat::Wide) | None => print_tables(session, args, &groups, out),
         Some(format) => Ok(out.data(&format.render(&object_or_list(args, groups))?)?),
     }
+}
+
+/// Prints TYPE/NAME of each object.
+pub(super) fn print_names(resource: &Resource, objects: &[Object], out: &mut Output) -> Result<()> {
+    Ok(out.lines(objects.iter().map(|object| reference(resource, object.name())))?)
 }
 
 /// Sorts objects by the value at a path: quantities by size, then text alphabetically.
@@ -72,14 +70,18 @@ impl PartialOrd for SortKey {
 /// A single named object, or else a `List`.
 fn object_or_list(args: &GetArgs, groups: Vec<KindObjects<'_>>) -> Value {
     let single = args.words.len() > 1 || args.words.iter().any(|word| word.contains('/'));
-    let mut items: Vec<Value> = groups
-        .into_iter()
-        .flat_map(|(resource, all)| all.into_iter().map(move |object| full_value(resource, object)))
-        .collect();
+    let mut items = full_values(groups);
     if (single || !args.files.is_empty()) && items.len() == 1 {
         return items.remove(0);
     }
     json!({"apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": ""}, "items": items})
+}
+
+fn full_values(groups: Vec<KindObjects<'_>>) -> Vec<Value> {
+    groups
+        .into_iter()
+        .flat_map(|(resource, all)| all.into_iter().map(move |it| full_value(resource, it)))
+        .collect()
 }
 
 fn print_columns(
@@ -139,17 +141,12 @@ fn print_tables(
         if index > 0 {
             out.line("")?;
         }
-        let mut cells: Vec<Vec<String>> =
-            objects.iter().map(|object| cells(session, args, resource, object)).collect();
-        if groups.len() > 1 || args.show_kind {
-            let name = usize::from(args.all_namespaces && resource.namespaced);
-            for (cells, object) in cells.iter_mut().zip(objects) {
-                cells[name] = reference(resource, object.name());
-            }
-        }
+        let show_kind = groups.len() > 1 || args.show_kind;
+        let rows: Vec<_> =
+            objects.iter().map(|object| cells(session, args, resource, object, show_kind)).collect();
         let headers = headers(args, resource);
         let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-        out.table(&headers, &cells)?;
+        out.table(&headers, &rows)?;
     }
     Ok(())
 }
@@ -170,9 +167,20 @@ pub(super) fn headers(args: &GetArgs, resource: &Resource) -> Vec<String> {
     headers
 }
 
-pub(super) fn cells(session: &Session, args: &GetArgs, resource: &Resource, object: &Object) -> Vec<String> {
+/// The cells of one row. With `show_kind`, the name is TYPE/NAME.
+pub(super) fn cells(
+    session: &Session,
+    args: &GetArgs,
+    resource: &Resource,
+    object: &Object,
+    show_kind: bool,
+) -> Vec<String> {
     let wide = args.output == Some(OutputFormat::Wide);
     let mut cells = table_view::cells(resource, object, wide, args.all_namespaces, (session.now)());
+    if show_kind {
+        let name_column = usize::from(args.all_namespaces && resource.namespaced);
+        cells[name_column] = reference(resource, object.name());
+    }
     let label = |key: &String| metadata::LABELS.get(object).json(key).map_or("<none>".to_owned(), scalar);
     cells.extend(args.label_columns.iter().map(label));
     if args.show_labels {

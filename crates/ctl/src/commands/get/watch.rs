@@ -4,18 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail};
 use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Change, ListParams};
 use xebec_kinds::resource::Resource;
 
-use super::print::{cells, column_cells, full_value, headers, headings};
-use super::{GetArgs, OutputFormat, StructuredFormat, print_value};
+use super::print::{cells, column_cells, full_value, headers, headings, print_names};
+use super::{GetArgs, OutputFormat};
 use crate::output::Output;
 use crate::output::text_table::TextTable;
 use crate::selection::resource_arg::ResourceArg;
-use crate::session::{Session, reference};
+use crate::session::Session;
 
 /// Prints the objects and then their changes.
 pub(super) async fn run(
@@ -117,32 +117,20 @@ impl WatchPrinter {
     ) -> Result<()> {
         let value = |object: &Object| full_value(resource, object.clone());
         match &args.output {
-            Some(OutputFormat::Json) => {
+            Some(
+                format @ (OutputFormat::Json
+                | OutputFormat::Yaml
+                | OutputFormat::JsonPath(_)
+                | OutputFormat::GoTemplate(_)),
+            ) => {
                 for object in objects {
-                    print_value(&value(object), Some(StructuredFormat::Json), out)?;
+                    if *format == OutputFormat::Yaml {
+                        out.line("---")?;
+                    }
+                    out.data(&format.render(&value(object))?)?;
                 }
             }
-            Some(OutputFormat::Yaml) => {
-                for object in objects {
-                    out.line("---")?;
-                    print_value(&value(object), Some(StructuredFormat::Yaml), out)?;
-                }
-            }
-            Some(OutputFormat::Name) => {
-                for object in objects {
-                    out.line(reference(resource, object.name()))?;
-                }
-            }
-            Some(OutputFormat::JsonPath(template)) => {
-                for object in objects {
-                    out.data(&template.print(&value(object)))?;
-                }
-            }
-            Some(OutputFormat::GoTemplate(template)) => {
-                for object in objects {
-                    out.data(&template.print(&value(object)).map_err(|message| anyhow!(message))?)?;
-                }
-            }
+            Some(OutputFormat::Name) => print_names(resource, objects, out)?,
             Some(OutputFormat::JsonPathAsJson(_)) => {
                 bail!("jsonpath-as-json cannot be combined with -w: use -o jsonpath")
             }
@@ -154,15 +142,9 @@ impl WatchPrinter {
             Some(OutputFormat::Wide | OutputFormat::TemplateOption(_)) | None => {
                 let headers = headers(args, resource);
                 let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-                let mut rows: Vec<Vec<String>> =
-                    objects.iter().map(|object| cells(session, args, resource, object)).collect();
-                if args.show_kind {
-                    let name = usize::from(args.all_namespaces && resource.namespaced);
-                    for (cells, object) in rows.iter_mut().zip(objects) {
-                        cells[name] = reference(resource, object.name());
-                    }
-                }
-                self.print_rows(&headers, rows, out)?;
+                let rows =
+                    objects.iter().map(|object| cells(session, args, resource, object, args.show_kind));
+                self.print_rows(&headers, rows.collect(), out)?;
             }
         }
         Ok(out.write_bytes(b"")?)

@@ -101,7 +101,7 @@ pub(super) async fn list(
             lines.push(format!("# {name}, container {}", container::NAME.get(container)));
             lines.extend(container::ENV.get(container).map(format_variable));
         })?;
-        lines.into_iter().try_for_each(|line| out.line(line))?;
+        out.lines(lines)?;
     }
     Ok(())
 }
