@@ -183,14 +183,9 @@ fn positional_values(line: &CommandLine<'_>, last: &str) -> Candidates {
         ["certificate", _] => names_of_kind("csr", ""),
         ["top", "pods"] => names_of_kind("pods", ""),
         ["top", "nodes"] => names_of_kind("nodes", ""),
-        ["logs" | "exec" | "attach" | "debug" | "port-forward"]
-            if line.positionals.is_empty() && !last.contains('/') =>
-        {
-            names_of_kind("pods", "")
-        }
         ["explain"] if line.positionals.is_empty() => kind_names(last),
         ["logs" | "exec" | "attach" | "debug" | "port-forward"] if line.positionals.is_empty() => {
-            kind_and_name(last)
+            if last.contains('/') { kind_and_name(last) } else { names_of_kind("pods", "") }
         }
         [
             "get" | "describe" | "why" | "delete" | "edit" | "patch" | "label" | "annotate" | "wait"

@@ -1,6 +1,7 @@
 //! `--dry-run`: shows a change without making it. `server` sends the request, and the server validates it
 //! without storing anything. `client` sends no write request.
 
+use anyhow::Result;
 use clap::{Args, ValueEnum};
 use xebec_api::object::Object;
 use xebec_client::ClientSettings;
@@ -49,12 +50,21 @@ impl DryRunArgs {
         }
     }
 
-    /// Sets the namespace of an object that was built from arguments. With `--dry-run=client`, only an
-    /// explicit `-n` sets it, so that the printed object can be applied in any namespace.
-    pub(crate) fn set_namespace(self, session: &Session, resource: &Resource, object: &mut Object) {
+    /// Creates an object that was built from arguments, in the session's namespace. With `--dry-run=client`,
+    /// the object gets a namespace only from an explicit `-n`, so that its output can be applied in any namespace.
+    pub(crate) async fn create(
+        self,
+        session: &Session,
+        resource: &Resource,
+        mut object: Object,
+    ) -> Result<Object> {
         if resource.namespaced && (session.namespace_is_forced || !self.is_client()) {
-            metadata::NAMESPACE.set(object, &session.namespace);
+            metadata::NAMESPACE.set(&mut object, &session.namespace);
         }
+        if self.is_client() {
+            return Ok(object);
+        }
+        Ok(self.writing_session(session).client.create(resource, &object).await?)
     }
 
     /// Returns the session for write requests. With `--dry-run=server`, its writes are not stored.

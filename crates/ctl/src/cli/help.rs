@@ -177,17 +177,12 @@ pub(crate) fn command() -> Command {
 }
 
 fn format_groups(command: &Command, columns: Option<usize>) -> String {
-    let known = |name: &&&str| command.get_subcommands().any(|it| it.get_name() == **name);
     let width = command.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or_default();
     let mut text = String::new();
     for (heading, names) in COMMAND_GROUPS {
-        let names: Vec<&&str> = names.iter().filter(known).collect();
-        if names.is_empty() {
-            continue;
-        }
         // Writing to a String cannot fail.
         let _ = write!(text, "\n{heading}:\n");
-        for name in names {
+        for name in *names {
             let about = command.find_subcommand(name).and_then(Command::get_about);
             let about = about.map(ToString::to_string).unwrap_or_default();
             let line = format!("  {name:width$}  {about}");

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use clap::{Args, Subcommand};
-use serde_json::Value;
+use serde_json::{Value, json};
 use xebec_files::text_file;
 use xebec_schema::text_format::yaml;
 
@@ -116,7 +116,7 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
                 [("cluster", &args.cluster), ("user", &args.user), ("namespace", &global.namespace)];
             let is_new = !args.current && context_mut(&mut config, &name).is_err();
             if is_new {
-                add_context(&mut config, &name)?;
+                entries(&mut config, "contexts")?.push(new_entry(&name, "context"));
             }
             let entry = context_mut(&mut config, &name)?;
             for (key, value) in changes {
@@ -140,8 +140,7 @@ pub(crate) fn run(global: &GlobalArgs, command: &ConfigCommand, out: &mut Output
         }
         ConfigCommand::DeleteContext(args) => {
             context_mut(&mut config, &args.name)?;
-            entries(&mut config, "contexts")?
-                .retain(|entry| entry.get("name").and_then(Value::as_str) != Some(args.name.as_str()));
+            entries(&mut config, "contexts")?.retain(|entry| !has_name(entry, &args.name));
             write(&path, &config)?;
             if current_context(&config) == args.name {
                 let hint = "select another with `xctl config use-context`";
@@ -174,10 +173,7 @@ fn get_contexts(config: &Mapping, args: &ContextsArgs, out: &mut Output) -> Resu
         }
     }
     if args.output == Some(NameFormat::Name) {
-        for row in rows {
-            out.line(&row[1])?;
-        }
-        return Ok(());
+        return Ok(out.lines(rows.iter().map(|row| &row[1]))?);
     }
     let headers = ["CURRENT", "NAME", "CLUSTER", "AUTHINFO", "NAMESPACE"];
     out.table(if args.no_headers { &[] } else { &headers }, &rows)?;
@@ -189,10 +185,7 @@ fn print_names(config: &Mapping, section: &str, out: &mut Output) -> Result<()> 
     let mut names: Vec<&str> = all.filter_map(|entry| entry.get("name")?.as_str()).collect();
     names.sort_unstable();
     out.line("NAME")?;
-    for name in names {
-        out.line(name)?;
-    }
-    Ok(())
+    Ok(out.lines(names)?)
 }
 
 /// The entries of a list such as `contexts`. A missing list is created.
@@ -204,12 +197,13 @@ fn entries<'a>(config: &'a mut Mapping, section: &str) -> Result<&'a mut Vec<Val
     list.ok_or_else(|| anyhow!("{section}: expected a list"))
 }
 
-fn add_context(config: &mut Mapping, name: &str) -> Result<()> {
-    let mut entry = Mapping::new();
-    entry.insert("name".into(), name.into());
-    entry.insert("context".into(), Mapping::new().into());
-    entries(config, "contexts")?.push(Value::Object(entry));
-    Ok(())
+/// A new entry of a list, whose settings are in `field`.
+fn new_entry(name: &str, field: &str) -> Value {
+    json!({"name": name, field: {}})
+}
+
+fn has_name(entry: &Value, name: &str) -> bool {
+    entry["name"] == name
 }
 
 fn rename(config: &mut Mapping, args: &RenameArgs) -> Result<()> {
@@ -218,10 +212,8 @@ fn rename(config: &mut Mapping, args: &RenameArgs) -> Result<()> {
         bail!("context {:?} already exists", args.to);
     }
     for entry in entries(config, "contexts")? {
-        if entry.get("name").and_then(Value::as_str) == Some(args.name.as_str())
-            && let Some(name) = entry.get_mut("name")
-        {
-            *name = args.to.as_str().into();
+        if has_name(entry, &args.name) {
+            entry["name"] = args.to.as_str().into();
         }
     }
     if current_context(config) == args.name {
@@ -252,7 +244,7 @@ fn context_rows(config: &Mapping) -> Vec<Vec<String>> {
 
 fn context_mut<'a>(config: &'a mut Mapping, name: &str) -> Result<&'a mut Mapping> {
     let all = config.get_mut("contexts").and_then(Value::as_array_mut).into_iter().flatten();
-    let mut found = all.filter(|entry| entry.get("name").and_then(Value::as_str) == Some(name));
+    let mut found = all.filter(|entry| has_name(entry, name));
     let settings = found.next().and_then(|entry| entry.get_mut("context")?.as_object_mut());
     settings.ok_or_else(|| anyhow!("no context exists with the name: {name:?}"))
 }

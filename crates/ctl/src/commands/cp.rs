@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tonic::Streaming;
 use xebec_api::object::Object;
 use xebec_rpc::error::from_status;
-use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_request, exec_response};
+use xebec_rpc::v1::{ExecRequest, ExecResponse, exec_response};
 
 use self::archive::{pack, unpack};
 use self::location::{ContainerPath, CopyLocation, copied_name, normalize_path, split_target};
@@ -23,7 +23,7 @@ use super::exec;
 use crate::output::Output;
 use crate::selection::pod_lookup;
 use crate::session::Session;
-use crate::session::container_process::StreamOptions;
+use crate::session::container_process::{ProcessInput, StreamOptions};
 
 /// Maximum number of chunks that wait for the network or the disk.
 const MAX_QUEUED_CHUNKS: usize = 16;
@@ -168,23 +168,19 @@ impl RemoteContainer {
     }
 }
 
-fn request(message: exec_request::Message) -> ExecRequest {
-    ExecRequest { message: Some(message) }
-}
-
 /// Packs a path and sends it to the standard input of `tar`.
 async fn send_archive(from: PathBuf, name: PathBuf, sender: mpsc::Sender<ExecRequest>) -> Result<()> {
     let (chunks, mut packed) = mpsc::channel(MAX_QUEUED_CHUNKS);
     // Ends with the archive, or when the receiver is dropped.
     let packing = tokio::task::spawn_blocking(move || pack(&from, &name, ChunkWriter(chunks)));
     while let Some(bytes) = packed.recv().await {
-        if sender.send(request(exec_request::Message::Stdin(bytes))).await.is_err() {
+        if sender.send(exec::to_request(ProcessInput::Stdin(bytes))).await.is_err() {
             // `tar` no longer reads: its exit code and error output give the reason.
             return Ok(());
         }
     }
     packing.await??;
-    let _ = sender.send(request(exec_request::Message::StdinClosed(true))).await;
+    let _ = sender.send(exec::to_request(ProcessInput::Closed)).await;
     Ok(())
 }
 

@@ -123,15 +123,12 @@ pub(crate) async fn run(session: &Session, args: &CreateArgs, out: &mut Output) 
     if let CreateKind::Token(args) = kind {
         return token::run(session, args, out).await;
     }
-    let (mut object, output_args) = build_object(session, kind).await?;
+    let (object, output_args) = build_object(session, kind).await?;
     // The options may also come before the kind.
     let output_args = &args.output_args.with_defaults(output_args);
     let resource = resource_table::by_kind(object.api_version(), object.kind())
         .ok_or_else(|| anyhow!("the resource table lacks this kind"))?;
-    output_args.dry_run.set_namespace(session, resource, &mut object);
-    if !output_args.dry_run.is_client() {
-        object = output_args.dry_run.writing_session(session).client.create(resource, &object).await?;
-    }
+    let object = output_args.dry_run.create(session, resource, object).await?;
     ChangePrinter::default().print_change(output_args, resource, object, "created", out)?;
     Ok(ExitCode::SUCCESS)
 }
@@ -203,4 +200,16 @@ pub(super) fn new_object(api_version: &str, kind: &str, name: &str) -> Object {
     object::KIND.set(&mut object, kind);
     object::metadata::NAME.set(&mut object, name);
     object
+}
+
+/// Groups the values by key. Keys and values stay in the order of the arguments.
+fn group_in_order<K: PartialEq, V>(pairs: impl IntoIterator<Item = (K, V)>) -> Vec<(K, Vec<V>)> {
+    let mut groups: Vec<(K, Vec<V>)> = Vec::new();
+    for (key, value) in pairs {
+        match groups.iter_mut().find(|(known, _)| *known == key) {
+            Some((_, values)) => values.push(value),
+            None => groups.push((key, vec![value])),
+        }
+    }
+    groups
 }

@@ -13,8 +13,9 @@ use xebec_model::container_status::state;
 use xebec_model::pod::{self, is_terminal, phase};
 use xebec_model::{ContainerStatus, container, container_status};
 
+use crate::cli::pairs::parse_pairs;
 use crate::commands::attach::attach;
-use crate::commands::run::{parse_pairs, print_logs};
+use crate::commands::run::print_logs;
 use crate::output::Output;
 use crate::selection::pod_lookup;
 use crate::session::Session;

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, anyhow};
 use clap::Args;
 use serde_json::Value;
 use xebec_api::object::{LAST_APPLIED, Object};
@@ -34,10 +34,7 @@ pub(crate) async fn run(session: &Session, args: &DiffArgs, out: &mut Output) ->
         std::fs::create_dir(side).context("cannot create a temporary directory")?;
     }
     for document in manifest::read_documents(session, &args.files).await? {
-        let (resource, object) = match document {
-            Ok(document) => document,
-            Err(error) => bail!("{error}"),
-        };
+        let (resource, object) = document.map_err(|error| anyhow!(error))?;
         let object = encode_string_data(resource, &object);
         let live_object = session.client.find(resource, object.namespace(), object.name()).await?;
         let mut merged_object =

@@ -64,7 +64,8 @@ pub(crate) async fn start_command(
     Ok((sender, responses))
 }
 
-fn to_request(input: ProcessInput) -> ExecRequest {
+/// The message that passes input to the command.
+pub(super) fn to_request(input: ProcessInput) -> ExecRequest {
     let message = match input {
         ProcessInput::Stdin(bytes) => exec_request::Message::Stdin(bytes),
         ProcessInput::Closed => exec_request::Message::StdinClosed(true),

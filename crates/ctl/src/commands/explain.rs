@@ -10,6 +10,7 @@ use clap::Args;
 use serde_json::Value;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::{openapi, resource_table};
+use xebec_schema::openapi_schemas::GROUP_VERSION_KIND;
 use xebec_why::similar_name;
 
 use crate::output::printable::printable;
@@ -92,7 +93,7 @@ impl VersionSchemas {
 
     fn kind_schema(&self, kind: &str, group: &str) -> Option<&Value> {
         let has_kind = |schema: &&Value| {
-            let kinds = schema.get("x-kubernetes-group-version-kind").and_then(Value::as_array);
+            let kinds = schema.get(GROUP_VERSION_KIND).and_then(Value::as_array);
             kinds.into_iter().flatten().any(|it| it["kind"] == kind && it["group"] == group)
         };
         self.0.as_object()?.values().find(has_kind)
@@ -101,9 +102,7 @@ impl VersionSchemas {
     /// Resolves a field's schema through lists, maps and references to the type of its elements.
     fn element_schema<'a>(&'a self, schema: &'a Value) -> &'a Value {
         let next = schema.get("items").or_else(|| schema.get("additionalProperties"));
-        let reference =
-            schema.get("$ref").or_else(|| schema.pointer("/allOf/0/$ref")).and_then(Value::as_str);
-        match (next, reference) {
+        match (next, reference(schema)) {
             (Some(next), _) => self.element_schema(next),
             (None, Some(reference)) => {
                 let name = reference.rsplit('/').next().unwrap_or_default();
@@ -121,14 +120,22 @@ impl VersionSchemas {
         if let Some(values) = schema.get("additionalProperties") {
             return format!("map[string]{}", self.type_name(values));
         }
-        let reference =
-            schema.get("$ref").or_else(|| schema.pointer("/allOf/0/$ref")).and_then(Value::as_str);
-        match reference.and_then(|reference| reference.rsplit('.').next()) {
+        match reference(schema).and_then(|reference| reference.rsplit('.').next()) {
             Some("Time" | "MicroTime" | "Quantity") => "string".to_owned(),
             Some(name) => name.to_owned(),
             None => schema.get("type").and_then(Value::as_str).unwrap_or("Object").to_owned(),
         }
     }
+}
+
+/// The reference to the type of a schema. It is inside `allOf` if the schema has other keywords.
+fn reference(schema: &Value) -> Option<&str> {
+    schema.get("$ref").or_else(|| schema.pointer("/allOf/0/$ref"))?.as_str()
+}
+
+/// The strings of a keyword such as `enum`.
+fn texts<'a>(schema: &'a Value, keyword: &str) -> Vec<&'a str> {
+    schema[keyword].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
 }
 
 fn explain(resource: &Arc<Resource>, fields: &str, recursive: bool, columns: usize) -> Result<String> {
@@ -155,12 +162,9 @@ fn explain(resource: &Arc<Resource>, fields: &str, recursive: bool, columns: usi
     if let Some(field) = field {
         text.push_str(&format!("FIELD: {field} <{}>\n\n", schemas.type_name(schema)));
     }
-    text.push_str(&format!(
-        "DESCRIPTION:\n{}\n",
-        description(schema, schemas.element_schema(schema), columns)
-    ));
-    text.push_str(&possible_values("", schema));
     let element = schemas.element_schema(schema);
+    text.push_str(&format!("DESCRIPTION:\n{}\n", description(schema, element, columns)));
+    text.push_str(&possible_values(schema));
     if element.get("properties").is_some() {
         text.push_str("\nFIELDS:\n");
         list_fields(&schemas, element, recursive.then_some(1), columns, &mut text);
@@ -177,19 +181,9 @@ fn description(schema: &Value, element: &Value, columns: usize) -> String {
     wrap::wrap_indented(&format!("{}{text}", " ".repeat(INDENT)), INDENT, Some(columns))
 }
 
-fn possible_values(indent: &str, schema: &Value) -> String {
-    let values: Vec<&str> = schema
-        .get("enum")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect();
-    if values.is_empty() {
-        String::new()
-    } else {
-        format!("{indent}    Possible values: {}\n", values.join(", "))
-    }
+fn possible_values(schema: &Value) -> String {
+    let values = texts(schema, "enum");
+    if values.is_empty() { String::new() } else { format!("    Possible values: {}\n", values.join(", ")) }
 }
 
 /// Lists the fields of a type with their descriptions. With a `depth`, lists only names and types, and
@@ -201,13 +195,7 @@ fn list_fields(
     columns: usize,
     text: &mut String,
 ) {
-    let required: Vec<&str> = schema
-        .get("required")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .collect();
+    let required = texts(schema, "required");
     let indent = "  ".repeat(depth.unwrap_or(1));
     for (name, field) in schema.get("properties").and_then(Value::as_object).into_iter().flatten() {
         let mark = if required.contains(&name.as_str()) { " -required-" } else { "" };
@@ -218,7 +206,7 @@ fn list_fields(
             }
             continue;
         }
-        text.push_str(&possible_values("", field));
+        text.push_str(&possible_values(field));
         text.push_str(&format!("{}\n\n", description(field, schemas.element_schema(field), columns)));
     }
 }

@@ -12,6 +12,7 @@ use xebec_model::service::spec;
 use xebec_model::{ServicePort, container, container_port, pod, service_port, workload};
 
 use crate::cli::dry_run::DryRunArgs;
+use crate::cli::pairs::parse_pairs;
 use crate::commands::create::new_object;
 use crate::commands::get::{StructuredFormat, print_value};
 use crate::output::Output;
@@ -98,7 +99,7 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
     let selector = if args.selector.is_empty() {
         pod_selector(resource, object)?
     } else {
-        parse_pairs("--selector", &args.selector)?
+        parse_pairs("--selector", "KEY=VALUE", &args.selector)?.into_iter().collect()
     };
     let ports = match args.port {
         Some(port) => vec![i64::from(port)],
@@ -124,7 +125,8 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
     if args.labels.is_empty() {
         metadata::LABELS.copy(object, &mut service);
     } else {
-        metadata::LABELS.set(&mut service, parse_pairs("--labels", &args.labels)?);
+        let labels = parse_pairs("--labels", "KEY=VALUE", &args.labels)?;
+        metadata::LABELS.set(&mut service, BTreeMap::from_iter(labels));
     }
     if let Some(address) = &args.cluster_ip {
         spec::CLUSTER_IP.set(&mut service, address);
@@ -139,12 +141,6 @@ fn build_service(resource: &Resource, object: &Object, args: &ExposeArgs) -> Res
         spec::TYPE.set(&mut service, json!(value));
     }
     Ok(service)
-}
-
-fn parse_pairs<'a>(option: &str, words: &'a [String]) -> Result<BTreeMap<&'a str, &'a str>> {
-    let pair =
-        |word: &'a String| word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected KEY=VALUE"));
-    words.iter().map(pair).collect()
 }
 
 fn pod_selector<'a>(resource: &Resource, object: &'a Object) -> Result<BTreeMap<&'a str, &'a str>> {

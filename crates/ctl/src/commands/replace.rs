@@ -35,7 +35,7 @@ pub(crate) async fn run(session: &Session, args: &ReplaceArgs, out: &mut Output)
     for document in manifest::read_documents(session, &args.files).await? {
         let outcome = match document {
             Ok((resource, object)) => {
-                let outcome = replace_object(session, args, resource, object.clone()).await;
+                let outcome = replace_object(session, args, resource, &object).await;
                 outcome
                     .map(|()| reference(resource, object.name()))
                     .map_err(|error| describe_error(resource, &object, &error))
@@ -57,13 +57,13 @@ async fn replace_object(
     session: &Session,
     args: &ReplaceArgs,
     resource: &'static Resource,
-    object: Object,
+    object: &Object,
 ) -> Result<(), ApiError> {
     if args.dry_run.is_client() {
         return session.client.get(resource, object.namespace(), object.name()).await.map(drop);
     }
     if args.force {
-        return recreate::recreate(session, args.dry_run, resource, &object).await;
+        return recreate::recreate(session, args.dry_run, resource, object).await;
     }
-    session.client.update(resource, &object).await.map(drop)
+    session.client.update(resource, object).await.map(drop)
 }

@@ -3,13 +3,12 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Result, bail};
 use clap::Args;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::DeleteParams;
-use xebec_kinds::resource::Resource;
 use xebec_model::object::metadata;
 use xebec_model::pod::{self, phase};
 use xebec_model::{Container, PodPhase, container, container_status, service};
@@ -17,6 +16,7 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::v1::LogsRequest;
 
 use crate::cli::dry_run_output::{ChangePrinter, DryRunOutputArgs};
+use crate::cli::pairs::parse_pairs;
 use crate::commands::attach::attach;
 use crate::commands::create::new_object;
 use crate::commands::logs::request_logs;
@@ -90,15 +90,16 @@ pub(crate) async fn run(session: &Session, args: &RunArgs, out: &mut Output) -> 
     if args.rm && !attaches {
         bail!("--rm requires --attach or -i");
     }
-    if attaches && args.output_args.dry_run.is_enabled() {
+    let dry_run = args.output_args.dry_run;
+    if attaches && dry_run.is_enabled() {
         bail!("--dry-run cannot be combined with --attach or -i");
     }
     let pods = resource_arg::resolve_kind("pods")?;
-    let pod = create_object(session, args, pods, build_pod(args)?).await?;
+    let pod = dry_run.create(session, pods, build_pod(args)?).await?;
     let mut objects = Vec::new();
     if args.expose {
         let services = resource_arg::resolve_kind("services")?;
-        objects.push((services, create_object(session, args, services, build_service(args)?).await?));
+        objects.push((services, dry_run.create(session, services, build_service(args)?).await?));
     }
     if !attaches {
         objects.push((pods, pod));
@@ -120,20 +121,6 @@ pub(crate) async fn run(session: &Session, args: &RunArgs, out: &mut Output) -> 
     Ok(ExitCode::from(u8::try_from(attached?.unwrap_or_default()).unwrap_or(u8::MAX)))
 }
 
-/// Creates the object, unless this is a client-side dry run.
-async fn create_object(
-    session: &Session,
-    args: &RunArgs,
-    resource: &'static Resource,
-    mut object: Object,
-) -> Result<Object> {
-    args.output_args.dry_run.set_namespace(session, resource, &mut object);
-    if args.output_args.dry_run.is_client() {
-        return Ok(object);
-    }
-    Ok(args.output_args.dry_run.writing_session(session).client.create(resource, &object).await?)
-}
-
 fn build_pod(args: &RunArgs) -> Result<Object> {
     let mut container = Container::from(json!({"name": args.name, "image": args.image}));
     for (name, value) in parse_pairs("--env", "NAME=VALUE", &args.env)? {
@@ -153,7 +140,7 @@ fn build_pod(args: &RunArgs) -> Result<Object> {
     let mut pod = new_object("v1", "Pod", &args.name);
     metadata::LABELS.set(&mut pod, labels(args)?);
     for (key, value) in parse_pairs("--annotations", "KEY=VALUE", &args.annotations)? {
-        metadata::ANNOTATIONS.insert(&mut pod, &key, value);
+        metadata::ANNOTATIONS.insert(&mut pod, key, value);
     }
     pod::SPEC.set(&mut pod, json!({"containers": [container], "restartPolicy": args.restart}));
     Ok(pod)
@@ -173,14 +160,6 @@ fn labels(args: &RunArgs) -> Result<Value> {
         return Ok(json!({"run": args.name}));
     }
     Ok(parse_pairs("--labels", "KEY=VALUE", &args.labels)?.into_iter().collect())
-}
-
-pub(super) fn parse_pairs(option: &str, form: &str, words: &[String]) -> Result<Vec<(String, Value)>> {
-    let pair = |word: &String| {
-        let (key, value) = word.split_once('=').ok_or_else(|| anyhow!("{option} {word}: expected {form}"))?;
-        Ok((key.to_owned(), json!(value)))
-    };
-    words.iter().map(pair).collect()
 }
 
 async fn attach_when_running(

@@ -73,15 +73,11 @@ fn find_kubeconfig(option: Option<&Path>, environment: &Environment) -> Result<P
     if let Some(path) = option {
         return Ok(path.to_owned());
     }
-    let mut candidates: Vec<PathBuf> = match &environment.kubeconfig {
-        Some(list) => list.split(':').filter(|path| !path.is_empty()).map(PathBuf::from).collect(),
-        None => vec![PathBuf::from(SYSTEM_KUBECONFIG)],
+    let candidates: Vec<PathBuf> = match (&environment.kubeconfig, &environment.home) {
+        (Some(list), _) => list.split(':').filter(|path| !path.is_empty()).map(PathBuf::from).collect(),
+        (None, Some(home)) => vec![SYSTEM_KUBECONFIG.into(), home.join(".kube/config")],
+        (None, None) => vec![SYSTEM_KUBECONFIG.into()],
     };
-    if environment.kubeconfig.is_none()
-        && let Some(home) = &environment.home
-    {
-        candidates.push(home.join(".kube/config"));
-    }
     candidates.iter().find(|path| path.exists()).cloned().ok_or_else(|| {
         let searched: Vec<String> = candidates.iter().map(|path| path.display().to_string()).collect();
         anyhow!(

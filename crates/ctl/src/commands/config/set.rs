@@ -9,7 +9,7 @@ use clap::Args;
 use serde_json::Value;
 use xebec_files::text_file;
 
-use super::{Mapping, entries};
+use super::{Mapping, entries, has_name, new_entry};
 
 #[derive(Args)]
 pub(crate) struct SetClusterArgs {
@@ -87,17 +87,10 @@ fn entry_settings<'a>(
     name: &str,
 ) -> Result<&'a mut Mapping> {
     let all = entries(config, list)?;
-    let has_name = |entry: &Value| entry.get("name").and_then(Value::as_str) == Some(name);
-    let index = match all.iter().position(has_name) {
-        Some(index) => index,
-        None => {
-            let mut entry = Mapping::new();
-            entry.insert("name".into(), name.into());
-            entry.insert(field.into(), Mapping::new().into());
-            all.push(Value::Object(entry));
-            all.len() - 1
-        }
-    };
+    let index = all.iter().position(|entry| has_name(entry, name)).unwrap_or_else(|| {
+        all.push(new_entry(name, field));
+        all.len() - 1
+    });
     let found = all[index].get_mut(field).and_then(Value::as_object_mut);
     found.ok_or_else(|| anyhow!("{list}[{name}].{field}: expected a map"))
 }

@@ -5,7 +5,7 @@ use clap::Args;
 use serde_json::Value;
 use xebec_schema::text_format::yaml;
 
-use super::{Mapping, context_mut, current_context};
+use super::{Mapping, context_mut, current_context, has_name};
 use crate::cli::GlobalArgs;
 use crate::commands::get::OutputFormat;
 use crate::output::Output;
@@ -49,7 +49,7 @@ fn keep_current_context(config: &mut Mapping) -> Result<()> {
         [("contexts", name), ("clusters", referenced_name("cluster")), ("users", referenced_name("user"))]
     {
         if let Some(entries) = config.get_mut(list).and_then(Value::as_array_mut) {
-            entries.retain(|entry| entry.get("name").and_then(Value::as_str) == Some(kept.as_str()));
+            entries.retain(|entry| has_name(entry, &kept));
         }
     }
     Ok(())

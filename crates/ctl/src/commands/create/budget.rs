@@ -1,6 +1,6 @@
 //! `create poddisruptionbudget`: limits how many pods may be evicted at the same time.
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use clap::Args;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
@@ -8,6 +8,7 @@ use xebec_model::pod_disruption_budget::spec;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
+use crate::cli::pairs::parse_pairs;
 
 #[derive(Args)]
 pub(crate) struct BudgetArgs {
@@ -28,13 +29,9 @@ pub(crate) struct BudgetArgs {
 
 /// Builds the PodDisruptionBudget.
 pub(super) fn build_budget(args: &BudgetArgs) -> Result<Object> {
-    let pair = |word: &String| {
-        let (key, value) =
-            word.split_once('=').ok_or_else(|| anyhow!("--selector {word}: expected KEY=VALUE"))?;
-        // `KEY==VALUE` is the same as `KEY=VALUE`.
-        Ok((key.to_owned(), json!(value.trim_start_matches('='))))
-    };
-    let labels = args.selector.iter().map(pair).collect::<Result<Value>>()?;
+    let pairs = parse_pairs("--selector", "KEY=VALUE", &args.selector)?;
+    // `KEY==VALUE` is the same as `KEY=VALUE`.
+    let labels: Value = pairs.into_iter().map(|(key, value)| (key, value.trim_start_matches('='))).collect();
     let mut object = new_object("policy/v1", "PodDisruptionBudget", &args.name);
     spec::selector::MATCH_LABELS.set(&mut object, labels);
     for (field, amount) in

@@ -1,5 +1,7 @@
 //! `create ingress`: builds rules from HOST/PATH=SERVICE:PORT. A path that ends with `*` is a prefix match.
 
+use std::collections::BTreeSet;
+
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use serde_json::{Value, json};
@@ -7,8 +9,9 @@ use xebec_api::object::Object;
 use xebec_model::ingress::spec;
 use xebec_model::{IngressRule, IngressTls, ingress_rule, ingress_tls, object};
 
-use super::new_object;
+use super::{group_in_order, new_object};
 use crate::cli::dry_run_output::DryRunOutputArgs;
+use crate::cli::pairs::parse_pairs;
 
 #[derive(Args)]
 pub(crate) struct IngressArgs {
@@ -43,9 +46,7 @@ struct RuleArg {
 pub(super) fn build_ingress(args: &IngressArgs) -> Result<Object> {
     let rules = args.rule.iter().map(|text| parse_rule(text)).collect::<Result<Vec<_>>>()?;
     let mut object = new_object("networking.k8s.io/v1", "Ingress", &args.name);
-    for pair in &args.annotation {
-        let (key, value) =
-            pair.split_once('=').ok_or_else(|| anyhow!("--annotation {pair}: expected KEY=VALUE"))?;
+    for (key, value) in parse_pairs("--annotation", "KEY=VALUE", &args.annotation)? {
         object::metadata::ANNOTATIONS.insert(&mut object, key, value);
     }
     if let Some(class) = &args.class {
@@ -95,13 +96,7 @@ fn parse_backend(text: &str) -> Option<Value> {
 
 /// Groups the paths by host, in the order of the arguments.
 fn rules_by_host(rules: &[RuleArg]) -> Vec<IngressRule> {
-    let mut hosts: Vec<(&str, Vec<Value>)> = Vec::new();
-    for rule in rules {
-        match hosts.iter_mut().find(|(host, _)| *host == rule.host) {
-            Some((_, paths)) => paths.push(rule.path.clone()),
-            None => hosts.push((rule.host.as_str(), vec![rule.path.clone()])),
-        }
-    }
+    let hosts = group_in_order(rules.iter().map(|rule| (rule.host.as_str(), rule.path.clone())));
     let entry = |(host, paths): (&str, Vec<Value>)| {
         let mut entry = IngressRule::default();
         ingress_rule::HOST.set_or_omit(&mut entry, host);
@@ -113,22 +108,11 @@ fn rules_by_host(rules: &[RuleArg]) -> Vec<IngressRule> {
 
 /// Groups the hosts by certificate.
 fn tls_entries(rules: &[RuleArg]) -> Vec<IngressTls> {
-    let mut secrets: Vec<(&str, Vec<&str>)> = Vec::new();
-    for rule in rules {
-        let Some(secret) = &rule.tls else { continue };
-        let hosts = match secrets.iter().position(|(known, _)| known == secret) {
-            Some(at) => &mut secrets[at].1,
-            None => {
-                secrets.push((secret.as_str(), Vec::new()));
-                let last = secrets.len() - 1;
-                &mut secrets[last].1
-            }
-        };
-        if !rule.host.is_empty() && !hosts.contains(&rule.host.as_str()) {
-            hosts.push(&rule.host);
-        }
-    }
-    let entry = |(secret, hosts): (&str, Vec<&str>)| {
+    let secrets =
+        group_in_order(rules.iter().filter_map(|rule| Some((rule.tls.as_deref()?, rule.host.as_str()))));
+    let entry = |(secret, mut hosts): (&str, Vec<&str>)| {
+        let mut seen = BTreeSet::new();
+        hosts.retain(|host| !host.is_empty() && seen.insert(*host));
         let mut entry = IngressTls::default();
         ingress_tls::HOSTS.set_or_omit(&mut entry, hosts);
         ingress_tls::SECRET_NAME.set_or_omit(&mut entry, secret);

@@ -1,6 +1,6 @@
 //! `create quota`: limits the total resources of a namespace.
 
-use anyhow::{Result, anyhow};
+use anyhow::Result;
 use clap::Args;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
@@ -8,6 +8,7 @@ use xebec_model::resource_quota::spec;
 
 use super::new_object;
 use crate::cli::dry_run_output::DryRunOutputArgs;
+use crate::cli::pairs::parse_pairs;
 
 #[derive(Args)]
 pub(crate) struct QuotaArgs {
@@ -25,12 +26,7 @@ pub(crate) struct QuotaArgs {
 
 /// Builds the ResourceQuota.
 pub(super) fn build_quota(args: &QuotaArgs) -> Result<Object> {
-    let pair = |word: &String| {
-        let (resource, amount) =
-            word.split_once('=').ok_or_else(|| anyhow!("--hard {word}: expected RESOURCE=AMOUNT"))?;
-        Ok((resource.to_owned(), json!(amount)))
-    };
-    let hard = args.hard.iter().map(pair).collect::<Result<Value>>()?;
+    let hard: Value = parse_pairs("--hard", "RESOURCE=AMOUNT", &args.hard)?.into_iter().collect();
     let mut object = new_object("v1", "ResourceQuota", &args.name);
     spec::HARD.set(&mut object, hard);
     spec::SCOPES.set_or_omit(&mut object, json!(args.scopes));

@@ -6,7 +6,7 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::{PolicyRule, policy_rule, role};
 
-use super::new_object;
+use super::{group_in_order, new_object};
 use crate::cli::dry_run_output::DryRunOutputArgs;
 use crate::session::Session;
 
@@ -32,16 +32,12 @@ pub(crate) struct RoleArgs {
 
 /// Builds the Role or ClusterRole.
 pub(super) async fn build_role(session: &Session, kind: &str, args: &RoleArgs) -> Result<Object> {
-    let mut groups: Vec<(&str, Vec<String>)> = Vec::new();
+    let mut resources = Vec::new();
     for word in &args.resource {
-        let (group, resource) = rule_resource(session, word).await?;
-        match groups.iter_mut().find(|(known, _)| *known == group) {
-            Some((_, resources)) => resources.push(resource),
-            None => groups.push((group, vec![resource])),
-        }
+        resources.push(rule_resource(session, word).await?);
     }
     let mut object = new_object(RBAC_API_VERSION, kind, &args.name);
-    for (group, resources) in groups {
+    for (group, resources) in group_in_order(resources) {
         let mut rule =
             PolicyRule::from(json!({"apiGroups": [group], "resources": resources, "verbs": args.verb}));
         policy_rule::RESOURCE_NAMES.set_or_omit(&mut rule, json!(args.resource_name));
