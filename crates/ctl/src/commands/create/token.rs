@@ -28,14 +28,9 @@ pub(crate) struct TokenArgs {
 
 /// Prints the token.
 pub(super) async fn run(session: &Session, args: &TokenArgs, out: &mut Output) -> Result<ExitCode> {
-    let request = token_request(args);
-    let created = session.client.create_subresource(
-        service_account::KIND,
-        &session.namespace,
-        &args.name,
-        "token",
-        &request,
-    );
+    let (request, namespace) = (token_request(args), &session.namespace);
+    let created =
+        session.client.create_subresource(service_account::KIND, namespace, &args.name, "token", &request);
     let created = created.await?;
     let token = status::TOKEN.find(&created);
     out.line(token.ok_or_else(|| anyhow!("the server returned no token"))?)?;

@@ -25,12 +25,12 @@ pub(super) async fn fetch_backends(session: &Session, ingress: &Object) -> Resul
         if name.is_empty() || found.contains_key(name) {
             continue;
         }
-        let service = match session.client.find(xebec_model::service::KIND, ingress.namespace(), name).await?
-        {
+        let service = session.client.find(xebec_model::service::KIND, ingress.namespace(), name).await?;
+        let with_slices = match service {
             Some(service) => Some((service.clone(), service::list_endpoint_slices(session, &service).await?)),
             None => None,
         };
-        found.insert(name.to_owned(), service);
+        found.insert(name.to_owned(), with_slices);
     }
     Ok(found)
 }
