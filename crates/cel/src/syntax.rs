@@ -106,6 +106,11 @@ impl ExprKind {
 }
 
 impl Expr {
+    fn new(offset: usize, kind: ExprKind) -> Self {
+        let height = kind.children().iter().map(|child| child.height + 1).max().unwrap_or(0);
+        Self { offset, kind: Box::new(kind), height }
+    }
+
     pub(crate) fn as_ident(&self) -> Option<&str> {
         if let ExprKind::Ident(name) = &*self.kind { Some(name) } else { None }
     }

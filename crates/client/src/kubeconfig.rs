@@ -72,23 +72,13 @@ impl Kubeconfig {
         let bytes = fs::read(path).map_err(unreadable)?;
         let text = text_file::decode(bytes).map_err(|error| KubeconfigError::new(path, error.to_string()))?;
         let folder = path.parent().unwrap_or(Path::new("."));
-        Self::parse_context(&text, folder, context).map_err(|message| KubeconfigError::new(path, message))
+        Self::parse(&text, folder, context).map_err(|message| KubeconfigError::new(path, message))
     }
 
-    /// Parses the content of a file in this folder.
-    ///
-    /// # Errors
-    /// The content is invalid. The error names the field.
-    pub fn parse(yaml: &str, folder: &Path) -> Result<Self, String> {
-        Self::parse_context(yaml, folder, None)
-    }
-
-    fn parse_context(text: &str, folder: &Path, context: Option<&str>) -> Result<Self, String> {
-        let mut file: KubeconfigFile = yaml::deserialize(text).map_err(|error| error.to_string())?;
-        if let Some(context) = context {
-            file.use_context(context);
-        }
-        file.resolve(folder)
+    /// Parses the content of a file in this folder. The error names the field.
+    fn parse(text: &str, folder: &Path, context: Option<&str>) -> Result<Self, String> {
+        let file: KubeconfigFile = yaml::deserialize(text).map_err(|error| error.to_string())?;
+        file.resolve(folder, context)
     }
 
     /// Formats the file, with all data embedded.
@@ -174,7 +164,7 @@ mod tests {
             clusters: [{name: k, cluster: {server: 'https://m', certificate-authority: ca.crt}}]
             contexts: [{name: c, context: {cluster: k, user: u, namespace: team}}]
             users: [{name: u, user: {tokenFile: token}}]";
-        let read = Kubeconfig::parse(yaml, folder.path()).expect("read");
+        let read = Kubeconfig::parse(yaml, folder.path(), None).expect("read");
         assert!(matches!(&read.credentials.trust, Trust::Ca(pem) if pem == b"the CA"));
         assert!(
             matches!(&read.credentials.identity, Identity::TokenFile(p) if *p == folder.path().join("token"))
@@ -192,7 +182,7 @@ mod tests {
             clusters: [{name: a, cluster: {server: 'http://127.0.0.1:1'}}, {name: b, cluster: {server: 'http://127.0.0.1:2'}}]
             contexts: [{name: here, context: {cluster: a}}, {name: there, context: {cluster: b, namespace: team}}]";
         let read = |context: Option<&str>| {
-            let read = Kubeconfig::parse_context(yaml, Path::new("."), context);
+            let read = Kubeconfig::parse(yaml, Path::new("."), context);
             read.map(|read| format!("{} {}", read.servers[0], read.namespace))
         };
         assert_eq!(read(None), Ok("http://127.0.0.1:1 default".to_owned()));
@@ -215,7 +205,7 @@ mod tests {
             ),
         ];
         for (yaml, message) in cases {
-            let outcome = Kubeconfig::parse(yaml, Path::new(".")).map(|_| ());
+            let outcome = Kubeconfig::parse(yaml, Path::new("."), None).map(|_| ());
             assert_eq!(outcome, Err(message.to_owned()), "{yaml}");
         }
     }

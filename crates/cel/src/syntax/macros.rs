@@ -60,10 +60,7 @@ pub(super) fn expand_method(receiver: Expr, name: &str, mut args: Vec<Expr>) -> 
 
 /// `cel.bind(name, value, body)` is `optional.of(value).optMap(name, body).value()`.
 fn expand_bind([name, value, body]: [Expr; 3]) -> Expansion {
-    let node = |kind: ExprKind| {
-        let height = kind.children().iter().map(|child| child.height + 1).max().unwrap_or(0);
-        Expr { offset: name.offset, kind: Box::new(kind), height }
-    };
+    let node = |kind| Expr::new(name.offset, kind);
     let names = vec![name.as_ident().ok_or("argument must be a simple name")?.to_owned()];
     let range = node(expand_function("optional.of", vec![value])?);
     let mapped = Comprehension { kind: MacroKind::OptMap, range, names, filter: None, body };

@@ -228,12 +228,12 @@ impl<'s> Parser<'s> {
     }
 
     fn mismatch(&self, expected: &str) -> CompileError {
-        let Token { offset, text, .. } = self.peek();
-        CompileError::new(
-            self.source,
-            *offset,
-            &format!("Syntax error: mismatched input '{text}' expecting {expected}"),
-        )
+        let text = self.peek().text;
+        self.error_at_token(&format!("Syntax error: mismatched input '{text}' expecting {expected}"))
+    }
+
+    fn error_at_token(&self, message: &str) -> CompileError {
+        CompileError::new(self.source, self.peek().offset, message)
     }
 
     fn function(&self, offset: usize, name: &str, args: Vec<Expr>) -> ParseResult {
@@ -245,9 +245,9 @@ impl<'s> Parser<'s> {
     }
 
     fn node(&self, offset: usize, kind: ExprKind) -> ParseResult {
-        let height = kind.children().iter().map(|child| child.height + 1).max().unwrap_or(0);
-        self.check_nesting(height)?;
-        Ok(Expr { offset, kind: Box::new(kind), height })
+        let node = Expr::new(offset, kind);
+        self.check_nesting(node.height)?;
+        Ok(node)
     }
 
     /// Every cycle of the grammar passes through here.
@@ -263,10 +263,6 @@ impl<'s> Parser<'s> {
         if levels <= MAX_NESTING {
             return Ok(());
         }
-        Err(CompileError::new(
-            self.source,
-            self.peek().offset,
-            &format!("expression recursion limit exceeded: {MAX_NESTING}"),
-        ))
+        Err(self.error_at_token(&format!("expression recursion limit exceeded: {MAX_NESTING}")))
     }
 }

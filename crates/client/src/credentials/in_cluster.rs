@@ -4,12 +4,12 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use xebec_model::well_known::TOKEN_MOUNT_PATH;
+
 use crate::client::Client;
 use crate::credentials::{Credentials, Identity, TlsError, Trust};
 use crate::server::{Server, ServerError};
 
-/// The folder with the files of a pod's ServiceAccount.
-const SERVICE_ACCOUNT_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// A pod's shared memory outlives its containers, and only the pod can reach it.
 const SHARED_MEMORY_PATH: &str = "/dev/shm";
 
@@ -38,7 +38,6 @@ pub enum InClusterError {
         /// The file.
         path: PathBuf,
         /// The cause.
-        #[source]
         source: io::Error,
     },
     /// The files have invalid content.
@@ -64,11 +63,7 @@ impl InClusterConfig {
             return Err(InClusterError::NoServers);
         }
         let servers = servers.iter().map(|server| server.parse()).collect::<Result<_, ServerError>>()?;
-        Ok(Self {
-            servers,
-            credentials: PathBuf::from(SERVICE_ACCOUNT_PATH),
-            is_in_pod: service_host.is_some(),
-        })
+        Ok(Self { servers, credentials: TOKEN_MOUNT_PATH.into(), is_in_pod: service_host.is_some() })
     }
 
     /// The folder for the copies of a [`CacheGroup`](crate::CacheGroup), if this process runs in a pod.

@@ -48,11 +48,9 @@ impl RequestFailure {
     /// The connection was not established.
     pub(crate) fn from_connect_error(error: &(dyn Error + 'static)) -> Self {
         let text = error_text(error);
-        let outcome = RequestOutcome::NotExecuted;
-        if is_certificate_error(&text) {
-            return Self { error: ApiError::new(Reason::Unauthorized, text), outcome, broken: true };
-        }
-        Self { error: ApiError::new(Reason::ServiceUnavailable, text), outcome, broken: true }
+        let reason =
+            if is_certificate_error(&text) { Reason::Unauthorized } else { Reason::ServiceUnavailable };
+        Self { error: ApiError::new(reason, text), outcome: RequestOutcome::NotExecuted, broken: true }
     }
 
     /// There was no response in time.

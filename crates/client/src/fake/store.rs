@@ -32,15 +32,10 @@ struct StoreState {
 }
 
 /// Objects and their history.
+#[derive(Default)]
 pub struct Store {
     state: Mutex<StoreState>,
     revisions: watch::Sender<u64>,
-}
-
-impl Default for Store {
-    fn default() -> Self {
-        Self { state: Mutex::default(), revisions: watch::channel(0).0 }
-    }
 }
 
 impl Store {

@@ -97,13 +97,9 @@ struct User {
 }
 
 impl KubeconfigFile {
-    /// Selects another context.
-    pub(super) fn use_context(&mut self, name: &str) {
-        name.clone_into(&mut self.current_context);
-    }
-
-    pub(super) fn resolve(self, folder: &Path) -> Result<Kubeconfig, String> {
-        let context_name = match (self.current_context.as_str(), self.contexts.as_slice()) {
+    /// Resolves the named context, or else the current one.
+    pub(super) fn resolve(self, folder: &Path, context: Option<&str>) -> Result<Kubeconfig, String> {
+        let context_name = match (context.unwrap_or(&self.current_context), self.contexts.as_slice()) {
             ("", [only]) => only.name.clone(),
             ("", _) => return Err("current-context: required unless the file has exactly one context".into()),
             (name, _) => name.to_owned(),

@@ -23,7 +23,7 @@ use std::fmt;
 use serde::de::DeserializeOwned;
 
 use super::ParsedValue;
-use super::budget::ByteBudget;
+use super::budget::{BudgetExceeded, ByteBudget};
 use crate::schema_table::TypeSchema;
 
 pub use self::deserialize::PlainScalars;
@@ -47,8 +47,10 @@ impl YamlError {
     fn new(line: usize, message: impl Into<String>) -> Self {
         Self { line, message: message.into(), is_too_large: false }
     }
+}
 
-    fn too_large() -> Self {
+impl From<BudgetExceeded> for YamlError {
+    fn from(_: BudgetExceeded) -> Self {
         let message = "the document exceeds the size limit when its aliases are expanded";
         Self { is_too_large: true, ..Self::new(0, message) }
     }

@@ -9,7 +9,7 @@ use serde_json::{Map, Number, Value};
 use xebec_files::text_file::{explain_stray_character, has_stray_space};
 
 use super::super::ParsedValue;
-use super::super::budget::{BudgetExceeded, ByteBudget};
+use super::super::budget::ByteBudget;
 use super::super::duplicates::DuplicateFields;
 use super::YamlError;
 use super::node::{MappingEntry, Node, Scalar};
@@ -122,23 +122,23 @@ impl Converter<'_> {
     fn value(&self, node: &Node, path: &FieldPath<'_>, expected: ExpectedType) -> Result<Value, YamlError> {
         match node.target() {
             Node::Scalar(scalar) => {
-                self.budget.take(scalar.text.len()).map_err(too_large)?;
+                self.budget.take(scalar.text.len())?;
                 let value = scalar_value(scalar, expected)?;
                 // Strings have quotes in JSON.
-                self.budget.take(if value.is_string() { 2 } else { 0 }).map_err(too_large)?;
+                self.budget.take(if value.is_string() { 2 } else { 0 })?;
                 Ok(value)
             }
             Node::Sequence(items) => {
-                self.budget.take(2).map_err(too_large)?;
+                self.budget.take(2)?;
                 let mut list = Vec::new();
                 for (index, item) in items.iter().enumerate() {
-                    self.budget.take(1).map_err(too_large)?;
+                    self.budget.take(1)?;
                     list.push(self.value(item, &path.child(PathSegment::Index(index)), expected.item())?);
                 }
                 Ok(Value::Array(list))
             }
             Node::Mapping(entries) => {
-                self.budget.take(2).map_err(too_large)?;
+                self.budget.take(2)?;
                 let mut map = Map::new();
                 self.fill(&mut map, entries, path, expected.with_kind(entries))?;
                 Ok(Value::Object(map))
@@ -207,15 +207,11 @@ impl Converter<'_> {
             let why = explain_stray_character(&entry.key).unwrap_or_default();
             return Err(YamlError::new(entry.line, format!("{:?} is not a valid key: {why}", entry.key)));
         }
-        self.budget.take(entry.key.len() + 4).map_err(too_large)?;
+        self.budget.take(entry.key.len() + 4)?;
         let value = self.value(&entry.value, path, expected.field(&entry.key))?;
         map.insert(entry.key.clone(), value);
         Ok(())
     }
-}
-
-fn too_large(_: BudgetExceeded) -> YamlError {
-    YamlError::too_large()
 }
 
 fn scalar_value(scalar: &Scalar, expected: ExpectedType) -> Result<Value, YamlError> {

@@ -39,14 +39,14 @@ impl TreeExpansion {
 
     /// Counts what the document spells out.
     pub(super) fn add(&mut self, bytes: usize) -> Result<(), YamlError> {
-        self.tree.take(bytes).map_err(|_| YamlError::too_large())?;
+        self.tree.take(bytes)?;
         self.bytes += bytes;
         Ok(())
     }
 
     /// Counts what an alias or a tag repeats.
     pub(super) fn repeat(&mut self, bytes: usize) -> Result<(), YamlError> {
-        self.repeated.take(bytes).map_err(|_| YamlError::too_large())?;
+        self.repeated.take(bytes)?;
         self.add(bytes)
     }
 }
