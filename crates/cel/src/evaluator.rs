@@ -14,7 +14,7 @@ use crate::value::{Value, device};
 /// The cost of allocating a list.
 const LIST_UNITS: usize = 4;
 
-/// Evaluates an expression. `depth` counts the levels of the expressions that wait for it.
+/// Evaluates an expression. For a variable, `depth` is the nesting of the expressions that use it.
 pub(crate) fn evaluate<'a>(
     root: &Expr,
     activation: &Activation<'a>,

@@ -15,7 +15,7 @@ use crate::error::{EvalError, EvalResult};
 /// `regex` does not tell the size of an automaton, so these limits are tried in turn.
 const SIZE_CLASSES_BYTES: [usize; 5] = [16 << 10, 64 << 10, 256 << 10, 2 << 20, 16 << 20];
 const AUTOMATON_BYTES_PER_UNIT: usize = 32;
-/// Each such part of an automaton can make a search read the text once more.
+/// A search may have to read the text once more for every so many bytes of the automaton.
 const AUTOMATON_BYTES_PER_PASS: usize = 16 << 10;
 /// `\pL` expands to hundreds of ranges before any size limit applies.
 const UNICODE_CLASS_UNITS: usize = 200;

@@ -118,7 +118,7 @@ impl Program {
         }
     }
 
-    /// The units that the largest values of the declared types cost at least.
+    /// A lower bound of the cost, in units, if all inputs are as large as their types allow.
     #[must_use]
     pub fn estimated_cost(&self) -> u64 {
         self.estimated_cost

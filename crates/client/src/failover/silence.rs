@@ -70,7 +70,7 @@ impl SilenceLimit {
 /// An HTTP/2 stream that fails once nothing has arrived for too long after a ping.
 ///
 /// Silence alone proves nothing: hyper sends no ping while the application still reads what has arrived earlier.
-/// Payload that looks like a ping only makes silence count until the next real one is answered.
+/// Data may look like a ping by chance. Silence then counts too early, but only until a real ping is answered.
 pub(super) struct SilenceGuard<S> {
     stream: S,
     limit: Arc<SilenceLimit>,

@@ -72,9 +72,9 @@ impl ServerSideArgs {
     }
 }
 
-/// Removes the fields that only the `last` client-side manifest had, its annotation, and its manager,
-/// whose share would keep fields from ever being removed. The applier does not inherit that manager's
-/// fields, because `label` and `patch` write under the same name.
+/// Removes what client-side apply has left: its annotation, the fields that only its `last` manifest had, and
+/// its manager. A field that this manager still owned could never be removed. The server-side manager does not
+/// inherit those fields, because `label` and `patch` write under the client-side manager's name too.
 fn end_client_side_apply(mut live: Object, last: &str, manifest: &Object) -> Object {
     ANNOTATIONS.insert(&mut live, LAST_APPLIED, last);
     let mut merged = merge::three_way_merge(manifest, &live);

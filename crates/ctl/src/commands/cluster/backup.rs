@@ -61,7 +61,8 @@ pub(super) async fn run(session: &Session, args: &BackupArgs, out: &mut Output) 
     args.keep.map_or(Ok(()), |keep| backup_folder::prune(target, &name, keep, out))
 }
 
-/// A rename would also replace a device, a link or the passphrase's file.
+/// Whether the path is free, an empty file or a backup. The final rename would replace anything else too,
+/// such as a device, a link or the passphrase's file.
 fn is_replaceable(path: &Path) -> bool {
     let Ok(existing) = fs::symlink_metadata(path) else { return true };
     existing.is_file() && (existing.len() == 0 || File::open(path).is_ok_and(is_backup))

@@ -18,7 +18,7 @@ pub(super) fn file_name(time: Timestamp) -> String {
     time.strftime(NAME_FORMAT).to_string()
 }
 
-/// Removes the oldest backups, until `keep` are left up to the one named `newest`.
+/// Keeps `keep` backups: the one named `newest` and those just before it. Removes the older ones.
 pub(super) fn prune(folder: &Path, newest: &str, keep: NonZeroUsize, out: &mut Output) -> Result<()> {
     let entries = fs::read_dir(folder).with_context(|| format!("--keep: {}", folder.display()))?;
     let files = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
@@ -31,7 +31,8 @@ pub(super) fn prune(folder: &Path, newest: &str, keep: NonZeroUsize, out: &mut O
     Ok(())
 }
 
-/// Later names do not count: backups from a clock that ran ahead must not displace the current ones.
+/// Backups that are named later than `newest` are ignored. They come from a clock that ran ahead, and must not
+/// displace the current ones.
 fn expired_names(names: impl Iterator<Item = String>, newest: &str, keep: NonZeroUsize) -> Vec<String> {
     let mut older: Vec<String> = names.filter(|name| is_backup_name(name) && **name < *newest).collect();
     older.sort_unstable();

@@ -52,7 +52,7 @@ fn parse_mapping(word: &str, service: Option<&Object>, pod: &Object) -> Result<P
     Ok(PortMapping { local, remote })
 }
 
-/// Resolves a container port from a number, its digits or its name.
+/// Resolves a container port from its number or its name.
 fn container_port(word: &str, pod: &Object) -> Result<u16> {
     if let Ok(number) = word.parse::<u16>() {
         return if number > 0 { Ok(number) } else { Err(anyhow!("0 is not a valid container port")) };

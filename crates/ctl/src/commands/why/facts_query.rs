@@ -69,7 +69,8 @@ pub(super) async fn add_related(
         _ => Vec::new(),
     };
     for kind in kinds.into_iter().flatten() {
-        // A Service that is missing here may exist in another namespace, and all share the hosts of Ingresses.
+        // Two kinds are read from all namespaces if possible: a missing Service may exist in another one, and
+        // an Ingress of any namespace may claim the same host.
         let is_shared = *kind == "services"
             || resource.built_in_kind() == Some("Ingress") && INGRESS_KINDS.contains(kind);
         let is_known = is_shared && add_kind(session, resolve_kind(kind)?, "", facts).await?;

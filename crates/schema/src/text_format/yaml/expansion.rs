@@ -1,8 +1,8 @@
 //! Bounds what a document expands to, while it is read and before anything is expanded.
 //!
 //! An alias (`*a`) stands for everything that its anchor contains, and a short tag for the prefix that
-//! a `%TAG` directive gave it. What they repeat may take about as much memory as a plain document
-//! of the same length could.
+//! a `%TAG` directive gave it. The memory for what they repeat is limited to about what a
+//! document of the same length could take without them.
 
 use super::YamlError;
 use crate::text_format::budget::ByteBudget;
