@@ -2,15 +2,11 @@
 
 use std::sync::Arc;
 
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WantsClientCert, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{
-    CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, Error, OtherError, RootCertStore,
-    SignatureScheme,
-};
+use rustls::{CertificateError, ClientConfig, ConfigBuilder, Error, OtherError, RootCertStore};
 use xebec_tls::CertificateDefect;
 
 /// Verifies as rustls does, but like Go also accepts a certificate that is itself in the bundle.
@@ -20,7 +16,6 @@ use xebec_tls::CertificateDefect;
 pub struct BundleVerifier {
     roots: Arc<RootCertStore>,
     trusted: Arc<[CertificateDer<'static>]>,
-    algorithms: WebPkiSupportedAlgorithms,
     skip: bool,
 }
 
@@ -31,8 +26,7 @@ impl BundleVerifier {
         let trusted: Arc<[_]> = bundle.into_iter().chain(host_roots).collect();
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(trusted.iter().cloned());
-        let algorithms = xebec_tls::provider().signature_verification_algorithms;
-        Self { roots: Arc::new(roots), trusted, algorithms, skip: false }
+        Self { roots: Arc::new(roots), trusted, skip: false }
     }
 
     /// Accepts every certificate. It does not check that the server has the certificate's key either:
@@ -59,7 +53,7 @@ impl BundleVerifier {
         now: UnixTime,
     ) -> Result<(), Error> {
         let parsed = ParsedCertificate::try_from(server)?;
-        let algorithms = self.algorithms.all;
+        let algorithms = xebec_tls::signature_algorithms().all;
         match verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, algorithms)
         {
             // The validity period is checked first, and has its own errors.
@@ -115,33 +109,7 @@ impl ServerCertVerifier for BundleVerifier {
         }
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        if self.skip {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        if self.skip {
-            return Ok(HandshakeSignatureValid::assertion());
-        }
-        crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.algorithms.supported_schemes()
-    }
+    crate::signature_methods!(skip_if: skip);
 }
 
 #[cfg(test)]

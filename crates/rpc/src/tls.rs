@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 use tonic::transport::{Channel, Endpoint, Uri};
 use xebec_tls::KeyPairError;
+pub use xebec_tls::signature_algorithms;
 
 /// Installs the process's provider. Later calls change nothing.
 pub fn install_provider() {
@@ -22,6 +23,33 @@ pub fn install_provider() {
 #[must_use]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(xebec_tls::provider())
+}
+
+/// Implements the methods with which a `ServerCertVerifier` or a `ClientCertVerifier` checks that the peer has
+/// the key of its certificate. `skip_if` names a field of the verifier that turns this check off.
+#[macro_export]
+macro_rules! signature_methods {
+    ($(skip_if: $skip:ident)?) => {
+        $crate::signature_methods!(@method verify_tls12_signature $($skip)?);
+        $crate::signature_methods!(@method verify_tls13_signature $($skip)?);
+
+        fn supported_verify_schemes(&self) -> Vec<::rustls::SignatureScheme> {
+            $crate::tls::signature_algorithms().supported_schemes()
+        }
+    };
+    (@method $verify:ident $($skip:ident)?) => {
+        fn $verify(
+            &self,
+            message: &[u8],
+            certificate: &::rustls::pki_types::CertificateDer<'_>,
+            signature: &::rustls::DigitallySignedStruct,
+        ) -> Result<::rustls::client::danger::HandshakeSignatureValid, ::rustls::Error> {
+            $(if self.$skip {
+                return Ok(::rustls::client::danger::HandshakeSignatureValid::assertion());
+            })?
+            ::rustls::crypto::$verify(message, certificate, signature, &$crate::tls::signature_algorithms())
+        }
+    };
 }
 
 /// A client certificate that a user provides. Unlike rustls' `with_client_auth_cert`, this accepts X.509

@@ -30,8 +30,9 @@ static ADDED: [(SignatureScheme, DynAlgorithm); 5] = [
     (SignatureScheme::ECDSA_NISTP521_SHA512, &P256_SHA512),
 ];
 
-/// ring's algorithms, followed by the added ones.
-pub(crate) fn algorithms() -> WebPkiSupportedAlgorithms {
+/// The algorithms that verify signatures: ring's, followed by ECDSA with P-521 or SHA-512.
+#[must_use]
+pub fn signature_algorithms() -> WebPkiSupportedAlgorithms {
     static ALGORITHMS: LazyLock<WebPkiSupportedAlgorithms> = LazyLock::new(|| {
         let ring = rustls::crypto::ring::default_provider().signature_verification_algorithms;
         let mut all = ring.all.to_vec();

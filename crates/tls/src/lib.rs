@@ -20,6 +20,7 @@ mod private_keys;
 mod provider;
 
 pub use certificate_defect::CertificateDefect;
+pub use ecdsa_verification::signature_algorithms;
 pub use key_pair::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 pub use key_type::KeyType;
 pub use provider::{client_provider, provider};

@@ -10,7 +10,7 @@ use crate::private_keys::PrivateKeys;
 #[must_use]
 pub fn provider() -> CryptoProvider {
     CryptoProvider {
-        signature_verification_algorithms: ecdsa_verification::algorithms(),
+        signature_verification_algorithms: ecdsa_verification::signature_algorithms(),
         key_provider: &PrivateKeys,
         ..rustls::crypto::ring::default_provider()
     }
