@@ -49,7 +49,7 @@ use crate::events::EventRecorder;
 use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
-use crate::master::MasterContext;
+use crate::master::{MasterContext, until_stopped};
 use crate::pki::CertificateAuthority;
 
 /// The delay before the loops restart after a failure.
@@ -200,15 +200,16 @@ pub(crate) async fn lead(
 }
 
 fn start(term: &LeaderTerm) -> JoinSet<()> {
-    let mut loops = JoinSet::new();
+    let (mut loops, stop) = (JoinSet::new(), &term.cancellation);
+    // The driver stops by itself, because it must wait until its plans have ended.
     loops.spawn(driver::run(term.clone(), xebec_controllers::all()));
-    loops.spawn(scheduling::run(term.clone()));
-    loops.spawn(api_services::run(term.clone()));
-    loops.spawn(certificate_signer::run(term.clone()));
-    loops.spawn(lease_expiry::run(term.clone()));
-    loops.spawn(csi_calls::run(term.clone()));
-    loops.spawn(hash_check::run(term.clone()));
-    loops.spawn(event_expiry::run(term.clone()));
+    loops.spawn(until_stopped(stop, scheduling::run(term.clone())));
+    loops.spawn(until_stopped(stop, api_services::run(term.clone())));
+    loops.spawn(until_stopped(stop, certificate_signer::run(term.clone())));
+    loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
+    loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
+    loops.spawn(until_stopped(stop, hash_check::run(term.clone())));
+    loops.spawn(until_stopped(stop, event_expiry::run(term.clone())));
     loops
 }
 

@@ -208,7 +208,11 @@ async fn start(
     Ok((shared, tasks))
 }
 
-fn until_stopped<F: Future>(stop: &CancellationToken, task: F) -> impl Future<Output = ()> + use<F> {
+/// Ends a task at `stop`, wherever it waits.
+pub(crate) fn until_stopped<F: Future>(
+    stop: &CancellationToken,
+    task: F,
+) -> impl Future<Output = ()> + use<F> {
     stop.clone().run_until_cancelled_owned(task).map(drop)
 }
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use tokio::sync::broadcast::error::RecvError;
 use xebec_apiserver::{ApiServer, RequestContext, WebhookFailure};
-use xebec_controllers::{EventRecord, EventType, InvolvedObject};
+use xebec_controllers::{EventRecord, EventType};
 
-use super::EventRecorder;
+use super::{EventRecorder, event_about};
 
 const COMPONENT: &str = "apiserver";
 
@@ -25,12 +25,6 @@ pub(crate) fn record(api: Arc<ApiServer>) -> impl Future<Output = ()> {
     }
 }
 
-fn event_for(failure: WebhookFailure) -> EventRecord {
-    EventRecord {
-        involved: InvolvedObject::from_object(&failure.configuration),
-        reason: "FailedCallingWebhook".to_owned(),
-        message: failure.message,
-        kind: EventType::Warning,
-        component: COMPONENT,
-    }
+fn event_for(WebhookFailure { configuration, message, .. }: WebhookFailure) -> EventRecord {
+    event_about(&configuration, COMPONENT, EventType::Warning, "FailedCallingWebhook", message)
 }

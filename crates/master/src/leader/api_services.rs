@@ -9,11 +9,5 @@ use crate::leader::LeaderTerm;
 pub(crate) async fn run(term: LeaderTerm) {
     let context = RequestContext::system("aggregator", term.number);
     let api = &term.context.api;
-    let both = async {
-        tokio::join!(
-            xebec_apiserver::maintain_api_services(api, &context),
-            api.aggregator().sweep_namespaces()
-        )
-    };
-    term.cancellation.run_until_cancelled(both).await;
+    tokio::join!(xebec_apiserver::maintain_api_services(api, &context), api.aggregator().sweep_namespaces());
 }

@@ -22,21 +22,18 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// Signs requests until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     let (mut revisions, mut done) = (term.context.api.store().revisions(), 0);
-    let signing = async {
-        loop {
-            let state = term.context.api.state();
-            let is_done = state.changed_at(REQUESTS) <= done || answer_changed(&term, &state, done).await;
-            if is_done {
-                done = state.revision();
-            }
-            drop(state);
-            tokio::time::sleep(PAUSE).await;
-            if is_done && revisions.changed().await.is_err() {
-                return;
-            }
+    loop {
+        let state = term.context.api.state();
+        let is_done = state.changed_at(REQUESTS) <= done || answer_changed(&term, &state, done).await;
+        if is_done {
+            done = state.revision();
         }
-    };
-    term.cancellation.run_until_cancelled(signing).await;
+        drop(state);
+        tokio::time::sleep(PAUSE).await;
+        if is_done && revisions.changed().await.is_err() {
+            return;
+        }
+    }
 }
 
 /// Answers the requests that changed after a revision. Returns whether every write succeeded.

@@ -29,11 +29,7 @@ const MAX_CONCURRENT_ATTEMPTS: usize = 32;
 
 /// Runs until the term ends. Calls in progress are dropped then, and the next leader repeats them.
 pub(crate) async fn run(term: LeaderTerm) {
-    term.cancellation.run_until_cancelled(Box::pin(follow_objects(&term))).await;
-}
-
-async fn follow_objects(term: &LeaderTerm) {
-    let (view, mut queue) = (LiveView::new(term), CallQueue::new());
+    let (view, mut queue) = (LiveView::new(&term), CallQueue::new());
     let (mut revisions, mut seen) = (term.context.api.store().revisions(), Arc::new(State::default()));
     let mut attempts = FuturesUnordered::new();
     loop {
@@ -52,7 +48,7 @@ async fn follow_objects(term: &LeaderTerm) {
         while attempts.len() < MAX_CONCURRENT_ATTEMPTS
             && let Some(key) = queue.pop(Instant::now())
         {
-            attempts.extend(start(term, &view, &mut queue, key));
+            attempts.extend(start(&term, &view, &mut queue, key));
             tokio::task::coop::consume_budget().await;
         }
         let due = queue.next_due().filter(|_| attempts.len() < MAX_CONCURRENT_ATTEMPTS);

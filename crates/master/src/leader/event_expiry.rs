@@ -16,10 +16,9 @@ const LIFETIME_SECONDS: i64 = 3600;
 
 /// Deletes expired Events until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    while term.cancellation.run_until_cancelled(Box::pin(sweep(&term))).await.is_some() {
-        if term.cancellation.run_until_cancelled(tokio::time::sleep(EXPIRY_INTERVAL)).await.is_none() {
-            return;
-        }
+    loop {
+        Box::pin(sweep(&term)).await;
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
     }
 }
 

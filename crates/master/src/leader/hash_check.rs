@@ -13,11 +13,7 @@ pub(crate) async fn run(term: LeaderTerm) {
     let store = term.context.api.store().clone();
     let mut revisions = store.revisions();
     let mut next = store.state().revision() + REVISIONS_PER_CHECK;
-    loop {
-        let reached = async { revisions.wait_for(|revision| *revision >= next).await.is_ok() };
-        if term.cancellation.run_until_cancelled(reached).await != Some(true) {
-            return;
-        }
+    while revisions.wait_for(|revision| *revision >= next).await.is_ok() {
         // Revision and hash must come from the same published state.
         let state = store.state();
         next = state.revision() + REVISIONS_PER_CHECK;
@@ -26,10 +22,8 @@ pub(crate) async fn run(term: LeaderTerm) {
             expect_hash: Some(StateHash { revision: state.revision(), hash: state.hash() }),
             ..Transaction::default()
         };
-        match term.cancellation.run_until_cancelled(store.propose(transaction)).await {
-            Some(Ok(_)) => {}
-            Some(Err(error)) => tracing::debug!(%error, "failed to propose the state hash"),
-            None => return,
+        if let Err(error) = store.propose(transaction).await {
+            tracing::debug!(%error, "failed to propose the state hash");
         }
     }
 }

@@ -11,11 +11,12 @@ use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
-use xebec_controllers::{Action, EventRecord, EventType, InvolvedObject};
+use xebec_controllers::{Action, EventType};
 use xebec_model::fencing::{FENCED, fence_delay};
 use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};
 
+use crate::events::event_about;
 use crate::leader::execute::execute;
 use crate::leader::{LeaderTerm, time_before};
 
@@ -25,18 +26,15 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Marks nodes until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     let mut losses = NodeLosses::default();
-    let checks = async {
-        loop {
-            tokio::time::sleep(CHECK_INTERVAL).await;
-            let (nodes, listening_since) = (silent_nodes(&term), (term.context.listening_since)());
-            for node in losses.find_fenced(nodes, listening_since, Instant::now()) {
-                if let Err(error) = Box::pin(execute(&term, COMPONENT, mark_fenced(&term, node))).await {
-                    tracing::warn!(%error, "failed to mark a node as fenced; will retry");
-                }
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        let (nodes, listening_since) = (silent_nodes(&term), (term.context.listening_since)());
+        for node in losses.find_fenced(nodes, listening_since, Instant::now()) {
+            if let Err(error) = Box::pin(execute(&term, COMPONENT, mark_fenced(&term, node))).await {
+                tracing::warn!(%error, "failed to mark a node as fenced; will retry");
             }
         }
-    };
-    term.cancellation.run_until_cancelled(checks).await;
+    }
 }
 
 /// Parses no node that is heard.
@@ -84,13 +82,9 @@ fn mark_fenced(term: &LeaderTerm, mut node: Object) -> Vec<Action> {
         &mut node,
         json!({"key": FENCED, "effect": "NoSchedule", "timeAdded": rfc3339(term.context.clock.now())}),
     );
-    let event = EventRecord {
-        involved: InvolvedObject::from_object(&node),
-        reason: "NodeFenced".to_owned(),
-        message: format!("Node {} has fenced itself: the pods of its StatefulSets are replaced", node.name()),
-        kind: EventType::Warning,
-        component: COMPONENT,
-    };
+    let message =
+        format!("Node {} has fenced itself: the pods of its StatefulSets are replaced", node.name());
+    let event = event_about(&node, COMPONENT, EventType::Warning, "NodeFenced", message);
     vec![Action::Update(node), Action::Record(event)]
 }
 

@@ -19,7 +19,7 @@ use crate::leader::state_changes::{self, ObjectChange};
 
 /// A property by which objects are found.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum IndexKey {
+pub(crate) enum IndexKey {
     /// The uid of an owner.
     Owner(String),
     /// A pod that has ended.
@@ -50,11 +50,10 @@ impl ObjectIndex {
     /// Builds the index of a whole state.
     pub(crate) fn from_state(state: &State) -> Self {
         let mut index = Self::default();
-        let resources: Vec<Arc<str>> = state_changes::resources(state).cloned().collect();
-        for resource in resources {
-            for (_, _, entry) in state.list(&resource, None) {
+        for resource in state_changes::resources(state) {
+            for (_, _, entry) in state.list(resource, None) {
                 if let Some(object) = decode_entry(entry) {
-                    index.insert(&resource, &object);
+                    index.insert(resource, &object);
                 }
             }
         }
@@ -68,26 +67,6 @@ impl ObjectIndex {
         } else {
             self.insert(&change.resource, &change.object);
         }
-    }
-
-    /// The keys of the objects with this owner.
-    pub(crate) fn owned_by(&self, uid: &str) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Owner(uid.to_owned()))
-    }
-
-    /// The keys of the pods that have ended.
-    pub(crate) fn terminated_pods(&self) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Terminated)
-    }
-
-    /// The keys of the EndpointSlices that refer to a pod, by its uid.
-    pub(crate) fn slices_with_pod(&self, uid: &str) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Target(uid.to_owned()))
-    }
-
-    /// The keys of the EndpointSlices that belong to a Service.
-    pub(crate) fn slices_for_service(&self, namespace: &str, service: &str) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::SliceOfService([namespace, service].map(str::to_owned)))
     }
 
     /// The keys of the Services that may select a pod. Includes all that do, and perhaps others.
@@ -117,25 +96,13 @@ impl ObjectIndex {
         Some(rarest.into_iter().flatten())
     }
 
-    /// The keys of the objects with this link.
-    pub(crate) fn linked(&self, link: &StorageLink) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Storage(link.clone()))
+    /// The number of objects with this property.
+    pub(crate) fn count(&self, index_key: &IndexKey) -> usize {
+        self.keys.get(index_key).map_or(0, BTreeSet::len)
     }
 
-    /// The keys of the objects in this set.
-    pub(crate) fn related(&self, link: &ObjectLink) -> impl Iterator<Item = &Key> {
-        self.lookup(&IndexKey::Related(link.clone()))
-    }
-
-    pub(crate) fn count_related(&self, link: &ObjectLink) -> usize {
-        self.keys.get(&IndexKey::Related(link.clone())).map_or(0, BTreeSet::len)
-    }
-
-    pub(crate) fn count_terminated_pods(&self) -> usize {
-        self.keys.get(&IndexKey::Terminated).map_or(0, BTreeSet::len)
-    }
-
-    fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
+    /// The keys of the objects with this property.
+    pub(crate) fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
         self.keys.get(index_key).into_iter().flatten()
     }
 
@@ -279,9 +246,11 @@ mod tests {
         };
         index.apply_change(&slice(&["u1", "u2"]));
         index.apply_change(&slice(&["u2"]));
-        let slices_with_pod = |uid| index.slices_with_pod(uid).count();
+        let slices_with_pod = |uid: &str| index.count(&IndexKey::Target(uid.to_owned()));
         assert_eq!((slices_with_pod("u1"), slices_with_pod("u2")), (0, 1));
-        let slices_for_service = |namespace, service| index.slices_for_service(namespace, service).count();
+        let slices_for_service = |namespace: &str, service: &str| {
+            index.count(&IndexKey::SliceOfService([namespace, service].map(str::to_owned)))
+        };
         assert_eq!(
             (
                 slices_for_service("a", "web"),

@@ -50,11 +50,6 @@ struct Scheduler {
 
 /// Runs the scheduler until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
-    let cancellation = term.cancellation.clone();
-    cancellation.run_until_cancelled(Box::pin(run_until_stopped(term))).await;
-}
-
-async fn run_until_stopped(term: LeaderTerm) {
     let store = term.context.api.store().clone();
     let mut revisions = store.revisions();
     let mut scheduler = Scheduler::new(term);

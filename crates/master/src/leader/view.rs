@@ -12,7 +12,7 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_state::{Key, ObjectEntry, State};
 
-use crate::leader::object_index::ObjectIndex;
+use crate::leader::object_index::{IndexKey, ObjectIndex};
 use crate::leader::{LeaderTerm, time_before};
 
 /// The JSON that counts as one read: more than a usual pod has.
@@ -40,6 +40,10 @@ pub(crate) struct StateView {
 impl StateView {
     fn read(&self, key: &Key) -> Option<Object> {
         self.decode(self.state.get(key)?)
+    }
+
+    fn read_indexed(&self, index_key: &IndexKey) -> Vec<Object> {
+        self.index.lookup(index_key).filter_map(|key| self.read(key)).collect()
     }
 
     fn decode(&self, entry: &ObjectEntry) -> Option<Object> {
@@ -89,7 +93,7 @@ impl ClusterView for StateView {
     }
 
     fn owned_by(&self, uid: &str) -> Vec<Object> {
-        self.index.owned_by(uid).filter_map(|key| self.read(key)).collect()
+        self.read_indexed(&IndexKey::Owner(uid.to_owned()))
     }
 
     fn pods_on(&self, node: &str) -> Vec<Object> {
@@ -97,19 +101,19 @@ impl ClusterView for StateView {
     }
 
     fn count_terminated_pods(&self) -> usize {
-        self.index.count_terminated_pods()
+        self.index.count(&IndexKey::Terminated)
     }
 
     fn terminated_pods(&self) -> Vec<Object> {
-        self.index.terminated_pods().filter_map(|key| self.read(key)).collect()
+        self.read_indexed(&IndexKey::Terminated)
     }
 
     fn slices_with_pod(&self, uid: &str) -> Vec<Object> {
-        self.index.slices_with_pod(uid).filter_map(|key| self.read(key)).collect()
+        self.read_indexed(&IndexKey::Target(uid.to_owned()))
     }
 
     fn slices_for_service(&self, namespace: &str, service: &str) -> Vec<Object> {
-        self.index.slices_for_service(namespace, service).filter_map(|key| self.read(key)).collect()
+        self.read_indexed(&IndexKey::SliceOfService([namespace, service].map(str::to_owned)))
     }
 
     fn candidate_services(&self, pod: &Object) -> Vec<Object> {
@@ -123,7 +127,7 @@ impl ClusterView for StateView {
         uid: &str,
         selector: Option<&LabelSelector>,
     ) -> Vec<Object> {
-        let owned = self.index.owned_by(uid);
+        let owned = self.index.lookup(&IndexKey::Owner(uid.to_owned()));
         let owned = owned.filter(|key| *key.resource == *resource && *key.namespace == *namespace);
         let mut keys: BTreeSet<&Key> = owned.collect();
         if let Some(selector) = selector {
@@ -142,15 +146,15 @@ impl ClusterView for StateView {
     }
 
     fn linked(&self, link: &StorageLink) -> Vec<Object> {
-        self.index.linked(link).filter_map(|key| self.read(key)).collect()
+        self.read_indexed(&IndexKey::Storage(link.clone()))
     }
 
     fn related(&self, link: &ObjectLink) -> Vec<Object> {
-        self.index.related(link).filter_map(|key| self.read(key)).collect()
+        self.read_indexed(&IndexKey::Related(link.clone()))
     }
 
     fn count_related(&self, link: &ObjectLink) -> usize {
-        self.index.count_related(link)
+        self.index.count(&IndexKey::Related(link.clone()))
     }
 
     fn last_seen(&self, node: &str) -> Option<Timestamp> {

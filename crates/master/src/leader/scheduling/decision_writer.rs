@@ -16,6 +16,7 @@ use xebec_state::{Key, State};
 
 use super::pod_status::PendingStatus;
 use super::{COMPONENT, read};
+use crate::events::event_about;
 use crate::leader::LeaderTerm;
 use crate::leader::driver::is_refusal;
 
@@ -152,7 +153,7 @@ impl DecisionWriter {
     }
 
     pub(super) async fn record_failure(&self, pod: &Object, message: String) {
-        let failed = event(pod, EventType::Warning, "FailedScheduling", message);
+        let failed = event_about(pod, COMPONENT, EventType::Warning, "FailedScheduling", message);
         self.term.events.record(&self.context, &failed).await;
     }
 }
@@ -174,14 +175,4 @@ pub(super) fn pod_target(pod: &Object) -> Target {
 fn binding(decision: &SchedulingDecision) -> Binding {
     let PodReference { namespace, name, uid } = decision.pod.clone();
     Binding { namespace, name, uid, node: decision.outcome.node().unwrap_or_default().to_owned() }
-}
-
-pub(super) fn event(pod: &Object, kind: EventType, reason: &str, message: String) -> EventRecord {
-    EventRecord {
-        involved: InvolvedObject::from_object(pod),
-        reason: reason.to_owned(),
-        message,
-        kind,
-        component: COMPONENT,
-    }
 }
