@@ -200,10 +200,8 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
     FirstStart::Joining.begin(&config.data_dir)?;
     files.write("sealing.key", &response.sealing_key)?;
     files.write("ca.crt", &response.ca_certificate)?;
-    files.write("serving.key", serving_key)?;
-    files.write("serving.crt", &response.serving_certificate)?;
-    files.write("peer.key", peer_key)?;
-    files.write("peer.crt", &response.peer_certificate)?;
+    MasterPort::Client.save_certificate(&files, serving_key, response.serving_certificate)?;
+    MasterPort::Peer.save_certificate(&files, peer_key, response.peer_certificate)?;
     let identity = Identity::new(raft_id, &response.cluster_id);
     Ok(BootstrappedMaster {
         identity,

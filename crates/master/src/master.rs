@@ -45,7 +45,6 @@ use crate::master::store_adapter::RaftStore;
 use crate::pki::{ClusterKeys, MasterPort, ServingCertificate};
 use crate::ports::listen;
 use crate::ports::serve;
-use crate::services::AgentUsageClient;
 
 /// How long a leadership transfer may take during shutdown.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -153,7 +152,7 @@ async fn start(
         encryption_setup::prepare_folder(&config, membership, &encryption, &peers, &stop).await?;
     let sealing_key = membership.files.read("sealing.key")?;
     let mut tasks = JoinSet::new();
-    let RunningReplica { node, keys, ca_der, peer_port, context_sender } =
+    let RunningReplica { node, keys, ca_der, peer_port, gate } =
         start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks).await?;
     if encryption.is_encrypted() {
         // A new folder is encrypted from its first byte. It gets no vote and no clients without the level.
@@ -177,9 +176,8 @@ async fn start(
     });
     shared.api.outbound().set_dialer(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
     shared.api.aggregator().set_front_proxy(crate::pki::issue_front_proxy(&shared.keys.authority)?);
-    shared.api.set_usage(Arc::new(AgentUsageClient(Arc::downgrade(&shared))));
-    // The receiver is gone only during shutdown.
-    let _ = context_sender.send(shared.clone());
+    shared.api.set_usage(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
+    gate.open(shared.clone());
     if matches!(membership.origin, MembershipOrigin::Founder(_)) {
         create_default_objects(&shared).await?;
         // Store the identity before clients are served. Without an identity the next start creates
@@ -194,7 +192,7 @@ async fn start(
     renew_port_certificate(&shared.config, &shared.keys, &membership.files, &client_port)?;
     let ports = [client_port, peer_port];
     tasks.spawn(renew_port_certificates_daily(shared.clone(), membership.files.clone(), ports));
-    let tls = listen::server_config(certificate, &ca_der, true, listen::HTTP2_OR_1)?;
+    let tls = listen::server_config(certificate, &ca_der, MasterPort::Client)?;
     let (incoming, accepting) = listen::accept(clients, tls, stop.clone());
     tasks.spawn(accepting);
     tasks.spawn(serve::serve_clients(incoming, shared.clone()));
@@ -222,16 +220,13 @@ async fn obtain_cluster_keys(
     membership: &BootstrappedMaster,
     node: &RaftNode,
 ) -> Result<ClusterKeys, MasterError> {
-    match &membership.origin {
-        MembershipOrigin::Founder(keys) => {
-            node.bootstrap(bootstrap::member_from_config(config)).await?;
-            let mut transaction =
-                keys.bootstrap_transaction(&membership.identity.cluster_id, &membership.cipher)?;
-            let settings = cluster_settings::initial_record(membership.identity.raft_id, &config.cluster)?;
-            transaction.operations.push(settings);
-            node.propose(&transaction).await?;
-        }
-        MembershipOrigin::Joiner | MembershipOrigin::Member => {}
+    if let MembershipOrigin::Founder(keys) = &membership.origin {
+        node.bootstrap(bootstrap::member_from_config(config)).await?;
+        let mut transaction =
+            keys.bootstrap_transaction(&membership.identity.cluster_id, &membership.cipher)?;
+        let settings = cluster_settings::initial_record(membership.identity.raft_id, &config.cluster)?;
+        transaction.operations.push(settings);
+        node.propose(&transaction).await?;
     }
     let mut revisions = node.revisions();
     let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;

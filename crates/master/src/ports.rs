@@ -3,5 +3,5 @@
 mod connections;
 pub(crate) mod listen;
 mod master_verifier;
-mod ready_gate;
+pub(crate) mod ready_gate;
 pub(crate) mod serve;

@@ -10,6 +10,6 @@ mod sessions;
 
 pub(crate) use cluster::ClusterService;
 pub(crate) use host::HostService;
-pub(crate) use metrics::{AgentUsageClient, MetricsService};
+pub(crate) use metrics::MetricsService;
 pub(crate) use nodes::NodesService;
 pub(crate) use sessions::SessionsService;

@@ -4,7 +4,6 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use rand::Rng;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
@@ -63,10 +62,8 @@ impl JoinToken {
     /// Generates a random token.
     #[must_use]
     pub(crate) fn generate(ca_hash: &str) -> Self {
-        let mut random = rand::rng();
-        let mut hex =
-            |bytes: usize| (0..bytes).map(|_| format!("{:02x}", random.random::<u8>())).collect::<String>();
-        Self { ca_hash: ca_hash.to_owned(), id: hex(4), secret: hex(16) }
+        let (id, secret) = (rand::random::<[u8; 4]>(), rand::random::<[u8; 16]>());
+        Self { ca_hash: ca_hash.to_owned(), id: hex::encode(id), secret: hex::encode(secret) }
     }
 
     /// Parses a token.

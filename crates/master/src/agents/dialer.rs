@@ -7,8 +7,12 @@ use futures::StreamExt;
 use hyper_util::rt::TokioIo;
 use tokio::io::DuplexStream;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Response;
 use tonic::transport::{Channel, Endpoint, Uri};
 use xebec_apiserver::NodeDialer;
+use xebec_apiserver::resource_usage::NodeUsage;
+use xebec_rpc::node::v1::stats_client::StatsClient;
+use xebec_rpc::node::v1::{UsageRequest, UsageResponse};
 use xebec_rpc::raft::v1 as raft;
 use xebec_rpc::raft::v1::sessions_client::SessionsClient;
 
@@ -22,26 +26,26 @@ pub(crate) struct TunnelDialer(pub(crate) Weak<MasterContext>);
 impl NodeDialer for TunnelDialer {
     async fn dial(&self, node: &str) -> Result<Channel, String> {
         let shared = self.0.upgrade().ok_or_else(|| "this master is stopping".to_owned())?;
-        channel(&shared, node).await
+        let stream = open_tunnel(&shared, node).await?;
+        let mut stream = Some(TokioIo::new(stream));
+        let connector = tower::service_fn(move |_: Uri| {
+            let stream = stream.take().ok_or_else(|| std::io::Error::other("a tunnel cannot reconnect"));
+            std::future::ready(stream)
+        });
+        let endpoint = Endpoint::from_static("http://node");
+        endpoint.connect_with_connector(connector).await.map_err(|error| format!("node {node}: {error}"))
     }
 }
 
-/// Opens a gRPC channel to a node's agent.
-///
-/// # Errors
-/// If no master can reach the node.
-async fn channel(shared: &Arc<MasterContext>, node: &str) -> Result<Channel, String> {
-    let stream = dial(shared, node).await?;
-    let mut stream = Some(TokioIo::new(stream));
-    let connector = tower::service_fn(move |_: Uri| {
-        let stream = stream.take().ok_or_else(|| std::io::Error::other("a tunnel cannot reconnect"));
-        std::future::ready(stream)
-    });
-    let endpoint = Endpoint::from_static("http://node");
-    endpoint.connect_with_connector(connector).await.map_err(|error| format!("node {node}: {error}"))
+#[tonic::async_trait]
+impl NodeUsage for TunnelDialer {
+    async fn usage(&self, node: &str, node_only: bool) -> Result<UsageResponse, String> {
+        let answer = StatsClient::new(self.dial(node).await?).usage(UsageRequest { node_only }).await;
+        answer.map(Response::into_inner).map_err(|status| format!("node {node}: {}", status.message()))
+    }
 }
 
-async fn dial(shared: &Arc<MasterContext>, node: &str) -> Result<DuplexStream, String> {
+async fn open_tunnel(shared: &Arc<MasterContext>, node: &str) -> Result<DuplexStream, String> {
     let local_error = match shared.sessions.dial(node).await {
         Some(Ok(stream)) => return Ok(stream),
         Some(Err(why)) => Some(why),
@@ -87,15 +91,4 @@ async fn dial_through_peer(
         }
     });
     Ok(caller_end)
-}
-
-/// A client for the usage statistics of a node's agent.
-///
-/// # Errors
-/// As [`channel`].
-pub(crate) async fn stats_client(
-    shared: &Arc<MasterContext>,
-    node: &str,
-) -> Result<xebec_rpc::node::v1::stats_client::StatsClient<Channel>, String> {
-    channel(shared, node).await.map(xebec_rpc::node::v1::stats_client::StatsClient::new)
 }

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
-use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_raft::{RaftNode, RecordCipher};
 
 use super::certificate_renewal::renew_port_certificate;
-use super::{MasterContext, obtain_cluster_keys, until_stopped};
+use super::{obtain_cluster_keys, until_stopped};
 use crate::bootstrap::file_check::{SharedFile, check_against_store, check_raft_id};
 use crate::bootstrap::{self, BootstrappedMaster};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{ClusterKeys, MasterPort, PkiFiles, ServingCertificate};
+use crate::ports::ready_gate::ReadyGate;
 use crate::ports::{listen, serve};
 
 /// A master that replicates and has the cluster's keys, but serves no clients yet.
@@ -24,7 +24,7 @@ pub(super) struct RunningReplica {
     pub(super) ca_der: Vec<u8>,
     pub(super) peer_port: (MasterPort, Arc<ServingCertificate>),
     /// Opens the peer services that need the API server.
-    pub(super) context_sender: oneshot::Sender<Arc<MasterContext>>,
+    pub(super) gate: ReadyGate,
 }
 
 pub(super) async fn start_replica(
@@ -45,19 +45,19 @@ pub(super) async fn start_replica(
 
     // Serve Raft at once: a joining master receives the cluster's keys through it.
     let peer_port = (MasterPort::Peer, certificate.clone());
-    let tls = listen::server_config(certificate, &ca_der, false, listen::HTTP2)?;
+    let tls = listen::server_config(certificate, &ca_der, MasterPort::Peer)?;
     let (peer_incoming, accepting) = listen::accept(peers, tls, stop.clone());
     tasks.spawn(accepting);
     let (raft, peer) = node.services();
-    let (context_sender, context_receiver) = oneshot::channel();
-    tasks.spawn(serve::serve_peers(peer_incoming, raft, peer, context_receiver, stop.clone()));
+    let gate = ReadyGate::default();
+    tasks.spawn(serve::serve_peers(peer_incoming, raft, peer, gate.clone(), stop.clone()));
 
     let keys = obtain_cluster_keys(config, membership, &node).await?;
     check_against_store(config, membership, &ca_der, &node, &keys)?;
     // The other masters accept this one at a new address only with a certificate for that address.
     renew_port_certificate(config, &keys, &membership.files, &peer_port)?;
     tasks.spawn(until_stopped(stop, node.clone().announce_addresses(config.join_hosts())));
-    Ok(RunningReplica { node, keys, ca_der, peer_port, context_sender })
+    Ok(RunningReplica { node, keys, ca_der, peer_port, gate })
 }
 
 /// The certificate to use until the store has the CA's key. Only a joining master cannot do without it.

@@ -24,6 +24,7 @@ use xebec_state::{Key, Operation, Transaction};
 use super::certificate_renewal::renew_port_certificates;
 use super::*;
 use crate::pki::{CertificatePurpose, PkiFiles, certificate_der, generate_key_and_csr};
+use crate::ports::ready_gate::ReadyGate;
 use crate::services::{HostService, NodesService};
 
 /// A cluster with one master, on ephemeral loopback ports.
@@ -201,7 +202,8 @@ async fn sole_master_updates_its_address() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn master_files_authorize_an_admin_certificate() {
     let master = TestMaster::start().await;
-    let service = HostService(master.shared.clone());
+    let service = HostService(ReadyGate::default());
+    service.0.open(master.shared.clone());
     let own_id = master.shared.node.members()[0].raft_id;
     let (_, csr) = generate_key_and_csr().expect("a request");
     let issue = async |to: u64, csr: &str| {

@@ -75,12 +75,7 @@ impl CertificateAuthority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         set_validity_and_serial(&mut params, now, CA_DAYS);
-        let certificate = params.self_signed(&key)?;
-        Ok(Self {
-            certificate_pem: certificate.pem(),
-            certificate_der: certificate.der().to_vec(),
-            key_pem: key.serialize_pem(),
-        })
+        Self::load(&params.self_signed(&key)?.pem(), &key.serialize_pem())
     }
 
     /// Loads the CA from PEM texts.

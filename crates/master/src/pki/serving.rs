@@ -77,7 +77,7 @@ mod tests {
     use xebec_rpc::tls;
 
     use super::*;
-    use crate::pki::{CertificateAuthority, CertificatePurpose, certificate_der};
+    use crate::pki::{CertificateAuthority, CertificatePurpose, MasterPort, certificate_der};
     use crate::ports::listen;
 
     /// Connects with a new client, which has no TLS session to resume.
@@ -111,7 +111,7 @@ mod tests {
         let address = listener.local_addr().expect("bound").to_string();
         let ca_der = certificate_der(ca.certificate()).expect("a CA");
         let config =
-            listen::server_config(port.clone(), &ca_der, true, listen::HTTP2).expect("a configuration");
+            listen::server_config(port.clone(), &ca_der, MasterPort::Client).expect("a configuration");
         let stop = CancellationToken::new();
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);
@@ -155,7 +155,7 @@ mod tests {
         let listener = listen::bind("client_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
         let ca_der = certificate_der(ca.certificate()).expect("a CA");
-        let config = listen::server_config(port, &ca_der, true, listen::HTTP2).expect("a configuration");
+        let config = listen::server_config(port, &ca_der, MasterPort::Client).expect("a configuration");
         let stop = CancellationToken::new();
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);

@@ -18,13 +18,9 @@ use tokio_util::sync::CancellationToken;
 use xebec_rpc::tls;
 
 use crate::error::MasterError;
-use crate::pki::ServingCertificate;
+use crate::pki::{MasterPort, ServingCertificate};
 use crate::ports::master_verifier::MasterVerifier;
 
-/// The protocols between masters.
-pub(crate) const HTTP2: &[&[u8]] = &[b"h2"];
-/// The protocols for clients.
-pub(crate) const HTTP2_OR_1: &[&[u8]] = &[b"h2", b"http/1.1"];
 /// The number of concurrent handshakes on a port.
 pub(crate) const MAX_HANDSHAKES: usize = 256;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -58,30 +54,31 @@ pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListen
     socket.listen(1024).map_err(listen)
 }
 
-/// TLS 1.3 with this certificate. Clients must present a master's certificate of this CA. With
-/// `admit_non_masters` they may present any certificate of this CA or none, and are authorized later;
-/// they may also use TLS 1.2. `protocols` are offered by ALPN.
+/// The TLS configuration of a port. The peer port speaks TLS 1.3 and HTTP/2, and demands a master's
+/// certificate of this CA. The client port also speaks TLS 1.2 and HTTP/1.1. Its clients may present any
+/// certificate of this CA or none, and are authorized later.
 ///
 /// # Errors
 /// [`MasterError::Certificate`].
 pub(crate) fn server_config(
     certificate: Arc<ServingCertificate>,
     ca_der: &[u8],
-    admit_non_masters: bool,
-    protocols: &[&[u8]],
+    port: MasterPort,
 ) -> Result<ServerConfig, MasterError> {
+    let is_client_port = matches!(port, MasterPort::Client);
     let mut roots = RootCertStore::empty();
     roots.add(ca_der.to_vec().into())?;
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), tls::provider());
-    let verifier = if admit_non_masters { verifier.allow_unauthenticated() } else { verifier };
+    let verifier = if is_client_port { verifier.allow_unauthenticated() } else { verifier };
     let verifier = verifier.build().map_err(|error| MasterError::Certificate(error.to_string()))?;
-    let verifier = if admit_non_masters { verifier } else { Arc::new(MasterVerifier(verifier)) };
+    let verifier = if is_client_port { verifier } else { Arc::new(MasterVerifier(verifier)) };
     let latest = [&rustls::version::TLS13];
     let mut config = ServerConfig::builder_with_provider(tls::provider())
-        .with_protocol_versions(if admit_non_masters { rustls::ALL_VERSIONS } else { &latest })?
+        .with_protocol_versions(if is_client_port { rustls::ALL_VERSIONS } else { &latest })?
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(certificate);
-    config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    config.alpn_protocols.extend(is_client_port.then(|| b"http/1.1".to_vec()));
     Ok(config)
 }
 

@@ -49,7 +49,9 @@ mod tests {
     use xebec_apiserver::clock::{Clock as _, SystemClock};
     use xebec_rpc::tls;
 
-    use crate::pki::{CertificateAuthority, CertificatePurpose, ServingCertificate, certificate_der};
+    use crate::pki::{
+        CertificateAuthority, CertificatePurpose, MasterPort, ServingCertificate, certificate_der,
+    };
     use crate::ports::listen;
 
     #[tokio::test]
@@ -69,7 +71,7 @@ mod tests {
         });
         let listener = listen::bind("peer_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound");
-        let config = listen::server_config(master.clone(), &ca_der, false, listen::HTTP2).expect("settings");
+        let config = listen::server_config(master.clone(), &ca_der, MasterPort::Peer).expect("settings");
         let stop = CancellationToken::new();
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);

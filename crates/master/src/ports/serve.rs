@@ -15,7 +15,8 @@ use xebec_rpc::v1;
 use crate::master::MasterContext;
 use crate::ports::connections::{self, ClientRoutes, MAX_STREAMS};
 use crate::ports::listen;
-use crate::services::{ClusterService, NodesService};
+use crate::ports::ready_gate::ReadyGate;
+use crate::services::{ClusterService, HostService, MetricsService, NodesService, SessionsService};
 
 /// How long answers to other masters may take during shutdown. Their connections never end by themselves.
 const PEER_SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -45,7 +46,7 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .build_v1()
         .expect("our own descriptors are valid");
     let grpc = Routes::new(health_service)
-        .add_service(v1::metrics_server::MetricsServer::new(crate::services::MetricsService(shared.clone())))
+        .add_service(v1::metrics_server::MetricsServer::new(MetricsService(shared.clone())))
         .add_service(reflection)
         .add_service(v1::resources_server::ResourcesServer::new(ResourcesService::new(shared.api.clone())))
         .add_service(v1::cluster_server::ClusterServer::new(ClusterService(shared.clone())))
@@ -63,17 +64,16 @@ pub(crate) async fn serve_peers(
     incoming: listen::Incoming,
     raft: xebec_raft::RaftService,
     peer: xebec_raft::PeerService,
-    shared: tokio::sync::oneshot::Receiver<Arc<MasterContext>>,
+    gate: ReadyGate,
     stop: CancellationToken,
 ) {
-    let gate = crate::ports::ready_gate::ReadyGate::new(shared);
     let server = Server::builder()
         .max_concurrent_streams(MAX_STREAMS)
         .http2_keepalive_interval(Some(Duration::from_secs(1)))
         .add_service(raft)
         .add_service(peer)
-        .add_service(SessionsServer::new(gate.clone()))
-        .add_service(HostServer::new(gate));
+        .add_service(SessionsServer::new(SessionsService(gate.clone())))
+        .add_service(HostServer::new(HostService(gate)));
     let serving = server.serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());
     let deadline = async {
         stop.cancelled().await;

@@ -25,7 +25,7 @@ impl ClusterService {
     /// Authenticates a request, and refuses everyone except the cluster's administrators.
     fn authorize_admin<T>(&self, request: &Request<T>, action: &str) -> Result<RequestContext, Status> {
         let context = authenticate(&self.0.api, request).map_err(|error| to_status(&error))?;
-        if context.user.groups.iter().any(|group| group == "system:masters") {
+        if context.user.is_in("system:masters") {
             return Ok(context);
         }
         let message =

@@ -94,18 +94,15 @@ impl MasterContext {
         for _ in 0..CHANGE_ATTEMPTS {
             self.node.barrier().await.map_err(api_error)?;
             let (state, key) = (self.node.state(), NodeLock::key(name));
-            let (unchanged, operation) = match (state.get(&key), decide(&state)?) {
-                (None, None) => return Ok(()),
-                (None, Some(lock)) => {
-                    (Precondition::Absent(key.clone()), Operation::Put(key, lock.encode().into()))
-                }
-                (Some(entry), lock) => (
-                    Precondition::AtRevision(key.clone(), entry.revision),
-                    match lock {
-                        Some(lock) => Operation::Put(key, lock.encode().into()),
-                        None => Operation::Delete(key),
-                    },
-                ),
+            let lock = decide(&state)?;
+            let unchanged = match state.get(&key) {
+                Some(entry) => Precondition::AtRevision(key.clone(), entry.revision),
+                None if lock.is_none() => return Ok(()),
+                None => Precondition::Absent(key.clone()),
+            };
+            let operation = match lock {
+                Some(lock) => Operation::Put(key, lock.encode().into()),
+                None => Operation::Delete(key),
             };
             let transaction = Transaction {
                 preconditions: vec![unchanged],

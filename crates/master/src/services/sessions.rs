@@ -1,6 +1,5 @@
 //! `xebec.raft.v1.Sessions`: exchanges node heartbeats between masters, and forwards tunnels to nodes.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -9,10 +8,10 @@ use tonic::{Request, Response, Status, Streaming};
 use xebec_rpc::raft::v1;
 
 use crate::agents::node_sessions::bridge_tunnel;
-use crate::master::MasterContext;
+use crate::ports::ready_gate::ReadyGate;
 
 /// Implements the `Sessions` service, on the peer port.
-pub(crate) struct SessionsService(pub Arc<MasterContext>);
+pub(crate) struct SessionsService(pub ReadyGate);
 
 #[tonic::async_trait]
 impl v1::sessions_server::Sessions for SessionsService {
@@ -22,10 +21,11 @@ impl v1::sessions_server::Sessions for SessionsService {
         &self,
         request: Request<v1::ReportSessionsRequest>,
     ) -> Result<Response<v1::ReportSessionsResponse>, Status> {
+        let shared = self.0.shared()?;
         let request = request.into_inner();
-        self.0.node.admit(request.envelope.as_ref())?;
+        shared.node.admit(request.envelope.as_ref())?;
         for seen in request.nodes {
-            self.0.liveness.record_heartbeat(&seen.node_name, Duration::from_millis(seen.age_ms));
+            shared.liveness.record_heartbeat(&seen.node_name, Duration::from_millis(seen.age_ms));
         }
         Ok(Response::new(v1::ReportSessionsResponse {}))
     }
@@ -34,10 +34,11 @@ impl v1::sessions_server::Sessions for SessionsService {
         &self,
         request: Request<Streaming<v1::DialFrame>>,
     ) -> Result<Response<Self::DialNodeStream>, Status> {
+        let shared = self.0.shared()?;
         let mut frames = request.into_inner();
         let first = frames.message().await?.unwrap_or_default();
-        self.0.node.admit(first.envelope.as_ref())?;
-        let stream = self.0.sessions.dial(&first.node_name).await;
+        shared.node.admit(first.envelope.as_ref())?;
+        let stream = shared.sessions.dial(&first.node_name).await;
         let stream = stream.ok_or_else(|| Status::not_found("the node has no session here"))?;
         let stream = stream.map_err(Status::unavailable)?;
         let outgoing = bridge_tunnel(stream, frames.map(|frame| frame.map(|frame| frame.data)).boxed());

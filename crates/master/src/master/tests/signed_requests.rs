@@ -60,7 +60,8 @@ async fn connects(
     version: &'static SupportedProtocolVersion,
 ) -> bool {
     let (ca_der, mut roots) = (certificate_der(ca.certificate()).expect("a CA"), RootCertStore::empty());
-    let port = listen::server_config(server.clone(), &ca_der, is_client_port, listen::HTTP2).expect("valid");
+    let port = if is_client_port { MasterPort::Client } else { MasterPort::Peer };
+    let port = listen::server_config(server.clone(), &ca_der, port).expect("valid");
     roots.add(ca_der.into()).expect("a CA");
     let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider())
         .with_protocol_versions(&[version])

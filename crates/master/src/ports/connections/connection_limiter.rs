@@ -4,7 +4,7 @@
 //! a smaller share. When a new connection needs a place, the oldest unauthenticated one is evicted. So
 //! a flood of anonymous connections locks nobody out, and an authenticated connection is never evicted.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -34,10 +34,8 @@ struct PermitTable {
     next: u64,
     held: usize,
     sources: HashMap<IpAddr, SourcePermits>,
-    /// All unauthenticated connections.
-    anonymous: BTreeSet<u64>,
-    /// The connections that can be evicted, with their source addresses.
-    evictable: HashMap<u64, (IpAddr, CancellationToken)>,
+    /// The unauthenticated connections by their numbers, with their source addresses.
+    evictable: BTreeMap<u64, (IpAddr, CancellationToken)>,
 }
 
 /// The permits of one address.
@@ -83,8 +81,8 @@ impl ConnectionLimiter {
         {
             let oldest = permits.and_then(|permits| permits.anonymous.first().copied());
             table.evict(oldest?);
-        } else if table.held >= self.capacity || !authenticated && table.anonymous.len() >= max_anonymous {
-            let oldest = table.anonymous.first().copied();
+        } else if table.held >= self.capacity || !authenticated && table.evictable.len() >= max_anonymous {
+            let oldest = table.evictable.keys().next().copied();
             table.evict(oldest?);
         }
         let (number, eviction) = (table.next, CancellationToken::new());
@@ -94,7 +92,6 @@ impl ConnectionLimiter {
         permits.held += 1;
         if !authenticated {
             permits.anonymous.insert(number);
-            table.anonymous.insert(number);
             table.evictable.insert(number, (source, eviction.clone()));
         }
         let authenticated = AtomicBool::new(authenticated);
@@ -111,7 +108,6 @@ impl PermitTable {
     fn evict(&mut self, number: u64) {
         if let Some((source, eviction)) = self.evictable.remove(&number) {
             eviction.cancel();
-            self.anonymous.remove(&number);
             self.release(source, number);
         }
     }
@@ -135,11 +131,10 @@ impl ConnectionPermit {
             return;
         }
         let table = &mut *self.limiter.table();
-        if table.evictable.remove(&self.number).is_some() {
-            table.anonymous.remove(&self.number);
-            if let Some(permits) = table.sources.get_mut(&self.source) {
-                permits.anonymous.remove(&self.number);
-            }
+        if table.evictable.remove(&self.number).is_some()
+            && let Some(permits) = table.sources.get_mut(&self.source)
+        {
+            permits.anonymous.remove(&self.number);
         }
     }
 
@@ -164,7 +159,6 @@ impl Drop for ConnectionPermit {
         // An evicted connection has already released its permit.
         if !self.eviction.is_cancelled() {
             table.evictable.remove(&self.number);
-            table.anonymous.remove(&self.number);
             table.release(self.source, self.number);
         }
     }
