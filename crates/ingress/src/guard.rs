@@ -27,7 +27,7 @@ use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep_until};
 
-use crate::downstream::transport::Transport;
+use crate::downstream::transport::{Transport, has_negotiated_http2};
 use crate::downstream::write_timeout::WriteTimeout;
 use crate::guard::chunk_parser::{ChunkParser, InvalidChunks};
 use crate::guard::head::{BodyFraming, HeadScanner, RequestHead, RequestRejection, ScanResult};
@@ -135,7 +135,9 @@ impl RequestGuard {
     pub(crate) async fn is_http2(&mut self) -> bool {
         std::future::poll_fn(|context| self.poll_head(context)).await;
         let is_http2 = matches!(self.state, FramingState::Passthrough);
-        if self.io.is_http2() && matches!(self.state, FramingState::Length(_) | FramingState::Chunked(_)) {
+        if has_negotiated_http2(&self.io)
+            && matches!(self.state, FramingState::Length(_) | FramingState::Chunked(_))
+        {
             self.verified = 0;
             self.refuse(RequestRejection {
                 status: 400,

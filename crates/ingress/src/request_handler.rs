@@ -2,6 +2,7 @@
 
 use std::error::Error as _;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -11,7 +12,6 @@ use http::{Method, Request, Response, StatusCode, Version, request};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use rand::Rng as _;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 use xebec_dataplane::ingress::{IngressBackend, IngressTable};
 
@@ -34,13 +34,13 @@ const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What all requests share.
 pub(crate) struct RequestHandler {
-    pub(crate) table: Arc<ArcSwap<IngressTable>>,
+    pub(crate) table: ArcSwap<IngressTable>,
     pub(crate) log: Arc<AccessLog>,
     pub(crate) metrics: IngressMetrics,
     pub(crate) upstream: Arc<EndpointConnections>,
     pub(crate) suspects: SuspectEndpoints,
     /// True when the server is stopping. HTTP/1 responses then close their connection.
-    pub(crate) stopping: watch::Receiver<bool>,
+    pub(crate) stopping: AtomicBool,
 }
 
 /// The client of a request.
@@ -77,6 +77,8 @@ const CONNECTION_LIMIT_REACHED: ErrorReason =
     (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
 const RESTRICTION_NOT_ENFORCED: ErrorReason =
     (StatusCode::FORBIDDEN, "the Ingress asks for an access restriction that is not enforced");
+const NO_READY_ENDPOINTS: ErrorReason =
+    (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
 const ENDPOINT_TIMEOUT: ErrorReason = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
 
 impl RequestHandler {
@@ -113,7 +115,7 @@ impl RequestHandler {
         };
         *response.version_mut() = version;
         // HTTP/2 announces the end of a connection with a GOAWAY frame.
-        if *self.stopping.borrow()
+        if self.stopping.load(Ordering::Acquire)
             && version != Version::HTTP_2
             && response.status() != StatusCode::SWITCHING_PROTOCOLS
         {
@@ -154,7 +156,7 @@ impl RequestHandler {
             return Err(RESTRICTION_NOT_ENFORCED);
         }
         if backend.endpoints.is_empty() {
-            return Err((StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints"));
+            return Err(NO_READY_ENDPOINTS);
         }
         let read_timeout =
             backend.read_timeout_seconds.map_or(READ_TIMEOUT, |seconds| Duration::from_secs(seconds.into()));
@@ -225,7 +227,7 @@ impl RequestHandler {
         sequence: &mut EndpointSequence,
         record: &mut AccessRecord,
     ) -> Result<ConnectionLease, ErrorReason> {
-        let mut failure = (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
+        let mut failure = NO_READY_ENDPOINTS;
         for remaining in (0..backend.endpoints.len().min(MAX_ATTEMPTS)).rev() {
             let chosen = self.suspects.choose(
                 &backend.endpoints,

@@ -10,11 +10,12 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use tokio::io::AsyncWrite;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -66,16 +67,14 @@ pub(crate) struct ServerSettings {
 
 /// The HTTP server. It needs a table before it listens, so that no request finds it without rules.
 pub(crate) struct IngressServer {
-    table: Arc<ArcSwap<IngressTable>>,
     certificates: Arc<Certificates>,
     certificate_cache: CertificateCache,
     context: ConnectionContext,
-    stopping: watch::Sender<bool>,
     listeners: TaskGroup,
     connections: TaskTracker,
     abort: CancellationToken,
     log: TaskGroup,
-    cleanup: TaskGroup,
+    cleanup: JoinHandle<()>,
 }
 
 /// Tasks and the token that stops them.
@@ -101,32 +100,24 @@ impl IngressServer {
         log_to: impl AsyncWrite + Unpin + Send + 'static,
         max_endpoint_connections: usize,
     ) -> Result<Self, ServerError> {
-        let table: Arc<ArcSwap<IngressTable>> = Arc::default();
         let log = Arc::new(AccessLog::default());
-        let (stopping, stopping_receiver) = watch::channel(false);
         let handler = RequestHandler {
-            table: Arc::clone(&table),
+            table: ArcSwap::default(),
             log: Arc::clone(&log),
             metrics: IngressMetrics::default(),
             upstream: Arc::new(EndpointConnections::new(max_endpoint_connections)),
             suspects: SuspectEndpoints::default(),
-            stopping: stopping_receiver,
+            stopping: AtomicBool::new(false),
         };
         let context = ConnectionContext { handler: Arc::new(handler), finish: CancellationToken::new() };
         let mut log_writer = TaskGroup::default();
         let stop = log_writer.stop.clone();
         log_writer.tasks.push(tokio::spawn(async move { log.run(log_to, stop).await }));
-        let (mut cleanup, upstream) = (TaskGroup::default(), Arc::clone(&context.handler.upstream));
-        let stop = cleanup.stop.clone();
-        cleanup.tasks.push(tokio::spawn(async move {
-            stop.run_until_cancelled(upstream.run_cleanup()).await;
-        }));
+        let cleanup = tokio::spawn(Arc::clone(&context.handler.upstream).run_cleanup());
         Ok(Self {
-            table,
             certificates: Arc::new(Certificates::new()?),
             certificate_cache: CertificateCache::default(),
             context,
-            stopping,
             listeners: TaskGroup::default(),
             connections: TaskTracker::new(),
             abort: CancellationToken::new(),
@@ -166,7 +157,7 @@ impl IngressServer {
     ) {
         self.certificates.update(&table, &mut self.certificate_cache, secret);
         self.context.handler.metrics.set_table(&table);
-        self.table.store(Arc::new(table));
+        self.context.handler.table.store(Arc::new(table));
         self.context.handler.upstream.remove_expired();
     }
 
@@ -178,7 +169,7 @@ impl IngressServer {
 
     /// Stops in the steps that the module describes.
     pub(crate) async fn stop(self) {
-        self.stopping.send_replace(true);
+        self.context.handler.stopping.store(true, Ordering::Release);
         self.connections.close();
         if !self.connections.is_empty() {
             tokio::time::sleep(ACCEPT_AFTER_STOP).await;
@@ -193,7 +184,7 @@ impl IngressServer {
         }
         self.abort.cancel();
         self.connections.wait().await;
-        self.cleanup.stop().await;
+        self.cleanup.abort();
         self.log.stop().await;
     }
 }

@@ -106,8 +106,8 @@ async fn accept_client(
             sender = client;
         }
     }
+    let client = ClientInfo::new(sender.unwrap_or(peer.ip()), tls.is_some());
     let transport = accept_transport(stream, peer, tls).await?;
-    let client = ClientInfo::new(sender.unwrap_or(peer.ip()), transport.is_tls());
     Some((transport, ClientInfo { load_balancer: sender.filter(|address| is_trusted(*address)), ..client }))
 }
 
@@ -120,9 +120,9 @@ async fn accept_transport(
     if let Err(error) = stream.set_nodelay(true) {
         tracing::debug!(%error, "cannot set TCP_NODELAY");
     }
-    let Some(tls) = tls else { return Some(Transport::Plain(stream)) };
+    let Some(tls) = tls else { return Some(Transport::Left(stream)) };
     match timeout(HEAD_TIMEOUT, tls.accept(stream)).await {
-        Ok(Ok(stream)) => Some(Transport::Tls(Box::new(stream))),
+        Ok(Ok(stream)) => Some(Transport::Right(Box::new(stream))),
         Ok(Err(error)) => {
             tracing::debug!(%peer, %error, "the TLS handshake failed");
             None

@@ -81,7 +81,7 @@ mod tests {
         let address = listener.local_addr().expect("bound");
         let client = TcpStream::connect(address).await.expect("the server is listening");
         let (stream, _) = listener.accept().await.expect("a client");
-        let mut guard = RequestGuard::new(Transport::Plain(stream));
+        let mut guard = RequestGuard::new(Transport::Left(stream));
         let sent = async {
             loop {
                 if let Err(error) = guard.write_all(&[0; 4096]).await {

@@ -1,7 +1,7 @@
 //! Tracks the running requests and the pending upgrade of one client connection. The guard uses
 //! this to decide when the connection is idle and how to read its next bytes.
 
-use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 
@@ -16,14 +16,11 @@ pub(crate) struct ConnectionState {
     running: AtomicUsize,
     /// How often a request started or ended.
     request_events: AtomicUsize,
-    /// The state of the client's upgrade request.
-    upgrade: AtomicU8,
+    /// Whether the client's last request for an upgrade was refused.
+    upgrade_refused: AtomicBool,
     /// Woken when a request ends.
     waker: Mutex<Option<Waker>>,
 }
-
-const UPGRADE_REQUESTED: u8 = 1;
-const UPGRADE_REFUSED: u8 = 2;
 
 impl ConnectionState {
     /// Marks a request as running until the result is dropped.
@@ -57,16 +54,16 @@ impl ConnectionState {
 
     /// Records that the client asked for an upgrade.
     pub(super) fn request_upgrade(&self) {
-        self.upgrade.store(UPGRADE_REQUESTED, Ordering::Release);
+        self.upgrade_refused.store(false, Ordering::Release);
     }
 
     pub(super) fn is_upgrade_refused(&self) -> bool {
-        self.upgrade.load(Ordering::Acquire) == UPGRADE_REFUSED
+        self.upgrade_refused.load(Ordering::Acquire)
     }
 
     /// Records that there is no upgrade, so the connection continues as HTTP.
     pub(crate) fn refuse_upgrade(&self) {
-        self.upgrade.store(UPGRADE_REFUSED, Ordering::Release);
+        self.upgrade_refused.store(true, Ordering::Release);
     }
 }
 

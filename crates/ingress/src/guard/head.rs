@@ -82,10 +82,7 @@ pub(crate) struct HeadScanner {
 impl HeadScanner {
     /// Continues the scan. `bytes` are all bytes since the start of the head.
     pub(crate) fn scan(&mut self, bytes: &[u8]) -> ScanResult {
-        match self.scan_lines(bytes) {
-            Ok(scan) => scan,
-            Err(rejection) => ScanResult::Refused(rejection),
-        }
+        self.scan_lines(bytes).unwrap_or_else(ScanResult::Refused)
     }
 
     fn scan_lines(&mut self, bytes: &[u8]) -> Result<ScanResult, RequestRejection> {

@@ -54,6 +54,11 @@ impl TimedBody {
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
         timer.as_mut().poll(context).map(|()| Some(Err(BodyError::TimedOut(timeout))))
     }
+
+    /// Whether the body is complete after this result of [`Self::poll_frame`].
+    fn is_complete_after(&self, frame: &Option<Result<Frame<Bytes>, BodyError>>) -> bool {
+        frame.as_ref().is_none_or(|frame| frame.is_ok() && self.body.is_end_stream())
+    }
 }
 
 /// The progress of a request body.
@@ -121,12 +126,7 @@ impl Body for RequestBody {
         upload.waits_for_client.store(frame.is_pending(), Ordering::Release);
         let frame = ready!(frame);
         upload.frames.fetch_add(1, Ordering::AcqRel);
-        let is_last = match &frame {
-            None => true,
-            Some(Ok(_)) => timed_body.body.is_end_stream(),
-            Some(Err(_)) => false,
-        };
-        if is_last {
+        if timed_body.is_complete_after(&frame) {
             upload.sent.store(true, Ordering::Release);
         }
         Poll::Ready(frame)
@@ -146,6 +146,7 @@ impl Body for RequestBody {
 /// A response body on its way to the client.
 pub(crate) struct ResponseBody {
     kind: ResponseKind,
+    record: AccessRecord,
     /// Marks the request as running until the response is sent.
     running: Option<RunningRequest>,
     /// Tracks whether an HTTP/2 client accepts the response.
@@ -154,7 +155,7 @@ pub(crate) struct ResponseBody {
 
 enum ResponseKind {
     /// A response that the ingress generates.
-    Generated(Full<Bytes>, AccessRecord),
+    Generated(Full<Bytes>),
     /// A response from an endpoint.
     Forwarded(Box<ForwardedBody>),
 }
@@ -164,7 +165,6 @@ enum ResponseKind {
 struct ForwardedBody {
     timed_body: TimedBody,
     lease: Option<ConnectionLease>,
-    record: AccessRecord,
 }
 
 impl ResponseBody {
@@ -174,20 +174,15 @@ impl ResponseBody {
         record: AccessRecord,
         timeout: Duration,
     ) -> Self {
-        let mut forwarded =
-            ForwardedBody { timed_body: TimedBody::new(body, timeout), lease: Some(lease), record };
+        let mut forwarded = ForwardedBody { timed_body: TimedBody::new(body, timeout), lease: Some(lease) };
         if forwarded.timed_body.body.is_end_stream() {
             forwarded.release_connection();
         }
-        Self { kind: ResponseKind::Forwarded(Box::new(forwarded)), running: None, progress: None }
+        Self { kind: ResponseKind::Forwarded(Box::new(forwarded)), record, running: None, progress: None }
     }
 
     pub(crate) fn generated(text: String, record: AccessRecord) -> Self {
-        Self {
-            kind: ResponseKind::Generated(Full::new(Bytes::from(text)), record),
-            running: None,
-            progress: None,
-        }
+        Self { kind: ResponseKind::Generated(Full::from(text)), record, running: None, progress: None }
     }
 
     /// Ties the running request to this body.
@@ -204,27 +199,7 @@ impl ResponseBody {
 impl Drop for ResponseBody {
     fn drop(&mut self) {
         if self.progress.as_ref().is_some_and(|progress| progress.is_timed_out()) {
-            self.kind.record().set_reason("the client stopped reading the response");
-        }
-    }
-}
-
-impl ResponseKind {
-    fn record(&mut self) -> &mut AccessRecord {
-        match self {
-            Self::Generated(_, record) => record,
-            Self::Forwarded(forwarded) => &mut forwarded.record,
-        }
-    }
-
-    fn poll_frame(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        match self {
-            Self::Generated(body, record) => Pin::new(body).poll_frame(context).map(|frame| {
-                let frame = frame?.unwrap_or_else(|never| match never {});
-                record.add_bytes(frame.data_ref().map_or(0, Bytes::len));
-                Some(Ok(frame))
-            }),
-            Self::Forwarded(forwarded) => forwarded.poll_frame(context),
+            self.record.set_reason("the client stopped reading the response");
         }
     }
 }
@@ -238,16 +213,8 @@ impl ForwardedBody {
 
     fn poll_frame(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         let frame = ready!(self.timed_body.poll_frame(context));
-        match &frame {
-            Some(Ok(frame)) => {
-                self.record.add_bytes(frame.data_ref().map_or(0, Bytes::len));
-                if self.timed_body.body.is_end_stream() {
-                    self.release_connection();
-                }
-            }
-            Some(Err(BodyError::TimedOut(_))) => self.record.set_reason("the response body timed out"),
-            Some(Err(BodyError::Http(_))) => self.record.set_reason("the endpoint aborted the response"),
-            None => self.release_connection(),
+        if self.timed_body.is_complete_after(&frame) {
+            self.release_connection();
         }
         Poll::Ready(frame)
     }
@@ -261,8 +228,20 @@ impl Body for ResponseBody {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        let Self { kind, progress, .. } = self.get_mut();
-        let frame = kind.poll_frame(context);
+        let Self { kind, record, progress, .. } = self.get_mut();
+        let frame: Poll<Option<Result<_, BodyError>>> = match kind {
+            ResponseKind::Generated(body) => {
+                Pin::new(body).poll_frame(context).map_err(|never| match never {})
+            }
+            ResponseKind::Forwarded(forwarded) => forwarded.poll_frame(context),
+        };
+        if let Poll::Ready(Some(result)) = &frame {
+            match result {
+                Ok(frame) => record.add_bytes(frame.data_ref().map_or(0, Bytes::len)),
+                Err(BodyError::TimedOut(_)) => record.set_reason("the response body timed out"),
+                Err(BodyError::Http(_)) => record.set_reason("the endpoint aborted the response"),
+            }
+        }
         if let Some(progress) = progress {
             progress.record_poll(&frame);
         }
@@ -271,14 +250,14 @@ impl Body for ResponseBody {
 
     fn is_end_stream(&self) -> bool {
         match &self.kind {
-            ResponseKind::Generated(body, _) => body.is_end_stream(),
+            ResponseKind::Generated(body) => body.is_end_stream(),
             ResponseKind::Forwarded(forwarded) => forwarded.timed_body.body.is_end_stream(),
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.kind {
-            ResponseKind::Generated(body, _) => body.size_hint(),
+            ResponseKind::Generated(body) => body.size_hint(),
             ResponseKind::Forwarded(forwarded) => forwarded.timed_body.body.size_hint(),
         }
     }

@@ -12,7 +12,6 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
-use tokio_util::task::TaskTracker;
 
 use crate::keepalive::enable_keepalive;
 use crate::message::body::UploadProgress;
@@ -54,8 +53,6 @@ pub(crate) struct EndpointConnections {
     pool: ConnectionPool,
     /// Limits the open sockets.
     slots: Arc<Semaphore>,
-    /// The I/O tasks of connections. Each ends with its connection.
-    tasks: TaskTracker,
 }
 
 /// A connection that is leased for one request.
@@ -71,8 +68,7 @@ pub(crate) struct ConnectionLease {
 impl EndpointConnections {
     /// Limits the open connections, including idle ones.
     pub(crate) fn new(max_connections: usize) -> Self {
-        let slots = Arc::new(Semaphore::new(max_connections));
-        Self { pool: ConnectionPool::default(), slots, tasks: TaskTracker::new() }
+        Self { pool: ConnectionPool::default(), slots: Arc::new(Semaphore::new(max_connections)) }
     }
 
     /// Leases an idle connection, or opens a new one within `time_limit`.
@@ -102,7 +98,8 @@ impl EndpointConnections {
         let mut builder = http1::Builder::new();
         builder.max_buf_size(MAX_RESPONSE_HEAD_BYTES);
         let (sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
-        self.tasks.spawn(async move {
+        // The task ends with its connection.
+        tokio::spawn(async move {
             // The request on this connection gets the error too.
             if let Err(error) = connection.with_upgrades().await {
                 tracing::debug!(%endpoint, %error, "a connection to an endpoint failed");
@@ -141,7 +138,7 @@ impl EndpointConnections {
     }
 
     /// Removes expired connections regularly, forever: endpoints limit their connections too.
-    pub(crate) async fn run_cleanup(&self) {
+    pub(crate) async fn run_cleanup(self: Arc<Self>) {
         loop {
             sleep(MAX_IDLE).await;
             self.remove_expired();
