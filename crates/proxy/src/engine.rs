@@ -57,7 +57,6 @@ pub enum EngineError {
 /// A running engine.
 pub(crate) struct Engine {
     forwarder: Arc<Forwarder>,
-    services: Ipv4Net,
     /// The elements in the kernel's sets. `None` at the start and after a failure.
     elements: Option<SetElements>,
     /// The handle of the table that this engine installed.
@@ -81,12 +80,7 @@ impl Engine {
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
         let (listeners, udp_socket) = open_sockets().map_err(EngineError::Listener)?;
-        let settings = nft::TableSettings {
-            listener: listeners.address,
-            services,
-            pods,
-            mark: policy_routing::PACKET_MARK,
-        };
+        let settings = nft::TableSettings { listener: listeners.address, services, pods };
         run_blocking(move || policy_routing::install_routes(services)).await?;
         let forwarder = Arc::new(Forwarder::new(pods));
         let worker_forwarder = Arc::clone(&forwarder);
@@ -97,7 +91,6 @@ impl Engine {
         let time_wait_reuse = TimeWaitReuse::enable();
         Ok(Self {
             forwarder,
-            services,
             elements: None,
             table_handle: None,
             settings,
@@ -145,7 +138,7 @@ impl Engine {
             node.own_addresses.contains(address) || node.node_addresses.contains(address)
         };
         let addresses = ports.iter().flat_map(|port| &port.addresses).map(|address| *address.ip());
-        addresses.filter(|address| !self.services.contains(address) && !is_host(address)).collect()
+        addresses.filter(|address| !self.settings.services.contains(address) && !is_host(address)).collect()
     }
 
     /// Restores kernel state that others removed: a firewall restart flushes every table, and a
@@ -153,10 +146,10 @@ impl Engine {
     /// [`Engine::apply`] rebuilds everything.
     pub(crate) async fn restore_kernel_state(&mut self) -> Result<(), EngineError> {
         let Some(elements) = self.elements.take() else { return Ok(()) };
-        let (new_elements, settings, services) = (elements.clone(), self.settings, self.services);
+        let (new_elements, settings) = (elements.clone(), self.settings);
         let handle = self.table_handle;
         self.table_handle = run_blocking(move || {
-            policy_routing::install_routes(services)?;
+            policy_routing::install_routes(settings.services)?;
             if !new_elements.further.is_empty() {
                 policy_routing::set_address_routes(&new_elements.further)?;
             }
@@ -174,13 +167,12 @@ impl Engine {
     /// Closes every connection, then removes the proxy's state from the kernel. There is no
     /// draining: connections cannot outlive the rules that deliver their packets.
     pub(crate) async fn stop(self) -> Result<(), EngineError> {
-        let (services, workers, udp_worker) = (self.services, self.workers, self.udp_worker);
-        let time_wait_reuse = self.time_wait_reuse;
+        let Self { settings, workers, udp_worker, time_wait_reuse, .. } = self;
         run_blocking(move || {
             workers.stop();
             udp_worker.stop();
             drop(time_wait_reuse);
-            remove_kernel_state(services)
+            remove_kernel_state(settings.services)
         })
         .await
     }
@@ -217,7 +209,7 @@ fn open_sockets() -> io::Result<(Listeners, OwnedFd)> {
     let mut failure = io::Error::other("no port was tried");
     for _ in 0..MAX_PORT_ATTEMPTS {
         let listeners = Listeners::open()?;
-        match udp::listen(listeners.address) {
+        match udp::listener(listeners.address) {
             Ok(udp_socket) => return Ok((listeners, udp_socket)),
             Err(error) => failure = error,
         }

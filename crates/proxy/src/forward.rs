@@ -20,8 +20,8 @@ use crate::pipe_pool::PipePool;
 use crate::relay::relay;
 use crate::routes::{Backend, BackendConnection, ClientOrigin, Route, Routes};
 
-/// The maximum number of endpoints to try for one connection.
-const MAX_ATTEMPTS: usize = 4;
+/// The maximum number of endpoints to try for one connection or flow.
+pub(crate) const MAX_ATTEMPTS: usize = 4;
 /// How long an endpoint that failed is tried last.
 const SUSPECT_TIME: Duration = Duration::from_secs(5);
 

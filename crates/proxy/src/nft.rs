@@ -32,8 +32,6 @@ pub(crate) struct TableSettings {
     pub(crate) services: Ipv4Net,
     /// The pod network. Packets that leave it are masqueraded.
     pub(crate) pods: Ipv4Net,
-    /// The mark that makes the kernel deliver a packet locally, whatever its destination.
-    pub(crate) mark: u32,
 }
 
 /// The elements of the table's sets.
@@ -66,7 +64,7 @@ pub(crate) fn install_table(
     let mut transaction = NftTransaction::new(PROXY_TABLE);
     transaction.replace_table(&rules::SETS, &rules::CHAINS);
     for (chain, expressions) in rules::rules(settings) {
-        transaction.append_rule(chain, &expressions);
+        transaction.append_rule(chain, &expressions.into_attributes());
     }
     change_sets(&mut transaction, &SetElements::default(), elements);
     transaction.commit()?;
@@ -142,9 +140,4 @@ fn change_sets(transaction: &mut NftTransaction<'_>, from: &SetElements, to: &Se
     for (set, new) in sets(to, from) {
         transaction.add_elements(set, &new);
     }
-}
-
-/// An address as an operand.
-fn octets(address: Ipv4Addr) -> [u8; 4] {
-    address.octets()
 }

@@ -25,14 +25,4 @@ impl RouteSource {
             group,
         }
     }
-
-    /// The pod range and host ports of this node, with the addresses of all nodes.
-    pub(crate) fn network(&self, node_name: &str) -> NodeNetwork {
-        let own = self.nodes.get("", node_name).unwrap_or_default();
-        NodeNetwork {
-            addresses: self.nodes.list().iter().flat_map(|node| node.addresses.iter().copied()).collect(),
-            pod_range: own.pod_range,
-            host_ports: own.host_ports.clone(),
-        }
-    }
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
-use xebec_client::{CacheGroup, Client, InClusterError};
+use xebec_client::{Cache, CacheGroup, Client, InClusterError};
 use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
 use xebec_netlink::NetworkWatch;
 
@@ -98,7 +98,7 @@ async fn apply_until_changed(
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
     let started = Instant::now();
-    let node = proxy_node(config, source.network(&config.node_name));
+    let node = proxy_node(config, &source.nodes);
     let ports = build_route_table(&source.services.list(), &source.slices.list(), &node);
     engine.apply(&ports, &node).await?;
     metrics.record(started.elapsed());
@@ -115,14 +115,15 @@ async fn apply_until_changed(
 }
 
 /// This node and the addresses of the hosts around it.
-fn proxy_node(config: &ProxyConfig, network: NodeNetwork) -> ProxyNode {
+fn proxy_node(config: &ProxyConfig, nodes: &Cache<NodeNetwork>) -> ProxyNode {
+    let own = nodes.get("", &config.node_name).unwrap_or_default();
     ProxyNode {
         name: config.node_name.clone(),
         cluster_networks: vec![config.pod_cidr, config.service_cidr],
         own_addresses: own_addresses(),
-        node_addresses: network.addresses,
-        pod_range: network.pod_range,
-        host_ports: network.host_ports,
+        node_addresses: nodes.list().iter().flat_map(|node| node.addresses.iter().copied()).collect(),
+        pod_range: own.pod_range,
+        host_ports: own.host_ports.clone(),
     }
 }
 

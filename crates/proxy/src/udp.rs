@@ -12,7 +12,6 @@ mod flow_table;
 mod sockets;
 
 use std::io;
-use std::net::SocketAddrV4;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,14 +21,7 @@ use nix::sys::eventfd::{EfdFlags, EventFd};
 
 use crate::forward::Forwarder;
 use event_loop::EventLoop;
-
-/// Opens the transparent socket.
-///
-/// # Errors
-/// The process lacks `CAP_NET_ADMIN`, or the address is in use.
-pub(crate) fn listen(address: SocketAddrV4) -> io::Result<OwnedFd> {
-    sockets::listener(address)
-}
+pub(crate) use sockets::listener;
 
 /// The running thread.
 pub(crate) struct UdpWorker {

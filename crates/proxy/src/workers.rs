@@ -186,12 +186,9 @@ async fn accept(number: usize, listener: TcpListener, shared: &WorkerContext) {
         Ok::<_, io::Error>(AcceptedConnection { client, peer, slot })
     };
     while let Some(accepted) = shared.cancel.run_until_cancelled(next()).await {
-        match accepted.and_then(|accepted| assign(accepted, number, shared)) {
-            Ok(()) => {}
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
+        if let Err(error) = accepted.and_then(|accepted| assign(accepted, number, shared)) {
+            tracing::warn!(%error, "cannot accept a connection");
+            tokio::time::sleep(ACCEPT_PAUSE).await;
         }
     }
 }

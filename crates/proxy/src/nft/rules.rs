@@ -48,16 +48,16 @@
 //! - **The masquerade** is also in the agent's table, but an agent of version 0.1.0 has none.
 
 use ipnet::Ipv4Net;
-use xebec_netlink::Attributes;
 use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0, R1, R2};
 use xebec_netlink::nftables::matches::{
     DESTINATION, RTN_LOCAL, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
     masked, pod_tunnel_packet, to_local_address,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
+use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{FURTHER, TCP, TableSettings, UDP, octets};
+use super::{FURTHER, TCP, TableSettings, UDP};
 
 const ADDRESS: u32 = 7;
 const PROTOCOL: u32 = 12;
@@ -100,37 +100,29 @@ pub(super) const CHAINS: [Chain; 3] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Attributes); 20] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 20] {
     let (services, pods) = (settings.services, settings.pods);
     [
         (PREROUTING, redirect(service(&SERVICES_SET), TCP, settings)),
         (PREROUTING, redirect(service(&SERVICES_SET), UDP, settings)),
-        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(TCP)), settings)),
-        (PREROUTING, destination(ipv4_protocol(TCP), services).reject_with_reset().into_attributes()),
-        (PREROUTING, destination(ipv4(), services).reject_with_icmp().into_attributes()),
-        (PREROUTING, to_further_address(ipv4_protocol(TCP)).reject_with_reset().into_attributes()),
-        (PREROUTING, to_further_address(ipv4()).reject_with_icmp().into_attributes()),
-        (PREROUTING, tunnel_from_unknown_node().drop().into_attributes()),
-        (PREROUTING, has_host_socket(to_local_address(service(&EXTERNAL_SET))).accept().into_attributes()),
-        (PREROUTING, from_outside(service(&INSIDE_ONLY_EXTERNAL_SET), pods).drop().into_attributes()),
+        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(TCP)))),
+        (PREROUTING, destination(ipv4_protocol(TCP), services).reject_with_reset()),
+        (PREROUTING, destination(ipv4(), services).reject_with_icmp()),
+        (PREROUTING, to_further_address(ipv4_protocol(TCP)).reject_with_reset()),
+        (PREROUTING, to_further_address(ipv4()).reject_with_icmp()),
+        (PREROUTING, tunnel_from_unknown_node().drop()),
+        (PREROUTING, has_host_socket(to_local_address(service(&EXTERNAL_SET))).accept()),
+        (PREROUTING, from_outside(service(&INSIDE_ONLY_EXTERNAL_SET), pods).drop()),
         (PREROUTING, redirect(service(&EXTERNAL_SET), TCP, settings)),
         (PREROUTING, redirect(service(&EXTERNAL_SET), UDP, settings)),
-        (
-            PREROUTING,
-            has_host_socket(to_local_address(node_port(&NODE_PORTS_SET))).accept().into_attributes(),
-        ),
-        (
-            PREROUTING,
-            from_outside(to_local_address(node_port(&INSIDE_ONLY_NODE_PORTS_SET)), pods)
-                .drop()
-                .into_attributes(),
-        ),
+        (PREROUTING, has_host_socket(to_local_address(node_port(&NODE_PORTS_SET))).accept()),
+        (PREROUTING, from_outside(to_local_address(node_port(&INSIDE_ONLY_NODE_PORTS_SET)), pods).drop()),
         (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), TCP, settings)),
         (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), UDP, settings)),
-        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(UDP)), settings)),
-        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(ICMP)), settings)),
-        (OUTPUT, has_proxy_socket(ipv4()).notrack().into_attributes()),
-        (POSTROUTING, leaves_network(ipv4(), pods).masquerade().into_attributes()),
+        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(UDP)))),
+        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(ICMP)))),
+        (OUTPUT, has_proxy_socket(ipv4()).notrack()),
+        (POSTROUTING, leaves_network(ipv4(), pods).masquerade()),
     ]
 }
 
@@ -156,7 +148,7 @@ fn node_port(set: &NftSet) -> Expressions {
 
 /// Matches packets that come from outside the cluster: not from a pod, a node or this host.
 fn from_outside(rule: Expressions, pods: Ipv4Net) -> Expressions {
-    let rule = masked(rule, SOURCE, pods).differs(R0, &octets(pods.network()));
+    let rule = masked(rule, SOURCE, pods).differs(R0, &pods.network().octets());
     let rule = rule.payload(Header::Network, SOURCE, 4, R0).lookup_absent(NODES, NODES_SET.id, R0);
     rule.source_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes())
 }
@@ -169,13 +161,14 @@ fn tunnel_from_unknown_node() -> Expressions {
 
 /// The kernel needs no match on the protocol. But without one, `nft` refuses a saved ruleset, and the host
 /// would boot without its firewall.
-fn redirect(rule: Expressions, protocol: u8, settings: &TableSettings) -> Attributes {
+fn redirect(rule: Expressions, protocol: u8, settings: &TableSettings) -> Expressions {
     let rule = rule.meta(Meta::Protocol, R0).equals(R0, &[protocol]);
-    let address = octets(*settings.listener.ip());
+    let address = settings.listener.ip().octets();
     let rule = rule.load(R0, &address).load(R1, &settings.listener.port().to_be_bytes());
-    deliver_locally(rule.tproxy(R0, R1), settings)
+    deliver_locally(rule.tproxy(R0, R1))
 }
 
-fn deliver_locally(rule: Expressions, settings: &TableSettings) -> Attributes {
-    rule.notrack().add_mark(settings.mark).accept().into_attributes()
+/// The mark makes the kernel deliver a packet locally, whatever its destination.
+fn deliver_locally(rule: Expressions) -> Expressions {
+    rule.notrack().add_mark(PACKET_MARK).accept()
 }

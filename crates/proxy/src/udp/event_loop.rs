@@ -19,7 +19,7 @@ use xebec_dataplane::Protocol;
 use super::WorkerSignals;
 use super::flow_table::{FlowKey, FlowTable};
 use super::sockets;
-use crate::forward::Forwarder;
+use crate::forward::{Forwarder, MAX_ATTEMPTS};
 use crate::routes::{BackendConnection, Route, Routes};
 
 /// The maximum number of ready sockets per iteration.
@@ -30,8 +30,6 @@ const MAX_DATAGRAM_BYTES: usize = 1 << 16;
 const SWEEP_MS: u16 = 1000;
 /// How long to wait after an error of the loop itself.
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
-/// The maximum number of endpoints to try for one flow.
-const MAX_ATTEMPTS: usize = 4;
 
 const LISTENER_TOKEN: u64 = u64::MAX;
 const WAKE_TOKEN: u64 = u64::MAX - 1;

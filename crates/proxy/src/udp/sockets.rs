@@ -19,7 +19,10 @@ fn open() -> nix::Result<OwnedFd> {
 }
 
 /// The socket that receives redirected datagrams with their original destinations.
-pub(super) fn listener(address: SocketAddrV4) -> io::Result<OwnedFd> {
+///
+/// # Errors
+/// The process lacks `CAP_NET_ADMIN`, or the address is in use.
+pub(crate) fn listener(address: SocketAddrV4) -> io::Result<OwnedFd> {
     let socket = open()?;
     setsockopt(&socket, sockopt::IpTransparent, &true)?;
     setsockopt(&socket, sockopt::Ipv4OrigDstAddr, &true)?;
