@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use xebec_metrics::{Counter, Labels, LatencyHistogram, MetricsPage, labels};
 
+use crate::query::{HEADER_BYTES, MessageReader};
 use crate::resolver::Transport;
 
 /// The port, as for CoreDNS.
 pub(crate) const METRICS_PORT: u16 = 9153;
 
-const HEADER_BYTES: usize = 12;
 const TRANSPORTS: [(Transport, &str); 2] = [(Transport::Udp, "udp"), (Transport::Tcp, "tcp")];
 /// The first entry counts all types that have none.
 const TYPES: [(u16, &str); 11] = [
@@ -78,13 +78,9 @@ fn server_labels(more: &[(&'static str, &str)]) -> Labels {
 }
 
 fn question_type(message: &[u8]) -> Option<u16> {
-    let mut rest = message.get(HEADER_BYTES..)?;
-    loop {
-        match rest {
-            [0, high, low, ..] => return Some(u16::from_be_bytes([*high, *low])),
-            _ => rest = rest.get(1 + usize::from(*rest.first()?)..)?,
-        }
-    }
+    let mut reader = MessageReader { message, offset: HEADER_BYTES };
+    reader.skip_name()?;
+    reader.read_u16()
 }
 
 #[cfg(test)]

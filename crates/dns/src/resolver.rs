@@ -84,20 +84,14 @@ impl Resolver {
         };
         let limit = transport.limit(&query);
         let outcome = answer_from_table(table, &query, limit, out);
-        match &outcome {
-            AnswerOutcome::AskUpstream(aliases) if aliases.is_empty() => {
-                let question = UpstreamQuery::new(&query, query.name());
-                match self.forwarder.cached(&question) {
-                    Some(response) => {
-                        self.metrics.cache_hits.inc();
-                        response.write(out, &query, limit);
-                        AnswerOutcome::Answered
-                    }
-                    None => outcome,
-                }
-            }
-            _ => outcome,
+        if matches!(&outcome, AnswerOutcome::AskUpstream(aliases) if aliases.is_empty())
+            && let Some(response) = self.forwarder.cached(&UpstreamQuery::new(&query, query.name()))
+        {
+            self.metrics.cache_hits.inc();
+            response.write(out, &query, limit);
+            return AnswerOutcome::Answered;
         }
+        outcome
     }
 
     /// Answers a query, through upstream resolvers if necessary. Returns `None` if it gets no
@@ -137,20 +131,16 @@ fn answer_from_table(table: &DnsTable, query: &Query<'_>, limit: usize, out: &mu
         LookupResult::OutsideZones => return AnswerOutcome::AskUpstream(Vec::new()),
         LookupResult::Alias(name) if matches!(kind, RecordType::Cname | RecordType::Any) => {
             let mut response = authoritative(out, query, limit);
-            response.add_alias(name);
+            response.add_aliases(std::slice::from_ref(name));
             response.finish(Rcode::NoError);
         }
         LookupResult::Alias(name) => return follow_aliases(table, query, name, limit, out),
         lookup => {
             let mut response = authoritative(out, query, limit);
-            let rcode = match lookup {
-                LookupResult::Found(records) => {
-                    response.add_records(&records, query, table);
-                    Rcode::NoError
-                }
-                other => write_negative(&mut response, other, query, table),
-            };
-            response.finish(rcode);
+            if let LookupResult::Found(records) = &lookup {
+                response.add_records(records, query, table);
+            }
+            finish_lookup(response, &lookup, query, table);
         }
     }
     AnswerOutcome::Answered
@@ -162,23 +152,18 @@ fn authoritative<'b>(out: &'b mut Vec<u8>, query: &Query<'_>, limit: usize) -> R
     response
 }
 
-fn write_negative(
-    response: &mut ResponseWriter<'_>,
-    lookup: LookupResult<'_>,
+/// Completes the response to a lookup. If it found no records, the response names the zone.
+fn finish_lookup(
+    mut response: ResponseWriter<'_>,
+    lookup: &LookupResult<'_>,
     query: &Query<'_>,
     table: &DnsTable,
-) -> Rcode {
-    match lookup {
-        LookupResult::NoSuchName(zone) => {
-            response.add_negative(zone, query, table);
-            Rcode::NxDomain
-        }
-        LookupResult::NoData(zone) => {
-            response.add_negative(zone, query, table);
-            Rcode::NoError
-        }
-        _ => Rcode::NoError,
+) {
+    if let LookupResult::NoSuchName(zone) | LookupResult::NoData(zone) = lookup {
+        response.add_negative(zone, query, table);
     }
+    let is_unknown = matches!(lookup, LookupResult::NoSuchName(_));
+    response.finish(if is_unknown { Rcode::NxDomain } else { Rcode::NoError });
 }
 
 /// Follows aliases while they are in the cluster's zones.
@@ -206,14 +191,10 @@ fn follow_aliases(
             lookup => {
                 let mut response = authoritative(out, query, limit);
                 response.add_aliases(&aliases);
-                let rcode = match lookup {
-                    LookupResult::Found(records) => {
-                        response.add_alias_addresses(last, &records);
-                        Rcode::NoError
-                    }
-                    other => write_negative(&mut response, other, query, table),
-                };
-                response.finish(rcode);
+                if let LookupResult::Found(records) = &lookup {
+                    response.add_alias_addresses(last, records);
+                }
+                finish_lookup(response, &lookup, query, table);
                 return AnswerOutcome::Answered;
             }
         }

@@ -148,11 +148,6 @@ impl<'b> ResponseWriter<'b> {
         }
     }
 
-    /// Adds a CNAME record for the question's name.
-    pub(crate) fn add_alias(&mut self, target: &Name) {
-        self.add_name(OwnerName::Question, CNAME, target);
-    }
-
     /// Adds the addresses of an alias in the cluster.
     pub(crate) fn add_alias_addresses(&mut self, owner: &Name, records: &Records<'_>) {
         match records {

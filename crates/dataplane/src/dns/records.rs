@@ -173,11 +173,10 @@ impl ServiceRecords {
         if hosts.is_empty() {
             return addresses.iter().map(|address| (address, None)).collect();
         }
-        let host_addresses = |host: &EndpointHost| host.addresses.iter().collect::<Vec<_>>();
-        let all = hosts
+        let labeled = hosts
             .iter()
-            .flat_map(|host| host_addresses(host).into_iter().map(move |address| (address, host)));
-        all.map(|(address, host)| (address, Some(&*host.label))).collect()
+            .flat_map(|host| host.addresses.iter().map(move |address| (address, Some(&*host.label))));
+        labeled.collect()
     }
 }
 

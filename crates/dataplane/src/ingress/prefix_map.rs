@@ -5,16 +5,10 @@ use std::collections::{BTreeSet, HashMap};
 
 /// A lookup tries only the lengths that keys have, so one very long key does not make every long path
 /// expensive.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct PrefixMap<T> {
     values: HashMap<String, T>,
     lengths: BTreeSet<usize>,
-}
-
-impl<T> Default for PrefixMap<T> {
-    fn default() -> Self {
-        Self { values: HashMap::new(), lengths: BTreeSet::new() }
-    }
 }
 
 impl<T> PrefixMap<T> {

@@ -89,16 +89,11 @@ impl UpstreamResponse {
         let mut response = ResponseWriter::start(out, query, limit);
         let records = self.message.get(HEADER_BYTES + self.question_bytes..).unwrap_or_default();
         let same_length = self.question_bytes == query.question.len();
-        if !same_length || !response.copy_records(records, &self.message) {
-            response.set_truncated();
-            return response.finish(Rcode::NoError);
+        let has_records = same_length && response.copy_records(records, &self.message);
+        if has_records {
+            response.reduce_ttls(&self.ttls, self.age_seconds());
         }
-        if self.truncated {
-            response.set_truncated();
-        }
-        let age = u32::try_from(self.received_at.elapsed().as_secs()).unwrap_or(u32::MAX);
-        response.reduce_ttls(&self.ttls, age);
-        response.finish(rcode(self.rcode));
+        self.finish(response, has_records);
     }
 
     /// Writes the response to a client's query whose name is an alias in the cluster.
@@ -109,20 +104,25 @@ impl UpstreamResponse {
         aliases: &[dns::Name],
         limit: usize,
     ) {
-        let age = u32::try_from(self.received_at.elapsed().as_secs()).unwrap_or(u32::MAX);
         let mut response = ResponseWriter::start(out, query, limit);
-        let Some(message) = self.with_aliases(query, aliases, age) else {
+        let Some(message) = self.with_aliases(query, aliases, self.age_seconds()) else {
             return response.finish(Rcode::ServFail);
         };
         let records = message.get(HEADER_BYTES + query.question.len()..).unwrap_or_default();
-        if response.copy_records(records, &message) {
-            if self.truncated {
-                response.set_truncated();
-            }
-            return response.finish(rcode(self.rcode));
+        let has_records = response.copy_records(records, &message);
+        self.finish(response, has_records);
+    }
+
+    /// Completes a client's response. If the records could not be copied, it is marked as truncated.
+    fn finish(&self, mut response: ResponseWriter<'_>, has_records: bool) {
+        if self.truncated || !has_records {
+            response.set_truncated();
         }
-        response.set_truncated();
-        response.finish(Rcode::NoError);
+        response.finish(if has_records { rcode(self.rcode) } else { Rcode::NoError });
+    }
+
+    fn age_seconds(&self) -> u32 {
+        u32::try_from(self.received_at.elapsed().as_secs()).unwrap_or(u32::MAX)
     }
 
     /// The message with the aliases in front of its own records.
