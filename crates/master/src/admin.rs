@@ -1,10 +1,9 @@
 //! Kubeconfigs for the cluster's admin, with a client certificate that is valid for one year.
 //!
 //! The master that creates the cluster writes one, and so does every master whose `admin_kubeconfig`
-//! is missing. Nothing renews it, because it may be stored
-//! anywhere. `xebec kubeconfig` writes further ones on the host of any master. It authenticates
-//! to the running master with that master's own files, so it works even after the admin's certificate
-//! has expired.
+//! is missing. Nothing renews the certificate, because the file may be stored anywhere. `xebec kubeconfig`
+//! writes further ones on the host of any master. It authenticates to the running master with that
+//! master's own files, so it works even after the admin's certificate has expired.
 
 pub(crate) mod kubeconfig;
 

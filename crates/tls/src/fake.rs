@@ -2,6 +2,7 @@
 //! `a.test`. Their keys are public and protect nothing.
 
 use xebec_api::object::Object;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
 use xebec_model::{object, secret};
 
 /// A certificate, its key and its CA.
@@ -60,7 +61,7 @@ pub fn tls_secret(certificate: &str, key: &str) -> Object {
     let mut secret = Object::default();
     object::API_VERSION.set(&mut secret, "v1");
     object::KIND.set(&mut secret, "Secret");
-    secret::TYPE.set(&mut secret, "kubernetes.io/tls");
+    secret::TYPE.set(&mut secret, TLS_SECRET_TYPE);
     secret::DATA.insert(&mut secret, "tls.crt", certificate.as_bytes());
     secret::DATA.insert(&mut secret, "tls.key", key.as_bytes());
     secret

@@ -20,7 +20,7 @@ pub(super) struct SettingsRecord {
     /// By their keys in `[cluster]`. Keys of a later release are kept and ignored.
     settings: BTreeMap<String, StoredSetting>,
     /// The masters that are older than this record and have not added their configuration yet. The
-    /// cluster has been running on their networks, so these are believed.
+    /// cluster has been running on the networks in their configurations, so those replace the recorded ones.
     pending_masters: BTreeSet<u64>,
 }
 

@@ -28,12 +28,13 @@ use crate::leader::view::StateView;
 use crate::leader::work_queue::{NamespacedKey, WorkOutcome, WorkQueue};
 use crate::leader::{LeaderTerm, panics};
 
-/// The number of keys to reconcile before yielding the thread, and the time.
+/// The driver yields the thread after this many keys, or after this time.
 const MAX_ITEMS_PER_TURN: usize = 64;
 const MAX_TIME_PER_TURN: Duration = Duration::from_millis(10);
-/// The number of objects that a reconcile may read without a rest, and again for each of its writes.
+/// A reconcile may read this many objects, and as many more for each of its writes. If it reads more, its key
+/// rests: it waits before it is reconciled again.
 const FREE_READS: usize = 200;
-/// The rest for each further object: about ten times as long as decoding it takes.
+/// How long the key rests for each further object. This is about ten times as long as decoding one takes.
 const REST_PER_READ: Duration = Duration::from_micros(250);
 const MAX_REST: Duration = Duration::from_secs(10);
 

@@ -1,4 +1,4 @@
-//! Marks a lost node as fenced when its promise is due. See [`xebec_model::fencing`].
+//! Marks a lost node as fenced once the delay that it announced has passed. See [`xebec_model::fencing`].
 //!
 //! The count begins when this leader has seen the taint `unreachable` in its applied state, so every renewal
 //! of the node's lease is older. It runs on the monotonic clock, and begins anew with each leader.
@@ -37,7 +37,7 @@ pub(crate) async fn run(term: LeaderTerm) {
     }
 }
 
-/// Parses no node that is heard.
+/// The nodes without a recent heartbeat. The others are not decoded.
 fn silent_nodes(term: &LeaderTerm) -> Vec<Object> {
     let context = &term.context;
     let limit = time_before(context.clock.now(), context.settings.node_timeout);

@@ -12,7 +12,7 @@ use crate::leader::driver::WorkItem;
 
 const MAX_PLANS_PER_NAMESPACE: usize = 32;
 const MAX_PLANS: usize = 2 * MAX_PLANS_PER_NAMESPACE;
-/// The number of further plans that execute in place of those that wait for a slow webhook.
+/// For each call that waits for a slow webhook, one more plan may execute, up to this number.
 const MAX_STALLED_PLANS: usize = 1024;
 /// The memory of a namespace's plans at which it starts no further one.
 const MAX_BYTES_PER_NAMESPACE: usize = 8 * MAX_PLAN_BYTES;

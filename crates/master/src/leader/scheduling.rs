@@ -31,7 +31,7 @@ use crate::leader::{LeaderTerm, panics, state_changes};
 pub(super) const COMPONENT: &str = "default-scheduler";
 /// How often to try every pod and repeat its Event. Events expire, and `describe` shows them.
 const EVENT_REPEAT_INTERVAL: Duration = Duration::from_secs(300);
-/// The number of pods to place before yielding the thread, and the time.
+/// The scheduler yields the thread after this many pods, or after this time.
 const MAX_PODS_PER_PASS: usize = 256;
 const MAX_TIME_PER_PASS: Duration = Duration::from_millis(50);
 

@@ -25,7 +25,8 @@ pub(super) struct ReadyKeys<K> {
     lines: BTreeMap<String, NamespaceLine<K>>,
     /// Those with keys that are ready.
     turns: BTreeMap<Turn, String>,
-    /// The used time of the namespace that went last. One that was idle starts here, so it saves up nothing.
+    /// The time used by the namespace that had the last turn. A namespace that was idle starts with this
+    /// value, so that it gains no advantage from having been idle.
     current: Duration,
     arrivals: u64,
 }

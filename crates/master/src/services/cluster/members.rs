@@ -12,10 +12,10 @@ use xebec_raft::{Member, MemberStatus};
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The ids of the members whose peer port accepts connections.
-pub(crate) async fn reachable_members(members: &[MemberStatus], own_id: &str) -> BTreeSet<u64> {
+pub(crate) async fn reachable_members(members: &[MemberStatus], own_name: &str) -> BTreeSet<u64> {
     let probes = members.iter().map(|member| async move {
         let connect = TcpStream::connect(&member.member.peer_address);
-        let is_reachable = member.member.name == own_id
+        let is_reachable = member.member.name == own_name
             || matches!(tokio::time::timeout(CONNECT_TIMEOUT, connect).await, Ok(Ok(_)));
         is_reachable.then_some(member.raft_id)
     });
