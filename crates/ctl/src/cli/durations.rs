@@ -4,16 +4,17 @@ use std::time::Duration;
 
 use jiff::fmt::friendly::SpanParser;
 
+/// A longer duration could overflow the clock when it is added to the current time.
+const LONGEST: Duration = Duration::from_millis(u64::MAX);
+
 /// Parses a duration.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {
-    if let Ok(seconds) = text.parse() {
-        return Ok(Duration::from_secs(seconds));
-    }
     // Go accepts units in any order and jiff does not, so the text is split after each unit.
     let mut terms = text.as_bytes().chunk_by(|a, b| !a.is_ascii_alphabetic() || b.is_ascii_alphabetic());
-    terms
-        .try_fold(Duration::ZERO, |total, term| total.checked_add(parse_term(str::from_utf8(term).ok()?)?))
-        .filter(|_| !text.is_empty())
+    let add = |total: Duration, term| total.checked_add(parse_term(str::from_utf8(term).ok()?)?);
+    let duration = text.parse().map(Duration::from_secs).ok().or_else(|| terms.try_fold(Duration::ZERO, add));
+    duration
+        .filter(|duration| !text.is_empty() && *duration <= LONGEST)
         .ok_or_else(|| format!("invalid duration {text:?}: expected a value such as 30s, 10m or 1h30m"))
 }
 
@@ -52,7 +53,8 @@ mod tests {
         ] {
             assert_eq!(parse(text), Ok(Duration::from_millis(ms)));
         }
-        for text in ["", "soon", "1w", "m", "d", "1h30", "-1s", "99999999999999999d"] {
+        for text in ["", "soon", "1w", "m", "d", "1h30", "-1s", "99999999999999999d", "18446744073709551615"]
+        {
             assert!(parse(text).is_err(), "{text}");
         }
     }
