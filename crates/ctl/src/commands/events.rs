@@ -1,14 +1,16 @@
 //! `events`: lists events, oldest first.
 
+use std::sync::Arc;
+
 use anyhow::{Result, anyhow};
 use clap::Args;
-use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheSelection, Change, ListParams};
+use xebec_client::{Cache, CacheSelection, ListParams};
 use xebec_kinds::table_view;
 use xebec_model::event;
 use xebec_why::event_time;
 
+use super::get::PrintedVersions;
 use crate::output::{Output, text_table};
 use crate::selection::resource_arg;
 use crate::session::Session;
@@ -54,17 +56,17 @@ pub(crate) async fn run(session: &Session, args: &EventsArgs, out: &mut Output) 
         CacheSelection { namespace: namespace.to_owned(), field_selector, ..CacheSelection::all(resource) };
     let (cache, mut changes) = Cache::start(session.client.clone(), selection);
     cache.synced().await;
-    loop {
-        let event = match changes.recv().await {
-            Ok(Change::Applied(event)) => event,
-            Ok(Change::Deleted(_)) | Err(RecvError::Lagged(_)) => continue,
-            Err(RecvError::Closed) => return Ok(()),
-        };
-        let is_printed = events.iter().any(|old| old.resource_version() == event.resource_version());
-        if !is_printed && matches_types(args, &event) {
-            print_events(session, args, std::slice::from_ref(event.as_ref()), false, out)?;
-        }
+    let mut printed = PrintedVersions::default();
+    printed.catch_up(&events.into_iter().map(Arc::new).collect::<Vec<_>>());
+    while let Some(mut events) = printed.next_objects(&cache, &mut changes).await {
+        // An event that expires is no news.
+        events.retain(|event| {
+            matches_types(args, event) && cache.get(event.namespace(), event.name()).is_some()
+        });
+        event_time::sort(&mut events);
+        print_events(session, args, &events, false, out)?;
     }
+    Ok(())
 }
 
 /// The field selector for `--for TYPE/NAME`.

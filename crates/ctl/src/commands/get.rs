@@ -17,6 +17,7 @@ use crate::selection::resource_arg::ResourceArg;
 use crate::session::Session;
 pub(crate) use output_format::OutputFormat;
 pub(crate) use print::{full_value, print_value};
+pub(crate) use watch::PrintedVersions;
 
 /// Arguments of `get`.
 #[derive(Args, Clone)]
@@ -93,16 +94,15 @@ pub(crate) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
     let output = OutputFormat::with_template(args.output.as_ref(), args.template.as_deref())
         .map_err(|message| anyhow!(message))?;
     let args = &GetArgs { output, ..args.clone() };
+    if args.watch || args.watch_only {
+        return watch::run(session, args, out).await;
+    }
     let mut missing = Vec::new();
     let mut groups = Vec::new();
     let mut is_named = !args.files.is_empty();
     if args.files.is_empty() {
         let resource_args = session.resource_args(&args.words).await?;
         is_named = resource_args.iter().any(|arg| !arg.names.is_empty());
-        if args.watch || args.watch_only {
-            let [only] = resource_args.as_slice() else { bail!("-w can only watch one kind") };
-            return watch::run(session, args, only, out).await;
-        }
         for arg in &resource_args {
             match fetch_objects(session, args, arg, &mut missing).await {
                 Ok(objects) => groups.push((arg.resource, objects)),

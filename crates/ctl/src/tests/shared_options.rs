@@ -96,6 +96,17 @@ async fn selects_many_objects_at_once() {
 }
 
 #[tokio::test]
+async fn a_watch_takes_a_manifest_with_one_document() {
+    let cluster = TestCluster::start().await;
+    cluster.write("one.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: paint}\n");
+    // The watch never ends by itself, but it refuses this format when it prints the first object.
+    let watched = cluster.xctl("get -f DIR/one.yaml -w -o jsonpath-as-json={.data}").await;
+    assert!(watched.starts_with("error: jsonpath-as-json cannot be combined with -w"), "{watched}");
+    let refused = cluster.xctl("get -f DIR/web.yaml -w").await;
+    assert!(refused.starts_with("error: -w can only watch one object"), "{refused}");
+}
+
+#[tokio::test]
 async fn every_command_reads_manifests() {
     let cluster = TestCluster::start().await;
     cluster.write("other.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: other}\ndata: {a: b}\n");

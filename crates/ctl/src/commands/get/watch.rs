@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
+use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Change, ListParams};
@@ -12,30 +13,26 @@ use xebec_kinds::resource::Resource;
 
 use super::print::{cells, column_cells, full_value, headers, headings, print_names};
 use super::{GetArgs, OutputFormat};
+use crate::manifest;
 use crate::output::Output;
 use crate::output::text_table::TextTable;
 use crate::selection::resource_arg::ResourceArg;
 use crate::session::Session;
 
 /// Prints the objects and then their changes.
-pub(super) async fn run(
-    session: &Session,
-    args: &GetArgs,
-    arg: &ResourceArg,
-    out: &mut Output,
-) -> Result<()> {
+pub(super) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> Result<()> {
+    let (arg, namespace) = select(session, args).await?;
     let field_selector = match arg.names.as_slice() {
         [] => args.field_selector.clone(),
         [name] => format!("metadata.name={name}"),
         _ => bail!("-w can only watch one object, or all objects of a kind"),
     };
-    let namespace = super::request_namespace(session, args, arg.resource);
     let params = ListParams { label_selector: args.selector.clone(), field_selector: field_selector.clone() };
     // Report permanent errors now: the cache would retry them forever.
-    session.client.list(arg.resource, namespace, &params).await?;
+    session.client.list(arg.resource, &namespace, &params).await?;
     let selection = CacheSelection {
         resource: arg.resource.into(),
-        namespace: namespace.to_owned(),
+        namespace,
         label_selector: args.selector.clone(),
         field_selector,
     };
@@ -48,26 +45,50 @@ pub(super) async fn run(
     if !args.watch_only {
         printer.print(session, args, arg.resource, &first, out)?;
     }
-    loop {
-        let objects: Vec<Object> = match changes.recv().await {
-            Ok(change) => versions.record(change).into_iter().collect(),
-            Err(RecvError::Lagged(_)) => {
-                changes = cache.changes();
-                versions.catch_up(&cache.list())
-            }
-            Err(RecvError::Closed) => return Ok(()),
-        };
+    while let Some(objects) = versions.next_objects(&cache, &mut changes).await {
         if !objects.is_empty() {
             printer.print(session, args, arg.resource, &objects, out)?;
         }
     }
+    Ok(())
+}
+
+/// What to watch, and in which namespace.
+async fn select(session: &Session, args: &GetArgs) -> Result<(ResourceArg, String)> {
+    if args.files.is_empty() {
+        let resource_args = session.resource_args(&args.words).await?;
+        let [only] = resource_args.as_slice() else { bail!("-w can only watch one kind") };
+        return Ok((only.clone(), super::request_namespace(session, args, only.resource).to_owned()));
+    }
+    let Ok([only]) = <[_; 1]>::try_from(manifest::read_documents(session, &args.files).await?) else {
+        bail!("-w can only watch one object: name a manifest with one document");
+    };
+    let (resource, object) = only.map_err(|error| anyhow!(error))?;
+    Ok((ResourceArg { resource, names: vec![object.name().to_owned()] }, object.namespace().to_owned()))
 }
 
 /// The printed version of each existing object, by uid.
 #[derive(Default)]
-struct PrintedVersions(BTreeMap<String, Arc<Object>>);
+pub(crate) struct PrintedVersions(BTreeMap<String, Arc<Object>>);
 
 impl PrintedVersions {
+    /// Waits for a change, and returns the objects to print for it. After missed changes, these are all that
+    /// differ from the cache. Returns `None` when the watch has ended.
+    pub(crate) async fn next_objects(
+        &mut self,
+        cache: &Cache,
+        changes: &mut Receiver<Change>,
+    ) -> Option<Vec<Object>> {
+        match changes.recv().await {
+            Ok(change) => Some(self.record(change).into_iter().collect()),
+            Err(RecvError::Lagged(_)) => {
+                *changes = cache.changes();
+                Some(self.catch_up(&cache.list()))
+            }
+            Err(RecvError::Closed) => None,
+        }
+    }
+
     /// Returns the object to print for a change, or `None` if this version was already printed.
     fn record(&mut self, change: Change) -> Option<Object> {
         let object = match change {
@@ -88,7 +109,7 @@ impl PrintedVersions {
     }
 
     /// Returns the differences between the printed and the current objects, deletions first.
-    fn catch_up(&mut self, current: &[Arc<Object>]) -> Vec<Object> {
+    pub(crate) fn catch_up(&mut self, current: &[Arc<Object>]) -> Vec<Object> {
         let current_uids: BTreeSet<&str> = current.iter().map(|object| object.uid()).collect();
         let gone: Vec<Arc<Object>> =
             self.0.values().filter(|object| !current_uids.contains(object.uid())).cloned().collect();
