@@ -37,6 +37,15 @@ fn run_config(directory: &Path, words: &str) -> String {
 }
 
 #[test]
+fn invisible_characters_are_shown_as_escapes() {
+    let directory = tempfile::tempdir().expect("directory is created");
+    std::fs::write(directory.path().join("config"), CONFIG.replace("shop", "a\u{202e}z"))
+        .expect("file is written");
+    let output = run_config(directory.path(), "view").to_lowercase();
+    assert!(output.contains(r#"namespace: "a\u202ez""#), "{output}");
+}
+
+#[test]
 fn shows_and_changes_contexts() {
     let directory = tempfile::tempdir().expect("directory is accessible");
     std::fs::write(directory.path().join("config"), CONFIG).expect("file is written");

@@ -3,7 +3,6 @@
 use anyhow::Result;
 use clap::Args;
 use serde_json::Value;
-use xebec_schema::text_format::yaml;
 
 use super::{Mapping, context_mut, current_context, has_name};
 use crate::cli::GlobalArgs;
@@ -34,10 +33,8 @@ pub(super) fn run(global: &GlobalArgs, args: &ViewArgs, mut config: Mapping, out
     if !args.raw {
         redact_credentials(&mut config);
     }
-    match &args.output {
-        Some(OutputFormat::Yaml) | None => Ok(out.write_bytes(yaml::to_string(&config.into()).as_bytes())?),
-        Some(format) => Ok(out.write_bytes(format.render(&config.into())?.as_bytes())?),
-    }
+    let format = args.output.as_ref().unwrap_or(&OutputFormat::Yaml);
+    Ok(out.write_bytes(format.render(&config.into())?.as_bytes())?)
 }
 
 /// Removes everything except the current context, its cluster and its user.
