@@ -124,7 +124,7 @@ async fn describe_object(
         }
         ("batch", "Job") => job::describe_job(object, &mut page),
         ("batch", "CronJob") => job::describe_cron_job(object, &mut page),
-        ("apps", _) => {
+        ("apps", "Deployment" | "ReplicaSet" | "DaemonSet" | "StatefulSet") => {
             workload::describe(object, &workload::list_replica_sets(session, object).await?, &mut page)
         }
         _ => generic::describe(object, &mut page),

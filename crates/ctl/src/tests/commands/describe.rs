@@ -170,3 +170,13 @@ spec:
     let output = run_xctl(client, "describe sts db").await.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(output.contains("STORAGE CLASS data 1Gi ReadWriteOnce <default>"), "{output}");
 }
+
+#[tokio::test]
+async fn a_controller_revision_is_no_workload() {
+    let client = start_api_server().await;
+    let manifest =
+        "{apiVersion: apps/v1, kind: ControllerRevision, metadata: {name: db-1}, revision: 7, data: {}}";
+    apply_manifest(&client, manifest).await;
+    let output = run_xctl(client, "describe controllerrevision db-1").await;
+    assert!(output.contains("Revision:") && !output.contains("Replicas:"), "{output}");
+}
