@@ -18,6 +18,9 @@ pub(super) fn list(query: &Query) -> Result<ListOptions, ApiError> {
         (_, "") => {
             return Err(forbidden("resourceVersionMatch is forbidden unless resourceVersion is provided"));
         }
+        _ if !query.get("continue").is_empty() => {
+            return Err(forbidden("resourceVersionMatch is forbidden when continue is provided"));
+        }
         ("NotOlderThan", _) => false,
         ("Exact", "0") => {
             return Err(forbidden("resourceVersionMatch \"exact\" is forbidden for resourceVersion \"0\""));
@@ -123,6 +126,7 @@ mod tests {
             "limit=-1",
             "resourceVersionMatch=Exact",
             "resourceVersionMatch=Exact&resourceVersion=0",
+            "resourceVersionMatch=Exact&resourceVersion=3&continue=abc",
             "resourceVersionMatch=Nearly&resourceVersion=3",
         ] {
             assert_eq!(list(&query(text)).expect_err(text).reason, Reason::Invalid, "{text}");
