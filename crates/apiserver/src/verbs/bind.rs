@@ -86,8 +86,7 @@ impl ApiServer {
         bindings: &[Binding],
     ) -> Result<Vec<BindResult>, ApiError> {
         let decide = |state| ready(Ok(self.decide_bindings(ctx, bindings, &state)));
-        let outcomes = self.proposer().commit(ctx, decide).await;
-        outcomes.or_else(|error| if bindings.len() == 1 { Ok(vec![Err(error)]) } else { Err(error) })
+        self.proposer().commit(ctx, decide).await
     }
 
     fn decide_bindings(
