@@ -79,7 +79,7 @@ pub async fn exec(
     let options = json!({"container": start.container, "command": start.command,
         "stdin": start.stdin, "stdout": true, "stderr": !start.tty, "tty": start.tty});
     pod::admit_stream(server, ctx, &pod, "exec", "PodExecOptions", options).await?;
-    pod::check_not_completed(&pod, "exec into")?;
+    pod::check_not_completed(&pod, "exec")?;
     if start.command.is_empty() {
         return Err(bad_request("you must specify at least one command for the container"));
     }
@@ -108,7 +108,7 @@ pub async fn attach(
         pod::streaming_pod(server, ctx, pod::STREAM_VERB, &start.namespace, &start.pod, "attach").await?;
     let options = json!({"container": start.container, "stdin": start.stdin, "stdout": true, "stderr": true});
     pod::admit_stream(server, ctx, &pod, "attach", "PodAttachOptions", options).await?;
-    pod::check_not_completed(&pod, "attach to")?;
+    pod::check_not_completed(&pod, "attach")?;
     start.container = pod::container(&pod, &start.container)?;
     start.pod_uid = pod::uid(&pod, &start.pod_uid)?;
     let mut node = agent_client(server.outbound(), &pod).await?;

@@ -61,7 +61,7 @@ pub(crate) async fn check_stream(
     let (namespace, name) = (&target.namespace, &target.name);
     let pod = streaming_pod(server, ctx, STREAM_VERB, namespace, name, &target.subresource).await?;
     let container = container(&pod, requested)?;
-    check_not_completed(&pod, "exec into")?;
+    check_not_completed(&pod, &target.subresource)?;
     agent_client(server.outbound(), &pod).await?;
     check_running(&pod, &container)
 }
@@ -104,11 +104,12 @@ pub(super) fn uid(pod: &Object, requested: &str) -> Result<String, ApiError> {
 }
 
 /// Rejects a pod whose containers have all terminated.
-pub(super) fn check_not_completed(object: &Object, action: &str) -> Result<(), ApiError> {
+pub(super) fn check_not_completed(object: &Object, subresource: &str) -> Result<(), ApiError> {
     if !pod::is_terminal(object) {
         return Ok(());
     }
-    let phase = pod::phase(object);
+    let (action, phase) =
+        (if subresource == "attach" { "attach to" } else { "exec into" }, pod::phase(object));
     Err(bad_request(format!("cannot {action} a container in a completed pod; current phase is {phase}")))
 }
 

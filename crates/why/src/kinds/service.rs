@@ -220,8 +220,12 @@ fn explain_healthy(facts: &ClusterFacts, service: &Object, ready: usize, all: us
         return Explanation::unhealthy(service, summary).fix(workload::RETRY_SHORTLY);
     }
     let address = match spec::CLUSTER_IP.get(service) {
-        "None" | "" => "its DNS name on".to_owned(),
-        address => address.to_owned(),
+        "None" | "" if spec::PORTS.get(service).is_empty() => {
+            let summary = format!("is healthy: its DNS name leads to its ready pods ({ready} of {all}).");
+            return Explanation::healthy(service, summary);
+        }
+        "None" | "" => "its DNS name on",
+        address => address,
     };
     let ports: Vec<String> =
         spec::PORTS.get(service).map(|port| service_port::PORT.get(port).to_string()).collect();

@@ -129,7 +129,7 @@ impl PodWorker {
         isolation::check_user_namespace(&bound.object).map_err(RuntimeError::Invalid)?;
         runtime_class::check(&self.node.client, &bound.object).await.map_err(RuntimeError::Invalid)?;
         let prepared = self.node.volumes.prepare_sandbox(bound);
-        prepared.map_err(|error| RuntimeError::io("mounting an emptyDir in memory", error))?;
+        prepared.map_err(|error| RuntimeError::io("preparing the pod's volumes", error))?;
         let spec = self.node.sandbox_specs.build(bound);
         self.sizing.record_pod(PodTotals::from_spec(&bound.object));
         self.node.runtime.run_sandbox(spec).await.map(drop)
@@ -197,7 +197,7 @@ impl PodWorker {
         let (object, messages) = (bound.object.clone(), self.tasks.messages.clone());
         let events = self.node.events.clone();
         self.history.post_start_pending.insert(id.to_owned());
-        self.tasks.hooks.spawn(async move {
+        let post_start = async move {
             let worker_message = match hook.execute().await {
                 Ok(()) => WorkerMessage::PostStartSucceeded { run: hook.target.run },
                 Err(error) => {
@@ -210,7 +210,8 @@ impl PodWorker {
             };
             // The worker may have ended.
             let _ = messages.send(worker_message).await;
-        });
+        };
+        self.tasks.hooks.spawn(post_start.in_current_span());
     }
 
     fn find_hook(
