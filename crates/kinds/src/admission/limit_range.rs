@@ -209,7 +209,7 @@ impl RequestedAmounts {
         let Some(limit) = non_zero(self.limits.get(name)) else {
             return Some("no limit is specified or limit is 0".to_owned());
         };
-        let is_exceeded = limit.millis() * 1000 > request.millis() * max.millis();
+        let is_exceeded = limit.millis() * 1000 > request.millis().saturating_mul(max.millis());
         is_exceeded.then(|| format!("provided ratio is {}", ratio(limit, request)))
     }
 }
@@ -284,6 +284,8 @@ mod tests {
             cpu max limit to request ratio per Container is 3, but no request is specified or request is 0
         "#]]
         .assert_eq(&output(item, &pod(containers, json!([]))));
+        let huge = json!({"type": "Container", "maxLimitRequestRatio": {"cpu": "9E"}});
+        assert_eq!(output(huge, &pod(json!([cpu("9E", "9E")]), json!([]))), "\n", "nothing overflows");
         let pod_level = pod(json!([cpu("1", "1"), cpu("500m", "1")]), json!([cpu("3", "3")]));
         expect![[r#"
             maximum cpu usage per Pod is 2500m, but limit is 3

@@ -1,5 +1,7 @@
 //! Nodes.
 
+use std::collections::BTreeSet;
+
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
@@ -31,17 +33,16 @@ impl Strategy for Node {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let spec = FieldRef::of(object, node::SPEC);
         let mut errors = Vec::new();
-        let mut seen = Vec::new();
+        let mut seen = BTreeSet::new();
         for taint in spec.items(node_spec::TAINTS) {
             taint.at(taint_spec::KEY).require(name::qualified, &mut errors);
             taint.at(taint_spec::VALUE).validate(name::label_value, &mut errors);
             let effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
             taint.at(taint_spec::EFFECT).require_one_of(&effects, &mut errors);
             let identity = (taint.get(taint_spec::KEY), taint.text_of(taint_spec::EFFECT));
-            if seen.contains(&identity) {
+            if !seen.insert(identity) {
                 errors.push(taint.duplicate());
             }
-            seen.push(identity);
         }
         // All agents create routes to these ranges.
         for range in spec
