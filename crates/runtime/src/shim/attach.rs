@@ -10,10 +10,7 @@ use super::container::ShimContainer;
 use super::frame::FrameKind;
 use super::protocol::{Response, ShimFailure};
 use super::server::ShimServer;
-
-/// The maximum number of reads after a container has exited. Other processes may still write to its
-/// streams.
-const MAX_READS_AFTER_EXIT: usize = 64;
+use super::stdio::MAX_READS_AFTER_EXIT;
 
 impl ShimServer {
     pub(super) fn attach(&mut self, connection: u64, id: &str, stdin: bool) -> Result<(), ShimFailure> {

@@ -18,7 +18,7 @@ use super::protocol::{Response, ShimFailure};
 use super::server::{HelperWork, ShimServer};
 use super::session::kill_session;
 use super::staging::VolumeStaging;
-use super::stdio::ProcessStreams;
+use super::stdio::{MAX_READS_AFTER_EXIT, ProcessStreams};
 
 /// Reaps a child that has exited. nix would lose the status of one that a real-time signal ended.
 #[allow(unsafe_code, reason = "waitpid")]
@@ -181,7 +181,8 @@ impl ShimServer {
         command.streams.stdin.close();
         let mut buffer = [0; 32 << 10];
         for stream in 0..command.streams.outputs.len() {
-            while let read @ 1.. = command.streams.read(stream, &mut buffer) {
+            for _ in 0..MAX_READS_AFTER_EXIT {
+                let read @ 1.. = command.streams.read(stream, &mut buffer) else { break };
                 if let Some(connection) = self.connections.get_mut(&command.connection) {
                     connection.send(FrameKind::for_output(stream), &buffer[..read]);
                 }

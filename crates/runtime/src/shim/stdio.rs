@@ -10,6 +10,9 @@ use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use super::helper::ContainerStdio;
 use super::stdin::StdinWriter;
 
+/// The maximum number of reads of an output after its process has exited. Other processes may write to it forever.
+pub(super) const MAX_READS_AFTER_EXIT: usize = 64;
+
 /// The streams of a process. The default has none.
 #[derive(Default)]
 pub(super) struct ProcessStreams {

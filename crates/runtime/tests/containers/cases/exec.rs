@@ -16,6 +16,8 @@ pub(super) async fn exec() {
     node.runtime.start_container("u1", spec).await.expect("starts");
     assert_eq!(node.exec("u1", "a-0", "echo $COLOUR; pwd; exit 4").await, (4, "blue\n/made/for/it\n".into()));
     assert_eq!(node.exec("u1", "a-0", "grep -c . /proc/1/cmdline; cat /proc/1/comm").await.1, "1\nsleep\n");
+    let flood = "cat /dev/zero & cat /dev/zero & exit 3";
+    assert_eq!(node.exec("u1", "a-0", flood).await.0, 3, "children that go on writing do not hold the shim");
     let command = vec!["/nothere".into()];
     let outcome = node
         .runtime
