@@ -3,10 +3,10 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use arc_swap::ArcSwapOption;
 use tokio::time::Instant;
 
 /// How long an endpoint that failed is tried last.
@@ -18,8 +18,8 @@ const MAX_SUSPECTS: usize = 1024;
 #[derive(Debug, Default)]
 pub(crate) struct SuspectEndpoints {
     until: RwLock<HashMap<SocketAddr, Instant>>,
-    /// The number of entries. It is mostly zero, which avoids the lock.
-    count: AtomicUsize,
+    /// When the last entry expires. From then on, requests do not take the lock.
+    last_expiry: ArcSwapOption<Instant>,
 }
 
 impl SuspectEndpoints {
@@ -30,7 +30,7 @@ impl SuspectEndpoints {
         if until.len() < MAX_SUSPECTS {
             until.insert(endpoint, now + SUSPECT_TIME);
         }
-        self.count.store(until.len(), Ordering::Relaxed);
+        self.last_expiry.store(Some(Arc::new(now + SUSPECT_TIME)));
     }
 
     fn contains(&self, endpoint: &SocketAddr, now: Instant) -> bool {
@@ -51,7 +51,7 @@ impl SuspectEndpoints {
         if endpoints.is_empty() {
             return None;
         }
-        if self.count.load(Ordering::Relaxed) == 0 {
+        if self.last_expiry.load().as_deref().is_none_or(|expiry| *expiry <= now) {
             return Some(endpoint_at(attempt));
         }
         // A failed attempt marks its endpoint as suspect, so the first healthy one is still
@@ -91,6 +91,6 @@ mod tests {
         for port in 1..=u16::try_from(2 * MAX_SUSPECTS).expect("the value fits") {
             suspects.add(SocketAddr::from(([10, 42, 0, 1], port)), Instant::now());
         }
-        assert_eq!(suspects.count.load(Ordering::Relaxed), MAX_SUSPECTS);
+        assert_eq!(suspects.until.read().expect("lock is not poisoned").len(), MAX_SUSPECTS);
     }
 }
