@@ -57,24 +57,12 @@ pub async fn run(config: DnsConfig, stop: CancellationToken) -> Result<(), DnsEr
     serve(client, config, stop).await
 }
 
-/// Raises the limit on open files to the maximum. TCP clients and upstream requests can exceed the
-/// default of 1,000. Without a free file descriptor the health check would fail, and the agent
-/// would restart the server.
-fn raise_file_limit() {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-    let limits = getrlimit(Resource::RLIMIT_NOFILE);
-    if let Err(error) = limits.and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard)) {
-        tracing::warn!(%error, "cannot raise the limit on open files");
-    }
-}
-
 /// Serves the cluster that `client` is connected to.
 pub(crate) async fn serve(
     client: Client,
     config: DnsConfig,
     stop: CancellationToken,
 ) -> Result<(), DnsError> {
-    raise_file_limit();
     let (health, stop_requested) = (Arc::new(HealthState::default()), stop);
     let stop = CancellationToken::new();
     let draining = tokio::spawn(drain(stop_requested, stop.clone(), Arc::clone(&health), config.drain));
@@ -182,20 +170,5 @@ async fn monitor_threads(servers: &UdpServers, health: &HealthState, stop: &Canc
         if !servers.are_running() && !health.failed.swap(true, Ordering::Relaxed) {
             tracing::error!("a UDP thread exited unexpectedly");
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-
-    use super::*;
-
-    #[test]
-    fn the_file_limit_is_raised_to_the_maximum() {
-        let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE).expect("limits");
-        setrlimit(Resource::RLIMIT_NOFILE, hard - 1, hard).expect("the soft limit can be lowered");
-        raise_file_limit();
-        assert_eq!(getrlimit(Resource::RLIMIT_NOFILE), Ok((hard, hard)));
     }
 }

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use nix::sys::resource::{Resource, getrlimit};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
@@ -113,12 +114,7 @@ impl IngressCaches {
 /// How many client connections fit into the limit on open files. There may be as many connections
 /// to endpoints, which have their own limit, as an HTTP/2 client can have several.
 fn connection_limit() -> usize {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
-    let files = match setrlimit(Resource::RLIMIT_NOFILE, hard, hard) {
-        Ok(()) => hard,
-        Err(_) => soft,
-    };
+    let (files, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
     usize::try_from(files.saturating_sub(RESERVED_FILES) / 2)
         .unwrap_or(MAX_CONNECTIONS)
         .clamp(16, MAX_CONNECTIONS)

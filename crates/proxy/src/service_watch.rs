@@ -6,6 +6,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use nix::sys::resource::{Resource, getrlimit};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_client::{Cache, CacheGroup, Client, InClusterError};
@@ -137,11 +138,6 @@ fn own_addresses() -> BTreeSet<Ipv4Addr> {
 /// How many connections fit into the limit on open files. A connection takes two file descriptors,
 /// two more while it splices, and there may be as many UDP flows, which take one each.
 fn connection_limit() -> usize {
-    use nix::sys::resource::{Resource, getrlimit, setrlimit};
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
-    let files = match setrlimit(Resource::RLIMIT_NOFILE, hard, hard) {
-        Ok(()) => hard,
-        Err(_) => soft,
-    };
+    let (files, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
     usize::try_from(files.saturating_sub(RESERVED_FILES) / 5).unwrap_or(1 << 16).max(16)
 }

@@ -19,6 +19,7 @@ mod master;
 mod name_services;
 mod node_args;
 mod node_name;
+mod open_files;
 mod private_file;
 mod process;
 mod systemd;
@@ -138,16 +139,19 @@ async fn run_node(config: PathBuf, stop: CancellationToken) -> anyhow::Result<()
 
 async fn run_proxy(stop: CancellationToken) -> anyhow::Result<()> {
     let config = xebec_proxy::ProxyConfig::from_environment(environment_variable)?;
+    open_files::raise_limit();
     Ok(xebec_proxy::run(config, stop).await?)
 }
 
 async fn run_ingress(stop: CancellationToken) -> anyhow::Result<()> {
     let config = xebec_ingress::IngressConfig::from_environment(environment_variable)?;
+    open_files::raise_limit();
     Ok(xebec_ingress::run(config, stop).await?)
 }
 
 async fn run_dns(stop: CancellationToken) -> anyhow::Result<()> {
     let config = xebec_dns::DnsConfig::from_environment(environment_variable)?;
+    open_files::raise_limit();
     Ok(xebec_dns::run(config, stop).await?)
 }
 

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::Result;
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::stat::{Mode, umask};
 use tokio_util::sync::CancellationToken;
 use xebec_master::MasterConfig;
@@ -21,7 +20,7 @@ pub(crate) const PEER_PORT: u16 = 6444;
 pub(crate) async fn run(config: PathBuf, stop: CancellationToken) -> Result<()> {
     // The store contains Secrets, and its library creates world-readable files.
     umask(Mode::from_bits_truncate(0o077));
-    raise_open_file_limit();
+    crate::open_files::raise_limit();
     address_change::run_configured(&ConfigFile::read(&config)?, MasterConfig::parse, stop, run_when_connected)
         .await
 }
@@ -34,13 +33,4 @@ async fn run_when_connected(config: MasterConfig, stop: CancellationToken) -> Re
         return Ok(());
     }
     Ok(xebec_master::run(config, stop).await?)
-}
-
-/// Raises the limit of open files, because every client connection needs one and the usual limit is
-/// 1024. Do not call it in a process that starts containers, which would inherit the limit.
-fn raise_open_file_limit() {
-    if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
-        // If this fails, the master accepts fewer connections.
-        let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
-    }
 }
