@@ -66,18 +66,23 @@ fn count(items: impl Iterator) -> i64 {
 
 /// The direction in which a percentage is rounded to whole pods.
 #[derive(Clone, Copy)]
-enum Rounding {
+enum PercentRounding {
     Up,
     Down,
 }
 
 /// Resolves an int-or-percent value. A percentage refers to `total` and is rounded up or down.
-fn int_or_percent(value: Option<IntOrString<'_>>, default: &str, total: i64, rounding: Rounding) -> i64 {
+fn int_or_percent(
+    value: Option<IntOrString<'_>>,
+    default: &str,
+    total: i64,
+    rounding: PercentRounding,
+) -> i64 {
     let percent = |text: &str| -> Option<i64> {
         let parts = text.strip_suffix('%')?.parse::<i64>().ok()?.saturating_mul(total);
         Some(match rounding {
-            Rounding::Up => parts.saturating_add(99).div_euclid(100),
-            Rounding::Down => parts.div_euclid(100),
+            PercentRounding::Up => parts.saturating_add(99).div_euclid(100),
+            PercentRounding::Down => parts.div_euclid(100),
         })
     };
     let read = |value| match value {

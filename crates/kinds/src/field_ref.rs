@@ -118,7 +118,7 @@ impl<'a, T> FieldRef<'a, T> {
     }
 
     /// A field of an object.
-    pub(crate) fn of(object: &'a Object, field: Field<Object, T>) -> Self {
+    pub(crate) fn in_object(object: &'a Object, field: Field<Object, T>) -> Self {
         Self::new(field.to_string(), field.json(object))
     }
 
@@ -315,7 +315,7 @@ pub(crate) fn validate_unchanged<T>(
 ) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for &field in fields {
-        FieldRef::of(new, field).validate_immutable(&FieldRef::of(old, field), &mut errors);
+        FieldRef::in_object(new, field).validate_immutable(&FieldRef::in_object(old, field), &mut errors);
     }
     errors
 }

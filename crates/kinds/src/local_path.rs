@@ -20,7 +20,7 @@ pub struct UnmetDemand {
 /// The first demand of a claim or its class that a folder cannot meet.
 #[must_use]
 pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> {
-    let spec = FieldRef::of(claim, persistent_volume_claim::SPEC);
+    let spec = FieldRef::in_object(claim, persistent_volume_claim::SPEC);
     let unmet = |what: &str, object: &str, change: &str| {
         Some(UnmetDemand {
             cause: format!(
@@ -47,7 +47,7 @@ pub fn find_unmet_demand(claim: &Object, class: &Object) -> Option<UnmetDemand> 
     ];
     let of_claim = of_claim.map(|field| (spec.at(field), "claim"));
     let of_class = [storage_class::PARAMETERS.untyped(), storage_class::MOUNT_OPTIONS.untyped()]
-        .map(|field| (FieldRef::of(class, field), "class"));
+        .map(|field| (FieldRef::in_object(class, field), "class"));
     let (field, object) = of_claim.into_iter().chain(of_class).find(|(field, _)| !field.is_empty())?;
     unmet(&field.path, object, "without that field")
 }

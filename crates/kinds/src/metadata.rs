@@ -38,7 +38,7 @@ const STRICT_FINALIZER_GROUPS: [&str; 16] = [
 #[must_use]
 pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let metadata = FieldRef::of(object, object::METADATA);
+    let metadata = FieldRef::in_object(object, object::METADATA);
     validate_name(row, &metadata, &mut errors);
     validate_namespace(row, &metadata, &mut errors);
     validate_mutable_fields(row.group(), &metadata, ObjectMeta::unset(), &mut errors);
@@ -50,7 +50,8 @@ pub fn validate(row: &Resource, object: &Object) -> Vec<FieldError> {
 #[must_use]
 pub fn validate_update(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new_meta, old_meta) = (FieldRef::of(new, object::METADATA), FieldRef::of(old, object::METADATA));
+    let (new_meta, old_meta) =
+        (FieldRef::in_object(new, object::METADATA), FieldRef::in_object(old, object::METADATA));
     for field in [
         meta::NAME.untyped(),
         meta::NAMESPACE.untyped(),

@@ -36,20 +36,20 @@ struct UnsupportedFields {
     fields: &'static str,
     /// The values that cause a warning.
     values: ReportedValues,
-    outcome: Outcome,
+    treatment: FieldTreatment,
     /// What happens instead, or what to use.
     reason: &'static str,
 }
 
 /// What the cluster does with a field that it does not honor.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Outcome {
+enum FieldTreatment {
     Ignored,
     Refused,
     Dropped,
 }
 
-impl Outcome {
+impl FieldTreatment {
     /// The verb of the warning.
     fn verb(self) -> &'static str {
         match self {
@@ -74,17 +74,17 @@ enum ReportedValues {
 }
 
 const fn ignored(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values, outcome: Outcome::Ignored, reason }
+    UnsupportedFields { fields, values, treatment: FieldTreatment::Ignored, reason }
 }
 
 /// Fields that are stored, and that the node or controller then refuses to act on.
 const fn refused(fields: &'static str, values: ReportedValues, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values, outcome: Outcome::Refused, reason }
+    UnsupportedFields { fields, values, treatment: FieldTreatment::Refused, reason }
 }
 
 /// Fields of a feature that Kubernetes has turned off by default. See [`drop_disabled_fields`].
 const fn dropped(fields: &'static str, reason: &'static str) -> UnsupportedFields {
-    UnsupportedFields { fields, values: ReportedValues::NonZero, outcome: Outcome::Dropped, reason }
+    UnsupportedFields { fields, values: ReportedValues::NonZero, treatment: FieldTreatment::Dropped, reason }
 }
 
 /// The level of support for a field.
@@ -123,7 +123,7 @@ pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<Strin
 #[allow(clippy::disallowed_methods, reason = "the names are those of the table, which a test checks")]
 pub(crate) fn drop_disabled_fields(spec_type: &str, new: &mut Object, old: Option<&Object>) {
     let entries = find_row(spec_type).into_iter().flat_map(|row| row.unsupported);
-    for entry in entries.filter(|entry| entry.outcome == Outcome::Dropped) {
+    for entry in entries.filter(|entry| entry.treatment == FieldTreatment::Dropped) {
         for field in entry.fields.split_ascii_whitespace() {
             if old.is_none_or(|old| old.get(&["spec", field]).is_none()) {
                 new.remove(&["spec", field]);

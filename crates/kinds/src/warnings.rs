@@ -62,10 +62,11 @@ pub fn warnings(row: &Resource, object: &Object, is_new: bool) -> Vec<String> {
 
 fn pod_parts<'a>(kind: &str, object: &'a Object) -> Option<PodParts<'a>> {
     if kind == pod::KIND.name {
-        let (metadata, spec) = (FieldRef::of(object, object::METADATA), FieldRef::of(object, pod::SPEC));
+        let (metadata, spec) =
+            (FieldRef::in_object(object, object::METADATA), FieldRef::in_object(object, pod::SPEC));
         return Some(PodParts { metadata, spec });
     }
-    let template = FieldRef::of(object, pod::template_field(kind)?);
+    let template = FieldRef::in_object(object, pod::template_field(kind)?);
     Some(PodParts {
         metadata: template.at(pod_template_spec::METADATA),
         spec: template.at(pod_template_spec::SPEC),

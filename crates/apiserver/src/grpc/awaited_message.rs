@@ -46,7 +46,7 @@ struct MessageWait {
 
 /// How much of the message has arrived.
 #[derive(PartialEq, Eq)]
-enum Arrival {
+enum MessageProgress {
     Partial,
     Complete,
 }
@@ -69,7 +69,7 @@ impl AwaitedMessage {
 }
 
 impl MessageWait {
-    fn receive(&mut self, data: &[u8]) -> Result<Arrival, Error> {
+    fn receive(&mut self, data: &[u8]) -> Result<MessageProgress, Error> {
         self.received += data.len();
         if let Some(prefix) = &mut self.prefix {
             prefix.extend(data.iter().take(PREFIX_BYTES - prefix.len()));
@@ -77,7 +77,7 @@ impl MessageWait {
                 && let Ok(length) = <[u8; 4]>::try_from(length)
             {
                 let is_complete = self.received - PREFIX_BYTES >= u32::from_be_bytes(length) as usize;
-                return Ok(if is_complete { Arrival::Complete } else { Arrival::Partial });
+                return Ok(if is_complete { MessageProgress::Complete } else { MessageProgress::Partial });
             }
         }
         if self.received > self.limits.bytes {
@@ -85,7 +85,7 @@ impl MessageWait {
                 format!("the message is too large: at most {} bytes", self.limits.bytes - PREFIX_BYTES);
             return Err(failure(Reason::RequestEntityTooLarge, message));
         }
-        Ok(Arrival::Partial)
+        Ok(MessageProgress::Partial)
     }
 }
 
@@ -112,7 +112,7 @@ impl HttpBody for AwaitedMessage {
             Poll::Pending => false,
             Poll::Ready(Some(Ok(frame))) => match frame.data_ref() {
                 Some(data) => match wait.receive(data) {
-                    Ok(arrival) => arrival == Arrival::Complete || this.body.is_end_stream(),
+                    Ok(arrival) => arrival == MessageProgress::Complete || this.body.is_end_stream(),
                     Err(error) => return Poll::Ready(Some(Err(error))),
                 },
                 None => true,

@@ -28,7 +28,7 @@ use crate::plan::Plan;
 use crate::resources::{DEPLOYMENTS, PODS, REPLICA_SETS};
 use crate::view::ClusterView;
 use crate::workloads::replica_set::owner_keys;
-use crate::workloads::{self, Rounding};
+use crate::workloads::{self, PercentRounding};
 
 use replica_sets::ReplicaSets;
 
@@ -96,9 +96,10 @@ impl RolloutBounds {
         if uses_recreate(deployment) {
             return Self { replicas, max_surge: 0, max_unavailable: 0 };
         }
-        let max_surge = limit(strategy::rolling_update::MAX_SURGE.find(deployment), Rounding::Up);
+        let max_surge = limit(strategy::rolling_update::MAX_SURGE.find(deployment), PercentRounding::Up);
         let mut max_unavailable =
-            limit(strategy::rolling_update::MAX_UNAVAILABLE.find(deployment), Rounding::Down).min(replicas);
+            limit(strategy::rolling_update::MAX_UNAVAILABLE.find(deployment), PercentRounding::Down)
+                .min(replicas);
         if max_surge == 0 && max_unavailable == 0 {
             max_unavailable = 1;
         }

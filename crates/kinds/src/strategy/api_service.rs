@@ -32,11 +32,11 @@ impl Strategy for ApiService {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::of(object, api_service::SPEC), Vec::new());
+        let (spec, mut errors) = (FieldRef::in_object(object, api_service::SPEC), Vec::new());
         let name = format!("{}.{}", spec.get(spec::VERSION), spec.get(spec::GROUP));
         if object.name() != name {
             let why = format!("must be `spec.version+\".\"+spec.group`: {name:?}");
-            errors.push(FieldRef::of(object, object::metadata::NAME).invalid(&why));
+            errors.push(FieldRef::in_object(object, object::metadata::NAME).invalid(&why));
         }
         if name != "v1." {
             spec.at(spec::GROUP).require(name::dns_subdomain, &mut errors);

@@ -22,7 +22,7 @@ impl Strategy for CertificateSigningRequest {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, csr::SPEC);
+        let spec = FieldRef::in_object(object, csr::SPEC);
         let mut errors = Vec::new();
         for field in [spec::REQUEST.untyped(), spec::SIGNER_NAME.untyped(), spec::USAGES.untyped()] {
             spec.at(field).require_value(&mut errors);

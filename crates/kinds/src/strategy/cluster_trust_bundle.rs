@@ -23,7 +23,7 @@ impl Strategy for ClusterTrustBundle {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::from_iter(validate_name_prefix(object));
-        FieldRef::of(object, cluster_trust_bundle::spec::SIGNER_NAME)
+        FieldRef::in_object(object, cluster_trust_bundle::spec::SIGNER_NAME)
             .validate_unless_empty(qualified_signer, &mut errors);
         errors
     }
@@ -54,7 +54,7 @@ fn validate_name_prefix(object: &Object) -> Option<FieldError> {
         let prefix = signer.replace('/', ":");
         format!("ClusterTrustBundle for signerName {signer} must be named with prefix {prefix}:")
     };
-    Some(FieldRef::of(object, object::metadata::NAME).invalid(&detail))
+    Some(FieldRef::in_object(object, object::metadata::NAME).invalid(&detail))
 }
 
 /// Unlike a signing request, a bundle may name any signer of `kubernetes.io`.

@@ -24,7 +24,7 @@ pub(super) fn validate(
     let mut bytes = 0;
     let first = entries(object, fields[0]);
     for &field in fields {
-        for (key, value) in FieldRef::of(object, field).cast::<Map<Json>>().entries() {
+        for (key, value) in FieldRef::in_object(object, field).cast::<Map<Json>>().entries() {
             if let Err(why) = name::config_key(key) {
                 let reported = serde_json::json!(key);
                 errors.push(<FieldRef>::new(value.path.clone(), Some(&reported)).invalid(&why));
@@ -49,10 +49,10 @@ pub(super) fn validate_update(new: &Object, old: &Object, fields: &[DataField]) 
     }
     let why = "field is immutable when `immutable` is set";
     if !config_map::IMMUTABLE.get(new) {
-        errors.push(FieldRef::of(new, config_map::IMMUTABLE).forbidden(why));
+        errors.push(FieldRef::in_object(new, config_map::IMMUTABLE).forbidden(why));
     }
     for &field in fields {
-        let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
+        let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
         if new.value != old.value && !(new.is_empty() && old.is_empty()) {
             errors.push(new.forbidden(why));
         }

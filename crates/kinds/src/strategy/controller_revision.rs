@@ -14,11 +14,11 @@ pub(crate) struct ControllerRevision;
 impl Strategy for ControllerRevision {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let data = FieldRef::of(object, controller_revision::DATA);
+        let data = FieldRef::in_object(object, controller_revision::DATA);
         if !data.is_set() {
             errors.push(data.required(""));
         }
-        FieldRef::of(object, controller_revision::REVISION).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, controller_revision::REVISION).validate_not_negative(&mut errors);
         errors
     }
 

@@ -53,22 +53,23 @@ impl Strategy for CronJob {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, spec::SCHEDULE).require(CronSchedule::check_syntax, &mut errors);
-        FieldRef::of(object, spec::TIME_ZONE).validate(|name| find_time_zone(name).map(drop), &mut errors);
-        FieldRef::of(object, spec::CONCURRENCY_POLICY).require_choice(&mut errors);
+        FieldRef::in_object(object, spec::SCHEDULE).require(CronSchedule::check_syntax, &mut errors);
+        FieldRef::in_object(object, spec::TIME_ZONE)
+            .validate(|name| find_time_zone(name).map(drop), &mut errors);
+        FieldRef::in_object(object, spec::CONCURRENCY_POLICY).require_choice(&mut errors);
         for field in [
             spec::STARTING_DEADLINE_SECONDS,
             spec::SUCCESSFUL_JOBS_HISTORY_LIMIT,
             spec::FAILED_JOBS_HISTORY_LIMIT,
         ] {
-            FieldRef::of(object, field).validate_not_negative(&mut errors);
+            FieldRef::in_object(object, field).validate_not_negative(&mut errors);
         }
-        errors.extend(job_spec::validate(&FieldRef::of(object, spec::job_template::SPEC)));
+        errors.extend(job_spec::validate(&FieldRef::in_object(object, spec::job_template::SPEC)));
         let selection = [
             spec::job_template::spec::SELECTOR.untyped(),
             spec::job_template::spec::MANUAL_SELECTOR.untyped(),
         ];
-        let selection = selection.map(|field| FieldRef::of(object, field));
+        let selection = selection.map(|field| FieldRef::in_object(object, field));
         for field in selection.iter().filter(|field| field.map().is_some() || field.is_true()) {
             errors.push(field.invalid("`selector` will be auto-generated; remove this field"));
         }
@@ -76,7 +77,7 @@ impl Strategy for CronJob {
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let name = FieldRef::of(object, object::metadata::NAME);
+        let name = FieldRef::in_object(object, object::metadata::NAME);
         if name.text().len() <= MAX_NAME_BYTES {
             return Vec::new();
         }

@@ -52,7 +52,7 @@ impl Strategy for CsiDriver {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::of(object, csi_driver::SPEC), Vec::new());
+        let (spec, mut errors) = (FieldRef::in_object(object, csi_driver::SPEC), Vec::new());
         spec.at(csi_driver_spec::FS_GROUP_POLICY)
             .validate_one_of(&["File", "None", "ReadWriteOnceWithFSType"], &mut errors);
         for mode in spec.items(csi_driver_spec::VOLUME_LIFECYCLE_MODES) {
@@ -86,7 +86,7 @@ pub(crate) struct CsiNode;
 impl Strategy for CsiNode {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let (mut names, mut errors) = (BTreeSet::new(), Vec::new());
-        for driver in FieldRef::of(object, csi_node::spec::DRIVERS).elements() {
+        for driver in FieldRef::in_object(object, csi_node::spec::DRIVERS).elements() {
             let name = driver.at(csi_node_driver::NAME);
             name.require(driver_name, &mut errors);
             name.reject_duplicate(&mut names, &mut errors);
@@ -110,9 +110,12 @@ pub(crate) struct CsiStorageCapacity;
 impl Strategy for CsiStorageCapacity {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, csi_storage_capacity::STORAGE_CLASS_NAME)
+        FieldRef::in_object(object, csi_storage_capacity::STORAGE_CLASS_NAME)
             .require(name::dns_subdomain, &mut errors);
-        validate_label_selector(&FieldRef::of(object, csi_storage_capacity::NODE_TOPOLOGY), &mut errors);
+        validate_label_selector(
+            &FieldRef::in_object(object, csi_storage_capacity::NODE_TOPOLOGY),
+            &mut errors,
+        );
         errors
     }
 
@@ -140,7 +143,7 @@ impl Strategy for VolumeAttachment {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::of(object, volume_attachment::SPEC), Vec::new());
+        let (spec, mut errors) = (FieldRef::in_object(object, volume_attachment::SPEC), Vec::new());
         spec.at(attachment::ATTACHER).require(driver_name, &mut errors);
         spec.at(attachment::NODE_NAME).require(name::dns_subdomain, &mut errors);
         let source = spec.at(attachment::SOURCE);
@@ -178,9 +181,9 @@ impl Strategy for VolumeAttributesClass {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, volume_attributes_class::DRIVER_NAME)
+        FieldRef::in_object(object, volume_attributes_class::DRIVER_NAME)
             .require(|text| name::qualified(&text.to_lowercase()), &mut errors);
-        let parameters = FieldRef::of(object, volume_attributes_class::PARAMETERS);
+        let parameters = FieldRef::in_object(object, volume_attributes_class::PARAMETERS);
         parameters.require_value_with("must contain at least one key/value pair", &mut errors);
         errors
     }

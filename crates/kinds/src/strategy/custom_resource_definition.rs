@@ -43,7 +43,7 @@ impl Strategy for CustomResourceDefinition {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, crd::SPEC);
+        let spec = FieldRef::in_object(object, crd::SPEC);
         let mut errors = Vec::new();
         spec.at(spec::SCOPE).require_choice(&mut errors);
         defined_names::validate(object, &mut errors);
@@ -67,7 +67,7 @@ impl Strategy for CustomResourceDefinition {
 
     fn validate_status(&self, new: &Object, _old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        defined_names::validate_spelling(&FieldRef::of(new, crd::status::ACCEPTED_NAMES), &mut errors);
+        defined_names::validate_spelling(&FieldRef::in_object(new, crd::status::ACCEPTED_NAMES), &mut errors);
         errors
     }
 

@@ -28,11 +28,14 @@ impl Strategy for DaemonSet {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
-        FieldRef::of(object, spec::REVISION_HISTORY_LIMIT).validate_not_negative(&mut errors);
-        FieldRef::of(object, update_strategy::TYPE).require_choice(&mut errors);
+        FieldRef::in_object(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::REVISION_HISTORY_LIMIT).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, update_strategy::TYPE).require_choice(&mut errors);
         if update_strategy::TYPE.is(object, DaemonSetUpdateType::RollingUpdate) {
-            validate_rolling_update(&FieldRef::of(object, update_strategy::ROLLING_UPDATE), &mut errors);
+            validate_rolling_update(
+                &FieldRef::in_object(object, update_strategy::ROLLING_UPDATE),
+                &mut errors,
+            );
         }
         errors.extend(pod_template::validate_workload(object));
         errors

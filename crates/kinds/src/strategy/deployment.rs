@@ -38,13 +38,13 @@ impl Strategy for Deployment {
             spec::REVISION_HISTORY_LIMIT,
             spec::PROGRESS_DEADLINE_SECONDS,
         ] {
-            FieldRef::of(object, field).validate_not_negative(&mut errors);
+            FieldRef::in_object(object, field).validate_not_negative(&mut errors);
         }
-        let deadline = FieldRef::of(object, spec::PROGRESS_DEADLINE_SECONDS);
+        let deadline = FieldRef::in_object(object, spec::PROGRESS_DEADLINE_SECONDS);
         if deadline.int().is_some_and(|deadline| deadline <= spec::MIN_READY_SECONDS.get(object)) {
             errors.push(deadline.invalid("must be greater than minReadySeconds"));
         }
-        validate_update_strategy(&FieldRef::of(object, spec::STRATEGY), &mut errors);
+        validate_update_strategy(&FieldRef::in_object(object, spec::STRATEGY), &mut errors);
         errors.extend(pod_template::validate_workload(object));
         errors
     }

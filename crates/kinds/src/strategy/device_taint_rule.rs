@@ -28,7 +28,7 @@ impl Strategy for DeviceTaintRule {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let taint = FieldRef::of(object, device_taint_rule::spec::TAINT);
+        let taint = FieldRef::in_object(object, device_taint_rule::spec::TAINT);
         let mut errors = Vec::new();
         taint.at(device_taint::KEY).require(name::qualified, &mut errors);
         taint.at(device_taint::VALUE).validate(name::label_value, &mut errors);

@@ -29,9 +29,9 @@ impl Strategy for EndpointSlice {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let kind = FieldRef::of(object, endpoint_slice::ADDRESS_TYPE);
+        let kind = FieldRef::in_object(object, endpoint_slice::ADDRESS_TYPE);
         kind.require_choice(&mut errors);
-        let endpoints = FieldRef::of(object, endpoint_slice::ENDPOINTS);
+        let endpoints = FieldRef::in_object(object, endpoint_slice::ENDPOINTS);
         endpoints.validate_max_items(MAX_ENDPOINTS, &mut errors);
         for endpoint in &endpoints.elements() {
             validate_addresses(endpoint, kind.text(), &mut errors);
@@ -100,7 +100,7 @@ fn is_apiserver_slice(slice: &Object) -> bool {
 
 fn validate_ports(object: &Object, errors: &mut Vec<FieldError>) {
     let mut names = BTreeSet::new();
-    for port in FieldRef::of(object, endpoint_slice::PORTS).elements() {
+    for port in FieldRef::in_object(object, endpoint_slice::PORTS).elements() {
         let name_field = port.at(endpoint_port::NAME);
         name_field.validate_unless_empty(name::dns_label, errors);
         name_field.reject_duplicate(&mut names, errors);

@@ -27,7 +27,7 @@ impl Strategy for Endpoints {
         let is_apiserver = object.namespace() == "default" && object.name() == "kubernetes";
         let rule = if is_apiserver { address::ip_address } else { address::non_special };
         let mut errors = Vec::new();
-        for subset in FieldRef::of(object, endpoints::SUBSETS).elements() {
+        for subset in FieldRef::in_object(object, endpoints::SUBSETS).elements() {
             validate_subset(&subset, rule, &mut errors);
         }
         errors

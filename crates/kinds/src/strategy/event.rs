@@ -38,9 +38,9 @@ impl Strategy for Event {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let involved = FieldRef::of(object, involved_object::NAMESPACE);
+        let involved = FieldRef::in_object(object, involved_object::NAMESPACE);
         let event_namespace = object.namespace();
-        let has_event_time = !FieldRef::of(object, event::EVENT_TIME).is_empty();
+        let has_event_time = !FieldRef::in_object(object, event::EVENT_TIME).is_empty();
         let is_valid = match involved.text() {
             // Events about cluster-scoped objects are in the namespace `default`.
             "" => event_namespace == "default" || (has_event_time && event_namespace == "kube-system"),
@@ -84,13 +84,13 @@ impl Strategy for Event {
 
 /// An Event with `eventTime` must name its reporter and the action.
 fn validate_report(event: &Object, errors: &mut Vec<FieldError>) {
-    FieldRef::of(event, event::REPORTING_COMPONENT).require(name::qualified, errors);
+    FieldRef::in_object(event, event::REPORTING_COMPONENT).require(name::qualified, errors);
     for field in [event::REPORTING_INSTANCE, event::ACTION, event::REASON] {
-        let field = FieldRef::of(event, field);
+        let field = FieldRef::in_object(event, field);
         field.require_value(errors);
         validate_length(&field, MAX_BYTES, errors);
     }
-    validate_length(&FieldRef::of(event, event::MESSAGE), MAX_MESSAGE_BYTES, errors);
+    validate_length(&FieldRef::in_object(event, event::MESSAGE), MAX_MESSAGE_BYTES, errors);
 }
 
 fn validate_length(field: &FieldRef<'_, Text>, max: usize, errors: &mut Vec<FieldError>) {

@@ -67,11 +67,11 @@ impl Strategy for EventV1 {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let time = FieldRef::of(object, event_v1::EVENT_TIME);
+        let time = FieldRef::in_object(object, event_v1::EVENT_TIME);
         time.require_value(&mut errors);
-        FieldRef::of(object, event_v1::TYPE).require_one_of(&["Normal", "Warning"], &mut errors);
+        FieldRef::in_object(object, event_v1::TYPE).require_one_of(&["Normal", "Warning"], &mut errors);
         for (field, _) in RENAMED_FIELDS.iter().filter(|(field, _)| field.name().starts_with("deprecated")) {
-            let field = FieldRef::of(object, *field);
+            let field = FieldRef::in_object(object, *field);
             if !field.is_empty() && field.int() != Some(0) {
                 errors.push(field.invalid("needs to be unset"));
             }
@@ -86,7 +86,7 @@ impl Strategy for EventV1 {
             validate_series(new, &mut errors);
         }
         for field in IMMUTABLE_FIELDS {
-            let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
+            let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
             if !(new.is_empty() && old.is_empty()) {
                 new.validate_immutable(&old, &mut errors);
             }
@@ -106,7 +106,7 @@ impl Strategy for EventV1 {
 }
 
 fn validate_series(object: &Object, errors: &mut Vec<FieldError>) {
-    let series = FieldRef::of(object, event_v1::SERIES);
+    let series = FieldRef::in_object(object, event_v1::SERIES);
     if !series.is_set() {
         return;
     }

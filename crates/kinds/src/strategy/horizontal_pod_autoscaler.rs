@@ -35,7 +35,7 @@ impl Strategy for HorizontalPodAutoscaler {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, hpa::SPEC);
+        let spec = FieldRef::in_object(object, hpa::SPEC);
         let mut errors = Vec::new();
         spec.at(spec::scale_target_ref::KIND).require_value(&mut errors);
         spec.at(spec::scale_target_ref::NAME).require_value(&mut errors);

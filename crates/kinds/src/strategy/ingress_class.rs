@@ -27,7 +27,11 @@ impl Strategy for IngressClass {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        validate_controller(&FieldRef::of(object, ingress_class::spec::CONTROLLER), MAX_BYTES, &mut errors);
+        validate_controller(
+            &FieldRef::in_object(object, ingress_class::spec::CONTROLLER),
+            MAX_BYTES,
+            &mut errors,
+        );
         errors
     }
 

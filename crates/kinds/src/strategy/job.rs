@@ -50,8 +50,8 @@ impl Strategy for Job {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let mut errors = job_spec::validate(&FieldRef::of(object, job::SPEC));
-        let selector = FieldRef::of(object, spec::SELECTOR);
+        let mut errors = job_spec::validate(&FieldRef::in_object(object, job::SPEC));
+        let selector = FieldRef::in_object(object, spec::SELECTOR);
         if selector.is_set() {
             pod_template::validate_label_selector(&selector, &mut errors);
             pod_template::validate_selector_matches(object, &mut errors);
@@ -63,12 +63,12 @@ impl Strategy for Job {
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let selector = FieldRef::of(object, spec::SELECTOR);
+        let selector = FieldRef::in_object(object, spec::SELECTOR);
         let generated = generated_labels(object.uid(), object.name());
         if spec::MANUAL_SELECTOR.get(object) || !selector.is_set() {
             return Vec::new();
         }
-        let labels = FieldRef::of(object, spec::template::metadata::LABELS);
+        let labels = FieldRef::in_object(object, spec::template::metadata::LABELS);
         let wrong = generated.iter().filter(|(key, value)| labels.key(key).text() != *value);
         let mut errors: Vec<_> = wrong
             .map(|(key, value)| labels.key(key).invalid(&format!("must be '{value}'; remove this label")))
@@ -87,9 +87,9 @@ impl Strategy for Job {
         let mut errors = pod_template::validate_selector_unchanged(new, old);
         errors.extend(validate_unchanged(new, old, &IMMUTABLE_FIELDS));
         errors.extend(template_update::validate(new, old));
-        let completions = FieldRef::of(new, spec::COMPLETIONS);
+        let completions = FieldRef::in_object(new, spec::COMPLETIONS);
         if !is_indexed(new) {
-            completions.validate_immutable(&FieldRef::of(old, spec::COMPLETIONS), &mut errors);
+            completions.validate_immutable(&FieldRef::in_object(old, spec::COMPLETIONS), &mut errors);
         } else if ![spec::COMPLETIONS.find(old), spec::PARALLELISM.find(new)].contains(&completions.int()) {
             errors.push(completions.invalid("can only be modified in tandem with spec.parallelism"));
         }
@@ -168,7 +168,7 @@ fn validate_hostnames(job: &Object) -> Option<FieldError> {
     }
     let longest = format!("{}-{}", job.name(), completions - 1);
     let why = format!("the pod host name {longest} would be invalid: {}", name::dns_label(&longest).err()?);
-    Some(FieldRef::of(job, object::metadata::NAME).invalid(&why))
+    Some(FieldRef::in_object(job, object::metadata::NAME).invalid(&why))
 }
 
 fn status(job: &Object) -> String {

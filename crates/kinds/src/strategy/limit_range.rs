@@ -31,7 +31,7 @@ impl Strategy for LimitRange {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
         let mut kinds = BTreeSet::new();
-        for item in FieldRef::of(object, limit_range::spec::LIMITS).elements() {
+        for item in FieldRef::in_object(object, limit_range::spec::LIMITS).elements() {
             let kind = item.at(item::TYPE);
             kind.reject_duplicate(&mut kinds, &mut errors);
             if kind.text() == "Pod" {

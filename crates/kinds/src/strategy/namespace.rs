@@ -43,7 +43,7 @@ impl Strategy for Namespace {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        for finalizer in FieldRef::of(object, namespace::spec::FINALIZERS).elements() {
+        for finalizer in FieldRef::in_object(object, namespace::spec::FINALIZERS).elements() {
             finalizer.require(name::qualified, &mut errors);
         }
         let labels = object::metadata::LABELS;

@@ -37,7 +37,7 @@ impl Strategy for NetworkPolicy {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, network_policy::SPEC);
+        let spec = FieldRef::in_object(object, network_policy::SPEC);
         let mut errors = Vec::new();
         validate_label_selector(&spec.at(spec::POD_SELECTOR), &mut errors);
         for kind in spec.items(spec::POLICY_TYPES) {

@@ -31,7 +31,7 @@ impl Strategy for Node {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, node::SPEC);
+        let spec = FieldRef::in_object(object, node::SPEC);
         let mut errors = Vec::new();
         let mut seen = BTreeSet::new();
         for taint in spec.items(node_spec::TAINTS) {
@@ -63,7 +63,7 @@ impl Strategy for Node {
             node::spec::POD_CIDRS.untyped(),
             node::spec::PROVIDER_ID.untyped(),
         ] {
-            let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
+            let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
             if !old.is_empty() && new.value != old.value {
                 let why = "node updates may not change it except from \"\" to valid";
                 errors.push(new.forbidden(why));

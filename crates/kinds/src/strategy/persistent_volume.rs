@@ -48,7 +48,7 @@ impl Strategy for PersistentVolume {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let (spec, mut errors) = (FieldRef::of(object, persistent_volume::SPEC), Vec::new());
+        let (spec, mut errors) = (FieldRef::in_object(object, persistent_volume::SPEC), Vec::new());
         validate_access_modes(&spec.at(persistent_volume_spec::ACCESS_MODES), &mut errors);
         validate_capacity(&spec.at(persistent_volume_spec::CAPACITY), &mut errors);
         validate_reclaim_policy(

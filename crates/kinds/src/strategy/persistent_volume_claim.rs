@@ -41,11 +41,11 @@ impl Strategy for PersistentVolumeClaim {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        validate_spec(&FieldRef::of(object, persistent_volume_claim::SPEC))
+        validate_spec(&FieldRef::in_object(object, persistent_volume_claim::SPEC))
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(new, persistent_volume_claim::SPEC);
+        let spec = FieldRef::in_object(new, persistent_volume_claim::SPEC);
         let is_reclassified = class_name(old).is_some() && class_name(new) != class_name(old);
         if is_reclassified || immutable_part(new, old) != immutable_part(old, old) {
             let why = "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims";

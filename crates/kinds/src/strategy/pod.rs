@@ -55,11 +55,11 @@ impl Strategy for Pod {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        pod_spec::validate(&FieldRef::of(object, pod::SPEC), PodOwner::Pod)
+        pod_spec::validate(&FieldRef::in_object(object, pod::SPEC), PodOwner::Pod)
     }
 
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
-        let node = FieldRef::of(object, spec::NODE_NAME);
+        let node = FieldRef::in_object(object, spec::NODE_NAME);
         let mut errors = pod_spec::pod_resources::validate(object);
         if !node.is_empty() && !spec::SCHEDULING_GATES.get(object).is_empty() {
             errors.push(node.forbidden("cannot be set until all schedulingGates have been cleared"));
@@ -79,7 +79,7 @@ impl Strategy for Pod {
 
     fn validate_part_update(&self, part: ObjectPart, new: &Object, old: &Object) -> Vec<FieldError> {
         let is_mirror = old.annotation(MIRROR_POD).is_some();
-        let forbidden = |detail: &str| vec![FieldRef::of(new, pod::SPEC).forbidden(detail)];
+        let forbidden = |detail: &str| vec![FieldRef::in_object(new, pod::SPEC).forbidden(detail)];
         match part {
             ObjectPart::EphemeralContainers if is_mirror => {
                 forbidden("static pods do not support ephemeral containers")
@@ -131,7 +131,7 @@ fn validate_fixed_annotations(new: &Object, old: &Object) -> Vec<FieldError> {
     let keys = new.annotations().chain(old.annotations()).map(|(key, _)| key);
     let fixed: BTreeSet<&str> =
         keys.filter(|key| *key == MIRROR_POD || key.starts_with(APP_ARMOR_PREFIX)).collect();
-    let annotations = FieldRef::of(new, object::metadata::ANNOTATIONS);
+    let annotations = FieldRef::in_object(new, object::metadata::ANNOTATIONS);
     let changed = fixed.into_iter().filter(|key| new.annotation(key) != old.annotation(key));
     changed
         .map(|key| {

@@ -30,7 +30,7 @@ impl Strategy for PodCertificateRequest {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, request::SPEC);
+        let spec = FieldRef::in_object(object, request::SPEC);
         let required = [
             spec::SIGNER_NAME.untyped(),
             spec::POD_UID.untyped(),

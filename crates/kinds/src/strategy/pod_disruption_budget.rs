@@ -18,7 +18,7 @@ pub(crate) struct PodDisruptionBudget;
 
 impl Strategy for PodDisruptionBudget {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, budget::SPEC);
+        let spec = FieldRef::in_object(object, budget::SPEC);
         let mut errors = Vec::new();
         if AMOUNTS.iter().all(|field| field.is_set(spec.part())) {
             errors.push(spec.invalid("minAvailable and maxUnavailable cannot be both set"));

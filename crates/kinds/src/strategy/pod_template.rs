@@ -52,12 +52,12 @@ pub(super) fn validate(template: &FieldRef<'_, PodTemplateSpec>, owner: PodOwner
 /// Validates the `selector` and the `template`. The selector must match the template's labels.
 pub(super) fn validate_workload(object: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    validate_selector(&FieldRef::of(object, workload::spec::SELECTOR), &mut errors);
+    validate_selector(&FieldRef::in_object(object, workload::spec::SELECTOR), &mut errors);
     if errors.is_empty() {
         validate_selector_matches(object, &mut errors);
     }
-    errors.extend(validate(&FieldRef::of(object, workload::spec::TEMPLATE), PodOwner::LongRunning));
-    let deadline = FieldRef::of(object, workload::spec::template::spec::ACTIVE_DEADLINE_SECONDS);
+    errors.extend(validate(&FieldRef::in_object(object, workload::spec::TEMPLATE), PodOwner::LongRunning));
+    let deadline = FieldRef::in_object(object, workload::spec::template::spec::ACTIVE_DEADLINE_SECONDS);
     if deadline.is_set() {
         errors.push(deadline.forbidden("activeDeadlineSeconds is not allowed here"));
     }
@@ -68,7 +68,8 @@ pub(super) fn validate_workload(object: &Object) -> Vec<FieldError> {
 pub(super) fn validate_selector_matches(object: &Object, errors: &mut Vec<FieldError>) {
     let labels = workload::spec::template::metadata::LABELS;
     if !workload::spec::SELECTOR.get(object).parse().matches_labels(labels.get(object)) {
-        errors.push(FieldRef::of(object, labels).invalid("`selector` does not match template `labels`"));
+        errors
+            .push(FieldRef::in_object(object, labels).invalid("`selector` does not match template `labels`"));
     }
 }
 
@@ -112,7 +113,7 @@ pub(super) fn validate_label_selector(
 
 /// Checks that `spec.selector` does not change.
 pub(super) fn validate_selector_unchanged(new: &Object, old: &Object) -> Vec<FieldError> {
-    let selector = |object| FieldRef::of(object, workload::spec::SELECTOR);
+    let selector = |object| FieldRef::in_object(object, workload::spec::SELECTOR);
     let (new, old) = (selector(new), selector(old));
     let changed = !is_same_selector(new.value, old.value);
     changed.then(|| new.invalid("field is immutable")).into_iter().collect()

@@ -29,24 +29,24 @@ impl Strategy for PriorityClass {
             return errors;
         }
         if object.name().starts_with(SYSTEM_PREFIX) {
-            let name = FieldRef::of(object, object::metadata::NAME);
+            let name = FieldRef::in_object(object, object::metadata::NAME);
             errors.push(name.forbidden(&format!(
                 "priority class names with '{SYSTEM_PREFIX}' prefix are reserved for system use only"
             )));
         }
-        let value = FieldRef::of(object, priority_class::VALUE);
+        let value = FieldRef::in_object(object, priority_class::VALUE);
         if value.int().is_some_and(|value| value > MAX_VALUE) {
             let why = format!("maximum allowed value of a user defined priority is {MAX_VALUE}");
             errors.push(value.forbidden(&why));
         }
-        FieldRef::of(object, priority_class::PREEMPTION_POLICY).validate_choice(&mut errors);
+        FieldRef::in_object(object, priority_class::PREEMPTION_POLICY).validate_choice(&mut errors);
         errors
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let value = FieldRef::of(new, priority_class::VALUE);
-        if value.value != FieldRef::of(old, priority_class::VALUE).value {
+        let value = FieldRef::in_object(new, priority_class::VALUE);
+        if value.value != FieldRef::in_object(old, priority_class::VALUE).value {
             errors.push(value.forbidden("may not be changed in an update."));
         }
         errors.extend(validate_unchanged(new, old, &[priority_class::PREEMPTION_POLICY]));

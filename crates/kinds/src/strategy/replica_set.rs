@@ -19,8 +19,8 @@ impl Strategy for ReplicaSet {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, spec::REPLICAS).validate_not_negative(&mut errors);
-        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::REPLICAS).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
         errors.extend(pod_template::validate_workload(object));
         errors
     }

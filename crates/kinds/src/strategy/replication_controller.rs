@@ -29,16 +29,21 @@ impl Strategy for ReplicationController {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, spec::REPLICAS).validate_not_negative(&mut errors);
-        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
-        let selector = FieldRef::of(object, spec::SELECTOR);
+        FieldRef::in_object(object, spec::REPLICAS).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        let selector = FieldRef::in_object(object, spec::SELECTOR);
         selector.require_value(&mut errors);
         metadata::validate_labels(&selector, &mut errors);
         let labels = spec::template::metadata::LABELS;
         if !LabelSelector::from_pairs(spec::SELECTOR.get(object)).matches_labels(labels.get(object)) {
-            errors.push(FieldRef::of(object, labels).invalid("`selector` does not match template `labels`"));
+            errors.push(
+                FieldRef::in_object(object, labels).invalid("`selector` does not match template `labels`"),
+            );
         }
-        errors.extend(pod_template::validate(&FieldRef::of(object, spec::TEMPLATE), PodOwner::LongRunning));
+        errors.extend(pod_template::validate(
+            &FieldRef::in_object(object, spec::TEMPLATE),
+            PodOwner::LongRunning,
+        ));
         errors
     }
 

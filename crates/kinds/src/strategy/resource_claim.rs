@@ -35,7 +35,7 @@ impl Strategy for ResourceClaim {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        device_requests::validate(&FieldRef::of(object, resource_claim::spec::DEVICES))
+        device_requests::validate(&FieldRef::in_object(object, resource_claim::spec::DEVICES))
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -67,7 +67,7 @@ impl Strategy for ResourceClaimTemplate {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        device_requests::validate(&FieldRef::of(object, resource_claim_template::spec::spec::DEVICES))
+        device_requests::validate(&FieldRef::in_object(object, resource_claim_template::spec::spec::DEVICES))
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
@@ -82,7 +82,7 @@ impl Strategy for DeviceClass {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
         device_requests::validate_selectors(
-            &FieldRef::of(object, device_class::spec::SELECTORS),
+            &FieldRef::in_object(object, device_class::spec::SELECTORS),
             &mut errors,
         );
         errors

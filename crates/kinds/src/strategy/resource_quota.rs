@@ -28,7 +28,7 @@ pub(crate) struct ResourceQuota;
 
 impl Strategy for ResourceQuota {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let spec = FieldRef::of(object, resource_quota::SPEC);
+        let spec = FieldRef::in_object(object, resource_quota::SPEC);
         let mut errors = Vec::new();
         for (resource, amount) in spec.at(resource_quota_spec::HARD).entries() {
             if let Err(why) = name::qualified(resource) {
@@ -52,7 +52,7 @@ impl Strategy for ResourceQuota {
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
         let scopes = |object| -> BTreeSet<&str> { resource_quota::spec::SCOPES.get(object).collect() };
         let changed = scopes(new) != scopes(old);
-        let error = || FieldRef::of(new, resource_quota::spec::SCOPES).invalid("field is immutable");
+        let error = || FieldRef::in_object(new, resource_quota::spec::SCOPES).invalid("field is immutable");
         changed.then(error).into_iter().collect()
     }
 

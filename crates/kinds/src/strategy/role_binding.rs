@@ -37,11 +37,11 @@ impl Strategy for RoleBinding {
         let is_cluster_wide = matches!(self, Self::Cluster);
         let roles: &[&str] = if is_cluster_wide { &["ClusterRole"] } else { &["ClusterRole", "Role"] };
         let mut errors = Vec::new();
-        let role = FieldRef::of(binding, ROLE_REF);
+        let role = FieldRef::in_object(binding, ROLE_REF);
         role.at(role_ref::API_GROUP).require_one_of(&[GROUP], &mut errors);
         role.at(role_ref::KIND).require_one_of(roles, &mut errors);
         role.at(role_ref::NAME).require(name::path_segment, &mut errors);
-        for subject in FieldRef::of(binding, SUBJECTS).elements() {
+        for subject in FieldRef::in_object(binding, SUBJECTS).elements() {
             subject.at(subject::NAME).require_value(&mut errors);
             subject.at(subject::KIND).require_one_of(&["ServiceAccount", "User", "Group"], &mut errors);
             let group = subject.at(subject::API_GROUP);
@@ -61,7 +61,7 @@ impl Strategy for RoleBinding {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let (new, old) = (FieldRef::of(new, ROLE_REF), FieldRef::of(old, ROLE_REF));
+        let (new, old) = (FieldRef::in_object(new, ROLE_REF), FieldRef::in_object(old, ROLE_REF));
         let changed = new.value != old.value;
         changed.then(|| new.invalid("cannot change roleRef")).into_iter().collect()
     }

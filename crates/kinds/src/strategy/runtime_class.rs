@@ -15,7 +15,7 @@ pub(crate) struct RuntimeClass;
 impl Strategy for RuntimeClass {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, runtime_class::HANDLER).require(name::dns_label, &mut errors);
+        FieldRef::in_object(object, runtime_class::HANDLER).require(name::dns_label, &mut errors);
         errors
     }
 

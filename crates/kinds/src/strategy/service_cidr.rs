@@ -15,7 +15,7 @@ pub(crate) struct ServiceCidr;
 
 impl Strategy for ServiceCidr {
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let field = FieldRef::of(object, service_cidr::spec::CIDRS);
+        let field = FieldRef::in_object(object, service_cidr::spec::CIDRS);
         let (ranges, mut errors) = (field.elements(), Vec::new());
         ranges.iter().for_each(|range| range.validate(network, &mut errors));
         match ranges.as_slice() {
@@ -28,7 +28,7 @@ impl Strategy for ServiceCidr {
     }
 
     fn validate_update(&self, new: &Object, old: &Object) -> Vec<FieldError> {
-        let [new, old] = [new, old].map(|object| FieldRef::of(object, service_cidr::spec::CIDRS));
+        let [new, old] = [new, old].map(|object| FieldRef::in_object(object, service_cidr::spec::CIDRS));
         let (now, before) = (new.elements(), old.elements());
         let is_kept =
             before.len() <= now.len() && before.iter().zip(&now).all(|(old, new)| old.text() == new.text());

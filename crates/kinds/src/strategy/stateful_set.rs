@@ -63,14 +63,14 @@ impl Strategy for StatefulSet {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        FieldRef::of(object, spec::REPLICAS).validate_not_negative(&mut errors);
-        FieldRef::of(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
-        FieldRef::of(object, spec::POD_MANAGEMENT_POLICY).require_choice(&mut errors);
-        FieldRef::of(object, spec::ordinals::START).validate_not_negative(&mut errors);
-        FieldRef::of(object, spec::SERVICE_NAME).validate_unless_empty(name::dns_label, &mut errors);
+        FieldRef::in_object(object, spec::REPLICAS).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::MIN_READY_SECONDS).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::POD_MANAGEMENT_POLICY).require_choice(&mut errors);
+        FieldRef::in_object(object, spec::ordinals::START).validate_not_negative(&mut errors);
+        FieldRef::in_object(object, spec::SERVICE_NAME).validate_unless_empty(name::dns_label, &mut errors);
         validate_update_strategy(object, &mut errors);
         for event in [retention_policy::WHEN_DELETED, retention_policy::WHEN_SCALED] {
-            FieldRef::of(object, event).validate_one_of(&["Retain", "Delete"], &mut errors);
+            FieldRef::in_object(object, event).validate_one_of(&["Retain", "Delete"], &mut errors);
         }
         errors.extend(pod_template::validate_workload(&with_spec_of_pods(object)));
         errors
@@ -79,7 +79,7 @@ impl Strategy for StatefulSet {
     /// Claim templates are immutable, so they are checked only once.
     fn validate_create(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        for claim in FieldRef::of(object, spec::VOLUME_CLAIM_TEMPLATES).elements() {
+        for claim in FieldRef::in_object(object, spec::VOLUME_CLAIM_TEMPLATES).elements() {
             claim.at(claim_template::metadata::NAME).require(name::dns_label, &mut errors);
             errors.extend(persistent_volume_claim::validate_spec(&claim.at(claim_template::SPEC)));
         }
@@ -96,7 +96,7 @@ impl Strategy for StatefulSet {
             without_zeros("api.apps.v1.StatefulSetSpec", stateful_set::SPEC.get(&set).json())
         };
         if immutable_part(new) != immutable_part(old) {
-            errors.push(FieldRef::of(new, stateful_set::SPEC).forbidden("updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"));
+            errors.push(FieldRef::in_object(new, stateful_set::SPEC).forbidden("updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden"));
         }
         errors
     }
@@ -109,14 +109,16 @@ impl Strategy for StatefulSet {
 }
 
 fn validate_update_strategy(set: &Object, errors: &mut Vec<FieldError>) {
-    let (kind, rolling) =
-        (FieldRef::of(set, update_strategy::TYPE), FieldRef::of(set, update_strategy::ROLLING_UPDATE));
+    let (kind, rolling) = (
+        FieldRef::in_object(set, update_strategy::TYPE),
+        FieldRef::in_object(set, update_strategy::ROLLING_UPDATE),
+    );
     kind.require_one_of(&["OnDelete", "RollingUpdate"], errors);
     if kind.is(StatefulSetUpdateType::OnDelete) && rolling.is_set() {
         return errors.push(rolling.invalid("only allowed for updateStrategy 'RollingUpdate'"));
     }
-    FieldRef::of(set, update_strategy::rolling_update::PARTITION).validate_not_negative(errors);
-    let unavailable = FieldRef::of(set, update_strategy::rolling_update::MAX_UNAVAILABLE);
+    FieldRef::in_object(set, update_strategy::rolling_update::PARTITION).validate_not_negative(errors);
+    let unavailable = FieldRef::in_object(set, update_strategy::rolling_update::MAX_UNAVAILABLE);
     pod_template::validate_count_or_percent(&unavailable, errors);
     pod_template::validate_at_most_all(&unavailable, errors);
     if pod_template::is_zero(&unavailable) {

@@ -20,11 +20,11 @@ impl Strategy for StorageClass {
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
         let mut errors = Vec::new();
-        let provisioner = FieldRef::of(object, storage_class::PROVISIONER);
+        let provisioner = FieldRef::in_object(object, storage_class::PROVISIONER);
         provisioner.require_value(&mut errors);
-        FieldRef::of(object, storage_class::RECLAIM_POLICY)
+        FieldRef::in_object(object, storage_class::RECLAIM_POLICY)
             .validate_one_of(&["Delete", "Retain"], &mut errors);
-        FieldRef::of(object, storage_class::VOLUME_BINDING_MODE).validate_choice(&mut errors);
+        FieldRef::in_object(object, storage_class::VOLUME_BINDING_MODE).validate_choice(&mut errors);
         errors
     }
 
@@ -35,7 +35,7 @@ impl Strategy for StorageClass {
             storage_class::PROVISIONER.untyped(),
             storage_class::RECLAIM_POLICY.untyped(),
         ] {
-            let (new, old) = (FieldRef::of(new, field), FieldRef::of(old, field));
+            let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
             if new.value != old.value && !(new.is_empty() && old.is_empty()) {
                 errors.push(new.forbidden(&format!("updates to {field} are forbidden.")));
             }

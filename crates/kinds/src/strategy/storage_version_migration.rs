@@ -25,7 +25,7 @@ impl Strategy for StorageVersionMigration {
     }
 
     fn validate(&self, object: &Object) -> Vec<FieldError> {
-        let resource = FieldRef::of(object, migration::spec::RESOURCE);
+        let resource = FieldRef::in_object(object, migration::spec::RESOURCE);
         let mut errors = Vec::new();
         resource.at(group_resource::RESOURCE).require(name::dns1035_label, &mut errors);
         resource.at(group_resource::GROUP).validate_unless_empty(name::dns_subdomain, &mut errors);

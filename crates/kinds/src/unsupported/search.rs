@@ -32,7 +32,7 @@ impl UnsupportedFieldSearch {
             let path = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
             match row.field_support(name) {
                 Some(FieldSupport::Unsupported(entry)) if entry.values.include(value) => {
-                    self.warnings.push(format!("{path} {}: {}", entry.outcome.verb(), entry.reason));
+                    self.warnings.push(format!("{path} {}: {}", entry.treatment.verb(), entry.reason));
                 }
                 Some(FieldSupport::Partial) => {
                     let Some(field) = schema.field(name) else { continue };

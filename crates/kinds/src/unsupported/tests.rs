@@ -87,8 +87,8 @@ fn every_field_is_listed_once() {
 
 #[test]
 fn no_field_of_a_workload_a_volume_or_a_device_is_ignored() {
-    let outcome = ignored("", ReportedValues::Never, "").outcome;
-    let rows = all_rows().filter(|row| row.unsupported.iter().any(|entry| entry.outcome == outcome));
+    let outcome = ignored("", ReportedValues::Never, "").treatment;
+    let rows = all_rows().filter(|row| row.unsupported.iter().any(|entry| entry.treatment == outcome));
     let types: Vec<&str> = rows.map(|row| row.types).collect();
     assert_eq!(types, ["core.v1.ServiceSpec", "core.v1.ServicePort", "core.v1.NodeSpec"]);
     assert_eq!(kinds::IGNORED.iter().map(|(kinds, _)| *kinds).collect::<Vec<_>>(), ["NetworkPolicy"]);

@@ -47,22 +47,22 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
         "ResourceQuota" => check_quota(object, warnings),
         "PersistentVolumeClaim" => {
             check_annotation(object, STORAGE_CLASS, "use spec.storageClassName", warnings);
-            let resources = FieldRef::of(object, persistent_volume_claim::spec::RESOURCES);
+            let resources = FieldRef::in_object(object, persistent_volume_claim::spec::RESOURCES);
             byte_fractions::check_resources(&resources.cast(), warnings);
         }
         "StatefulSet" => {
-            for claim in FieldRef::of(object, stateful_set::spec::VOLUME_CLAIM_TEMPLATES).elements() {
+            for claim in FieldRef::in_object(object, stateful_set::spec::VOLUME_CLAIM_TEMPLATES).elements() {
                 let resources = claim.at(persistent_volume_claim_template::spec::RESOURCES);
                 byte_fractions::check_resources(&resources.cast(), warnings);
             }
         }
         "PersistentVolume" => check_volume(object, warnings),
         "RuntimeClass" => {
-            let selector = FieldRef::of(object, runtime_class::scheduling::NODE_SELECTOR);
+            let selector = FieldRef::in_object(object, runtime_class::scheduling::NODE_SELECTOR);
             deprecated_labels::check_selector(&selector, warnings);
         }
         "StorageClass" => {
-            for topology in FieldRef::of(object, storage_class::ALLOWED_TOPOLOGIES).elements() {
+            for topology in FieldRef::in_object(object, storage_class::ALLOWED_TOPOLOGIES).elements() {
                 for expression in topology.items(topology_selector_term::MATCH_LABEL_EXPRESSIONS) {
                     deprecated_labels::check_key(
                         &expression.at(topology_selector_label_requirement::KEY),
@@ -72,7 +72,7 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
             }
         }
         "Node" => {
-            for range in FieldRef::of(object, node::spec::POD_CIDRS).elements() {
+            for range in FieldRef::in_object(object, node::spec::POD_CIDRS).elements() {
                 address_form::check_range(&range, warnings);
             }
         }
@@ -81,13 +81,13 @@ pub(super) fn check(kind: &str, object: &Object, is_new: bool, warnings: &mut Ve
             if is_new && endpoint_slice::ADDRESS_TYPE.is(object, AddressType::Fqdn) {
                 warnings.push("addressType: FQDN is deprecated, and such endpoints are ignored".to_owned());
             }
-            let endpoints = FieldRef::of(object, endpoint_slice::ENDPOINTS).elements();
+            let endpoints = FieldRef::in_object(object, endpoint_slice::ENDPOINTS).elements();
             for address in endpoints.iter().flat_map(|endpoint| endpoint.items(endpoint::ADDRESSES)) {
                 address_form::check_address(&address, warnings);
             }
         }
         "Endpoints" => {
-            for subset in FieldRef::of(object, endpoints::SUBSETS).elements() {
+            for subset in FieldRef::in_object(object, endpoints::SUBSETS).elements() {
                 for list in [endpoint_subset::ADDRESSES, endpoint_subset::NOT_READY_ADDRESSES] {
                     for address in subset.items(list) {
                         address_form::check_address(&address.at(endpoint_address::IP), warnings);
@@ -113,7 +113,8 @@ fn check_volume(volume: &Object, warnings: &mut Vec<String>) {
             "spec.persistentVolumeReclaimPolicy: Recycle is deprecated: use Delete or Retain".to_owned(),
         );
     }
-    let terms = FieldRef::of(volume, persistent_volume::spec::node_affinity::required::NODE_SELECTOR_TERMS);
+    let terms =
+        FieldRef::in_object(volume, persistent_volume::spec::node_affinity::required::NODE_SELECTOR_TERMS);
     for term in terms.elements() {
         deprecated_labels::check_term(&term, warnings);
     }
@@ -134,8 +135,8 @@ fn check_quota(quota: &Object, warnings: &mut Vec<String>) {
 }
 
 fn check_peers(policy: &Object, warnings: &mut Vec<String>) {
-    let ingress = FieldRef::of(policy, network_policy::spec::INGRESS).elements();
-    let egress = FieldRef::of(policy, network_policy::spec::EGRESS).elements();
+    let ingress = FieldRef::in_object(policy, network_policy::spec::INGRESS).elements();
+    let egress = FieldRef::in_object(policy, network_policy::spec::EGRESS).elements();
     let sources = ingress.iter().flat_map(|rule| rule.items(network_policy_ingress_rule::FROM));
     let targets = egress.iter().flat_map(|rule| rule.items(network_policy_egress_rule::TO));
     for peer in sources.chain(targets) {

@@ -23,7 +23,7 @@ pub(super) fn check(service: &Object, warnings: &mut Vec<String>) {
         |field: Field<Object, Json>, why: &str| warnings.push(format!("{field} is ignored {why}"));
     if is_headless {
         for field in [spec::LOAD_BALANCER_IP.untyped(), spec::EXTERNAL_IPS.untyped()] {
-            if !FieldRef::of(service, field).is_empty() {
+            if !FieldRef::in_object(service, field).is_empty() {
                 warn_ignored(field, "for a headless Service");
             }
         }
@@ -38,12 +38,12 @@ pub(super) fn check(service: &Object, warnings: &mut Vec<String>) {
         warn_ignored(spec::EXTERNAL_NAME.untyped(), "for a Service that is not of type ExternalName");
     }
     for list in [spec::CLUSTER_IPS, spec::EXTERNAL_IPS] {
-        for address in FieldRef::of(service, list).elements() {
+        for address in FieldRef::in_object(service, list).elements() {
             address_form::check_address(&address, warnings);
         }
     }
-    address_form::check_address(&FieldRef::of(service, spec::LOAD_BALANCER_IP), warnings);
-    for range in FieldRef::of(service, spec::LOAD_BALANCER_SOURCE_RANGES).elements() {
+    address_form::check_address(&FieldRef::in_object(service, spec::LOAD_BALANCER_IP), warnings);
+    for range in FieldRef::in_object(service, spec::LOAD_BALANCER_SOURCE_RANGES).elements() {
         address_form::check_range(&range, warnings);
     }
 }

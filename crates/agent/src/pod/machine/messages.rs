@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 use xebec_model::pod;
 
 use super::history::{PendingStop, PodFailure, PodHistory, PreStopState};
-use super::plan::Effect;
+use super::plan::SideEffect;
 use super::restart_policy::restarts_on_failure;
 use crate::pod::container_run::parse_run_id;
 use crate::pod::model::{EvictionCause, WorkerMessage};
@@ -22,7 +22,7 @@ impl PodHistory {
         pod: Option<&Object>,
         worker_message: &'a WorkerMessage,
         now: Timestamp,
-    ) -> Option<Effect<'a>> {
+    ) -> Option<SideEffect<'a>> {
         match worker_message {
             WorkerMessage::PostStartSucceeded { run } => {
                 self.post_start_pending.remove(run);
@@ -38,10 +38,10 @@ impl PodHistory {
             WorkerMessage::ReadinessChanged { run, ready } => *self.readiness.get_mut(run)? = *ready,
             WorkerMessage::ProbeFailed { run, message } => {
                 let container = parse_run_id(run).map_or("", |(name, _)| name);
-                return Some(Effect::Warning(container, "Unhealthy", message.clone()));
+                return Some(SideEffect::Warning(container, "Unhealthy", message.clone()));
             }
             WorkerMessage::VolumesNotUpdated { message } => {
-                return Some(Effect::Warning("", "FailedMount", message.clone()));
+                return Some(SideEffect::Warning("", "FailedMount", message.clone()));
             }
             WorkerMessage::RunFailed { run, check, grace_seconds } => {
                 return self.stop_failed_run(pod?, run, check, *grace_seconds);
@@ -58,7 +58,7 @@ impl PodHistory {
         run: &'a str,
         check: &str,
         grace_seconds: Option<i64>,
-    ) -> Option<Effect<'a>> {
+    ) -> Option<SideEffect<'a>> {
         if !pod::is_active(pod) || self.failure.is_some() || self.is_stopped_by_drain() {
             return None;
         }
@@ -68,7 +68,7 @@ impl PodHistory {
         entry.insert(PendingStop { grace_seconds, requested_at: None });
         let suffix = if restarts_on_failure(pod, container) { ", will be restarted" } else { "" };
         let message = format!("Container {container} failed {check}{suffix}");
-        Some(Effect::Normal(container, "Killing", message))
+        Some(SideEffect::Normal(container, "Killing", message))
     }
 
     fn evict(
@@ -76,7 +76,7 @@ impl PodHistory {
         pod: Option<&Object>,
         message: &str,
         cause: EvictionCause,
-    ) -> Option<Effect<'static>> {
+    ) -> Option<SideEffect<'static>> {
         let grace_seconds = Some(cause.grace_seconds().max(EVICTION_GRACE_SECONDS));
         // A pod that has already failed keeps its first reason, but may have to hurry.
         if let Some(failure) = &mut self.failure {
@@ -89,6 +89,6 @@ impl PodHistory {
         let (reason, message) = ("Evicted", message.to_owned());
         let is_disruption = cause != EvictionCause::OwnLimit;
         self.failure = Some(PodFailure { reason, message: message.clone(), grace_seconds, is_disruption });
-        Some(Effect::Warning("", reason, message))
+        Some(SideEffect::Warning("", reason, message))
     }
 }

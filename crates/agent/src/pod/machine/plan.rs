@@ -19,7 +19,7 @@ const GRACE_AFTER_PRE_STOP: Duration = Duration::from_secs(2);
 /// An action that cannot fail. Except for events, the machine repeats an effect until the worker has noted in
 /// the history that it is done. So a round that panics loses only events.
 #[derive(Debug)]
-pub(crate) enum Effect<'a> {
+pub(crate) enum SideEffect<'a> {
     /// Record a normal event: its container (`""` for the pod), its reason and its message.
     Normal(&'a str, &'static str, String),
     /// Record a warning with the same parts.

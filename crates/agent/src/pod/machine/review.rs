@@ -12,7 +12,7 @@ use xebec_runtime::{ContainerState, Sandbox};
 
 use super::active_deadline;
 use super::history::{ImagePull, PendingStop, PodFailure, PodHistory};
-use super::plan::Effect;
+use super::plan::SideEffect;
 use super::restart_policy::effective_restart_policy;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
@@ -44,7 +44,7 @@ pub(crate) struct PodFacts<'a> {
 
 impl PodHistory {
     /// Decides which runs are probed, interrupted, restarted or replaced.
-    pub(crate) fn review_runs<'a>(&mut self, facts: &PodFacts<'a>) -> Vec<Effect<'a>> {
+    pub(crate) fn review_runs<'a>(&mut self, facts: &PodFacts<'a>) -> Vec<SideEffect<'a>> {
         let (sandbox, live) = (facts.sandbox, facts.sandbox.filter(|sandbox| sandbox.alive));
         let is_first_review = !std::mem::replace(&mut self.address_checked, true);
         // First, so that no rule acts on a run that is gone.
@@ -57,7 +57,7 @@ impl PodHistory {
         let runs = sandbox.map_or(&[][..], |sandbox| &sandbox.containers);
         effects.extend(runs.iter().filter_map(|run| self.plan_probes(pod, live?, run, facts.now)));
         let unread = runs.iter().filter(|run| !self.termination_messages.contains_key(&run.id));
-        effects.extend(unread.filter(|run| !is_running(run)).map(Effect::ReadMessage));
+        effects.extend(unread.filter(|run| !is_running(run)).map(SideEffect::ReadMessage));
         // The last exit of a canceled drain ends the pod's stop, so it is judged before the drain is dropped.
         self.fail_if_interrupted(pod, sandbox);
         self.record_drain(facts.drain_order.filter(|_| !facts.lacks_lists), drain_stage(pod), sandbox);
@@ -68,7 +68,7 @@ impl PodHistory {
         if let Some(container) = self.record_restart_of_all(pod, live) {
             let message =
                 format!("Container {container} matched a restart rule, all containers will be restarted");
-            effects.push(Effect::Normal(container, "Killing", message));
+            effects.push(SideEffect::Normal(container, "Killing", message));
         }
         for container in pod::long_running_containers(pod) {
             let name = container::NAME.get(container);
@@ -79,7 +79,7 @@ impl PodHistory {
     }
 
     /// Decides whether the pod fails or waits, and what it no longer needs.
-    pub(crate) fn review_pod(&mut self, facts: &PodFacts<'_>) -> Vec<Effect<'static>> {
+    pub(crate) fn review_pod(&mut self, facts: &PodFacts<'_>) -> Vec<SideEffect<'static>> {
         let mut effects = Vec::new();
         let is_first_review = !std::mem::replace(&mut self.admission_checked, true);
         if let Some(pod) = facts.pod {
@@ -95,7 +95,7 @@ impl PodHistory {
             // Nothing has the volumes mounted once the sandbox is stopped.
             let is_stopped = facts.sandbox.is_some_and(|sandbox| sandbox.stopped);
             if is_stopped && !self.volumes_removed && is_final_status_stored(pod) {
-                effects.push(Effect::RemoveVolumes);
+                effects.push(SideEffect::RemoveVolumes);
             }
         }
         // After the failures, since a failed pod needs no image. The back-off of a pull goes with it.
@@ -134,7 +134,7 @@ impl PodHistory {
         sandbox: &Sandbox,
         run: &'a ContainerState,
         now: Timestamp,
-    ) -> Option<Effect<'a>> {
+    ) -> Option<SideEffect<'a>> {
         if !is_running(run)
             || self.post_start_pending.contains(&run.id)
             || self.readiness.contains_key(&run.id)
@@ -155,7 +155,7 @@ impl PodHistory {
         let age = now.duration_since(run.started_at).try_into().unwrap_or_default();
         let initial = InitialProbeState { started, ready, age };
         let is_ready = ready || !has_readiness_probe && !has_startup_probe;
-        Some(Effect::StartProbes { run: &run.id, container, initial, is_ready })
+        Some(SideEffect::StartProbes { run: &run.id, container, initial, is_ready })
     }
 
     /// Restarts the containers of a `hostNetwork` pod if the node's address has changed since the last agent:
@@ -165,7 +165,7 @@ impl PodHistory {
         pod: &'a Object,
         sandbox: &Sandbox,
         node_address: IpAddr,
-        effects: &mut Vec<Effect<'a>>,
+        effects: &mut Vec<SideEffect<'a>>,
     ) {
         let has_moved = pod::status::POD_IP.non_empty(pod).is_some_and(|ip| ip != node_address.to_string());
         if !pod::is_host_network(pod) || !has_moved || !pod::is_active(pod) {
@@ -181,25 +181,30 @@ impl PodHistory {
     }
 
     /// Stops a run and lets the next one start at once. Only the first cause gets an event.
-    pub(crate) fn replace<'a>(&mut self, container: &'a str, run: &str, cause: &str) -> Option<Effect<'a>> {
+    pub(crate) fn replace<'a>(
+        &mut self,
+        container: &'a str,
+        run: &str,
+        cause: &str,
+    ) -> Option<SideEffect<'a>> {
         if !self.replaced.insert(run.to_owned()) {
             return None;
         }
         let pending_stop = PendingStop { grace_seconds: None, requested_at: None };
         self.pending_stops.entry(run.to_owned()).or_insert(pending_stop);
         let message = format!("Container {container} {cause}, will be restarted");
-        Some(Effect::Normal(container, "Killing", message))
+        Some(SideEffect::Normal(container, "Killing", message))
     }
 
     /// Rejects the pod: it fails, and none of its containers run.
-    pub(crate) fn reject(&mut self, reason: &'static str, cause: String) -> Effect<'static> {
+    pub(crate) fn reject(&mut self, reason: &'static str, cause: String) -> SideEffect<'static> {
         let message = shorten(format!("Pod was rejected: {cause}"), MAX_MESSAGE_BYTES);
         self.failure = Some(PodFailure { reason, message, grace_seconds: None, is_disruption: false });
-        Effect::Warning("", reason, cause)
+        SideEffect::Warning("", reason, cause)
     }
 
     /// Fails a pod that exceeds its `activeDeadlineSeconds`.
-    fn enforce_deadline(&mut self, pod: &Object, now: Timestamp) -> Option<Effect<'static>> {
+    fn enforce_deadline(&mut self, pod: &Object, now: Timestamp) -> Option<SideEffect<'static>> {
         if self.failure.is_some() || pod::is_terminal(pod) || now < active_deadline(pod)? {
             return None;
         }
@@ -207,7 +212,7 @@ impl PodHistory {
         let message = "Pod was active on the node longer than the specified deadline".to_owned();
         self.failure =
             Some(PodFailure { reason, message: message.clone(), grace_seconds: None, is_disruption: false });
-        Some(Effect::Normal("", reason, message))
+        Some(SideEffect::Normal("", reason, message))
     }
 }
 

@@ -7,7 +7,7 @@ use xebec_runtime::{ContainerPhase, ContainerState};
 
 use super::backoff::backoff;
 use super::history::{FailedStart, PendingStop, PodFailure, PreStopState};
-use super::plan::Effect;
+use super::plan::SideEffect;
 use super::review::PodFacts;
 use super::start_failure::StartFailure;
 use super::*;
@@ -372,12 +372,12 @@ fn facts<'a>(pod: &'a Object, sandbox: Option<&'a Sandbox>) -> PodFacts<'a> {
 fn review(history: &mut PodHistory, facts: &PodFacts<'_>) -> Vec<String> {
     let effects = history.review_runs(facts).into_iter().chain(history.review_pod(facts));
     let describe = |effect| match effect {
-        Effect::Normal(_, reason, message) | Effect::Warning(_, reason, message) => {
+        SideEffect::Normal(_, reason, message) | SideEffect::Warning(_, reason, message) => {
             format!("{reason}: {message}")
         }
-        Effect::StartProbes { run, .. } => format!("probe {run}"),
-        Effect::ReadMessage(run) => format!("read {}", run.id),
-        Effect::RemoveVolumes => "remove volumes".to_owned(),
+        SideEffect::StartProbes { run, .. } => format!("probe {run}"),
+        SideEffect::ReadMessage(run) => format!("read {}", run.id),
+        SideEffect::RemoveVolumes => "remove volumes".to_owned(),
     };
     effects.map(describe).collect()
 }

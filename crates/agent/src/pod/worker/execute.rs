@@ -12,7 +12,7 @@ use xebec_model::field::Field;
 use xebec_model::{Container, LifecycleHandler, container, pod};
 use xebec_runtime::{Runtime, RuntimeError};
 
-use super::hooks::Hook;
+use super::hooks::LifecycleHook;
 use super::{PodWorker, endpoint_drain};
 use crate::events::EventRecorder;
 use crate::pod::admission::isolation::{self, PodRejection};
@@ -49,7 +49,7 @@ async fn wait_until_abandoned(mut desired: watch::Receiver<DesiredPod>) {
     tokio::time::sleep(SET_UP_GRACE).await;
 }
 
-async fn run_pre_stop(hook: &Hook, object: &Object, events: &EventRecorder) {
+async fn run_pre_stop(hook: &LifecycleHook, object: &Object, events: &EventRecorder) {
     if let Err(error) = hook.execute().await {
         let message = format!("PreStopHook failed: {error}");
         events.warning(object, container::NAME.get(&hook.container), "FailedPreStopHook", message);
@@ -219,9 +219,9 @@ impl PodWorker {
         bound: &BoundPod,
         id: &str,
         kind: Field<Container, LifecycleHandler>,
-    ) -> Option<Hook> {
+    ) -> Option<LifecycleHook> {
         let container = find_regular_container(&bound.object, parse_run_id(id)?.0)?;
-        Some(Hook {
+        Some(LifecycleHook {
             handler: kind.find(container)?.clone(),
             container: container.clone(),
             target: self.probe_target(bound, self.node.runtime.sandbox(&self.uid).as_ref(), id),

@@ -11,13 +11,13 @@ use crate::pod::probe::{self, ProbeTarget};
 const MAX_DURATION: Duration = Duration::from_secs(3600);
 
 /// A hook, and the run that it belongs to.
-pub(super) struct Hook {
+pub(super) struct LifecycleHook {
     pub(super) target: ProbeTarget,
     pub(super) container: Container,
     pub(super) handler: LifecycleHandler,
 }
 
-impl Hook {
+impl LifecycleHook {
     /// Runs the hook until it ends or times out.
     ///
     /// # Errors

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use xebec_runtime::Sandbox;
 
 use super::PodWorker;
-use crate::pod::machine::plan::Effect;
+use crate::pod::machine::plan::SideEffect;
 use crate::pod::machine::review::PodFacts;
 use crate::pod::model::{BoundPod, WorkerMessage};
 use crate::pod::static_pods::is_static_uid;
@@ -60,26 +60,28 @@ impl PodWorker {
         &mut self,
         bound: Option<&BoundPod>,
         sandbox: Option<&Sandbox>,
-        effects: impl IntoIterator<Item = Effect<'a>>,
+        effects: impl IntoIterator<Item = SideEffect<'a>>,
     ) {
         let Some(bound) = bound else { return };
         let (pod, node, events) = (&bound.object, &self.node, &self.node.events);
         for effect in effects {
             match effect {
-                Effect::Normal(container, reason, message) => events.normal(pod, container, reason, message),
-                Effect::Warning(container, reason, message) => {
+                SideEffect::Normal(container, reason, message) => {
+                    events.normal(pod, container, reason, message)
+                }
+                SideEffect::Warning(container, reason, message) => {
                     events.warning(pod, container, reason, message)
                 }
-                Effect::StartProbes { run, container, initial, is_ready } => {
+                SideEffect::StartProbes { run, container, initial, is_ready } => {
                     self.history.readiness.insert(run.to_owned(), is_ready);
                     let target = self.probe_target(bound, sandbox, run);
                     self.tasks.probes.start(target, container, initial, self.tasks.messages.clone());
                 }
-                Effect::ReadMessage(run) => {
+                SideEffect::ReadMessage(run) => {
                     let message = read_message(&node.data_dir, bound, run);
                     self.history.termination_messages.insert(run.id.clone(), message);
                 }
-                Effect::RemoveVolumes => {
+                SideEffect::RemoveVolumes => {
                     node.volumes.remove_volumes(&self.uid);
                     self.history.volumes_removed = true;
                 }

@@ -14,7 +14,7 @@ use super::node_pods::NodePods;
 use super::placement::Placement;
 use super::{COMPONENT, RolloutContext};
 use crate::plan::Plan;
-use crate::workloads::{self, Rounding, count, delete_pod};
+use crate::workloads::{self, PercentRounding, count, delete_pod};
 
 fn is_rolling(set: &Object) -> bool {
     !spec::update_strategy::TYPE.is(set, DaemonSetUpdateType::OnDelete)
@@ -23,7 +23,7 @@ fn is_rolling(set: &Object) -> bool {
 /// The number of nodes that may run an old and a new pod at the same time.
 fn max_surge(set: &Object, nodes: i64) -> i64 {
     let limit = spec::update_strategy::rolling_update::MAX_SURGE.find(set);
-    workloads::int_or_percent(limit, "0", nodes, Rounding::Up)
+    workloads::int_or_percent(limit, "0", nodes, PercentRounding::Up)
 }
 
 /// Whether the new pod is created before the old one is deleted.
@@ -64,8 +64,8 @@ fn delete_then_create(
     let unavailable = nodes
         .iter()
         .filter(|(_, node_pods)| !node_pods.active_pod().is_some_and(|pod| rollout.is_available(pod)));
-    let mut allowed =
-        workloads::int_or_percent(limit, "1", count(nodes.iter()), Rounding::Up).max(1) - count(unavailable);
+    let mut allowed = workloads::int_or_percent(limit, "1", count(nodes.iter()), PercentRounding::Up).max(1)
+        - count(unavailable);
     for (_, node_pods) in nodes {
         let Some(pod) = node_pods.active_pod().filter(|pod| !rollout.is_current(pod)).cloned() else {
             continue;

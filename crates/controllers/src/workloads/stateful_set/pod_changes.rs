@@ -9,7 +9,7 @@ use xebec_model::{PodManagementPolicy, StatefulSetUpdateType, pod};
 use super::members::SetMembers;
 use crate::workloads::controller_revisions::hash_label;
 use crate::workloads::pod_creation::MAX_PODS_PER_PLAN;
-use crate::workloads::{self, Rounding};
+use crate::workloads::{self, PercentRounding};
 
 /// The next step of a set.
 #[derive(Default)]
@@ -80,7 +80,7 @@ fn pods_to_update<'a>(members: &'a SetMembers<'_>, revision: &str) -> Vec<&'a Ob
 fn allowed_disruptions(members: &SetMembers<'_>) -> usize {
     let (limit, desired) =
         (spec::update_strategy::rolling_update::MAX_UNAVAILABLE.find(members.set), members.desired_count());
-    let max_unavailable = workloads::int_or_percent(limit, "1", desired, Rounding::Down).max(1);
+    let max_unavailable = workloads::int_or_percent(limit, "1", desired, PercentRounding::Down).max(1);
     let required = usize::try_from(desired - max_unavailable).unwrap_or_default();
     members.replicas().filter(|pod| members.is_available(pod)).count().saturating_sub(required)
 }

@@ -23,8 +23,8 @@ const RESERVED_WORDS: &str = "true false null in as break const continue else fo
 
 pub(super) fn validate_validating(policy: &Object) -> Vec<FieldError> {
     let mut errors = validate_shared_fields(policy, ALL_OPERATIONS);
-    let validations = FieldRef::of(policy, validating::VALIDATIONS);
-    let annotations = FieldRef::of(policy, validating::AUDIT_ANNOTATIONS);
+    let validations = FieldRef::in_object(policy, validating::VALIDATIONS);
+    let annotations = FieldRef::in_object(policy, validating::AUDIT_ANNOTATIONS);
     if validations.is_empty() && annotations.is_empty() {
         errors.push(validations.required("validations or auditAnnotations must contain at least one item"));
     }
@@ -39,15 +39,15 @@ pub(super) fn validate_validating(policy: &Object) -> Vec<FieldError> {
 
 pub(super) fn validate_mutating(policy: &Object) -> Vec<FieldError> {
     let mut errors = validate_shared_fields(policy, MUTATING_OPERATIONS);
-    let mutations = FieldRef::of(policy, mutating::MUTATIONS);
+    let mutations = FieldRef::in_object(policy, mutating::MUTATIONS);
     mutations.require_value_with("mutations must contain at least one item", &mut errors);
     mutations.elements().iter().for_each(|mutation| validate_mutation(mutation, &mut errors));
-    FieldRef::of(policy, mutating::REINVOCATION_POLICY).require_choice(&mut errors);
+    FieldRef::in_object(policy, mutating::REINVOCATION_POLICY).require_choice(&mut errors);
     errors
 }
 
 fn validate_shared_fields(policy: &Object, operations: &[&str]) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::of(policy, admission_policy::SPEC), Vec::new());
+    let (spec, mut errors) = (FieldRef::in_object(policy, admission_policy::SPEC), Vec::new());
     spec.at(spec::FAILURE_POLICY).validate_choice(&mut errors);
     let param_kind = spec.at(spec::PARAM_KIND);
     if param_kind.is_set() {

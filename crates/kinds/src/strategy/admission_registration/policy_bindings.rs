@@ -14,7 +14,7 @@ use crate::strategy::pod_template::validate_label_selector;
 
 pub(super) fn validate_validating(binding: &Object) -> Vec<FieldError> {
     let mut errors = validate_shared_fields(binding, ALL_OPERATIONS);
-    let list = FieldRef::of(binding, validating_admission_policy_binding::spec::VALIDATION_ACTIONS);
+    let list = FieldRef::in_object(binding, validating_admission_policy_binding::spec::VALIDATION_ACTIONS);
     let actions = list.elements();
     actions.iter().for_each(|action| action.require_one_of(&["Audit", "Deny", "Warn"], &mut errors));
     let has = |name: &str| actions.iter().any(|action| action.text() == name);
@@ -32,7 +32,7 @@ pub(super) fn validate_mutating(binding: &Object) -> Vec<FieldError> {
 }
 
 fn validate_shared_fields(binding: &Object, operations: &[&str]) -> Vec<FieldError> {
-    let (spec, mut errors) = (FieldRef::of(binding, admission_policy_binding::SPEC), Vec::new());
+    let (spec, mut errors) = (FieldRef::in_object(binding, admission_policy_binding::SPEC), Vec::new());
     spec.at(spec::POLICY_NAME).require(name::dns_subdomain, &mut errors);
     validate_match_resources(&spec.at(spec::MATCH_RESOURCES), operations, &mut errors);
     if spec.has(spec::PARAM_REF) {

@@ -13,7 +13,7 @@ use crate::strategy::webhook_client;
 
 pub(super) fn validate(configuration: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let webhooks = FieldRef::of(configuration, webhook_configuration::WEBHOOKS).elements();
+    let webhooks = FieldRef::in_object(configuration, webhook_configuration::WEBHOOKS).elements();
     webhooks.iter().for_each(|webhook| validate_webhook(webhook, &mut errors));
     validate_unique(webhooks.iter().map(|webhook| webhook.at(webhook::NAME)), &mut errors);
     errors

@@ -16,7 +16,7 @@ const APPROVAL: &str = "api-approved.kubernetes.io";
 const MAX_SHORT_NAMES: usize = 256;
 
 pub(super) fn validate(object: &Object, errors: &mut Vec<FieldError>) {
-    let spec = FieldRef::of(object, crd::SPEC);
+    let spec = FieldRef::in_object(object, crd::SPEC);
     spec.at(spec::GROUP).require(group_name, errors);
     let names = spec.at(spec::NAMES);
     names.at(names::PLURAL).require_value(errors);
@@ -24,7 +24,7 @@ pub(super) fn validate(object: &Object, errors: &mut Vec<FieldError>) {
     validate_spelling(&names, errors);
     let expected_name = format!("{}.{}", names.get(names::PLURAL), spec.get(spec::GROUP));
     if object.name() != expected_name {
-        let name = FieldRef::of(object, object::metadata::NAME);
+        let name = FieldRef::in_object(object, object::metadata::NAME);
         errors.push(name.invalid(&format!("must be spec.names.plural+\".\"+spec.group: {expected_name}")));
     }
     errors.extend(missing_approval(object));

@@ -21,7 +21,7 @@ pub(super) fn record(definition: &mut Object) {
 pub(super) fn validate(definition: &Object, errors: &mut Vec<FieldError>) {
     let versions = crd::spec::VERSIONS.get(definition);
     let defined: BTreeSet<&str> = versions.filter_map(|version| version::NAME.find(version)).collect();
-    for stored in FieldRef::of(definition, crd::status::STORED_VERSIONS).elements() {
+    for stored in FieldRef::in_object(definition, crd::status::STORED_VERSIONS).elements() {
         let name = stored.text();
         if !defined.contains(name) {
             errors.push(stored.invalid(&format!(

@@ -21,7 +21,7 @@ const INVALID_SUFFIXES: [&str; 2] = ["/..", "/."];
 
 /// All violations of an Ingress.
 pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
-    let spec = FieldRef::of(object, ingress::SPEC);
+    let spec = FieldRef::in_object(object, ingress::SPEC);
     let mut errors = Vec::new();
     spec.at(ingress_spec::INGRESS_CLASS_NAME).validate(name::dns_subdomain, &mut errors);
     let rules = spec.items(ingress_spec::RULES);
@@ -50,8 +50,8 @@ pub(super) fn ingress(object: &Object) -> Vec<FieldError> {
 
 /// The deprecated annotation for the class. An existing Ingress may keep it when the field changes.
 pub(super) fn class_annotation(object: &Object) -> Vec<FieldError> {
-    let class = FieldRef::of(object, ingress::spec::INGRESS_CLASS_NAME);
-    let annotation = FieldRef::of(object, object::metadata::ANNOTATIONS).key(INGRESS_CLASS);
+    let class = FieldRef::in_object(object, ingress::spec::INGRESS_CLASS_NAME);
+    let annotation = FieldRef::in_object(object, object::metadata::ANNOTATIONS).key(INGRESS_CLASS);
     if !class.is_set() || !annotation.is_set() || annotation.text() == class.text() {
         return Vec::new();
     }

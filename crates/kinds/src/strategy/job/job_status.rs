@@ -22,12 +22,12 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     for counter in std::iter::once(status::FAILED).chain((!is_indexed(new)).then_some(status::SUCCEEDED)) {
         if counter.get(new) < counter.get(old) {
             let why = format!("cannot decrease the {} counter", counter.name());
-            errors.push(FieldRef::of(new, counter).invalid(&why));
+            errors.push(FieldRef::in_object(new, counter).invalid(&why));
         }
     }
-    let completed_at = FieldRef::of(old, status::COMPLETION_TIME);
+    let completed_at = FieldRef::in_object(old, status::COMPLETION_TIME);
     if completed_at.is_set() && condition::is_true(old, "Complete") {
-        FieldRef::of(new, status::COMPLETION_TIME).validate_immutable(&completed_at, &mut errors);
+        FieldRef::in_object(new, status::COMPLETION_TIME).validate_immutable(&completed_at, &mut errors);
     }
     errors
 }
@@ -35,12 +35,12 @@ pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
 fn find_defects(job: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
     for counter in [status::ACTIVE, status::SUCCEEDED, status::FAILED, status::READY, status::TERMINATING] {
-        FieldRef::of(job, counter).validate_not_negative(&mut errors);
+        FieldRef::in_object(job, counter).validate_not_negative(&mut errors);
     }
     for indexes in [status::COMPLETED_INDEXES, status::FAILED_INDEXES] {
         if let Err(error) = IndexSet::parse(indexes.get(job), spec::COMPLETIONS.get(job)) {
             let why = format!("error parsing {}: {error}", indexes.name());
-            errors.push(FieldRef::of(job, indexes).invalid(&why));
+            errors.push(FieldRef::in_object(job, indexes).invalid(&why));
         }
     }
     for (kind, needed) in [("Failed", "FailureTarget"), ("Complete", "SuccessCriteriaMet")] {
@@ -55,13 +55,14 @@ fn find_defects(job: &Object) -> Vec<FieldError> {
     }
     if condition::is_true(job, "Complete") != status::COMPLETION_TIME.is_set(job) {
         errors.push(
-            FieldRef::of(job, status::COMPLETION_TIME).invalid("must be set exactly when Complete=True"),
+            FieldRef::in_object(job, status::COMPLETION_TIME)
+                .invalid("must be set exactly when Complete=True"),
         );
     }
     for counter in [status::ACTIVE, status::TERMINATING] {
         if counter.get(job) > 0 && final_condition(job).is_some() {
             let why = format!("{}>0 is invalid for finished job", counter.name());
-            errors.push(FieldRef::of(job, counter).invalid(&why));
+            errors.push(FieldRef::in_object(job, counter).invalid(&why));
         }
     }
     errors

@@ -43,7 +43,8 @@ pub(super) fn validate(new: &Object, old: &Object) -> Option<FieldError> {
         without_zeros("api.core.v1.PodTemplateSpec", template.json())
     };
     let why = if is_allowed { IMMUTABLE_WHILE_SUSPENDED } else { "field is immutable" };
-    (immutable_part(new) != immutable_part(old)).then(|| FieldRef::of(new, spec::TEMPLATE).invalid(why))
+    (immutable_part(new) != immutable_part(old))
+        .then(|| FieldRef::in_object(new, spec::TEMPLATE).invalid(why))
 }
 
 fn remove_mutable_fields(template: &mut PodTemplateSpec) {

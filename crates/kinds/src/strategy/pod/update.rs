@@ -35,7 +35,7 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
 /// All violations of an update.
 pub(super) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
     let mut errors = Vec::new();
-    let (new, old) = (FieldRef::of(new, pod::SPEC), FieldRef::of(old, pod::SPEC));
+    let (new, old) = (FieldRef::in_object(new, pod::SPEC), FieldRef::in_object(old, pod::SPEC));
     for field in CONTAINER_LISTS {
         if new.get(field).len() != old.get(field).len() {
             errors.push(new.forbidden(&format!("pod updates may not add or remove {field}")));

@@ -27,7 +27,7 @@ const FORBIDDEN_FIELDS: [Field<Container, Json>; 9] = [
 
 /// All violations of a write.
 pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let list = FieldRef::of(new, pod::spec::EPHEMERAL_CONTAINERS);
+    let list = FieldRef::in_object(new, pod::spec::EPHEMERAL_CONTAINERS);
     let stored = pod::spec::EPHEMERAL_CONTAINERS.get(old);
     let mut existing: BTreeMap<_, _> = stored.map(|it| (container::NAME.get(it), it.json())).collect();
     let volumes = pod::spec::VOLUMES.get(new).map(|it| volume::NAME.get(it)).collect();

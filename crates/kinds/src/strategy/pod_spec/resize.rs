@@ -18,7 +18,7 @@ use crate::field_ref::FieldRef;
 
 /// All violations of a write.
 pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldError> {
-    let (spec, old_spec) = (FieldRef::of(new, pod::SPEC), FieldRef::of(old, pod::SPEC));
+    let (spec, old_spec) = (FieldRef::in_object(new, pod::SPEC), FieldRef::in_object(old, pod::SPEC));
     if old_spec.get(pod_spec::os::NAME) == "windows" {
         return vec![spec.forbidden("windows pods cannot be resized")];
     }
@@ -41,7 +41,7 @@ pub(in crate::strategy) fn validate(new: &Object, old: &Object) -> Vec<FieldErro
 
 /// A pod's own requests are counted instead of those of its containers, so they must cover them.
 pub(super) fn validate_pod_requests(pod: &Object, errors: &mut Vec<FieldError>) {
-    let requests = FieldRef::of(pod, pod::spec::resources::REQUESTS);
+    let requests = FieldRef::in_object(pod, pod::spec::resources::REQUESTS);
     let own = Resources::from_quantities(pod::spec::resources::REQUESTS.get(pod));
     let sum = sum_containers(pod, container_requests, Resources::add, Resources::raise_to);
     for (name, is_short) in

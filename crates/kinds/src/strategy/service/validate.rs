@@ -21,7 +21,7 @@ const NODE_PORTS: std::ops::RangeInclusive<i64> = 30_000..=32_767;
 
 /// All violations of a Service.
 pub(super) fn service(object: &Object) -> Vec<FieldError> {
-    let spec = FieldRef::of(object, service::SPEC);
+    let spec = FieldRef::in_object(object, service::SPEC);
     let mut errors = Vec::new();
     spec.at(spec::TYPE).require_choice(&mut errors);
     validate_addresses(object, &spec, &mut errors);
@@ -33,7 +33,7 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
         errors.push(timeout.invalid("must be greater than 0 and less than 86400"));
     }
     validate_policies(object, &spec, &mut errors);
-    let proxies = FieldRef::of(object, object::metadata::ANNOTATIONS).key(TRUSTED_PROXIES);
+    let proxies = FieldRef::in_object(object, object::metadata::ANNOTATIONS).key(TRUSTED_PROXIES);
     if let Err(error) = proxies.text().parse::<TrustedProxies>() {
         errors.push(proxies.invalid(&error.to_string()));
     }
