@@ -179,10 +179,10 @@ impl<'a, T: FieldType> Entries<'a, T> {
         self.map.keys().map(String::as_str)
     }
 
-    /// All entries with their values as JSON, even invalid ones.
+    /// The remaining entries with their values as JSON, even invalid ones.
     #[must_use]
     pub fn untyped(&self) -> Entries<'a, super::Json> {
-        Entries::new(self.map)
+        Entries { map: self.map, rest: self.rest.clone(), value_type: PhantomData }
     }
 }
 
