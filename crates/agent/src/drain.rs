@@ -20,12 +20,13 @@ use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::Cache;
+use xebec_model::pod;
 use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use self::requests::DrainRequests;
 use crate::clock::Clock;
 use crate::node::drain_order::{DrainOrder, DrainStage, ShutdownWindow};
-use crate::pod::api_status::{container_statuses, is_reported_running};
+use crate::pod::api_status::is_reported_running;
 use crate::pod::container_run::{has_running_containers, is_running};
 use crate::pod::machine::deletion_grace_seconds;
 use crate::pod::priority::drain_stage;
@@ -122,7 +123,7 @@ impl DrainLoop {
 
     /// Waits until the API has the exit of every container.
     async fn wait_for_statuses(&self) {
-        while self.pods.list().iter().any(|pod| container_statuses(pod).any(is_reported_running)) {
+        while self.pods.list().iter().any(|pod| pod::all_container_statuses(pod).any(is_reported_running)) {
             sleep(POLL_INTERVAL).await;
         }
     }

@@ -8,7 +8,7 @@ use xebec_api::object::Object;
 use xebec_kinds::admission::disruption;
 use xebec_model::object::metadata;
 use xebec_model::pod::{is_ready, is_terminal};
-use xebec_model::{ContainerStatus, PodTemplateSpec, condition, pod, pod_template_spec, workload};
+use xebec_model::{PodTemplateSpec, condition, pod, pod_template_spec, workload};
 
 use crate::conditions;
 use crate::hash::{Fnv, suffix};
@@ -49,11 +49,6 @@ pub(crate) fn time_until_available(pod: &Object, min_ready: Duration, now: Times
 /// Whether a pod is deleted and no longer waits for its node, so that only finalizers hold it.
 pub(crate) fn is_force_deleted(pod: &Object) -> bool {
     metadata::DELETION_GRACE_PERIOD_SECONDS.find(pod) == Some(0)
-}
-
-/// The statuses of a pod's containers, then those of its init containers.
-pub(crate) fn container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
-    pod::status::CONTAINER_STATUSES.get(pod).chain(pod::status::INIT_CONTAINER_STATUSES.get(pod))
 }
 
 /// Records why a pod is about to be deleted. Only a pod with a finalizer is worth this write: its

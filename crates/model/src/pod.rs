@@ -5,8 +5,8 @@ use xebec_api::object::Object;
 use crate::field::Field;
 pub use crate::generated::pod::*;
 use crate::{
-    Container, PodPhase, PodTemplateSpec, RestartPolicy, condition, container, container_status, cron_job,
-    pod_resource_claim, pod_resource_claim_status, pod_template, workload,
+    Container, ContainerStatus, PodPhase, PodTemplateSpec, RestartPolicy, condition, container,
+    container_status, cron_job, pod_resource_claim, pod_resource_claim_status, pod_template, workload,
 };
 
 /// The built-in PriorityClasses and their values, for components that the cluster or a node depends on.
@@ -131,6 +131,17 @@ pub fn all_containers(pod: &Object) -> impl Iterator<Item = &Container> + Clone 
 pub fn long_running_containers(pod: &Object) -> impl Iterator<Item = &Container> + Clone {
     let sidecars = spec::INIT_CONTAINERS.get(pod).filter(|container| container::is_sidecar(container));
     spec::CONTAINERS.get(pod).chain(sidecars)
+}
+
+/// The statuses of the main containers, then those of the init containers.
+pub fn regular_container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
+    status::CONTAINER_STATUSES.get(pod).chain(status::INIT_CONTAINER_STATUSES.get(pod))
+}
+
+/// The statuses of the init containers, the main containers, then the ephemeral ones.
+pub fn all_container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
+    let regular = status::INIT_CONTAINER_STATUSES.get(pod).chain(status::CONTAINER_STATUSES.get(pod));
+    regular.chain(status::EPHEMERAL_CONTAINER_STATUSES.get(pod))
 }
 
 /// The container of any type with this name.

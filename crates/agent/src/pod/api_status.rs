@@ -15,14 +15,9 @@ pub(super) const STATUS_LISTS: [Field<PodStatus, List<ContainerStatus>>; 3] = [
     pod_status::EPHEMERAL_CONTAINER_STATUSES,
 ];
 
-/// The container statuses that the API has.
-pub(crate) fn container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
-    STATUS_LISTS.into_iter().flat_map(|list| list.get(pod::STATUS.get(pod)))
-}
-
 /// The status that the API has for a container.
 pub(super) fn find_status<'a>(pod: &'a Object, name: &str) -> Option<&'a ContainerStatus> {
-    container_statuses(pod).find(|status| container_status::NAME.get(status) == name)
+    pod::all_container_statuses(pod).find(|status| container_status::NAME.get(status) == name)
 }
 
 /// The exit code of a terminated state.
@@ -44,12 +39,12 @@ pub(crate) fn container_id(uid: &str, run: &str) -> String {
 /// from it, so that the pod stays ready.
 pub(super) fn reported_running<'a>(pod: &'a Object, uid: &str, run: &str) -> Option<&'a ContainerStatus> {
     let id = container_id(uid, run);
-    container_statuses(pod)
+    pod::all_container_statuses(pod)
         .find(|status| is_reported_running(status) && container_status::CONTAINER_ID.get(status) == id)
 }
 
 /// Whether the API has the pod's final phase and shows no container as running. Before that, the sandbox must
 /// stay: after a restart of the agent it is the only source of the exit codes.
 pub(crate) fn is_final_status_stored(pod: &Object) -> bool {
-    pod::is_terminal(pod) && !container_statuses(pod).any(is_reported_running)
+    pod::is_terminal(pod) && !pod::all_container_statuses(pod).any(is_reported_running)
 }

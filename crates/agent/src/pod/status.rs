@@ -16,7 +16,6 @@ use xebec_model::{PodPhase, PodStatus, object, owner_reference, pod, pod_status,
 use self::container::{ContainerSummary, container_status, ephemeral_status};
 use self::input::StatusInput;
 pub(crate) use self::merge::merge_if_changed;
-use super::api_status::container_statuses;
 
 /// The limit for a message that quotes a pod or its output, in its status, a queue or the log.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 2048;
@@ -81,7 +80,7 @@ fn is_stateful(input: &StatusInput<'_>) -> bool {
 fn has_started(input: &StatusInput<'_>) -> bool {
     input.sandbox.is_some()
         || !input.history.newest_attempts.is_empty()
-        || container_statuses(input.pod).next().is_some()
+        || pod::all_container_statuses(input.pod).next().is_some()
 }
 
 /// A pod's name in messages of Kubernetes: `NAME_NAMESPACE(UID)`.

@@ -10,7 +10,7 @@ use super::backoff::time_after;
 use super::history::PodHistory;
 use super::plan::{KILL_RETRY_INTERVAL, PodPlan, PodStep};
 use super::restart_policy::matching_action;
-use crate::pod::api_status::{container_id, container_statuses};
+use crate::pod::api_status::container_id;
 use crate::pod::container_run::{exit_code, is_running, newest_run};
 
 const RESTART_ALL_ACTION: &str = "RestartAllContainers";
@@ -64,7 +64,8 @@ impl PodHistory {
 
 fn is_reported_restarting(pod: &Object, sandbox: &Sandbox, run: &ContainerState) -> bool {
     let id = container_id(&sandbox.pod_uid, &run.id);
-    let status = container_statuses(pod).find(|status| container_status::CONTAINER_ID.get(status) == id);
+    let status =
+        pod::all_container_statuses(pod).find(|status| container_status::CONTAINER_ID.get(status) == id);
     status.is_some_and(|status| container_status::state::waiting::REASON.get(status) == RESTARTING_REASON)
 }
 

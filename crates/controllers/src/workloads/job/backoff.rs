@@ -2,14 +2,14 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_model::container_status;
 use xebec_model::object::metadata;
+use xebec_model::{container_status, pod};
 
 use super::add_seconds;
 use super::indexed_pods::IndexFailures;
 use super::job_pod::{JobPod, PodOutcome};
+use crate::conditions;
 use crate::workloads::count;
-use crate::{conditions, pods};
 
 /// The delay after one failure. It doubles with each further one.
 const MIN_DELAY_SECONDS: i64 = 10;
@@ -35,7 +35,7 @@ fn delay_seconds(failures: i64) -> Option<i64> {
 }
 
 fn end_time(pod: &Object) -> Option<Timestamp> {
-    let last_exit = pods::container_statuses(pod)
+    let last_exit = pod::regular_container_statuses(pod)
         .filter_map(|status| container_status::state::terminated::FINISHED_AT.find(status))
         .max();
     last_exit

@@ -3,11 +3,9 @@
 use xebec_api::object::Object;
 use xebec_model::job::spec;
 use xebec_model::{
-    ConditionStatus, PodFailureAction, PodFailurePolicyRule, condition, container_status,
+    ConditionStatus, PodFailureAction, PodFailurePolicyRule, condition, container_status, pod,
     pod_failure_policy_on_pod_conditions_pattern as pattern, pod_failure_policy_rule as rule,
 };
-
-use crate::pods;
 
 /// The effect of a pod's failure.
 #[derive(PartialEq, Eq)]
@@ -34,7 +32,7 @@ pub(super) fn find_action(job: &Object, pod: &Object) -> FailureAction {
 }
 
 fn match_exit_code(rule: &PodFailurePolicyRule, pod: &Object) -> Option<String> {
-    pods::container_statuses(pod).find_map(|status| {
+    pod::regular_container_statuses(pod).find_map(|status| {
         let (name, code) =
             (container_status::NAME.get(status), container_status::state::terminated::EXIT_CODE.get(status));
         let operator = if rule::on_exit_codes::VALUES.get(rule).contains(code) { "In" } else { "NotIn" };

@@ -5,7 +5,7 @@ use xebec_api::object::Object;
 use xebec_kinds::batch::IndexSet;
 use xebec_model::ConditionStatus::True;
 use xebec_model::job::{spec, status};
-use xebec_model::{RestartPolicy, SuccessPolicyRule, condition, container_status, success_policy_rule};
+use xebec_model::{RestartPolicy, SuccessPolicyRule, condition, container_status, pod, success_policy_rule};
 
 use super::add_seconds;
 use super::failure_policy::FailureAction;
@@ -13,7 +13,6 @@ use super::indexed_pods::is_indexed;
 use super::job_pod::PodOutcome;
 use super::progress::JobProgress;
 use crate::conditions::NewCondition;
-use crate::pods;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum JobOutcome {
@@ -96,7 +95,7 @@ fn find_failure<'a>(progress: &JobProgress<'a>, now: Timestamp) -> Option<JobVer
 /// Failed pods and restarts in place are each compared with the limit.
 fn exceeds_backoff_limit(progress: &JobProgress<'_>) -> bool {
     let Some(limit) = spec::BACKOFF_LIMIT.find(progress.job) else { return false };
-    let statuses = progress.active().flat_map(|pod| pods::container_statuses(pod.object));
+    let statuses = progress.active().flat_map(|pod| pod::regular_container_statuses(pod.object));
     let restarts: i64 = statuses.map(|status| container_status::RESTART_COUNT.get(status)).sum();
     progress.failed > limit
         || (spec::template::spec::RESTART_POLICY.is(progress.job, RestartPolicy::OnFailure)
