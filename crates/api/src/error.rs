@@ -190,6 +190,11 @@ pub struct ApiError {
     pub details: serde_json::Map<String, Value>,
 }
 
+/// The error for a malformed request.
+pub fn bad_request(message: impl Into<String>) -> ApiError {
+    ApiError::new(Reason::BadRequest, message)
+}
+
 impl ApiError {
     /// An error without details.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {

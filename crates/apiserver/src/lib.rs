@@ -65,7 +65,7 @@ pub use request::{
     Binding, DeleteOptions, ListOptions, Page, Patch, Propagation, Verb, WatchEvent, WatchKind, WatchOptions,
     WatchStream,
 };
-pub(crate) use request::{EventBatches, StoredEvent, bad_request};
+pub(crate) use request::{EventBatches, StoredEvent};
 pub use server::ApiServer;
 pub use settings::pod_security_defaults::PodSecurityDefaults;
 pub use settings::{AddressRange, AddressRangeError, ApiServerSettings, ServiceRange, ServiceRangeError};

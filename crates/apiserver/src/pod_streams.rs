@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use tonic::transport::Channel;
 use tonic::{Response, Status, Streaming};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::PodPhase;
 use xebec_model::pod::{node_name, phase};
@@ -23,7 +23,7 @@ use xebec_rpc::error::from_status;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 
-use crate::{ApiServer, Outbound, RequestContext, bad_request};
+use crate::{ApiServer, Outbound, RequestContext};
 
 use permission::{input_until, responses_until, watch_permission};
 pub(crate) use pod::check_stream;

@@ -7,7 +7,7 @@ pub(crate) mod target;
 use std::time::Duration;
 
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_state::ObjectEntry;
 
@@ -220,9 +220,4 @@ pub struct Binding {
     pub uid: String,
     /// The node that the pod is bound to.
     pub node: String,
-}
-
-/// The error for a malformed request.
-pub(crate) fn bad_request(message: impl Into<String>) -> ApiError {
-    ApiError::new(Reason::BadRequest, message)
 }

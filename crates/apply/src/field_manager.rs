@@ -4,7 +4,7 @@ mod last_applied;
 mod schemaless_entries;
 
 use serde_json::json;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 
@@ -126,7 +126,7 @@ impl<'a> FieldManager<'a> {
 fn check_configuration(write: &ManagedWrite<'_>, configuration: &Object) -> Result<(), ApiError> {
     if MANAGED_FIELDS.is_set(configuration) {
         let message = "metadata.managedFields must be nil: remove it from the configuration";
-        return Err(ApiError::new(Reason::BadRequest, message));
+        return Err(bad_request(message));
     }
     validation::check(&write.schema, configuration.as_map(), AtomicValues::Allowed).map_err(|problems| {
         let (namespace, name, kind) = (configuration.namespace(), configuration.name(), configuration.kind());

@@ -1,6 +1,6 @@
 //! Field selectors, such as `metadata.name=web,status.phase!=Running`.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_model::field::Field;
 
@@ -96,7 +96,7 @@ impl FieldSelector {
 
 fn malformed(text: &str) -> ApiError {
     let message = format!("field selector {text:?}: write field=value or field!=value, joined by commas");
-    ApiError::new(Reason::BadRequest, message)
+    bad_request(message)
 }
 
 fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, ApiError> {
@@ -108,7 +108,7 @@ fn field_value(row: &Resource, object: &Object, field: &str) -> Result<String, A
     value.ok_or_else(|| {
         let message =
             format!("field label not supported: {field}: {} cannot be selected by it", row.plural());
-        ApiError::new(Reason::BadRequest, message)
+        bad_request(message)
     })
 }
 

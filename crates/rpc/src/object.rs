@@ -3,7 +3,7 @@
 
 use prost_types::{ListValue, Struct, Value as ProtoValue, value::Kind};
 use serde_json::{Map, Number, Value};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 
 use crate::encoded_struct::EncodedStruct;
@@ -48,12 +48,8 @@ pub fn decode_value(object: Option<v1::Object>) -> Result<Value, ApiError> {
             Ok(fields) => Ok(Value::Object(from_struct(fields))),
             Err(error) => Err(bad_request(format!("object.struct: {error}"))),
         },
-        None => Err(bad_request("object: required, as `struct` or as `json`".into())),
+        None => Err(bad_request("object: required, as `struct` or as `json`")),
     }
-}
-
-fn bad_request(message: String) -> ApiError {
-    ApiError::new(Reason::BadRequest, message)
 }
 
 fn to_struct(map: &Map<String, Value>) -> Struct {

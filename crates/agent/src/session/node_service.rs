@@ -13,7 +13,7 @@ use std::sync::Arc;
 use futures::stream::BoxStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::error::to_status;
 use xebec_rpc::node::v1::node_server::Node;
 use xebec_rpc::v1;
@@ -45,7 +45,7 @@ impl NodeService {
             .into_iter()
             .filter(|sandbox| pod.matches(sandbox))
             .max_by_key(|sandbox| (sandbox.pod_uid == pod.uid, sandbox.alive));
-        found.ok_or_else(|| bad_request(format!("pod {:?} has not started on this node yet", pod.name)))
+        found.ok_or_else(|| invalid_argument(format!("pod {:?} has not started on this node yet", pod.name)))
     }
 
     /// The UID of a pod, and the ID of the current run of its container.
@@ -57,7 +57,7 @@ impl NodeService {
         let sandbox = self.sandbox(pod).await?;
         let container = resolve_container(&sandbox, container)?;
         let run = active_run(Some(&sandbox), &container);
-        let state = run.ok_or_else(|| bad_request(format!("container {container:?} is not running")))?;
+        let state = run.ok_or_else(|| invalid_argument(format!("container {container:?} is not running")))?;
         Ok((sandbox.pod_uid.clone(), state.id.clone()))
     }
 }
@@ -88,14 +88,14 @@ fn resolve_container(sandbox: &Sandbox, requested: &str) -> Result<String, Statu
     match names.as_slice() {
         _ if names.contains(&requested) => Ok(requested.to_owned()),
         [only] if requested.is_empty() => Ok((*only).to_owned()),
-        [] => Err(bad_request("no container of the pod has started yet".to_owned())),
-        _ if requested.is_empty() => Err(bad_request(format!("container: choose one of {names:?}"))),
-        _ => Err(bad_request(format!("container {requested:?} has not started: the pod has {names:?}"))),
+        [] => Err(invalid_argument("no container of the pod has started yet".to_owned())),
+        _ if requested.is_empty() => Err(invalid_argument(format!("container: choose one of {names:?}"))),
+        _ => Err(invalid_argument(format!("container {requested:?} has not started: the pod has {names:?}"))),
     }
 }
 
-fn bad_request(message: String) -> Status {
-    to_status(&ApiError::new(Reason::BadRequest, message))
+fn invalid_argument(message: String) -> Status {
+    to_status(&bad_request(message))
 }
 
 /// Converts an error of the runtime: a bad request, or an internal error.

@@ -4,13 +4,13 @@
 use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_model::config_map::DATA;
 use xebec_state::Key;
 
+use crate::User;
 use crate::outbound::ClientCredentials;
-use crate::{User, bad_request};
 
 const CONFIG_MAP_NAMESPACE: &str = "kube-system";
 const CONFIG_MAP_NAME: &str = "extension-apiserver-authentication";

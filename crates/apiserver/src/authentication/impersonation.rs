@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use http::{HeaderMap, HeaderName};
 use percent_encoding::percent_decode_str;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 
 use crate::authentication::node_key::NODE_KEY;
 use crate::authentication::{account_groups, account_name};
 use crate::pipeline::AccessControl;
-use crate::{AUTHENTICATED_GROUP, AccessRequest, RequestContext, User, bad_request};
+use crate::{AUTHENTICATED_GROUP, AccessRequest, RequestContext, User};
 
 const EXTRA_PREFIX: &str = "impersonate-extra-";
 const AUTHENTICATION_API: &str = "authentication.k8s.io";

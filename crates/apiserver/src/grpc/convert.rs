@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message as _;
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 use xebec_rpc::object;
@@ -20,7 +20,7 @@ use crate::store::{codec, stored_json};
 use crate::watch_hub::shared_results::SharedResults;
 use crate::{
     ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, StoredEvent, Target,
-    WatchEvent, WatchKind, WatchOptions, bad_request, long_work,
+    WatchEvent, WatchKind, WatchOptions, long_work,
 };
 
 /// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory. It is

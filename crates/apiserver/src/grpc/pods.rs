@@ -6,12 +6,12 @@ use std::sync::Arc;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1::{self, attach_request, exec_request, port_forward_request};
 
 use super::identity::authenticate;
-use crate::{ApiServer, RequestContext, bad_request, pod_streams};
+use crate::{ApiServer, RequestContext, pod_streams};
 
 /// The service `xebec.v1.Pods`.
 #[derive(Clone)]

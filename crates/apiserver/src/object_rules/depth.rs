@@ -6,10 +6,8 @@
 //! levels deep.
 
 use serde_json::Value;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
-
-use crate::bad_request;
 
 /// The maximum number of nested lists and maps, including the object's own map.
 pub(crate) const MAX_LEVELS: usize = 100;

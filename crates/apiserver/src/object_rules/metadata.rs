@@ -2,16 +2,16 @@
 //! that an update cannot change, when `generation` increases, and when a terminating object is
 //! removed.
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::name::generated;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::namespace;
 use xebec_model::object::{self, metadata};
 
+use crate::Target;
 use crate::clock::{IdGenerator, suffix};
 use crate::pipeline::AdmissionContext;
-use crate::{Target, bad_request};
 
 /// Fields that the server sets and that updates preserve.
 const SYSTEM_FIELDS: [Field<Object, Json>; 6] = [

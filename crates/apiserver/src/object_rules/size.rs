@@ -4,12 +4,11 @@
 //! those run, and the bytes again afterwards. A stored object that exceeds a limit may be changed in
 //! every way that does not enlarge it.
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::json_size::{ListItems, text_bytes};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 
-use crate::bad_request;
 use crate::pipeline::AdmissionContext;
 
 /// The maximum size of an object as JSON, as in Kubernetes.

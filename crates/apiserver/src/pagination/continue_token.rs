@@ -8,9 +8,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use xebec_api::error::{ApiError, Reason};
-
-use crate::bad_request;
+use xebec_api::error::{ApiError, Reason, bad_request};
 
 /// How long the tokens of a list are valid after its first page.
 pub(super) const LIFETIME: SignedDuration = SignedDuration::from_mins(5);

@@ -2,7 +2,7 @@
 //! not nested too deeply, and that the kind has all of its fields.
 
 use serde_json::json;
-use xebec_api::error::{ApiError, FieldError};
+use xebec_api::error::{ApiError, FieldError, bad_request};
 use xebec_api::object::Object;
 use xebec_kinds::decoding;
 use xebec_kinds::resource::Resource;
@@ -10,7 +10,7 @@ use xebec_model::object;
 use xebec_model::object::metadata::{GENERATE_NAME, NAME, NAMESPACE, RESOURCE_VERSION, UID};
 
 use crate::object_rules::depth;
-use crate::{FieldValidation, RequestContext, Target, bad_request};
+use crate::{FieldValidation, RequestContext, Target};
 
 /// The kind of request body. Unknown fields make a complete object a `BadRequest`, and the result of a
 /// patch `Invalid`.

@@ -1,14 +1,14 @@
 //! Finds the pod and container of a stream and authorizes the user.
 
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::field::{Field, List};
 use xebec_model::pod::{self, spec, status};
 use xebec_model::{Container, ContainerState, container, container_state, container_status};
 
 use super::agent_client;
-use crate::{AccessRequest, ApiServer, RequestContext, Target, bad_request};
+use crate::{AccessRequest, ApiServer, RequestContext, Target};
 
 /// The verb that exec, attach and port-forward require. A WebSocket starts with a GET request, but the
 /// permission to read must not allow running commands.

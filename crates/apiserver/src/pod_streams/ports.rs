@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::stream::BoxStream;
 use tonic::transport::Channel;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_rpc::node::v1::node_client::NodeClient;
 use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
@@ -11,7 +11,7 @@ use xebec_rpc::v1::{self, port_forward_request, port_forward_response};
 use super::permission::{PermissionLost, input_until, responses_until};
 use super::requests::RequestStream;
 use super::{first_response, messages};
-use crate::{RequestContext, bad_request};
+use crate::RequestContext;
 
 /// The responses from a port; the first one is `connected`.
 pub type PortResponseStream = BoxStream<'static, Result<port_forward_response::Message, ApiError>>;

@@ -1,10 +1,10 @@
 //! Delete options in request bodies, and the errors for invalid options.
 
-use xebec_api::error::{ApiError, FieldError};
+use xebec_api::error::{ApiError, FieldError, bad_request};
 use xebec_model::delete_options::{self, preconditions};
 use xebec_model::field::{Field, FieldType};
 
-use crate::{DeleteOptions, Propagation, bad_request};
+use crate::{DeleteOptions, Propagation};
 
 /// The maximum length of a field manager, which is stored with every object that it writes.
 pub(crate) const MAX_MANAGER_BYTES: usize = 128;

@@ -3,15 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_kinds::resource_table;
 use xebec_state::Key;
-
-use crate::bad_request;
 
 /// A resource, with the namespace, name and subresource of a request.
 #[derive(Clone)]

@@ -10,7 +10,7 @@ use http::HeaderMap;
 use http::header::CONTENT_TYPE;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_files::text_file;
 use xebec_kinds::resource::Resource;
@@ -19,7 +19,6 @@ use xebec_schema::schema_table;
 use xebec_schema::text_format::yaml::YamlError;
 use xebec_schema::text_format::{ParsedValue, json, yaml};
 
-use crate::bad_request;
 use crate::pipeline::received_body::LARGE_BYTES;
 /// The maximum time for receiving a body.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -14,12 +14,12 @@ use http::header::{AUTHORIZATION, CONNECTION, COOKIE, HOST, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 
 use self::revocable_body::RevocableBody;
 use super::websocket_token;
 use crate::outbound::{ConnectionPool, Destination};
-use crate::{ApiServer, RequestContext, bad_request};
+use crate::{ApiServer, RequestContext};
 
 /// Headers that describe one connection (RFC 9110, section 7.6.1).
 const HOP_BY_HOP: [&str; 9] = [

@@ -12,14 +12,14 @@ use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
 use serde_json::Value;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_model::{list, object};
 
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use super::{Reply, RestApi, no_such_resource, resources};
+use crate::RequestContext;
 use crate::resource_usage::usage_lists::{VERSION, node_metrics_list, pod_metrics_list};
-use crate::{RequestContext, bad_request};
 
 pub(super) fn routes() -> Router<Arc<RestApi>> {
     Router::new().route("/apis/metrics.k8s.io/v1beta1/{*rest}", get(serve))

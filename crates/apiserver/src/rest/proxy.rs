@@ -15,7 +15,7 @@ use http::header::{ACCEPT_ENCODING, HOST, LOCATION};
 use http::{HeaderName, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_model::{container, container_port, pod};
 
@@ -24,7 +24,7 @@ use super::{Reply, RestApi};
 use crate::outbound::{
     ClientCredentials, ConnectionPool, Destination, Outbound, ServerTrust, ServiceReference,
 };
-use crate::{AccessRequest, ApiServer, RequestContext, Target, bad_request};
+use crate::{AccessRequest, ApiServer, RequestContext, Target};
 use link_rewriter::LinkRewriter;
 use proxy_path::ProxyAddress;
 pub(super) use proxy_path::ProxyPath;

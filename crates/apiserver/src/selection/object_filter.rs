@@ -1,12 +1,12 @@
 //! The target and selectors of a list or watch, evaluated on stored JSON.
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::{ObjectEntry, json_scan};
 
+use crate::Target;
 use crate::store::codec;
-use crate::{Target, bad_request};
 
 /// The maximum length of both selectors together. A URL has no room for more.
 const MAX_SELECTOR_BYTES: usize = 64 << 10;

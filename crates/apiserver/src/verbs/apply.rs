@@ -3,7 +3,7 @@
 //! The merge happens in the version of the request. Its result then takes the way of any create or
 //! update. An apply is authorized as a patch, and also as a create if it is one.
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_apply::WriteScope;
 use xebec_model::object::METADATA;
@@ -19,7 +19,7 @@ use crate::pipeline::{
     AccessControl, AdmissionContext, ReceivedBody, Selectors, WriteDecision, WriteRequest,
 };
 use crate::request::option_parsing;
-use crate::{ApiServer, RequestContext, Target, Verb, bad_request};
+use crate::{ApiServer, RequestContext, Target, Verb};
 
 /// The result of an apply.
 pub(crate) struct AppliedObject {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch::error::RecvError;
-use xebec_api::error::{ApiError, FieldError, Reason};
+use xebec_api::error::{ApiError, FieldError, Reason, bad_request};
 use xebec_state::{ObjectEntry, State};
 
 use super::method_not_allowed;
@@ -13,7 +13,7 @@ use crate::pagination::expiry_marker;
 use crate::pipeline::Selectors;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::object_scan::ObjectScan;
-use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb, bad_request};
+use crate::{ApiServer, ListOptions, Page, RequestContext, Target, Verb};
 
 /// How long a read waits for a revision that this master has not applied yet.
 const REVISION_TIMEOUT: Duration = Duration::from_secs(3);

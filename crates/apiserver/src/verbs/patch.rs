@@ -10,7 +10,7 @@ use std::borrow::Borrow;
 use std::future::ready;
 
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::object;
 use xebec_schema::{schema_table, strategic_merge};
@@ -19,7 +19,7 @@ use super::{read_converted, scale, stored_form, update};
 use crate::object_rules::managed_fields::FieldOwners;
 use crate::pipeline::decode::BodyKind;
 use crate::pipeline::{ReceivedBody, Selectors, WriteRequest};
-use crate::{ApiServer, Patch, RequestContext, Target, Verb, bad_request};
+use crate::{ApiServer, Patch, RequestContext, Target, Verb};
 
 const NO_STRATEGIC_MERGE: &str = "this kind supports only merge and JSON patches, and server-side apply";
 

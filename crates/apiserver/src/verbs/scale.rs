@@ -2,13 +2,13 @@
 //! custom kinds whose definition names the fields.
 
 use serde_json::json;
-use xebec_api::error::{ApiError, FieldError};
+use xebec_api::error::{ApiError, FieldError, bad_request};
 use xebec_api::object::Object;
 use xebec_kinds::resource::Resource;
 pub(super) use xebec_kinds::scale::{from_object, replicas_path};
 use xebec_model::scale::spec::REPLICAS;
 
-use crate::{Target, bad_request};
+use crate::Target;
 
 /// Validates the body of a scale request and sets its name.
 pub(super) fn check(scale: &mut Object, target: &Target) -> Result<(), ApiError> {

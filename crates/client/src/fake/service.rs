@@ -7,7 +7,7 @@ use futures::Stream;
 use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
@@ -75,11 +75,11 @@ impl FakeResources {
         labels: &str,
         fields: &str,
     ) -> Result<Vec<Object>, Status> {
-        let bad_request = |message: String| to_status(&ApiError::new(Reason::BadRequest, message));
-        let labels = LabelSelector::parse(labels).map_err(|error| bad_request(error.to_string()))?;
+        let refuse = |message: String| to_status(&bad_request(message));
+        let labels = LabelSelector::parse(labels).map_err(|error| refuse(error.to_string()))?;
         let fields = FieldSelector::parse(fields).map_err(|error| to_status(&error))?;
         let row = resource_table::find(&target.group, &target.resource)
-            .ok_or_else(|| bad_request("no such kind".into()))?;
+            .ok_or_else(|| refuse("no such kind".into()))?;
         let mut matching = Vec::new();
         for object in objects {
             if labels.matches(&object) && fields.matches(row, &object).map_err(|error| to_status(&error))? {

@@ -2,7 +2,7 @@
 //! is bound to ([`xebec_apiserver::node_key`]). A name without a Node is free for any host with a join
 //! token.
 
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_apiserver::User;
 use xebec_apiserver::node_key::{bound_to, key_mismatch_message, proven_by};
@@ -56,7 +56,7 @@ pub(crate) fn check_renewal(
     let name = claim.name;
     if current_key != Some(claim.key) {
         let why = format!("node {name:?}: renewal cannot change the key: send a CSR for the current key");
-        return Err(ApiError::new(Reason::BadRequest, why));
+        return Err(bad_request(why));
     }
     let Some(node) = node else {
         let why = format!(

@@ -6,7 +6,7 @@ mod members;
 use std::sync::Arc;
 
 use tonic::{Request, Response, Status};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
 use xebec_raft::{FeatureLevel, MemberStatus, ProposeError};
@@ -185,7 +185,6 @@ impl MasterContext {
     async fn join_master(&self, request: v1::JoinMasterRequest) -> Result<v1::JoinMasterResponse, ApiError> {
         let now = self.now();
         let token = self.check_token(&request.token, TokenUse::Master, now).await?;
-        let bad_request = |why: String| ApiError::new(Reason::BadRequest, why);
         xebec_api::name::dns_label(&request.name)
             .map_err(|why| bad_request(format!("name = {:?}: {why}", request.name)))?;
         FeatureLevel::from_state(&self.node.state())

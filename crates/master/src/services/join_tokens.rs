@@ -2,7 +2,7 @@
 //! token format is in [`crate::tokens`].
 
 use jiff::Timestamp;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::clock::rfc3339;
 use xebec_rpc::v1;
 use xebec_rpc::v1::create_token_request::Use as ProtoUse;
@@ -31,7 +31,7 @@ impl MasterContext {
         };
         if request.uses > MAX_USES {
             let why = format!("uses = {}: must be at most {MAX_USES}, or 0 for unlimited", request.uses);
-            return Err(ApiError::new(Reason::BadRequest, why));
+            return Err(bad_request(why));
         }
         let uses = Some(request.uses).filter(|uses| *uses > 0);
         let seconds = if request.ttl_seconds == 0 { DEFAULT_TTL_SECONDS } else { request.ttl_seconds };

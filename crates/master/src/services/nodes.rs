@@ -8,7 +8,7 @@ use futures::stream::BoxStream;
 use serde_json::json;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_apiserver::grpc::authenticate;
 use xebec_apiserver::node_key::{self, NODE_KEY};
@@ -238,10 +238,6 @@ impl MasterContext {
         let masters = v1::Masters { client_addresses: self.master_addresses(), pod_cidr };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }
-}
-
-fn bad_request(why: String) -> ApiError {
-    ApiError::new(Reason::BadRequest, why)
 }
 
 fn context() -> RequestContext {

@@ -6,7 +6,7 @@ use tonic::{Status, Streaming};
 use xebec_rpc::v1::{self, attach_request, exec_request, exec_response};
 use xebec_runtime::{ExecEvent, ExecHandle, ExecInput, ExecOptions, TerminalSize};
 
-use super::{NodeService, PodRef, ResponseStream, bad_request, runtime_status};
+use super::{NodeService, PodRef, ResponseStream, invalid_argument, runtime_status};
 
 impl NodeService {
     pub(super) async fn start_exec(
@@ -15,7 +15,7 @@ impl NodeService {
     ) -> Result<ResponseStream<v1::ExecResponse>, Status> {
         let first = requests.message().await?.and_then(|request| request.message);
         let Some(exec_request::Message::Start(start)) = first else {
-            return Err(bad_request("the first exec message must be `start`".to_owned()));
+            return Err(invalid_argument("the first exec message must be `start`".to_owned()));
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;
@@ -32,7 +32,7 @@ impl NodeService {
     ) -> Result<ResponseStream<v1::ExecResponse>, Status> {
         let first = requests.message().await?.and_then(|request| request.message);
         let Some(attach_request::Message::Start(start)) = first else {
-            return Err(bad_request("the first attach message must be `start`".to_owned()));
+            return Err(invalid_argument("the first attach message must be `start`".to_owned()));
         };
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let (pod_uid, run) = self.find_running_container(pod, &start.container).await?;

@@ -11,7 +11,7 @@ use tonic::Status;
 use xebec_rpc::v1;
 use xebec_runtime::Runtime;
 
-use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, bad_request, resolve_container};
+use super::{NodeService, PodRef, ResponseStream, STREAM_BUFFER, invalid_argument, resolve_container};
 use crate::logs;
 use crate::pod::container_run::{is_running, run_id};
 
@@ -26,7 +26,7 @@ impl NodeService {
         let folder = self.data_dir.container_logs(&sandbox.pod_uid, &container);
         let path = logs::find_run_log(&folder, request.previous).ok_or_else(|| {
             let subject = if request.previous { "previous terminated container" } else { "log of container" };
-            bad_request(format!("{subject} {container:?} in pod {:?} not found", request.pod))
+            invalid_argument(format!("{subject} {container:?} in pod {:?} not found", request.pod))
         })?;
         let options = logs::LogOptions {
             follow: request.follow && !request.previous,
@@ -56,7 +56,7 @@ impl NodeService {
         }
         let parsed = request.since_time.parse();
         parsed.map(Some).map_err(|_| {
-            bad_request(format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time))
+            invalid_argument(format!("sinceTime: {:?} is not an RFC 3339 timestamp", request.since_time))
         })
     }
 }

@@ -15,7 +15,7 @@ use xebec_rpc::v1::port_forward_request::{Message as Incoming, Start};
 use xebec_rpc::v1::port_forward_response::Message as Outgoing;
 use xebec_rpc::v1::{PortForwardRequest, PortForwardResponse};
 
-use super::{NodeService, PodRef, ResponseStream, bad_request, runtime_status};
+use super::{NodeService, PodRef, ResponseStream, invalid_argument, runtime_status};
 
 /// The size of a read from the pod.
 const CHUNK_BYTES: usize = 64 << 10;
@@ -31,7 +31,7 @@ impl NodeService {
     ) -> Result<ResponseStream<PortForwardResponse>, Status> {
         let first = requests.message().await?.and_then(|request| request.message);
         let Some(Incoming::Start(start)) = first else {
-            return Err(bad_request("the first port-forward message must be `start`".to_owned()));
+            return Err(invalid_argument("the first port-forward message must be `start`".to_owned()));
         };
         let permit = self.quota.acquire_connection(&start.namespace)?;
         let (reader, writer) = self.connect(&start).await?.into_split();
@@ -44,20 +44,21 @@ impl NodeService {
 
     async fn connect(&self, start: &Start) -> Result<TcpStream, Status> {
         let port = u16::try_from(start.port).ok().filter(|port| *port > 0);
-        let port =
-            port.ok_or_else(|| bad_request(format!("port: {} must be between 1 and 65535", start.port)))?;
+        let port = port
+            .ok_or_else(|| invalid_argument(format!("port: {} must be between 1 and 65535", start.port)))?;
         let ip = (!start.ip.is_empty()).then(|| start.ip.parse::<IpAddr>()).transpose();
-        let ip = ip.map_err(|_| bad_request(format!("ip: {:?} must be an IP address", start.ip)))?;
+        let ip = ip.map_err(|_| invalid_argument(format!("ip: {:?} must be an IP address", start.ip)))?;
         if let Some(ip) = ip.filter(|_| start.pod.is_empty()) {
             let stream = TcpStream::connect((ip, port)).await;
-            return stream
-                .map_err(|error| bad_request(format!("connecting to port {port} of the node: {error}")));
+            return stream.map_err(|error| {
+                invalid_argument(format!("connecting to port {port} of the node: {error}"))
+            });
         }
         let pod = PodRef { namespace: &start.namespace, name: &start.pod, uid: &start.pod_uid };
         let sandbox = self.sandbox(pod).await?;
         // A pod on the host's network has no addresses of its own.
         if let Some(ip) = ip.filter(|ip| !sandbox.ips.is_empty() && !sandbox.ips.contains(ip)) {
-            return Err(bad_request(format!("pod {:?} does not have the address {ip}", start.pod)));
+            return Err(invalid_argument(format!("pod {:?} does not have the address {ip}", start.pod)));
         }
         self.runtime.connect(&sandbox.pod_uid, ip, port).await.map_err(|error| runtime_status(&error))
     }

@@ -5,7 +5,7 @@ use futures::StreamExt;
 use tokio::sync::OwnedSemaphorePermit;
 use tonic::Status;
 
-use super::{ResponseStream, bad_request};
+use super::{ResponseStream, invalid_argument};
 use crate::keyed_slots::KeyedSlots;
 
 /// The limit for `logs`, `exec` and `attach`.
@@ -40,7 +40,7 @@ fn take_slot<const COUNT: usize>(
     noun: &str,
 ) -> Result<StreamPermit, Status> {
     slots.semaphore(namespace).try_acquire_owned().map(StreamPermit).map_err(|_| {
-        bad_request(format!("namespace {namespace:?} has {COUNT} open {noun} on this node: close some"))
+        invalid_argument(format!("namespace {namespace:?} has {COUNT} open {noun} on this node: close some"))
     })
 }
 

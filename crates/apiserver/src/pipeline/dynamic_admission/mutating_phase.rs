@@ -3,15 +3,15 @@
 use futures::future::BoxFuture;
 use serde_json::{Value, json};
 use xebec_admission::{Mutation, ObjectPatch, Policy, PolicyBinding, PolicyDenial, ReinvocationTracker};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
 use xebec_model::object;
 
 use super::DynamicAdmission;
 use super::request_objects::RequestObjects;
 use super::webhook_call::{CallPhase, WebhookCall, internal_error};
+use crate::FieldValidation;
 use crate::verbs::json_patch_operations;
-use crate::{FieldValidation, bad_request};
 
 /// Repeats the server's own stages on an object that a round has changed.
 type RepeatedStages<'a> = &'a (dyn Fn(&mut Object) -> Result<(), ApiError> + Sync);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_admission::RequestView;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_api::object::Object;
 use xebec_apply::MergeSchema;
 use xebec_model::field::{Field, Json};
@@ -17,7 +17,7 @@ use super::DynamicAdmission;
 use crate::object_rules::{managed_fields, metadata};
 use crate::pipeline::decode::{self, BodyKind};
 use crate::pipeline::defaulting;
-use crate::{FieldValidation, RequestContext, Target, bad_request};
+use crate::{FieldValidation, RequestContext, Target};
 
 /// Kubernetes sets these after mutating admission. Webhooks recognize a new object by their absence.
 const FIELDS_SET_AFTER_MUTATION: [Field<Object, Json>; 3] =

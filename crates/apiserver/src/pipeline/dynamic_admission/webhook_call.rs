@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use serde_json::Value;
 use xebec_admission::{RequestView, Webhook};
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 
 use super::DynamicAdmission;
 use super::configuration::WebhookEndpoint;
 use super::request_objects::RequestObjects;
 use super::response_cache::CallResult;
-use crate::bad_request;
 use crate::pipeline::AdmissionContext;
 
 /// The phase of a call.

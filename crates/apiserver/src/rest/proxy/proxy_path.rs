@@ -1,10 +1,10 @@
 //! Parses the path of a proxied request. This module is pure.
 
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_kinds::resource_table;
 
+use crate::Target;
 use crate::rest::path::decoded;
-use crate::{Target, bad_request};
 
 /// A path such as `/api/v1/namespaces/default/pods/https:web:8443/proxy/index.html`.
 pub(in crate::rest) struct ProxyPath {

@@ -8,14 +8,14 @@ use bytes::Bytes;
 use futures::{FutureExt, Stream, StreamExt, stream};
 use http::header::CONTENT_TYPE;
 use tokio::sync::mpsc;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1;
 
 use super::StreamRequest;
 use super::socket::{self, SocketReader, StreamProtocols};
+use crate::ApiServer;
 use crate::pod_streams::{self, LogStream};
 use crate::request::option_parsing::invalid;
-use crate::{ApiServer, bad_request};
 
 const PROTOCOLS: StreamProtocols =
     StreamProtocols { websocket: &["binary.k8s.io", "base64.binary.k8s.io"], spdy: &[] };

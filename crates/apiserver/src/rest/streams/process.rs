@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::{FutureExt, StreamExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_rpc::v1::{attach_request, exec_request, exec_response};
 
 use super::channels::{self, ChannelVersion, ClientInput, PROTOCOLS, STDERR, STDOUT};
@@ -15,7 +15,7 @@ use super::socket::{self, CHANNEL_CAPACITY, SocketReader};
 use super::{StreamRequest, spdy_channels};
 use crate::pod_streams::{self, ProcessOutputStream};
 use crate::rest::{Query, reply};
-use crate::{ApiServer, RequestContext, Target, bad_request};
+use crate::{ApiServer, RequestContext, Target};
 
 /// The standard streams that the client requests.
 #[derive(Clone, Copy)]

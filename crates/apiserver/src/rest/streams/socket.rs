@@ -18,11 +18,10 @@ use hyper_util::rt::TokioIo;
 use tokio::io::AsyncWriteExt;
 use tokio::sync::mpsc;
 use tokio_util::io::ReaderStream;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 
 use super::message_encoding::MessageEncoding;
 use super::spdy;
-use crate::bad_request;
 use crate::rest::forward::header_tokens;
 
 /// The maximum size of a message. Clients send at most one copy buffer.

@@ -9,11 +9,10 @@
 #![allow(clippy::disallowed_methods, reason = "a JSON patch is no Kubernetes object, and its paths are data")]
 
 use serde_json::Value;
-use xebec_api::error::{ApiError, Reason};
+use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::json_size::{VALUE_BYTES, tree_bytes};
 
 use super::pointer::PointerTarget;
-use crate::bad_request;
 use crate::object_rules::depth::{self, MAX_LEVELS};
 
 /// The maximum number of operations, as in Kubernetes.

@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 
+use xebec_api::error::bad_request;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, DeleteParams, Reason};
 use xebec_kinds::resource::Resource;
@@ -105,7 +106,7 @@ impl SavedObject {
         write().map_err(|error| {
             let message =
                 format!("nothing was deleted because the backup file could not be written: {error}");
-            ApiError::new(Reason::BadRequest, message)
+            bad_request(message)
         })
     }
 

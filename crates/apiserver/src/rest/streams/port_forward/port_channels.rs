@@ -6,13 +6,12 @@
 use bytes::Bytes;
 use futures::future::join_all;
 use tokio::sync::mpsc;
-use xebec_api::error::ApiError;
+use xebec_api::error::{ApiError, bad_request};
 use xebec_rpc::v1::port_forward_request::Message;
 
 use super::super::channels;
 use super::super::socket::{CHANNEL_CAPACITY, SocketReader};
 use super::relay;
-use crate::bad_request;
 use crate::pod_streams::PodPorts;
 use crate::rest::Query;
 
