@@ -254,6 +254,15 @@ pub fn find_version(group: &str, version: &str, plural: &str) -> Option<&'static
     })
 }
 
+/// The row of a stored kind, such as `pod::KIND`.
+///
+/// # Panics
+/// If the kind is never stored, such as a review.
+#[must_use]
+pub fn stored_kind(kind: BuiltInKind) -> &'static Arc<Resource> {
+    find(kind.group, kind.plural).expect("the table has every stored kind")
+}
+
 /// A kind by group and plural, such as `("apps", "deployments")`.
 #[must_use]
 pub fn find(group: &str, plural: &str) -> Option<&'static Arc<Resource>> {

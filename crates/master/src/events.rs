@@ -48,7 +48,7 @@ impl EventRecorder {
 
     async fn write(&self, context: &RequestContext, event: &EventRecord) -> Result<(), ApiError> {
         let (api, now) = (&self.api, self.api.settings().clock.now());
-        let row = resource_table::find("", "events").expect("events are in the table");
+        let row = resource_table::stored_kind(xebec_model::event::KIND);
         let namespace =
             if event.involved.namespace.is_empty() { "default" } else { &event.involved.namespace };
         let event = combine_if_frequent(&self.aggregator, event, now);

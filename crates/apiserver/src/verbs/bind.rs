@@ -117,7 +117,7 @@ impl ApiServer {
 }
 
 fn pod_target(binding: &Binding) -> Target {
-    let row = resource_table::find("", "pods").expect("pods are in the table");
+    let row = resource_table::stored_kind(pod::KIND);
     Target::object(row, &binding.namespace, &binding.name).subresource("binding")
 }
 

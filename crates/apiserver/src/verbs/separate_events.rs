@@ -19,7 +19,7 @@ impl ApiServer {
     /// # Errors
     /// [`ApiError`] of the first Event that cannot be moved; others may already be moved.
     pub async fn move_separate_events(&self, ctx: &RequestContext) -> Result<(), ApiError> {
-        let row = resource_table::find("events.k8s.io", "events").expect("events are in the table");
+        let row = resource_table::stored_kind(xebec_model::event_v1::KIND);
         let state = self.state();
         let names = state.list(&row.storage_name(), None);
         let targets: Vec<Target> =

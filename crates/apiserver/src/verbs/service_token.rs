@@ -127,7 +127,7 @@ fn find_pod(state: &State, target: &Target, request: &Object) -> Result<Option<O
     if bound_object_ref::KIND.get(request) != "Pod" || name.is_empty() {
         return Err(invalid(target, spec::BOUND_OBJECT_REF, "must refer to a Pod by name".to_owned()));
     }
-    let row = resource_table::find("", "pods").expect("pods are in the table");
+    let row = resource_table::stored_kind(pod::KIND);
     let pod = read(state, &Target::object(row, &target.namespace, name))?;
     check_pod(target, request, &pod)?;
     Ok(Some(pod))

@@ -28,7 +28,7 @@ async fn sweep(term: &LeaderTerm) {
     if let Err(error) = api.move_separate_events(&context).await {
         tracing::debug!("failed to migrate events of an earlier version: {error}");
     }
-    let row = resource_table::find("", "events").expect("events are in the table");
+    let row = resource_table::stored_kind(event::KIND);
     let now = term.context.clock.now();
     let state = api.store().state();
     let events = state.list("events", None).filter_map(|(_, _, entry)| decode_entry(entry));

@@ -245,5 +245,5 @@ fn context() -> RequestContext {
 }
 
 fn target(name: &str) -> Target {
-    Target::object(resource_table::find("", "nodes").expect("a built-in kind"), "", name)
+    Target::object(resource_table::stored_kind(xebec_model::node::KIND), "", name)
 }

@@ -35,8 +35,7 @@ pub(super) async fn serve(
     match (verb, path.trim_end_matches('/')) {
         ("get", "/healthz") => server.outbound().node_client(node).await.map(|_| "ok".into_response()),
         ("get", "/pods") => {
-            let pods =
-                Target::collection(resource_table::find("", "pods").expect("pods are in the table"), "");
+            let pods = Target::collection(resource_table::stored_kind(xebec_model::pod::KIND), "");
             let options =
                 ListOptions { field_selector: format!("spec.nodeName={node}"), ..ListOptions::default() };
             let items = server.list(&RequestContext::internal("proxy"), &pods, &options).await?.items;

@@ -168,7 +168,7 @@ fn is_final(error: ApiError) -> bool {
 }
 
 pub(super) fn pod_target(pod: &Object) -> Target {
-    let row = resource_table::find("", "pods").expect("pods are in the table");
+    let row = resource_table::stored_kind(xebec_model::pod::KIND);
     Target::object(row, pod.namespace(), pod.name())
 }
 
