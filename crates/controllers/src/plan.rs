@@ -82,6 +82,26 @@ pub struct EventRecord {
     pub component: &'static str,
 }
 
+impl EventRecord {
+    /// An Event that `component` reports about an object.
+    #[must_use]
+    pub fn new(
+        object: &Object,
+        component: &'static str,
+        kind: EventType,
+        reason: &str,
+        message: String,
+    ) -> Self {
+        Self {
+            involved: InvolvedObject::from_object(object),
+            reason: reason.to_owned(),
+            message,
+            kind,
+            component,
+        }
+    }
+}
+
 /// The type of an Event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventType {
@@ -277,14 +297,7 @@ impl Plan {
         reason: &str,
         message: String,
     ) {
-        let involved = InvolvedObject::from_object(object);
-        self.push(Action::Record(EventRecord {
-            involved,
-            reason: reason.to_owned(),
-            message: shorten(&message),
-            kind,
-            component,
-        }));
+        self.push(Action::Record(EventRecord::new(object, component, kind, reason, shorten(&message))));
     }
 
     /// Like [`Plan::requeue`], for a point in time.

@@ -15,8 +15,8 @@ use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{ApiServer, RequestContext, Target};
+use xebec_controllers::EventRecord;
 use xebec_controllers::message::shorten;
-use xebec_controllers::{EventRecord, EventType, InvolvedObject};
 use xebec_kinds::resource_table;
 use xebec_model::event::{COUNT, LAST_TIMESTAMP, MESSAGE};
 use xebec_state::Key;
@@ -72,18 +72,6 @@ impl EventRecorder {
         LAST_TIMESTAMP.set(&mut stored, now);
         api.update(context, &target, stored).await.map(drop)
     }
-}
-
-/// An Event that `component` reports about an object.
-pub(crate) fn event_about(
-    object: &Object,
-    component: &'static str,
-    kind: EventType,
-    reason: &str,
-    message: String,
-) -> EventRecord {
-    let involved = InvolvedObject::from_object(object);
-    EventRecord { involved, reason: reason.to_owned(), message, kind, component }
 }
 
 /// The Event to write: the original, or one that stands for many similar ones.

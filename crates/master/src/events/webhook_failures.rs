@@ -6,7 +6,7 @@ use tokio::sync::broadcast::error::RecvError;
 use xebec_apiserver::{ApiServer, RequestContext, WebhookFailure};
 use xebec_controllers::{EventRecord, EventType};
 
-use super::{EventRecorder, event_about};
+use super::EventRecorder;
 
 const COMPONENT: &str = "apiserver";
 
@@ -26,5 +26,5 @@ pub(crate) fn record(api: Arc<ApiServer>) -> impl Future<Output = ()> {
 }
 
 fn event_for(WebhookFailure { configuration, message, .. }: WebhookFailure) -> EventRecord {
-    event_about(&configuration, COMPONENT, EventType::Warning, "FailedCallingWebhook", message)
+    EventRecord::new(&configuration, COMPONENT, EventType::Warning, "FailedCallingWebhook", message)
 }

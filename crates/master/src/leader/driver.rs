@@ -13,11 +13,11 @@ use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::message::shorten;
 use xebec_controllers::{
-    Action, ClusterView as _, Controller, EventType, MetricMeasurement, ObjectKey, Plan, is_node_ready,
+    Action, ClusterView as _, Controller, EventRecord, EventType, MetricMeasurement, ObjectKey, Plan,
+    is_node_ready,
 };
 use xebec_model::fencing::renews_lease;
 
-use crate::events::event_about;
 use crate::leader::execute::execute;
 use crate::leader::metric_fetches::MetricFetches;
 use crate::leader::object_index::ObjectIndex;
@@ -289,7 +289,7 @@ async fn report_panic(term: &LeaderTerm, controller: &'static str, key: &ObjectK
     let object_key = xebec_state::Key::new(resource, namespace, name.split('/').next().unwrap_or_default());
     if let Some(object) = term.context.api.state().get(&object_key).and_then(decode_entry) {
         let event =
-            event_about(&object, controller, EventType::Warning, "ControllerPanicked", message.clone());
+            EventRecord::new(&object, controller, EventType::Warning, "ControllerPanicked", message.clone());
         panics::catch_async(Box::pin(execute(term, controller, vec![Action::Record(event)]))).await;
     }
     ApiError::new(Reason::ServiceUnavailable, message)

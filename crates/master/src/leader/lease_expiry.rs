@@ -11,12 +11,11 @@ use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::store::decode_entry;
-use xebec_controllers::{Action, EventType};
+use xebec_controllers::{Action, EventRecord, EventType};
 use xebec_model::fencing::{FENCED, fence_delay};
 use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};
 
-use crate::events::event_about;
 use crate::leader::execute::execute;
 use crate::leader::{LeaderTerm, time_before};
 
@@ -84,7 +83,7 @@ fn mark_fenced(term: &LeaderTerm, mut node: Object) -> Vec<Action> {
     );
     let message =
         format!("Node {} has fenced itself: the pods of its StatefulSets are replaced", node.name());
-    let event = event_about(&node, COMPONENT, EventType::Warning, "NodeFenced", message);
+    let event = EventRecord::new(&node, COMPONENT, EventType::Warning, "NodeFenced", message);
     vec![Action::Update(node), Action::Record(event)]
 }
 

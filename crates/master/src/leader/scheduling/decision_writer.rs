@@ -16,7 +16,6 @@ use xebec_state::{Key, State};
 
 use super::pod_status::PendingStatus;
 use super::{COMPONENT, read};
-use crate::events::event_about;
 use crate::leader::LeaderTerm;
 use crate::leader::driver::is_refusal;
 
@@ -153,7 +152,7 @@ impl DecisionWriter {
     }
 
     pub(super) async fn record_failure(&self, pod: &Object, message: String) {
-        let failed = event_about(pod, COMPONENT, EventType::Warning, "FailedScheduling", message);
+        let failed = EventRecord::new(pod, COMPONENT, EventType::Warning, "FailedScheduling", message);
         self.term.events.record(&self.context, &failed).await;
     }
 }

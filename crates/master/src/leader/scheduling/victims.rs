@@ -7,14 +7,13 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_apiserver::{DeleteOptions, Patch};
-use xebec_controllers::EventType;
+use xebec_controllers::{EventRecord, EventType};
 use xebec_model::{ConditionStatus, condition};
 use xebec_scheduler::{Nomination, PodReference};
 use xebec_state::Key;
 
 use super::decision_writer::{DecisionWriter, pod_target};
 use super::{COMPONENT, read};
-use crate::events::event_about;
 
 const REASON: &str = "PreemptionByScheduler";
 /// The number of one pod's victims that are deleted concurrently.
@@ -45,7 +44,7 @@ impl DecisionWriter {
         Box::pin(self.mark_victim(&pod)).await?;
         let options = DeleteOptions { uid: Some(victim.uid.clone()), ..DeleteOptions::default() };
         Box::pin(api.delete(&self.context, &pod_target(&pod), &options)).await?;
-        let preempted = event_about(&pod, COMPONENT, EventType::Normal, "Preempted", message.to_owned());
+        let preempted = EventRecord::new(&pod, COMPONENT, EventType::Normal, "Preempted", message.to_owned());
         self.term.events.record(&self.context, &preempted).await;
         Ok(())
     }
