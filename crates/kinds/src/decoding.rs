@@ -76,7 +76,7 @@ fn without_secrets(row: &Resource, error: FieldError) -> FieldError {
         _ if is_data_entry => "a string; put quotes around it",
         _ => return error,
     };
-    if row.kind() == "Secret" && error.message.starts_with("invalid ") {
+    if row.kind() == "Secret" && error.message != strict_decoding::NOT_BASE64 {
         return FieldError { message: format!("invalid type: expected {expected}"), ..error };
     }
     error

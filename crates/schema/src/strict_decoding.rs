@@ -10,6 +10,7 @@ mod leaf_values;
 use serde_json::{Map, Value};
 use xebec_api::error::FieldError;
 
+pub use self::leaf_values::NOT_BASE64;
 use self::leaf_values::wrong_type;
 use crate::field_path::{FieldPath, PathSegment};
 use crate::schema_table::{self, Scalar, Shape, TypeSchema};

@@ -10,8 +10,8 @@ use crate::schema_table::{
     FIELDS_V1, INT_OR_STRING, JSON, MICRO_TIME, QUANTITY, RAW_EXTENSION, Scalar, Shape, TIME, TypeSchema,
 };
 
-/// It does not quote the value, which may be a secret.
-const NOT_BASE64: &str = "not base64: encode it, or for a Secret write plain text under `stringData`";
+/// The message for bytes that are not base64. It does not quote the value, which may be a secret.
+pub const NOT_BASE64: &str = "not base64: encode it, or for a Secret write plain text under `stringData`";
 
 pub(super) fn decode_scalar(scalar: Scalar, value: &mut Value) -> Result<(), String> {
     match (scalar, &*value) {
