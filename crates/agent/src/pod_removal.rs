@@ -1,7 +1,9 @@
 //! Removes the pods of a node whose agent has stopped, so that its data folder can be deleted.
 
+use std::fs;
 use std::path::Path;
-use std::{fs, io};
+
+use xebec_files::if_found;
 
 use crate::data_dir::lock::DataDirLock;
 use crate::data_dir::{DataDir, KUBELET_DIR};
@@ -25,9 +27,8 @@ pub async fn remove_pods(data_dir: &Path) -> Result<(), AgentError> {
 }
 
 async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), AgentError> {
-    let data_dir = match fs::canonicalize(data_dir) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        resolved => resolved.map_err(AgentError::at(data_dir))?,
+    let Some(data_dir) = if_found(fs::canonicalize(data_dir)).map_err(AgentError::at(data_dir))? else {
+        return Ok(());
     };
     let _lock = DataDirLock::acquire(&data_dir).await?;
     // Mounts go first, so that no removal of files can descend into one.
@@ -39,10 +40,7 @@ async fn remove_pods_below(data_dir: &Path, cgroup_parent: &str) -> Result<(), A
     disarm_recorded_watchdog(&DataDir::new(&data_dir).lease_record());
     // Like a reboot, this ends a drain.
     let path = DataDir::new(&data_dir).drain_marker();
-    match fs::remove_file(&path) {
-        Err(source) if source.kind() != io::ErrorKind::NotFound => Err(AgentError::Io { path, source }),
-        _ => Ok(()),
-    }
+    if_found(fs::remove_file(&path)).map(drop).map_err(AgentError::at(&path))
 }
 
 #[cfg(test)]

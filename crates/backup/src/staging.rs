@@ -5,10 +5,10 @@
 //! replaces it, and a master refuses it instead of founding an empty cluster.
 
 use std::fs::{self, DirEntry, File, TryLockError};
-use std::io::{self, Write as _};
+use std::io::Write as _;
 use std::path::Path;
 
-use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, sync_folder};
+use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder, if_found, sync_folder};
 
 use crate::archive::{BackupContent, CHUNK_BYTES};
 use crate::encryption::read_chunks;
@@ -80,13 +80,6 @@ pub fn remove(data_dir: &Path) -> Result<(), BackupError> {
         sync_folder(data_dir)?;
     }
     Ok(())
-}
-
-fn if_found<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
-    match outcome {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        outcome => outcome.map(Some),
-    }
 }
 
 #[cfg(test)]

@@ -13,4 +13,4 @@ pub mod pem;
 pub mod text_file;
 
 pub use atomic_file::{AtomicFile, PRIVATE_MODE, write_durably, write_user_file, write_without_sync};
-pub use folder::{create_folder, create_private_folder, rename_durably, sync_folder};
+pub use folder::{create_folder, create_private_folder, if_found, rename_durably, sync_folder};

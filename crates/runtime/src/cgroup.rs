@@ -329,10 +329,7 @@ fn remove_tree(folder: &Path) -> io::Result<()> {
         return Ok(());
     }
     for path in cgroup_tree(folder) {
-        match fs::remove_dir(&path) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
+        xebec_files::if_found(fs::remove_dir(&path))?;
     }
     Ok(())
 }

@@ -137,8 +137,5 @@ pub(crate) fn if_found<T>(
     path: &Path,
     outcome: io::Result<T>,
 ) -> Result<Option<T>, RuntimeError> {
-    match outcome {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        outcome => outcome.map(Some).map_err(|error| RuntimeError::io_at(operation, path, error)),
-    }
+    xebec_files::if_found(outcome).map_err(|error| RuntimeError::io_at(operation, path, error))
 }

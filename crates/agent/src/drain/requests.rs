@@ -2,10 +2,10 @@
 //!
 //! The administrator's request is a file with the host's boot ID, so it outlasts the agent but not a reboot.
 
-use std::io;
 use std::path::PathBuf;
 
 use tokio::sync::watch;
+use xebec_files::if_found;
 
 use crate::node::boot_id;
 use crate::node::drain_order::{DrainOrder, DrainStage, ShutdownWindow};
@@ -60,9 +60,7 @@ impl DrainRequests {
         if self.is_shutting_down() {
             return Err("the host is shutting down: its pods start again after the next boot".to_owned());
         }
-        if let Err(error) = std::fs::remove_file(&self.marker)
-            && error.kind() != io::ErrorKind::NotFound
-        {
+        if let Err(error) = if_found(std::fs::remove_file(&self.marker)) {
             return Err(format!("cannot remove {}: {error}", self.marker.display()));
         }
         self.state.send_modify(|state| (state.is_manual, state.outcome) = (false, None));

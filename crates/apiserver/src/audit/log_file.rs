@@ -11,6 +11,7 @@ use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use xebec_files::if_found;
 
 /// The bound of the lines that wait for the disk.
 const MAX_QUEUED_BYTES: usize = 64 << 20;
@@ -96,10 +97,7 @@ impl RotatingFile {
             return self.file.set_len(0);
         }
         for number in (0..self.backups).rev() {
-            match fs::rename(self.backup_path(number), self.backup_path(number + 1)) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
+            if_found(fs::rename(self.backup_path(number), self.backup_path(number + 1)))?;
         }
         self.file = open(&self.path)?;
         Ok(())

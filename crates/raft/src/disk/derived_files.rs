@@ -9,6 +9,8 @@ use std::fs::{self, File, TryLockError};
 use std::io;
 use std::path::Path;
 
+use xebec_files::if_found;
+
 /// Both kinds of file end with the CRC-32 of their content. A snapshot has its length before that.
 const CHECKSUM_BYTES: usize = 4;
 const LENGTH_BYTES: usize = 8;
@@ -32,11 +34,7 @@ pub(super) fn remove_broken(database: &Path) -> Result<(), TryLockError> {
 }
 
 fn remove_while_locked(database: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(database) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        entries => entries?,
-    };
-    for entry in entries {
+    for entry in if_found(fs::read_dir(database))?.into_iter().flatten() {
         let path = entry?.path();
         let is_usable = match path.file_name().and_then(|name| name.to_str()) {
             Some("conf") => is_whole(&fs::read(&path)?, 0),

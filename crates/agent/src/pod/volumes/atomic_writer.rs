@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use jiff::Timestamp;
 use nix::unistd::geteuid;
+use xebec_files::if_found;
 
 use super::visible_files::{self, DATA_LINK};
 
@@ -120,11 +121,10 @@ fn remove_old_versions(dir: &Path, current: &str) -> io::Result<()> {
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    match path.symlink_metadata() {
-        Ok(metadata) if metadata.is_dir() => fs::remove_dir_all(path),
-        Ok(_) => fs::remove_file(path),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(error),
+    match if_found(path.symlink_metadata())? {
+        Some(metadata) if metadata.is_dir() => fs::remove_dir_all(path),
+        Some(_) => fs::remove_file(path),
+        None => Ok(()),
     }
 }
 

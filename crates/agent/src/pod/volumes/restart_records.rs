@@ -5,11 +5,12 @@
 //! container sees it. A sandbox of an older agent lacks that folder and gets no record. A file that was cut short
 //! does not parse, and counts as missing.
 
+use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::{fs, io};
 
 use xebec_api::object::Object;
+use xebec_files::if_found;
 use xebec_model::pod::regular_containers;
 use xebec_runtime::Runtime;
 
@@ -56,9 +57,7 @@ impl RestartRecords {
     fn write(&self, uid: &str, file: &str, content: Option<Vec<u8>>) {
         let Some(path) = self.path(uid, file) else { return };
         let outcome = content.map_or_else(|| fs::remove_file(&path), |content| fs::write(&path, content));
-        if let Err(error) = outcome
-            && error.kind() != io::ErrorKind::NotFound
-        {
+        if let Err(error) = if_found(outcome) {
             tracing::warn!(file, %error, "failed to write the record for restarts without a master");
         }
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::{SignedDuration, Timestamp};
 use xebec_api::object::Object;
-use xebec_files::{create_folder, sync_folder, write_durably};
+use xebec_files::{create_folder, if_found, sync_folder, write_durably};
 use xebec_model::persistent_volume::{spec, status};
 use xebec_model::storage::{LOCAL_PATH_PROVISIONER, PROVISIONED_BY};
 use xebec_model::{ReclaimPolicy, VolumePhase, object};
@@ -90,10 +90,7 @@ impl LocalPathRoot {
         assert!(is_to_be_deleted(volume), "only a released volume with the policy Delete loses its data");
         assert_eq!(folder.parent(), Some(&*self.root), "only folders directly below the root are removed");
         host_mounts::unmount_and_remove(&folder)?;
-        match fs::remove_file(self.marks.join(volume.name())) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed,
-        }
+        if_found(fs::remove_file(self.marks.join(volume.name()))).map(drop)
     }
 }
 
