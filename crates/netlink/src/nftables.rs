@@ -34,6 +34,18 @@ pub struct NftTable<'a> {
     pub name: &'a str,
 }
 
+impl NftTable<'_> {
+    /// Deletes the table if it exists.
+    ///
+    /// # Errors
+    /// If the kernel refuses.
+    pub fn delete(self) -> Result<(), crate::NetlinkError> {
+        let mut transaction = NftTransaction::new(self);
+        transaction.delete_table();
+        transaction.commit()
+    }
+}
+
 /// A set of concatenated keys.
 pub struct NftSet {
     /// The name, unique in the table.

@@ -95,9 +95,7 @@ pub(crate) fn is_table_intact(settings: &TableSettings, handle: Option<u64>) -> 
 
 /// Deletes the table if it exists.
 pub(crate) fn remove_table() -> Result<(), NetlinkError> {
-    let mut transaction = NftTransaction::new(PROXY_TABLE);
-    transaction.delete_table();
-    transaction.commit()
+    PROXY_TABLE.delete()
 }
 
 /// Each part of a concatenated key is padded to four bytes.

@@ -36,7 +36,7 @@ impl<'a> NftTransaction<'a> {
     }
 
     /// Deletes the table if it exists.
-    pub fn delete_table(&mut self) {
+    pub(super) fn delete_table(&mut self) {
         self.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &self.in_table());
         self.add("delete the nftables table", DELETE_TABLE, 0, &self.in_table());
     }

@@ -1,7 +1,7 @@
 //! Removes all that a node and its proxy added to the host's network. It finds everything by names
 //! and protocol numbers, so it needs no configuration.
 
-use xebec_netlink::nftables::{NftTransaction, PROXY_TABLE};
+use xebec_netlink::nftables::PROXY_TABLE;
 use xebec_netlink::policy_routing;
 
 use super::firewall::{remove_firewall_rules, run_netlink};
@@ -16,11 +16,7 @@ use crate::RuntimeError;
 /// # Errors
 /// The first failure. The other steps still run.
 pub async fn remove_host_network() -> Result<(), RuntimeError> {
-    let proxy = run_netlink(|| {
-        let mut transaction = NftTransaction::new(PROXY_TABLE);
-        transaction.delete_table();
-        transaction.commit().and(policy_routing::remove_mark_routing())
-    });
+    let proxy = run_netlink(|| PROXY_TABLE.delete().and(policy_routing::remove_mark_routing()));
     let mut outcome = proxy.await.and(remove_firewall_rules().await);
     let host = HostState::read().await?;
     for route in host.routes.iter().filter(|route| route.leads_to_pods() || route.leads_to_services()) {

@@ -98,9 +98,7 @@ pub(super) fn sync(
 }
 
 pub(super) fn remove() -> Result<(), NetlinkError> {
-    let mut transaction = NftTransaction::new(NODE_TABLE);
-    transaction.delete_table();
-    transaction.commit()
+    NODE_TABLE.delete()
 }
 
 fn find_handle() -> Result<Option<u64>, NetlinkError> {
