@@ -10,6 +10,10 @@ if [ "$(id -u)" = 0 ]; then
     install_packages "${PACKAGES[@]}" "${TEST_PACKAGES[@]}"
     # Every requirement is installed, so a skipped test counts as a failure.
     export XEBEC_TEST_NO_SKIPS=1
+    # The demo's nodes evict pods when 1% of the disk is left, and tests then fail for no visible reason.
+    read -r size_mib free_mib < <(df --block-size=1M --output=size,avail /var/lib | tail -1)
+    needed_mib=$((size_mib / 100 + 1024))
+    ((free_mib >= needed_mib)) || die "/var/lib has $free_mib MiB free, and the tests need $needed_mib: make room there"
 else
     echo "NOT ROOT: everything that needs namespaces, mounts or cgroups is SKIPPED" >&2
 fi
