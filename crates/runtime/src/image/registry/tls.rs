@@ -12,7 +12,8 @@ use xebec_rpc::tls::client_identity;
 
 use super::config::TlsConfig;
 
-/// Reads the files of `config`. Blocks on disk I/O.
+/// Reads the files of `config` and the host's roots. Each pull does so, so that a new certificate counts
+/// without a restart of the agent. Blocks on disk I/O.
 pub(super) fn client_config(config: &TlsConfig) -> Result<ClientConfig, String> {
     let own_roots = match &config.ca_file {
         Some(path) => read_pem("ca_file", path)?,
