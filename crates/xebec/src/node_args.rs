@@ -44,11 +44,20 @@ pub(crate) fn is_node_dir(path: &Path) -> bool {
     path.join("pki").is_dir()
 }
 
-/// The node of one of the package's services. The file of an unused service may be incomplete.
+/// The node of one of the package's services. An invalid file is only reported, so that the node can still be
+/// drained and taken down.
+#[allow(clippy::print_stderr, reason = "not every command has a log")]
 fn installed_node() -> Option<AgentConfig> {
-    let read = |path: &str| ConfigFile::read(path.as_ref()).ok();
-    match read(UP_CONFIG)?.parse(UpConfig::parse).ok().filter(up::has_run) {
-        Some(config) => config.node_at(crate::host_address::current_address()).ok(),
-        None => read(NODE_CONFIG)?.parse(AgentConfig::parse).ok(),
+    if !Path::new(UP_CONFIG).exists() {
+        return None;
     }
+    let report = |error: &anyhow::Error| eprintln!("warning: ignoring {error:#}");
+    let up_config = up::installed_config().inspect_err(report);
+    if let Ok(Some(config)) = &up_config {
+        return config.node_at(crate::host_address::current_address()).ok();
+    }
+    let config = ConfigFile::read(NODE_CONFIG.as_ref()).and_then(|file| file.parse(AgentConfig::parse));
+    // The package's file is incomplete until the host joins a cluster.
+    let has_joined = up_config.is_ok() && is_node_dir(&UpConfig::default().data_dir.join("node"));
+    if has_joined { config.inspect_err(report).ok() } else { config.ok() }
 }

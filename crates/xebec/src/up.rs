@@ -16,7 +16,7 @@ use xebec_rpc::v1::cluster_client::ClusterClient;
 
 pub(crate) use self::config::UpConfig;
 use crate::address_change::follow_host_address;
-use crate::config_file::ConfigFile;
+use crate::config_file::{ConfigFile, UP_CONFIG};
 use crate::private_file::write_private;
 use crate::{host_address, systemd};
 
@@ -83,9 +83,11 @@ pub(crate) async fn run(args: UpArgs, stop: CancellationToken) -> Result<()> {
     }
 }
 
-/// Whether `xebec up` has run with this configuration's data folder.
-pub(crate) fn has_run(config: &UpConfig) -> bool {
-    config.data_dir.join(ADDRESS_FILE).exists()
+/// The configuration of the package's `xebec.service`, if that has run on this host. Otherwise the host
+/// runs the separate services of master and node, or none.
+pub(crate) fn installed_config() -> Result<Option<UpConfig>> {
+    let config = ConfigFile::read(UP_CONFIG.as_ref())?.parse(UpConfig::parse)?;
+    Ok(config.data_dir.join(ADDRESS_FILE).exists().then_some(config))
 }
 
 /// The configuration of the master at the address of its last run.
