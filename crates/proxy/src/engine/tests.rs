@@ -175,9 +175,7 @@ fn open_connections_continue_and_the_cleanup_is_complete() {
     engine.apply(&[]);
     assert_eq!(net.request("pod2", "10.99.0.9:7000"), "10.99.0.9:7000 from 10.99.0.1");
     engine.apply(&[web(&ENDPOINTS[..1])]);
-    let mut connection = net.connect("pod2", "10.43.0.5:80").expect("connected");
-    connection.write_all(b"one").expect("sent");
-    // A later connection was answered, so this one has its endpoint by now.
+    let mut connection = net.connect_to_server("pod2", "10.43.0.5:80", &local_pod);
     assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");
     engine.apply(&[]);
     assert_eq!(

@@ -61,10 +61,7 @@ fn a_local_external_policy_applies_to_outside_connections_only() {
             "the local endpoint sees the client's address"
         );
     }
-    let mut connection = net.connect("outside", "10.99.0.1:30080").expect("connected");
-    connection.write_all(b"one").expect("sent");
-    // A later connection was answered, so this one has its endpoint by now.
-    net.request("outside", "10.99.0.1:30080");
+    let mut connection = net.connect_to_server("outside", "10.99.0.1:30080", &local_pod);
 
     engine.apply(&[ServicePort { retired: web(&ENDPOINTS[..1]).endpoints, ..web_with_local_policy(&[]) }]);
     assert_inside_clients_served();

@@ -56,7 +56,7 @@ fn open_connections_do_not_keep_the_host_from_binding_their_port() {
     let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let engine = net.engine();
     engine.apply(&[web_on_port_22()]);
-    let connection = net.connect("outside", "10.99.0.1:22").expect("connected");
+    let connection = net.connect_to_server("outside", "10.99.0.1:22", &local_pod);
     let ssh = net.serve("node", "0.0.0.0:22");
     assert!(net.request("outside", "10.99.0.1:22").starts_with("0.0.0.0:22 "));
     engine.stop();

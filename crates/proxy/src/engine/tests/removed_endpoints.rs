@@ -1,20 +1,9 @@
 //! Open connections to an endpoint that is terminating, and after it is removed.
 
-use std::net::TcpStream;
-
 use super::*;
 
 const REMOTE_ENDPOINT: Endpoint =
     Endpoint { address: SocketAddrV4::new(std::net::Ipv4Addr::new(10, 42, 1, 2), 8080), local: false };
-
-/// Opens a connection and waits until the remote endpoint has accepted it.
-fn open_connection(net: &TestNetwork) -> TcpStream {
-    let mut stream = net.connect("outside", "10.99.0.1:30080").expect("connected");
-    stream.write_all(b"one").expect("sent");
-    // A later connection was answered, so this one has its endpoint by now.
-    assert!(net.request("outside", "10.99.0.1:30080").starts_with("10.42.1.2:8080"));
-    stream
-}
 
 #[test]
 fn a_connection_to_a_terminating_endpoint_ends_with_it() {
@@ -22,7 +11,8 @@ fn a_connection_to_a_terminating_endpoint_ends_with_it() {
     let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[1..])]);
-    let (mut drained, mut aborted) = (open_connection(&net), open_connection(&net));
+    let [mut drained, mut aborted] =
+        [(); 2].map(|()| net.connect_to_server("outside", "10.99.0.1:30080", &remote_pod));
     engine.apply(&[ServicePort { retired: vec![REMOTE_ENDPOINT], ..web(&ENDPOINTS[..1]) }]);
     assert!(
         net.request("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"),

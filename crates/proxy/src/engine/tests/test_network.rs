@@ -125,19 +125,24 @@ impl TestNetwork {
         let listener = self.in_namespace(host, || TcpListener::bind(address).expect("bound"));
         let bound = listener.local_addr().expect("bound");
         let (stopping, name) = (Arc::clone(&stop), self.name(host));
+        let (spoke, speakers) = mpsc::channel();
         let thread = std::thread::spawn(move || {
             while let Ok((mut client, peer)) = listener.accept() {
                 if stopping.load(Ordering::Relaxed) {
                     return;
                 }
+                let spoke = spoke.clone();
                 std::thread::spawn(move || {
+                    if client.peek(&mut [0]).is_ok_and(|length| length > 0) {
+                        let _ = spoke.send(());
+                    }
                     let mut question = Vec::new();
                     let _ = client.read_to_end(&mut question);
                     let _ = write!(client, "{address} from {}", peer.ip());
                 });
             }
         });
-        TcpTestServer { stop, bound, name, thread: Some(thread) }
+        TcpTestServer { stop, bound, name, speakers, thread: Some(thread) }
     }
 
     /// Starts a UDP server that echoes each datagram with its address and the client's.
@@ -160,6 +165,16 @@ impl TestNetwork {
 
     pub(super) fn connect(&self, from: &str, to: &str) -> io::Result<TcpStream> {
         self.in_namespace(from, || connect_here(to))
+    }
+
+    /// Opens a connection, and waits until its first bytes have reached `server`. The kernel accepts a
+    /// client before the proxy has picked its endpoint.
+    pub(super) fn connect_to_server(&self, from: &str, to: &str, server: &TcpTestServer) -> TcpStream {
+        server.speakers.try_iter().for_each(drop);
+        let mut stream = self.connect(from, to).expect("connected");
+        stream.write_all(b"one").expect("sent");
+        server.speakers.recv_timeout(TIMEOUT).expect("the connection reaches the server");
+        stream
     }
 
     /// Sends a request and returns the reply.
@@ -316,6 +331,8 @@ pub(super) struct TcpTestServer {
     stop: Arc<AtomicBool>,
     bound: SocketAddr,
     name: String,
+    /// Has an item for each client that has sent something.
+    speakers: mpsc::Receiver<()>,
     thread: Option<JoinHandle<()>>,
 }
 
