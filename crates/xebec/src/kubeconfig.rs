@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use xebec_master::MasterConfig;
 
-use crate::config_file::{ConfigFile, MASTER_CONFIG};
+use crate::config_file::{ConfigFile, MASTER_CONFIG, UP_CONFIG};
 use crate::up::{self, UpConfig};
 
 /// The arguments of `xebec kubeconfig`.
@@ -43,7 +43,7 @@ pub(crate) async fn run(args: KubeconfigArgs) -> anyhow::Result<()> {
 
 /// The master that one of the package's services runs.
 fn installed_master() -> anyhow::Result<MasterConfig> {
-    match up::installed_config()? {
+    match up::installed_config(UP_CONFIG.as_ref())? {
         Some(config) => Ok(up::last_master_config(&config)),
         None => ConfigFile::read(MASTER_CONFIG.as_ref())?.parse(MasterConfig::parse),
     }

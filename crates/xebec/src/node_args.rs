@@ -6,7 +6,7 @@ use anyhow::Result;
 use xebec_agent::AgentConfig;
 
 use crate::config_file::{ConfigFile, NODE_CONFIG, UP_CONFIG};
-use crate::up::{self, UpConfig};
+use crate::up::{self, NODE_FOLDER, UpConfig};
 
 /// The flags that select a node.
 #[derive(clap::Args)]
@@ -20,11 +20,20 @@ pub(crate) struct NodeArgs {
 }
 
 impl NodeArgs {
+    #[allow(clippy::print_stderr, reason = "not every command has a log")]
     pub(crate) fn load_config(&self) -> Result<Option<AgentConfig>> {
         match (&self.config, &self.data_dir) {
             (Some(path), _) => ConfigFile::read(path)?.parse(AgentConfig::parse).map(Some),
             (None, Some(_)) => Ok(None),
-            (None, None) => Ok(installed_node()),
+            (None, None) => {
+                let report = |error: &anyhow::Error| eprintln!("warning: ignoring {error:#}");
+                Ok(installed_node(
+                    UP_CONFIG.as_ref(),
+                    NODE_CONFIG.as_ref(),
+                    &UpConfig::default().data_dir,
+                    report,
+                ))
+            }
         }
     }
 
@@ -33,9 +42,8 @@ impl NodeArgs {
             return Ok(config.data_dir);
         }
         let data_dir = self.data_dir.clone().unwrap_or(UpConfig::default().data_dir);
-        // `xebec up` keeps its node in a subfolder.
-        let is_up_folder = is_node_dir(&data_dir.join("node")) && !is_node_dir(&data_dir);
-        Ok(if is_up_folder { data_dir.join("node") } else { data_dir })
+        let up_node_dir = data_dir.join(NODE_FOLDER);
+        Ok(if is_node_dir(&up_node_dir) && !is_node_dir(&data_dir) { up_node_dir } else { data_dir })
     }
 }
 
@@ -46,18 +54,49 @@ pub(crate) fn is_node_dir(path: &Path) -> bool {
 
 /// The node of one of the package's services. An invalid file is only reported, so that the node can still be
 /// drained and taken down.
-#[allow(clippy::print_stderr, reason = "not every command has a log")]
-fn installed_node() -> Option<AgentConfig> {
-    if !Path::new(UP_CONFIG).exists() {
+fn installed_node(
+    up_file: &Path,
+    node_file: &Path,
+    data_dir: &Path,
+    mut report: impl FnMut(&anyhow::Error),
+) -> Option<AgentConfig> {
+    if !up_file.exists() {
         return None;
     }
-    let report = |error: &anyhow::Error| eprintln!("warning: ignoring {error:#}");
-    let up_config = up::installed_config().inspect_err(report);
+    let up_config = up::installed_config(up_file).inspect_err(&mut report);
     if let Ok(Some(config)) = &up_config {
         return config.node_at(crate::host_address::current_address()).ok();
     }
-    let config = ConfigFile::read(NODE_CONFIG.as_ref()).and_then(|file| file.parse(AgentConfig::parse));
+    let config = ConfigFile::read(node_file).and_then(|file| file.parse(AgentConfig::parse));
     // The package's file is incomplete until the host joins a cluster.
-    let has_joined = up_config.is_ok() && is_node_dir(&UpConfig::default().data_dir.join("node"));
+    let has_joined = up_config.is_ok() && is_node_dir(&data_dir.join(NODE_FOLDER));
     if has_joined { config.inspect_err(report).ok() } else { config.ok() }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn an_invalid_file_is_reported_if_a_service_reads_it() {
+        let dir = tempfile::tempdir().expect("a folder");
+        let (up_file, node_file) = (dir.path().join("xebec.toml"), dir.path().join("node.toml"));
+        let reported_file = || {
+            let mut reports = Vec::new();
+            let node =
+                installed_node(&up_file, &node_file, dir.path(), |error| reports.push(format!("{error:#}")));
+            assert!(node.is_none() && reports.len() < 2, "{reports:?}");
+            ["xebec.toml", "node.toml"].into_iter().find(|name| reports.concat().contains(name))
+        };
+        fs::write(&node_file, "masters = 7").expect("written");
+        assert_eq!(reported_file(), None, "the package is not installed");
+        fs::write(&up_file, format!("data_dir = {:?}", dir.path())).expect("written");
+        assert_eq!(reported_file(), None, "the host has not joined");
+        fs::create_dir_all(dir.path().join("node/pki")).expect("created");
+        assert_eq!(reported_file(), Some("node.toml"));
+        fs::write(&up_file, "data_dir = 7").expect("written");
+        assert_eq!(reported_file(), Some("xebec.toml"));
+    }
 }

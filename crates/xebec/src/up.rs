@@ -14,9 +14,9 @@ use xebec_master::MasterError;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
-pub(crate) use self::config::UpConfig;
+pub(crate) use self::config::{NODE_FOLDER, UpConfig};
 use crate::address_change::follow_host_address;
-use crate::config_file::{ConfigFile, UP_CONFIG};
+use crate::config_file::ConfigFile;
 use crate::private_file::write_private;
 use crate::{host_address, systemd};
 
@@ -85,8 +85,8 @@ pub(crate) async fn run(args: UpArgs, stop: CancellationToken) -> Result<()> {
 
 /// The configuration of the package's `xebec.service`, if that has run on this host. Otherwise the host
 /// runs the separate services of master and node, or none.
-pub(crate) fn installed_config() -> Result<Option<UpConfig>> {
-    let config = ConfigFile::read(UP_CONFIG.as_ref())?.parse(UpConfig::parse)?;
+pub(crate) fn installed_config(path: &Path) -> Result<Option<UpConfig>> {
+    let config = ConfigFile::read(path)?.parse(UpConfig::parse)?;
     Ok(config.data_dir.join(ADDRESS_FILE).exists().then_some(config))
 }
 

@@ -11,6 +11,9 @@ use xebec_master::config::{AuditConfig, ClusterConfig, OidcConfig, TokenWebhookC
 
 use crate::master::{CLIENT_PORT, PEER_PORT};
 
+/// The folder of the node, inside the data folder.
+pub(crate) const NODE_FOLDER: &str = "node";
+
 /// The configuration of a cluster in one process.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -100,7 +103,7 @@ impl UpConfig {
         node.kubelet.certificate.get_or_insert(CertificateFiles { cert_file, key_file });
         let has_thresholds = self.node.contains_key("eviction");
         let node = AgentConfig {
-            data_dir: self.data_dir.join("node"),
+            data_dir: self.data_dir.join(NODE_FOLDER),
             address,
             masters: vec![SocketAddr::new(address, CLIENT_PORT).to_string()],
             token_file: Some(self.data_dir.join("token")),
