@@ -9,6 +9,7 @@ use std::{fs, io};
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use xebec_files::if_found;
 
 const MOUNT_TABLE: &str = "/proc/thread-self/mounts";
 const MOUNT_DETAILS: &str = "/proc/thread-self/mountinfo";
@@ -18,10 +19,7 @@ const MOUNT_DETAILS: &str = "/proc/thread-self/mountinfo";
 /// # Errors
 /// If a mount stays, no file is removed.
 pub(crate) fn unmount_and_remove(folder: &Path) -> io::Result<()> {
-    let resolved = match fs::canonicalize(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        resolved => resolved?,
-    };
+    let Some(resolved) = if_found(fs::canonicalize(folder))? else { return Ok(()) };
     if !folder.is_symlink() {
         unmount_all(|path| path.starts_with(&resolved))?;
         debug_assert!(

@@ -17,6 +17,7 @@ use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 use xebec_model::pod::{is_terminal, node_name};
+use xebec_model::{BuiltInKind, node, pod};
 use xebec_rpc::node::v1::UsageResponse;
 use xebec_rpc::v1::{node_metrics_response, pod_metrics_response};
 
@@ -88,7 +89,7 @@ pub async fn node_metrics(
     agents: &dyn NodeUsage,
     name: &str,
 ) -> Result<Vec<node_metrics_response::Node>, ApiError> {
-    let nodes = measured(server, ctx, "nodes", "", name, "").await?;
+    let nodes = measured(server, ctx, node::KIND, "", name, "").await?;
     let names: Vec<&str> = nodes.iter().map(Object::name).collect();
     let results = server.usage_cache().nodes_usage(agents, &names, true).await;
     let reported = names.into_iter().zip(results).map(|(name, result)| {
@@ -114,7 +115,7 @@ pub async fn pod_metrics(
     name: &str,
     label_selector: &str,
 ) -> Result<(Vec<pod_metrics_response::Pod>, Vec<String>), ApiError> {
-    let pods = measured(server, ctx, "pods", namespace, name, label_selector).await?;
+    let pods = measured(server, ctx, pod::KIND, namespace, name, label_selector).await?;
     let running = pods.iter().filter(|pod| !is_terminal(pod));
     let mut nodes: Vec<&str> = running.clone().filter_map(node_name).collect();
     nodes.sort_unstable();
@@ -147,18 +148,18 @@ pub async fn pod_metrics(
 async fn measured(
     server: &ApiServer,
     ctx: &RequestContext,
-    plural: &'static str,
+    kind: BuiltInKind,
     namespace: &str,
     name: &str,
     label_selector: &str,
 ) -> Result<Vec<Object>, ApiError> {
-    let row = resource_table::find("", plural).expect("a built-in kind");
+    let row = resource_table::stored_kind(kind);
     let field_selector = if name.is_empty() { String::new() } else { format!("metadata.name={name}") };
     let options =
         ListOptions { label_selector: label_selector.to_owned(), field_selector, ..ListOptions::default() };
     let found = server.list(ctx, &Target::collection(row, namespace), &options).await?.items;
     if found.is_empty() && !name.is_empty() {
-        return Err(ApiError::not_found("", plural, name));
+        return Err(ApiError::not_found("", kind.plural, name));
     }
     Ok(found)
 }

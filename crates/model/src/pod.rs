@@ -2,17 +2,25 @@
 
 use xebec_api::object::Object;
 
-use crate::field::Field;
+use crate::field::{Field, List};
 pub use crate::generated::pod::*;
 use crate::{
-    Container, ContainerStatus, PodPhase, PodTemplateSpec, RestartPolicy, condition, container,
-    container_status, cron_job, pod_resource_claim, pod_resource_claim_status, pod_template, workload,
+    Container, ContainerStatus, PodPhase, PodStatus, PodTemplateSpec, RestartPolicy, condition, container,
+    container_status, cron_job, pod_resource_claim, pod_resource_claim_status, pod_status, pod_template,
+    workload,
 };
 
 /// The built-in PriorityClasses and their values, for components that the cluster or a node depends on.
 /// They have no objects.
 pub const SYSTEM_PRIORITIES: [(&str, i64); 2] =
     [("system-node-critical", 2_000_001_000), ("system-cluster-critical", 2_000_000_000)];
+
+/// The lists of container statuses, init containers first and ephemeral ones last.
+pub const STATUS_LISTS: [Field<PodStatus, List<ContainerStatus>>; 3] = [
+    pod_status::INIT_CONTAINER_STATUSES,
+    pod_status::CONTAINER_STATUSES,
+    pod_status::EPHEMERAL_CONTAINER_STATUSES,
+];
 
 /// An entry of `spec.resourceClaims`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,8 +148,7 @@ pub fn regular_container_statuses(pod: &Object) -> impl Iterator<Item = &Contain
 
 /// The statuses of the init containers, the main containers, then the ephemeral ones.
 pub fn all_container_statuses(pod: &Object) -> impl Iterator<Item = &ContainerStatus> {
-    let regular = status::INIT_CONTAINER_STATUSES.get(pod).chain(status::CONTAINER_STATUSES.get(pod));
-    regular.chain(status::EPHEMERAL_CONTAINER_STATUSES.get(pod))
+    STATUS_LISTS.iter().flat_map(|list| list.get(STATUS.get(pod)))
 }
 
 /// The container of any type with this name.

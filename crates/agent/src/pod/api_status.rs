@@ -2,18 +2,9 @@
 //! agent.
 
 use xebec_api::object::Object;
-use xebec_model::field::{Field, List};
 use xebec_model::{
-    ContainerState, ContainerStatus, PodStatus, container_state, container_state_terminated,
-    container_status, pod, pod_status,
+    ContainerState, ContainerStatus, container_state, container_state_terminated, container_status, pod,
 };
-
-/// The lists of container statuses, init containers first and ephemeral ones last.
-pub(super) const STATUS_LISTS: [Field<PodStatus, List<ContainerStatus>>; 3] = [
-    pod_status::INIT_CONTAINER_STATUSES,
-    pod_status::CONTAINER_STATUSES,
-    pod_status::EPHEMERAL_CONTAINER_STATUSES,
-];
 
 /// The status that the API has for a container.
 pub(super) fn find_status<'a>(pod: &'a Object, name: &str) -> Option<&'a ContainerStatus> {

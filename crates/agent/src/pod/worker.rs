@@ -26,6 +26,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, Span};
 use xebec_api::object::Object;
+use xebec_model::pod::STATUS_LISTS;
 use xebec_model::{PodPhase, PodStatus, container_status, pod};
 use xebec_runtime::Sandbox;
 
@@ -35,7 +36,6 @@ use self::faults::{FaultCause, WorkerFault};
 use self::resizing::RESIZE_RETRY_INTERVAL;
 use self::tasks::PodTasks;
 use self::without_master::RecordedPod;
-use super::api_status::STATUS_LISTS;
 use super::machine::history::{PodFailure, PodHistory};
 use super::machine::plan::PodStep;
 use super::machine::start_failure::StartFailure;

@@ -2,11 +2,10 @@
 
 use std::fmt;
 use std::fs;
-use std::io::ErrorKind;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use xebec_files::sync_folder;
+use xebec_files::{if_found, sync_folder};
 
 use super::EncryptionError;
 use super::provider::{KeyEnvelope, KeyProvider, ProviderName};
@@ -37,13 +36,11 @@ impl WrappedKey {
     /// `None` if the folder is not encrypted.
     pub(super) fn load(dir: &Path) -> Result<Option<Self>, EncryptionError> {
         let path = dir.join(DATA_KEY_FILE);
-        let parsed = match fs::read(&path) {
-            Ok(text) => serde_json::from_slice(&text).map_err(|error| error.to_string()),
-            Err(source) if source.kind() != ErrorKind::NotFound => {
-                return Err(DataDirError::Io { path, source }.into());
-            }
-            Err(_) if generation::needs_key(dir) => Err("not found".to_owned()),
-            Err(_) => return Ok(None),
+        let parsed = match if_found(fs::read(&path)) {
+            Ok(Some(text)) => serde_json::from_slice(&text).map_err(|error| error.to_string()),
+            Ok(None) if generation::needs_key(dir) => Err("not found".to_owned()),
+            Ok(None) => return Ok(None),
+            Err(source) => return Err(DataDirError::Io { path, source }.into()),
         };
         parsed.map(Some).map_err(|why| EncryptionError::KeyFile { path, why })
     }
@@ -89,10 +86,7 @@ impl DataKey {
             // The data folder itself may be new.
             Some(wrapped) => private_file::write_json(dir, DATA_KEY_FILE, wrapped)
                 .and_then(|()| sync_folder(&dir.join(".."))),
-            None => match fs::remove_file(&path) {
-                Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-                removed => removed.and_then(|()| sync_folder(dir)),
-            },
+            None => if_found(fs::remove_file(&path)).and_then(|_| sync_folder(dir)),
         };
         stored.map_err(|source| DataDirError::Io { path, source })
     }

@@ -71,8 +71,7 @@ impl ImageStore {
         for path in dirs {
             if let Ok(dir) = File::open(&path)
                 && dir.try_lock().is_ok()
-                && let Err(error) = fs::remove_dir_all(&path)
-                && error.kind() != io::ErrorKind::NotFound
+                && let Err(error) = xebec_files::if_found(fs::remove_dir_all(&path))
             {
                 tracing::warn!(path = %path.display(), %error, "cannot remove the files of an interrupted pull");
             }

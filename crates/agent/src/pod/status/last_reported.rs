@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use xebec_api::object::Object;
+use xebec_model::pod::STATUS_LISTS;
 use xebec_model::{PodStatus, pod, pod_status};
 
 use super::merge::is_equivalent;
-use crate::pod::api_status::STATUS_LISTS;
 
 /// The last reported container statuses.
 #[derive(Default)]

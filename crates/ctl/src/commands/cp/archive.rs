@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, anyhow};
 use tar::{Archive, Builder, Entry, EntryType, Header};
+use xebec_files::if_found;
 
 use super::location::relative_path;
 
@@ -140,10 +141,10 @@ fn unpack_entry(
             match first.filter(|first| first.is_file()) {
                 Some(first) if first == destination => {}
                 // The existing path may be a symbolic link, and a copy would write through it.
-                Some(first) => match fs::remove_file(destination) {
-                    Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-                    _ => fs::copy(first, destination).map(drop)?,
-                },
+                Some(first) => {
+                    if_found(fs::remove_file(destination))?;
+                    fs::copy(first, destination)?;
+                }
                 None => skipped.add(format!("link: {}", path.display())),
             }
             Ok(())
