@@ -25,6 +25,7 @@ pub mod program_image;
 pub mod programs;
 pub mod registry;
 pub mod skips;
+pub mod small_disk;
 pub mod standalone_master;
 pub mod starvation;
 pub mod stop_flag;

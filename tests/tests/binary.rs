@@ -82,8 +82,7 @@ fn the_master_syncs_before_it_answers() {
 /// Counts the successful syncs of the log in the output of strace.
 fn count_log_syncs(trace: &str) -> usize {
     let is_completed_sync = |line: &&str| {
-        line.trim_end().ends_with("= 0")
-            && (line.contains("/data/log/db>)") || line.contains("fdatasync resumed"))
+        line.trim_end().ends_with("= 0") && (line.contains(".wal>)") || line.contains("fdatasync resumed"))
     };
     trace.lines().filter(is_completed_sync).count()
 }

@@ -1,5 +1,6 @@
-//! Masters that lost their data or were removed from the cluster. Each refuses to run, prints how to
-//! rejoin, and rejoins by exactly those commands. The other masters keep serving the same cluster.
+//! Masters that lost their data or were removed from the cluster. One with a damaged log heals by itself. Each
+//! other refuses to run, prints how to rejoin, and rejoins by exactly those commands.
+//! The other masters keep serving the same cluster.
 
 use std::fs;
 use std::path::Path;
@@ -19,7 +20,7 @@ fn main() -> ExitCode {
         || Some(Masters::three()),
         test_cases![
             master_with_an_empty_log_rejoins,
-            master_with_a_damaged_log_rejoins,
+            master_with_a_damaged_log_heals_by_itself,
             master_with_a_damaged_identity_rejoins,
             master_refuses_the_identity_of_another,
             master_with_an_empty_data_dir_rejoins,
@@ -62,8 +63,15 @@ fn master_with_an_empty_log_rejoins(masters: &mut Masters) {
     damage_and_rejoin(masters, "empty-log", empty_the_log);
 }
 
-fn master_with_a_damaged_log_rejoins(masters: &mut Masters) {
-    damage_and_rejoin(masters, "damaged-log", damage_the_log);
+fn master_with_a_damaged_log_heals_by_itself(masters: &mut Masters) {
+    let (baseline, data) = (ClusterBaseline::capture(masters), masters.master_dir("m2").join("data"));
+    masters.eventually("m2 to know that it is not alone", || Ok(fs::metadata(data.join("replicated"))?));
+    masters.kill("m2");
+    damage_the_log(&data);
+    write_marker(masters, "damaged-log");
+    start_and_wait_for_rejoin(masters, "m2", &["damaged-log"]);
+    baseline.assert_preserved(masters, "damaged-log");
+    assert!(data.join("log/aside/0000000000000000.wal").exists());
 }
 
 fn master_with_a_damaged_identity_rejoins(masters: &mut Masters) {
@@ -192,7 +200,7 @@ fn empty_the_log(data: &Path) {
 
 /// Inverts eight bytes at each of sixteen evenly spaced offsets in the used part of the log.
 fn damage_the_log(data: &Path) {
-    let path = data.join("log/db");
+    let path = data.join("log/0000000000000000.wal");
     let mut bytes = fs::read(&path).expect("the file is readable");
     let used = bytes.iter().rposition(|byte| *byte != 0).expect("the log is not empty");
     for index in 0..16 {

@@ -53,11 +53,13 @@ pub enum Reason {
     InternalError,
     /// A Kubernetes feature that this server does not support yet.
     NotImplemented,
+    /// The store has no room for the write.
+    InsufficientStorage,
 }
 
 impl Reason {
     /// Every reason.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::BadRequest,
         Self::Unauthorized,
         Self::Forbidden,
@@ -75,6 +77,7 @@ impl Reason {
         Self::ServiceUnavailable,
         Self::InternalError,
         Self::NotImplemented,
+        Self::InsufficientStorage,
     ];
 
     /// The HTTP status code, as in Kubernetes.
@@ -97,6 +100,7 @@ impl Reason {
             Self::NotImplemented => 501,
             Self::ServiceUnavailable => 503,
             Self::Timeout => 504,
+            Self::InsufficientStorage => 507,
         }
     }
 
@@ -121,6 +125,7 @@ impl Reason {
             Self::ServiceUnavailable => "ServiceUnavailable",
             Self::InternalError => "InternalError",
             Self::NotImplemented => "NotImplemented",
+            Self::InsufficientStorage => "InsufficientStorage",
         }
     }
 

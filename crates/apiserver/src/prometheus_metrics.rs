@@ -11,7 +11,7 @@ use prometheus_client::encoding::text;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use xebec_state::State;
+use xebec_state::{INTERNAL_PREFIX, State};
 
 use self::request_metrics::{RequestLabels, RequestMetrics};
 use crate::Verb;
@@ -61,7 +61,7 @@ fn register_watches(registry: &mut Registry, watch_hub: &WatchHub) {
 /// Kubernetes 1.34 gave this metric a new name. Dashboards use both.
 fn register_objects(registry: &mut Registry, state: &State) {
     let [old, new]: [Family<Vec<(&str, String)>, Gauge>; 2] = Default::default();
-    for name in state.resources().filter(|name| !name.starts_with("xebec/")) {
+    for name in state.resources().filter(|name| !name.starts_with(INTERNAL_PREFIX)) {
         let count = i64::try_from(state.count(name)).unwrap_or(i64::MAX);
         let (group, plural) = name.split_once('/').unwrap_or(("", name));
         let qualified = if group.is_empty() { plural.to_owned() } else { format!("{plural}.{group}") };

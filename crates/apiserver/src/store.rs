@@ -56,6 +56,9 @@ pub enum StoreError {
     /// Nothing was written: the transaction is too large, so a retry cannot succeed.
     #[error("{0}")]
     TooLarge(String),
+    /// Nothing was written: the store has no room.
+    #[error("{0}")]
+    Full(String),
     /// This process is shutting down.
     #[error("stopping: {0}")]
     Stopped(String),
@@ -70,6 +73,7 @@ impl From<StoreError> for ApiError {
             StoreError::TooLarge(_) => {
                 Self::new(Reason::RequestEntityTooLarge, format!("{error}: write fewer or smaller objects"))
             }
+            StoreError::Full(why) => Self::new(Reason::InsufficientStorage, why.clone()),
             StoreError::Unknown(detail) => {
                 let message = format!(
                     "the outcome of the write is unknown ({detail}): read again before you repeat it"

@@ -49,6 +49,14 @@ pub fn store(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError>
         TryLockError::Error(error) => error.into(),
     })?;
     check_unused(data_dir)?;
+    store_beside_data(data_dir, archive)
+}
+
+/// Like [`store`], in a folder with data. A master that still has its identity discards the archive.
+///
+/// # Errors
+/// If the folder cannot be written.
+pub fn store_beside_data(data_dir: &Path, archive: BackupContent) -> Result<(), BackupError> {
     let mut file =
         AtomicFile::create_at(&data_dir.join(STAGED_FILE), data_dir.join(PARTIAL_FILE), PRIVATE_MODE)?;
     archive.encode().try_for_each(|chunk| file.write_all(&chunk))?;

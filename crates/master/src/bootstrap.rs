@@ -5,6 +5,7 @@ mod existing_cluster;
 pub(crate) mod file_check;
 mod first_start;
 mod restore;
+pub(crate) mod stopped_master;
 
 use std::time::Duration;
 

@@ -85,6 +85,9 @@ pub enum MasterError {
     /// Raft has stopped on this master: a disk failure, or an entry that cannot be applied.
     #[error("Raft has stopped on this master: {0}")]
     Stopped(String),
+    /// This master has found its data to be wrong. Its next start gets it anew from the others.
+    #[error("this master has stopped, because {0}: restart it, and it rebuilds its data from the others")]
+    NeedsRebuild(String),
     /// This master was removed from the cluster.
     #[error(
         "master {name} was removed from the cluster; to join again: {}",

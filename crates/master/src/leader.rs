@@ -16,7 +16,6 @@ mod csi_calls;
 mod driver;
 mod event_expiry;
 mod execute;
-mod hash_check;
 mod lease_expiry;
 mod metric_fetches;
 mod object_cache;
@@ -208,7 +207,6 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(until_stopped(stop, certificate_signer::run(term.clone())));
     loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
     loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
-    loops.spawn(until_stopped(stop, hash_check::run(term.clone())));
     loops.spawn(until_stopped(stop, event_expiry::run(term.clone())));
     loops
 }

@@ -24,6 +24,7 @@ mod tokens;
 
 pub use admin::write_kubeconfig;
 pub use bootstrap::is_member;
+pub use bootstrap::stopped_master::{DataSource, downgrade, read_stopped_master, recover};
 pub use config::MasterConfig;
 pub use error::MasterError;
 pub use master::run;

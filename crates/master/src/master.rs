@@ -14,6 +14,7 @@ mod certificate_renewal;
 mod encryption_setup;
 mod replica;
 mod store_adapter;
+mod store_metrics;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,7 +121,7 @@ async fn run_master(config: MasterConfig, shutdown: CancellationToken) -> Result
     // A master that is no longer a member must exit, instead of answering with errors.
     let outcome = tokio::select! {
         () = shutdown.cancelled() => Ok(()),
-        why = shared.node.stopped() => Err(MasterError::Stopped(why)),
+        why = shared.node.stopped() => Err(stop_error(&shared.node, why)),
         () = shared.node.removed() => Err(bootstrap::record_removal(&shared.config)),
     };
     match outcome {
@@ -134,6 +135,10 @@ async fn run_master(config: MasterConfig, shutdown: CancellationToken) -> Result
     stop.cancel();
     stop_tasks(shared, tasks).await;
     outcome
+}
+
+fn stop_error(node: &RaftNode, why: String) -> MasterError {
+    if node.needs_rebuild() { MasterError::NeedsRebuild(why) } else { MasterError::Stopped(why) }
 }
 
 async fn start(
@@ -162,6 +167,7 @@ async fn start(
     let settings = complete_membership(&config, &membership, &node).await?;
     FeatureLevel::from_state(&node.state()).admit(&config.name, FeatureLevel::SUPPORTED)?;
     let configured = std::mem::replace(&mut config.cluster, settings);
+    node.set_quota(parse_setting(config.cluster.store_quota())?);
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
     let shared = Arc::new(MasterContext {
         cluster_id: membership.identity.cluster_id.clone(),
@@ -177,6 +183,7 @@ async fn start(
     shared.api.outbound().set_dialer(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
     shared.api.aggregator().set_front_proxy(crate::pki::issue_front_proxy(&shared.keys.authority)?);
     shared.api.set_usage(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
+    store_metrics::register(&shared);
     gate.open(shared.clone());
     if matches!(membership.origin, MembershipOrigin::Founder(_)) {
         create_default_objects(&shared).await?;
@@ -228,15 +235,18 @@ async fn obtain_cluster_keys(
         transaction.operations.push(settings);
         node.propose(&transaction).await?;
     }
+    wait_until_rebuilt(node).await?;
     let mut revisions = node.revisions();
-    let deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
+    let mut deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
     let keys = loop {
         let stored = ClusterKeys::load(&node.state(), &membership.cipher);
         if let Some(keys) = stored.map_err(|error| SharedFile::SealingKey.damaged(config, error))? {
             break keys;
         }
         let changed = tokio::time::timeout_at(deadline, revisions.changed()).await;
-        if changed.is_err() {
+        if changed.is_err() && node.is_receiving_snapshot() {
+            deadline += JOIN_TIMEOUT;
+        } else if changed.is_err() {
             let why = format!(
                 "the cluster's state did not arrive within {JOIN_TIMEOUT:?}: are the other masters up?"
             );
@@ -244,6 +254,19 @@ async fn obtain_cluster_keys(
         }
     };
     Ok(keys)
+}
+
+/// A master that has lost data serves no client until it has caught up.
+async fn wait_until_rebuilt(node: &RaftNode) -> Result<(), MasterError> {
+    if node.is_rebuilding() {
+        tracing::warn!("waiting for the data of the other masters; this needs a majority without this one");
+    }
+    while node.is_rebuilding() {
+        if let Ok(why) = tokio::time::timeout(PROMOTE_RETRY_INTERVAL, node.stopped()).await {
+            return Err(stop_error(node, why));
+        }
+    }
+    Ok(())
 }
 
 /// Catches up with the cluster, and returns the settings to run with. A new master gets its vote only

@@ -1,6 +1,6 @@
 //! The gRPC services of a master, one file each.
 
-mod cluster;
+pub(crate) mod cluster;
 mod host;
 mod join_tokens;
 mod metrics;

@@ -1,4 +1,4 @@
-//! A master's data folder: its identity, and the access to sled that the log and the state share.
+//! A master's data folder: its identity, its formats, its space, and the access to sled.
 
 pub(crate) mod data_dir_error;
 pub(crate) mod database;
@@ -6,5 +6,9 @@ pub(crate) mod derived_files;
 pub(crate) mod fdatasync;
 pub(crate) mod generation;
 pub mod identity;
+pub(crate) mod migration;
 pub(crate) mod private_file;
+pub(crate) mod rebuild;
 pub(crate) mod record_cipher;
+mod sled_log;
+pub(crate) mod space;

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use self::configuration::KeyProviders;
 use self::data_key::{DataKey, WrappedKey};
-use crate::disk::identity::{self, Identity, IdentityError};
+use crate::disk::identity::{Identity, IdentityError};
 use crate::{DataDirError, RecordCipher, StartError};
 
 /// Why a data folder cannot get the configured encryption.
@@ -68,7 +68,7 @@ pub enum EncryptionError {
     /// A file cannot be read or written.
     #[error(transparent)]
     DataDir(#[from] DataDirError),
-    /// The folder's format cannot be recorded.
+    /// The folder's identity cannot be read.
     #[error(transparent)]
     Identity(#[from] IdentityError),
     /// The existing databases cannot be used.
@@ -124,31 +124,30 @@ impl EncryptionPlan {
         self.target.wrapped.is_some()
     }
 
-    /// Whether the plan encrypts a folder that older releases can still open.
+    /// Whether the plan encrypts a plain folder, which needs a feature level.
     #[must_use]
-    pub fn raises_format(&self) -> bool {
+    pub fn encrypts_plain_folder(&self) -> bool {
         self.is_encrypted() && self.source.as_ref().is_some_and(|source| source.fingerprint().is_none())
     }
 
-    /// Gives the folder of master `name` its key, and `identity` the matching format. The identity of a
-    /// new folder is left for the caller to store. Blocks; the next start of Raft deletes the old databases.
+    /// The cipher that the folder has now. `None` for a folder that belongs to no cluster yet.
+    #[must_use]
+    pub fn present_cipher(&self) -> Option<&RecordCipher> {
+        self.source.as_ref()
+    }
+
+    /// Gives the folder of master `name` its key. Blocks; the next start of Raft deletes the old databases.
     ///
     /// # Errors
     /// The folder cannot be read or written. It still opens with the same configuration.
-    pub fn apply(&self, name: &str, identity: &mut Identity) -> Result<(), EncryptionError> {
-        let format = if self.is_encrypted() { identity::ENCRYPTED_FORMAT } else { identity::PLAIN_FORMAT };
-        let Some(source) = &self.source else {
-            identity.format = format;
-            return Ok(self.target.store(&self.dir)?);
-        };
+    pub fn apply(&self, name: &str) -> Result<(), EncryptionError> {
+        let Some(source) = &self.source else { return Ok(self.target.store(&self.dir)?) };
         if source.fingerprint() != self.target.cipher.fingerprint() {
             let _locks = rewrite::copy_databases(&self.dir, name, source, &self.target.cipher)?;
-            // An older release must never open the plain databases while the encrypted ones count.
-            identity.store_format(&self.dir, identity::ENCRYPTED_FORMAT)?;
             self.target.store(&self.dir)?;
             tracing::info!(provider = %self.target, "changed the encryption of the data folder");
         }
-        Ok(identity.store_format(&self.dir, format)?)
+        Ok(())
     }
 }
 

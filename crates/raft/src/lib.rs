@@ -1,4 +1,4 @@
-//! The replicated store of a master: openraft over sled and gRPC, behind one [`RaftNode`].
+//! The replicated store of a master: openraft over a write-ahead log, sled and gRPC, behind one [`RaftNode`].
 //!
 //! ```text
 //! Node::propose ─► openraft ─► log::store ─► log::writer (one thread, one fdatasync per batch)
@@ -13,6 +13,7 @@
 
 mod disk;
 mod encryption;
+mod health;
 mod log;
 mod node;
 mod state;
@@ -23,15 +24,18 @@ pub use disk::data_dir_error::{DataDirError, describe_io_error};
 pub use disk::database::DatabaseError;
 pub use disk::fdatasync::sync_file_range;
 pub use disk::identity;
+pub use disk::migration::{downgrade_folder, upgrade_folder};
 pub use disk::record_cipher::RecordCipher;
 pub use encryption::data_key::DATA_KEY_FILE;
 pub use encryption::{EncryptionError, EncryptionPlan};
+pub use health::report::{MemberAnswer, MemberProblem, StoreStatistics};
 pub use node::feature_level::{FeatureLevel, FeatureLevelError};
 pub use node::leadership::Leadership;
 pub use node::options::{RaftNodeOptions, RaftTimings};
 pub use node::raft_handle::{MAX_TRANSACTION_BYTES, ProposeError};
 pub use node::seed::seed_databases;
 pub use node::start_error::StartError;
+pub use node::stopped_state::{read_state_without_log, read_stopped_state};
 pub use node::{MemberStatus, RaftNode};
 pub use transport::service::{PeerService, RaftService};
 pub use types::Member;

@@ -4,6 +4,7 @@
 mod announcement;
 pub(crate) mod feature_level;
 pub(crate) mod leadership;
+mod log_retention;
 pub(crate) mod membership;
 pub(crate) mod options;
 pub(crate) mod raft_handle;
@@ -11,14 +12,15 @@ mod read_barrier;
 pub(crate) mod removal;
 pub(crate) mod seed;
 pub(crate) mod start_error;
+pub(crate) mod stopped_state;
 pub(crate) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::path::PathBuf;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
@@ -29,7 +31,8 @@ use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
 
 use crate::disk::data_dir_error::DataDirError;
-use crate::disk::generation;
+use crate::disk::{generation, rebuild};
+use crate::health::monitor::HealthMonitor;
 use crate::node::leadership::Leadership;
 use crate::node::membership::MembershipChange;
 use crate::node::options::{RaftNodeOptions, raft_config};
@@ -59,12 +62,9 @@ pub struct MemberStatus {
 /// A running member. Call [`RaftNode::shutdown`] before dropping it, otherwise its tasks keep running.
 pub struct RaftNode {
     pub(crate) handle: RaftHandle,
-    dir: PathBuf,
     barrier: ReadBarrier,
     leadership: watch::Receiver<Leadership>,
     stop: CancellationToken,
-    /// Why this master stopped Raft by itself.
-    stop_reason: OnceLock<String>,
     tasks: Vec<JoinHandle<()>>,
     log_closed: oneshot::Receiver<()>,
 }
@@ -81,9 +81,10 @@ impl RaftNode {
             None => StartError::Raft(error),
         };
         let OpenStores { log, log_closed, store, applied } =
-            OpenStores::open(dir, name, &options.cipher, options.expect_log)?;
+            OpenStores::open_or_rebuild(dir, name, &options.cipher, options.expect_log)?;
         generation::remove_others(dir, &options.cipher)?;
         let published = PublishedState::new(&applied);
+        let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
         let config =
@@ -99,29 +100,26 @@ impl RaftNode {
             log: observer,
             published,
             leadership: leadership.clone(),
+            health,
+            stop_reason: Arc::default(),
             membership_lock: Arc::default(),
         };
         handle.lead_if_only_voter().await.map_err(|error| raft_error(error.to_string()))?;
         let (barrier, barrier_task) = ReadBarrier::new(handle.clone());
         let stop = CancellationToken::new();
+        let spawn = |task: BoxFuture<'static, ()>| {
+            tokio::spawn(stop.clone().run_until_cancelled_owned(task).map(drop))
+        };
         let tasks = vec![
-            tokio::spawn(stop.clone().run_until_cancelled_owned(barrier_task).map(drop)),
-            tokio::spawn(
-                stop.clone().run_until_cancelled_owned(handle.clone().complete_joint_changes()).map(drop),
-            ),
+            spawn(barrier_task.boxed()),
+            spawn(handle.clone().complete_joint_changes().boxed()),
+            spawn(log_retention::run(handle.clone()).boxed()),
+            spawn(handle.clone().monitor_health().boxed()),
+            spawn(handle.clone().monitor_folder().boxed()),
             // Ends when Raft ends, after it has published that this master does not lead.
             tokio::spawn(leadership::publish_leadership(handle.raft.clone(), handle.peers.clone(), sender)),
         ];
-        Ok(Self {
-            handle,
-            dir: options.dir,
-            barrier,
-            leadership,
-            stop,
-            stop_reason: OnceLock::new(),
-            tasks,
-            log_closed,
-        })
+        Ok(Self { handle, barrier, leadership, stop, tasks, log_closed })
     }
 
     /// Creates a cluster with this master as its only member. Requires an empty log.
@@ -159,6 +157,7 @@ impl RaftNode {
     /// # Errors
     /// [`ProposeError`].
     pub async fn propose(&self, transaction: &Transaction) -> Result<TransactionReply, ProposeError> {
+        self.handle.check_growth(transaction)?;
         let bytes = transaction.encode();
         if transaction.fence.is_some() {
             return self.handle.propose_with_fence(bytes).await;
@@ -261,7 +260,7 @@ impl RaftNode {
     /// reports that.
     pub async fn announce_addresses(self: Arc<Self>, seed_hosts: Vec<IpAddr>) {
         let why = self.handle.keep_announcing(&seed_hosts).await;
-        self.stop_reason.get_or_init(|| why);
+        self.handle.stop_reason.get_or_init(|| why);
         self.stop().await;
     }
 
@@ -278,12 +277,16 @@ impl RaftNode {
     pub async fn stopped(&self) -> String {
         let mut metrics = self.handle.raft.metrics();
         loop {
-            if let Some(why) = self.stop_reason.get() {
+            if let Some(why) = self.handle.stop_reason.get() {
                 return why.clone();
             }
-            if let Err(fatal) = &metrics.borrow_watched().running_state {
-                let why = fatal.to_string();
-                let fault = DataDirError::from_message(&self.dir, &why);
+            let fatal = metrics.borrow_watched().running_state.as_ref().err().map(ToString::to_string);
+            if let Some(why) = fatal {
+                if self.handle.log.has_read_damage() && rebuild::is_possible(&self.handle.health.dir) {
+                    self.handle.stop_for_rebuild(&why).await;
+                    continue;
+                }
+                let fault = DataDirError::from_message(&self.handle.health.dir, &why);
                 let unknown = || format!("{why}: check the logs, fix the cause and restart");
                 return fault.map_or_else(unknown, |fault| fault.to_string());
             }
@@ -291,6 +294,12 @@ impl RaftNode {
                 return "Raft has stopped".to_owned();
             }
         }
+    }
+
+    /// Whether the next start sets this master's data aside, and gets it anew from the others.
+    #[must_use]
+    pub fn needs_rebuild(&self) -> bool {
+        rebuild::is_requested(&self.handle.health.dir)
     }
 
     /// Waits until it is proven that this master was removed from the cluster. Never completes if

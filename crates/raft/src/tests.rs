@@ -1,5 +1,5 @@
 //! Tests of the whole crate.
 
 pub(crate) mod cluster;
-mod damage;
+pub(crate) mod damage;
 mod openraft_suite;

@@ -40,7 +40,7 @@ pub fn code(reason: Reason) -> Code {
         Reason::Conflict => Code::Aborted,
         Reason::Expired => Code::OutOfRange,
         Reason::Timeout => Code::DeadlineExceeded,
-        Reason::TooManyRequests => Code::ResourceExhausted,
+        Reason::TooManyRequests | Reason::InsufficientStorage => Code::ResourceExhausted,
         Reason::ServiceUnavailable => Code::Unavailable,
         Reason::InternalError => Code::Internal,
         Reason::NotImplemented => Code::Unimplemented,

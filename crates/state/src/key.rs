@@ -3,6 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
+/// The prefix of the resources that are no objects of the API.
+pub const INTERNAL_PREFIX: &str = "xebec/";
+
 /// Resource, namespace and name, ordered in this way. So the objects of a resource, and of a
 /// namespace in it, are contiguous.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -19,6 +22,12 @@ impl Key {
     /// Creates a key from its parts.
     pub fn new(resource: &str, namespace: &str, name: &str) -> Self {
         Self { resource: resource.into(), namespace: namespace.into(), name: name.into() }
+    }
+
+    /// Whether this is a record of the masters themselves, and no object of the API.
+    #[must_use]
+    pub fn is_internal(&self) -> bool {
+        self.resource.starts_with(INTERNAL_PREFIX)
     }
 }
 

@@ -29,7 +29,7 @@ mod transaction;
 pub use apply::StateDivergence;
 pub use event_records::{RingExtent, StoredRing};
 pub use event_ring::{Compacted, Event, EventKind};
-pub use key::Key;
+pub use key::{INTERNAL_PREFIX, Key};
 pub use proposal_id::ProposalId;
 pub use snapshot::{SnapshotError, SnapshotReader, StateBuilder, encode_object};
 pub use state::{ObjectEntry, State};

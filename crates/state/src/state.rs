@@ -10,6 +10,9 @@ use crate::Key;
 use crate::event_ring::{Compacted, Event, EventKind, EventRing};
 use crate::node_index::NodeIndex;
 
+/// What an object takes beside its key and value, in bytes.
+const OBJECT_OVERHEAD_BYTES: usize = 64;
+
 /// Namespace and name, the order of lists.
 type NamespacedName = (Arc<str>, Arc<str>);
 
@@ -21,6 +24,7 @@ pub struct State {
     pub(crate) rings: OrdMap<Arc<str>, EventRing>,
     pub(crate) revision: u64,
     pub(crate) hash: u64,
+    pub(crate) object_bytes: u64,
     /// The newest revision without known events, from when the state was loaded.
     pub(crate) floor: u64,
 }
@@ -96,6 +100,25 @@ impl State {
         self.objects.values().map(OrdMap::len).sum()
     }
 
+    /// The size of all objects, each as [`State::size_of`] counts it.
+    #[must_use]
+    pub fn object_bytes(&self) -> u64 {
+        self.object_bytes
+    }
+
+    /// The size of all events, with the values before and after each.
+    #[must_use]
+    pub fn event_bytes(&self) -> u64 {
+        self.rings.values().map(|ring| ring.bytes as u64).sum()
+    }
+
+    /// The size of an object with this value, in bytes.
+    #[must_use]
+    pub fn size_of(key: &Key, value: &[u8]) -> u64 {
+        (key.resource.len() + key.namespace.len() + key.name.len() + value.len() + OBJECT_OVERHEAD_BYTES)
+            as u64
+    }
+
     /// All resources with objects.
     pub fn resources(&self) -> impl Iterator<Item = &Arc<str>> {
         self.objects.keys()
@@ -165,6 +188,8 @@ impl State {
         let objects = self.objects.entry(key.resource.clone()).or_default();
         let old = objects.insert((key.namespace.clone(), key.name.clone()), entry);
         self.by_node.update(key, old.as_ref().map(|old| &*old.value), Some(&value));
+        self.object_bytes += Self::size_of(key, &value);
+        self.object_bytes -= old.as_ref().map_or(0, |old| Self::size_of(key, &old.value));
         old
     }
 
@@ -176,6 +201,7 @@ impl State {
             self.objects.remove(&key.resource);
         }
         self.by_node.update(key, Some(&old.value), None);
+        self.object_bytes -= Self::size_of(key, &old.value);
         Some(old)
     }
 }

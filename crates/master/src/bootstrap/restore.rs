@@ -51,21 +51,24 @@ async fn install_archive(
     let BackupContent { taken_at_us, sealing_key, mut state } = archive;
     let keys = ClusterKeys::load(&state, &SealingKey::new(&sealing_key)?)?;
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
-    check_no_other_master(config, &state, &keys.authority.hash()).await?;
+    check_no_other_master(config, &state, &keys.authority.hash()).await.map_err(|address| {
+        let why = format!(
+            "a master of the backup's cluster answers at {address}, and the restore would found a second \
+         cluster: stop all old masters and restart; to join that master instead, {}",
+            xebec_raft::identity::fresh_join_instructions(&config.data_dir)
+        );
+        restore_error(config, why)
+    })?;
 
-    let mut identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
+    let identity = Identity::new(random_id(), &uuid::Uuid::new_v4().to_string());
     set_cluster_id(&mut state, &identity.cluster_id);
     state = state.renumbered_after(revision_bound(state.revision(), taken_at_us, now.as_microsecond()));
     let (dir, revision) = (&config.data_dir, state.revision());
-    encryption.apply(&config.name, &mut identity)?;
-    let seeded = xebec_raft::seed_databases(
-        dir,
-        encryption.cipher(),
-        identity.raft_id,
-        member_from_config(config),
-        state,
-    )
-    .await;
+    encryption.apply(&config.name)?;
+    let (folder, cipher, raft_id, member) =
+        (dir.clone(), encryption.cipher(), identity.raft_id, member_from_config(config));
+    let seed = move || xebec_raft::seed_databases(&folder, &cipher, raft_id, member, state);
+    let seeded = tokio::task::spawn_blocking(seed).await.unwrap_or_else(|panic| Err(panic.into()));
     seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;
     write_founder_files(config, files, &keys.authority, &sealing_key, now)?;
     admin::issue_kubeconfig(config, std::slice::from_ref(&config.client_address), &keys.authority, now)?;
@@ -84,25 +87,19 @@ fn revision_bound(backup_revision: u64, taken_at_us: i64, now_us: i64) -> u64 {
 }
 
 /// Nodes would follow either of two clusters with one CA. A master that only waits to join completes no
-/// handshake, so it does not count.
-async fn check_no_other_master(
+/// handshake, so it does not count. The error is the address of one that answers.
+pub(super) async fn check_no_other_master(
     config: &MasterConfig,
     state: &State,
     ca_hash: &str,
-) -> Result<(), MasterError> {
+) -> Result<(), String> {
     let old_masters = published_masters(state).unwrap_or_default();
     let others = config.join.iter().chain(&old_masters).filter(|address| **address != config.client_address);
     let probes = others.map(|address| async move {
         let connect = xebec_rpc::pinned::connect(address, ca_hash);
         matches!(tokio::time::timeout(HANDSHAKE_TIMEOUT, connect).await, Ok(Ok(_))).then_some(address)
     });
-    let Some(address) = join_all(probes).await.into_iter().flatten().next() else { return Ok(()) };
-    let why = format!(
-        "a master of the backup's cluster answers at {address}, and the restore would found a second \
-         cluster: stop all old masters and restart; to join that master instead, {}",
-        xebec_raft::identity::fresh_join_instructions(&config.data_dir)
-    );
-    Err(restore_error(config, why))
+    join_all(probes).await.into_iter().flatten().next().map_or(Ok(()), |address| Err(address.clone()))
 }
 
 /// The client addresses of the masters at the time of the backup.

@@ -6,6 +6,12 @@ use serde::{Deserialize, Serialize};
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::ClusterSettings;
 
+/// A master takes a few times the size of its objects in memory, and twice that while it receives a snapshot.
+const MEMORY_PER_QUOTA_BYTE: u64 = 8;
+/// Less would not hold a cluster's own objects for long.
+const MIN_QUOTA_BYTES: u64 = 16 << 20;
+const MAX_DEFAULT_QUOTA_BYTES: u64 = 8 << 30;
+
 /// Settings of the whole cluster. `None` stands for the cluster's value, or else the default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
@@ -23,6 +29,8 @@ pub struct ClusterConfig {
     pub external_ip_ranges: Option<Vec<String>>,
     /// The Pod Security levels of namespaces without such labels.
     pub pod_security: Option<PodSecurityDefaults>,
+    /// The size of all objects from which the cluster refuses growth, such as `2Gi`.
+    pub store_quota: Option<String>,
 }
 
 impl ClusterConfig {
@@ -46,6 +54,7 @@ impl ClusterConfig {
         if let Some(levels) = &self.pod_security {
             levels.check().map_err(|why| format!("cluster.pod_security.{why}"))?;
         }
+        self.store_quota()?;
         self.external_ip_ranges().map_err(|why| format!("cluster.external_ip_ranges: {why}"))?;
         let (pods, services) = (self.pod_cidr(), self.service_cidr());
         let Some([first, second]) = self.service_prefix() else {
@@ -90,6 +99,18 @@ impl ClusterConfig {
             }
         }
         Ok(())
+    }
+
+    /// The quota in bytes. By default, it follows from this host's memory.
+    pub(crate) fn store_quota(&self) -> Result<u64, String> {
+        let Some(text) = &self.store_quota else {
+            let memory = nix::sys::sysinfo::sysinfo().map_or(u64::MAX, |host| host.ram_total());
+            return Ok((memory / MEMORY_PER_QUOTA_BYTE).clamp(MIN_QUOTA_BYTES, MAX_DEFAULT_QUOTA_BYTES));
+        };
+        let bytes = xebec_api::quantity::parse(text).ok().and_then(|size| u64::try_from(size.value()).ok());
+        bytes.filter(|bytes| *bytes >= MIN_QUOTA_BYTES).ok_or_else(|| {
+            format!("cluster.store_quota = {text:?}: expected a size of at least 16Mi, such as \"2Gi\"")
+        })
     }
 
     /// The first two bytes of the Service address range.

@@ -4,12 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_state::{Event, EventKind, ObjectEntry, State};
+use xebec_state::{Event, EventKind, INTERNAL_PREFIX, ObjectEntry, State};
 
 use crate::leader::object_cache::ObjectCache;
-
-/// The prefix of internal resources, which are not API objects.
-const INTERNAL_PREFIX: &str = "xebec/";
 
 /// A changed object.
 pub(crate) struct ObjectChange {

@@ -1,5 +1,6 @@
 //! Renews the certificates of a master's two ports, at every start and once a day.
 
+use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +40,16 @@ pub(super) fn renew_port_certificate(
 ) -> Result<(), MasterError> {
     let (key, certificate) = keys.authority.issue(&port.certificate_purpose(config), SystemClock.now())?;
     served.replace(&key, &certificate, keys.authority.certificate())?;
-    port.save_certificate(files, key, certificate)
+    match port.save_certificate(files, key, certificate) {
+        // The master must start on a full disk. Only the next start and `xebec kubeconfig` read the files.
+        Err(MasterError::Io { path, source })
+            if matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) =>
+        {
+            tracing::warn!(path = %path.display(), "cannot save a new certificate, because the disk is full");
+            Ok(())
+        }
+        outcome => outcome,
+    }
 }
 
 pub(super) async fn renew_port_certificates_daily(

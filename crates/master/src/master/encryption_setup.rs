@@ -1,4 +1,4 @@
-//! Gives the data folder its configured encryption when a master starts.
+//! Gives the data folder the current format and its configured encryption when a master starts.
 //!
 //! The first encryption needs the feature level, and so a running Raft, but the databases can be copied
 //! only while they are closed. So Raft first runs just for the agreement.
@@ -31,14 +31,17 @@ pub(super) async fn prepare_folder(
     let (config, plan, stop) = (config.clone(), plan.clone(), stop.child_token());
     let peers = peers.as_fd().try_clone_to_owned().map_err(system_error)?;
     let prepare = move || {
-        if plan.raises_format() {
+        if let Some(cipher) = plan.present_cipher() {
+            xebec_raft::upgrade_folder(&config.data_dir, &config.name, cipher, &mut membership.identity)?;
+        }
+        if plan.encrypts_plain_folder() {
             // Connections of other masters keep the databases open. They all end with this runtime.
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let agreement = Box::pin(run_agreement(&config, &membership, peers.into(), &stop));
             let agreed = runtime.map_err(system_error)?.block_on(stop.run_until_cancelled(agreement));
             agreed.ok_or_else(|| MasterError::Stopped("it is shutting down".to_owned()))??;
         }
-        plan.apply(&config.name, &mut membership.identity)?;
+        plan.apply(&config.name)?;
         Ok(membership)
     };
     spawn_blocking(prepare).await.map_err(|error| system_error(error.into()))?

@@ -34,6 +34,7 @@ fn store_error(error: ProposeError) -> StoreError {
         ProposeError::NoLeader(_) | ProposeError::NotLeading => StoreError::NoLeader(error.to_string()),
         // Raft refuses a transaction only for its size.
         ProposeError::Refused(why) => StoreError::TooLarge(why),
+        ProposeError::Full(why) => StoreError::Full(why),
         ProposeError::Unknown(_) => StoreError::Unknown(error.to_string()),
         ProposeError::Stopped(_) => StoreError::Stopped(error.to_string()),
     }

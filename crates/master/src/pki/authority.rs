@@ -155,6 +155,13 @@ impl CertificateAuthority {
         Ok((key.serialize_pem(), certificate.pem()))
     }
 
+    /// When the certificate expires, in seconds since 1970.
+    pub(crate) fn expires_at(&self) -> u64 {
+        let parsed = x509_parser::parse_x509_certificate(&self.certificate_der);
+        parsed
+            .map_or(0, |(_, certificate)| certificate.validity().not_after.timestamp().max(0).cast_unsigned())
+    }
+
     fn issuer(&self) -> Result<Issuer<'static, KeyPair>, MasterError> {
         let key = KeyPair::from_pem(&self.key_pem)?;
         Ok(Issuer::from_ca_cert_pem(&self.certificate_pem, key)?)

@@ -9,10 +9,11 @@ use tonic::{Request, Response, Status};
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_apiserver::RequestContext;
 use xebec_apiserver::grpc::authenticate;
-use xebec_raft::{FeatureLevel, MemberStatus, ProposeError};
+use xebec_raft::{FeatureLevel, ProposeError};
 use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 
+pub(crate) use self::backup::last_backup_time;
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
 use crate::pki::{CertificatePurpose, MasterPort};
@@ -43,18 +44,15 @@ impl v1::cluster_server::Cluster for ClusterService {
     ) -> Result<Response<v1::ClusterStatusResponse>, Status> {
         authenticate(&self.0.api, &request).map_err(|error| to_status(&error))?;
         let leadership = self.0.node.leadership().borrow().clone();
-        let mut members = self.0.node.members();
-        members.sort_by(|one, other| one.member.name.cmp(&other.member.name));
-        let reachable = members::reachable_members(&members, &self.0.config.name).await;
+        let mut answers = self.0.node.ask_members().await;
+        answers.sort_by(|(one, _), (other, _)| one.member.name.cmp(&other.member.name));
         Ok(Response::new(v1::ClusterStatusResponse {
             cluster_id: self.0.cluster_id.clone(),
             leader: leadership.leader.as_ref().map(|(_, leader)| leader.name.clone()).unwrap_or_default(),
             term: leadership.term,
             answered_by: self.0.config.name.clone(),
-            masters: members
-                .iter()
-                .map(|member| master_status(member, reachable.contains(&member.raft_id)))
-                .collect(),
+            masters: members::statuses(&answers),
+            growth_refusal: self.0.node.growth_refusal().unwrap_or_default(),
             revision: self.0.node.state().revision(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         }))
@@ -228,7 +226,7 @@ impl MasterContext {
             serving_certificate,
             peer_certificate,
             sealing_key: self.sealing_key.clone().into(),
-            masters: members.iter().map(|member| master_status(member, true)).collect(),
+            masters: members.iter().map(members::master_status).collect(),
         })
     }
 
@@ -244,22 +242,10 @@ impl MasterContext {
         }
         let members = self.node.members();
         let id = members::find_by_name(&members, name).map_err(|why| ApiError::new(Reason::NotFound, why))?;
-        let reachable = members::reachable_members(&members, &self.config.name).await;
+        let reachable = members::reliable_members(&self.node.ask_members().await);
         members::check_removal(&members, &reachable, id)
             .map_err(|why| ApiError::new(Reason::Conflict, why))?;
         self.node.remove(id).await.map_err(api_error)
-    }
-}
-
-fn master_status(member: &MemberStatus, reachable: bool) -> v1::MasterStatus {
-    v1::MasterStatus {
-        name: member.member.name.clone(),
-        raft_id: member.raft_id,
-        client_address: member.member.client_address.clone(),
-        peer_address: member.member.peer_address.clone(),
-        voter: member.voter,
-        reachable,
-        matched_index: member.matched_index.unwrap_or_default(),
     }
 }
 
@@ -270,6 +256,7 @@ pub(crate) fn api_error(error: ProposeError) -> ApiError {
             Reason::ServiceUnavailable
         }
         ProposeError::Unknown(_) => Reason::Timeout,
+        ProposeError::Full(_) => Reason::InsufficientStorage,
         ProposeError::Refused(_) => Reason::Conflict,
     };
     ApiError::new(reason, error.to_string())

@@ -9,14 +9,13 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use nix::sys::statvfs::statvfs;
 
 use crate::disk::database::{DatabaseError, is_locked};
-use crate::disk::generation;
+use crate::disk::{generation, space};
+use crate::state::database::RESERVE_FILE;
 
-/// The free space that a start needs, in bytes: one segment for each database, plus the first
-/// writes.
-const MIN_FREE_BYTES: u64 = 8 << 20;
+/// The free space that a new or converted folder needs, in bytes: a segment of the log, and some of sled's.
+const MIN_FREE_BYTES: u64 = 16 << 20;
 /// The size of the read buffer, in bytes.
 const READ_BUFFER_BYTES: usize = 256 << 10;
 
@@ -63,7 +62,7 @@ impl DataDirError {
             return Some(Self::Locked { path: path.to_owned() });
         }
         let code = os_error_code(error)?;
-        if matches!(Errno::from_raw(code), Errno::ENOSPC | Errno::EDQUOT)
+        if space::is_full(error)
             && let Some(full) = full_disk_error(path)
         {
             return Some(full);
@@ -79,7 +78,8 @@ impl DataDirError {
     /// The cause of a failure to open a database, if it may be something other than damage.
     pub(crate) fn from_database_error(folder: &Path, cause: &DatabaseError) -> Option<Self> {
         let reported = match cause {
-            DatabaseError::Sled { source: sled::Error::Io(error), .. } => Self::from_error(folder, error),
+            DatabaseError::Sled { source: sled::Error::Io(error), .. }
+            | DatabaseError::Io { source: error, .. } => Self::from_error(folder, error),
             // sled panics on some I/O errors. The panic message contains the original error.
             DatabaseError::Panicked { why, .. } => Self::from_message(folder, why),
             _ => None,
@@ -134,7 +134,7 @@ pub(crate) fn check_files_accessible(folder: &Path) -> Result<(), DataDirError> 
         }
         // sled stores everything in regular files of this folder. Skip others, such as
         // `lost+found`.
-        if !path.is_file() {
+        if !path.is_file() || path.ends_with(RESERVE_FILE) {
             continue;
         }
         let mut file = OpenOptions::new().read(true).write(true).open(&path).map_err(fault(&path))?;
@@ -146,8 +146,7 @@ pub(crate) fn check_files_accessible(folder: &Path) -> Result<(), DataDirError> 
 /// An error if the disk has less free space than a start needs.
 fn full_disk_error(path: &Path) -> Option<DataDirError> {
     let existing = path.ancestors().find(|path| path.exists())?;
-    let disk = statvfs(existing).ok()?;
-    let free_bytes = disk.blocks_available() * disk.fragment_size();
+    let free_bytes = space::free_bytes(existing).ok()?;
     let missing_bytes = MIN_FREE_BYTES.checked_sub(free_bytes).filter(|missing| *missing > 0)?;
     Some(DataDirError::Full {
         path: path.to_owned(),
@@ -167,7 +166,7 @@ fn mount_point(path: &Path) -> PathBuf {
 }
 
 /// The error number, which sled sometimes passes on only within the message.
-fn os_error_code(error: &io::Error) -> Option<i32> {
+pub(super) fn os_error_code(error: &io::Error) -> Option<i32> {
     let from_message = || {
         let text = error.to_string();
         let (_, code) = text.split_once("Os { code: ").or_else(|| text.split_once("(os error "))?;

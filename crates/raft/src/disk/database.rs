@@ -1,10 +1,11 @@
-//! Opens the two sled databases, and seals their records.
+//! Opens a sled database, and seals its records.
 //!
 //! A record is `[magic, version, crc32 of the body, body]`. Values are split into chunks of at most
 //! [`CHUNK_BYTES`]: sled moves a page that is larger than a quarter of a segment into a file that it
 //! never syncs, and it splits leaves by count (16), not by size. In an encrypted folder, the payload of
 //! each chunk is encrypted and bound to its key.
 
+use std::any::Any;
 use std::borrow::Cow;
 use std::fs::{File, TryLockError};
 use std::path::Path;
@@ -42,6 +43,14 @@ pub enum DatabaseError {
         what: String,
         /// sled's own error.
         source: sled::Error,
+    },
+    /// The operating system failed to read or write a file.
+    #[error("{what}: {source}")]
+    Io {
+        /// The file and the operation.
+        what: String,
+        /// The underlying error.
+        source: std::io::Error,
     },
     /// A record does not match its checksum.
     #[error("{what}: a record fails its checksum")]
@@ -94,10 +103,42 @@ pub(crate) fn catch_sled_panic<T>(
     // Nothing that `open` created survives the panic.
     let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(open));
     outcome.unwrap_or_else(|panic| {
-        let text = panic.downcast_ref::<String>().map(String::as_str);
-        let why = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message");
-        Err(DatabaseError::Panicked { what: path.display().to_string(), why: why.to_owned() })
+        Err(DatabaseError::Panicked {
+            what: path.display().to_string(),
+            why: panic_message(&*panic).to_owned(),
+        })
     })
+}
+
+pub(crate) fn panic_message(panic: &dyn Any) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message")
+}
+
+/// Takes the lock of a folder. Waits a moment, as [`open`] does.
+pub(crate) fn lock_folder(path: &Path) -> std::io::Result<File> {
+    let (folder, deadline) = (File::open(path)?, Instant::now() + LOCK_TIMEOUT);
+    loop {
+        match folder.try_lock() {
+            Err(TryLockError::WouldBlock) if Instant::now() < deadline => {
+                std::thread::sleep(LOCK_RETRY_INTERVAL)
+            }
+            outcome => return outcome.map(|()| folder).map_err(lock_error),
+        }
+    }
+}
+
+fn lock_error(error: TryLockError) -> std::io::Error {
+    match error {
+        TryLockError::WouldBlock => std::io::Error::other(LOCKED_MESSAGE),
+        TryLockError::Error(error) => error,
+    }
+}
+
+/// Whether sled has made this file or folder.
+pub(crate) fn is_sled_file(path: &Path) -> bool {
+    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    matches!(name.split('.').next(), Some("db" | "conf" | "blobs" | "snap"))
 }
 
 /// Opens a database, or creates it. Waits for a lock: sled releases it in background threads,
@@ -118,10 +159,7 @@ pub(crate) fn open(path: &Path) -> Result<sled::Db, DatabaseError> {
 }
 
 fn try_open(path: &Path) -> sled::Result<sled::Db> {
-    derived_files::remove_broken(path).map_err(|error| match error {
-        TryLockError::WouldBlock => std::io::Error::other(LOCKED_MESSAGE),
-        TryLockError::Error(error) => error,
-    })?;
+    derived_files::remove_broken(path).map_err(lock_error)?;
     sled::Config::default()
         .path(path)
         .segment_size(SEGMENT_BYTES)
@@ -175,7 +213,7 @@ pub(crate) fn unseal<'a>(record: &'a [u8], what: &dyn Fn() -> String) -> Result<
 }
 
 /// The number of chunks for a value of this length.
-pub(crate) fn chunk_count(length: usize) -> u32 {
+fn chunk_count(length: usize) -> u32 {
     u32::try_from(length.div_ceil(CHUNK_PAYLOAD_BYTES).max(1)).expect("a value is below 4 GiB")
 }
 
@@ -195,7 +233,7 @@ pub(crate) fn seal_chunks(cipher: &RecordCipher, key: &[u8], value: &[u8]) -> Ve
 }
 
 /// Seals one of the `count` chunks of a value.
-pub(crate) fn seal_chunk(cipher: &RecordCipher, key: &[u8], count: u32, part: &[u8]) -> IVec {
+fn seal_chunk(cipher: &RecordCipher, key: &[u8], count: u32, part: &[u8]) -> IVec {
     seal(&[count.to_be_bytes().as_slice(), &cipher.encrypt(key, part)].concat())
 }
 

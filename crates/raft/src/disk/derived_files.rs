@@ -11,6 +11,8 @@ use std::path::Path;
 
 use xebec_files::if_found;
 
+use crate::disk::generation;
+
 /// Both kinds of file end with the CRC-32 of their content. A snapshot has its length before that.
 const CHECKSUM_BYTES: usize = 4;
 const LENGTH_BYTES: usize = 8;
@@ -18,6 +20,13 @@ const LENGTH_BYTES: usize = 8;
 /// Whether a database has its file of records.
 pub(crate) fn has_records(database: &Path) -> bool {
     fs::metadata(database.join("db")).is_ok_and(|file| file.len() > 0)
+}
+
+/// Removes the indexes of a closed database durably, before another file takes the place of `db`.
+pub(crate) fn remove_indexes(database: &Path) -> io::Result<()> {
+    let is_index =
+        |path: &Path| path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"snap."));
+    generation::remove_matching(database, is_index)
 }
 
 /// Removes the broken files of a database. Needs no free space.

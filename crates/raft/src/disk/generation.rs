@@ -8,10 +8,16 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::disk::data_dir_error::DataDirError;
-use crate::disk::record_cipher::RecordCipher;
+use xebec_files::if_found;
 
-/// The names of the databases' folders, and of their trees.
+use crate::disk::data_dir_error::DataDirError;
+use crate::disk::database;
+use crate::disk::rebuild::{ASIDE_FOLDER, PARTIAL_ASIDE_FOLDER};
+use crate::disk::record_cipher::RecordCipher;
+use crate::log::segments;
+use crate::state::database::{NEXT_FOLDER, RESERVE_FILE};
+
+/// The names of the databases' folders.
 pub(crate) const DATABASES: [&str; 2] = ["log", "state"];
 const ENCRYPTED_PREFIX: &str = "encrypted-";
 
@@ -31,6 +37,7 @@ pub(crate) fn is_encrypted(path: &Path) -> bool {
 /// Whether a data folder has an encrypted log and no plain one.
 pub(crate) fn needs_key(dir: &Path) -> bool {
     !dir.join("log/db").exists()
+        && !segments::has_segments(&dir.join("log"))
         && fs::read_dir(dir.join("log"))
             .into_iter()
             .flatten()
@@ -38,21 +45,34 @@ pub(crate) fn needs_key(dir: &Path) -> bool {
             .any(|entry| is_encrypted(&entry.path()))
 }
 
-/// Deletes all other generations. The caller has verified this one, and holds its lock.
+/// Deletes all other generations, and a log in sled's format. The caller has verified this generation, and holds
+/// its lock.
 pub(crate) fn remove_others(dir: &Path, cipher: &RecordCipher) -> Result<(), DataDirError> {
-    for (name, current) in DATABASES.into_iter().zip(folders(dir, cipher)) {
-        let path = dir.join(name);
-        remove_stale_entries(&path, &current).map_err(|source| DataDirError::Io { path, source })?;
+    let current = folders(dir, cipher);
+    for (folder, current) in DATABASES.map(|name| dir.join(name)).iter().zip(&current) {
+        remove_files(folder, |path| {
+            if is_encrypted(path) {
+                path != current
+            } else {
+                folder != current
+                    && (is_store_file(path)
+                        || [ASIDE_FOLDER, PARTIAL_ASIDE_FOLDER].contains(&file_name(path)))
+            }
+        })?;
     }
-    Ok(())
+    remove_files(&current[0], database::is_sled_file)
 }
 
-fn remove_stale_entries(folder: &Path, current: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+/// Deletes the files and folders in `folder` that `is_selected` accepts, durably.
+pub(crate) fn remove_files(folder: &Path, is_selected: impl Fn(&Path) -> bool) -> Result<(), DataDirError> {
+    remove_matching(folder, is_selected)
+        .map_err(|source| DataDirError::Io { path: folder.to_owned(), source })
+}
+
+pub(super) fn remove_matching(folder: &Path, is_selected: impl Fn(&Path) -> bool) -> io::Result<()> {
+    for entry in if_found(fs::read_dir(folder))?.into_iter().flatten() {
         let path = entry?.path();
-        let is_stale =
-            if is_encrypted(&path) { path != current } else { folder != current && is_sled_file(&path) };
-        if is_stale {
+        if is_selected(&path) {
             if path.is_dir() {
                 fs::remove_dir_all(path)?
             } else {
@@ -64,8 +84,11 @@ fn remove_stale_entries(folder: &Path, current: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn is_sled_file(path: &Path) -> bool {
-    matches!(file_name(path).split('.').next(), Some("db" | "conf" | "blobs" | "snap"))
+/// Whether a file or folder belongs to the log or the state beside it.
+pub(super) fn is_store_file(path: &Path) -> bool {
+    database::is_sled_file(path)
+        || segments::is_log_file(path)
+        || [NEXT_FOLDER, RESERVE_FILE].contains(&file_name(path))
 }
 
 fn file_name(path: &Path) -> &str {

@@ -15,11 +15,13 @@ use crate::disk::private_file;
 
 /// The name of the file in the data folder.
 pub const FILE: &str = "meta.json";
+/// The formats with a log in sled. A new format adds no field to this file: release 0.1.0 would report that as damage.
 pub(crate) const PLAIN_FORMAT: u32 = 1;
-/// It adds no field to this file: release 0.1.0 would report that as damage.
 pub(crate) const ENCRYPTED_FORMAT: u32 = 2;
+/// The format with a write-ahead log, encrypted or not.
+pub(crate) const WAL_FORMAT: u32 = 3;
 /// The newest format that this binary reads.
-const FORMAT: u32 = ENCRYPTED_FORMAT;
+const FORMAT: u32 = WAL_FORMAT;
 /// The fields that this version writes.
 const FIELDS: [&str; 4] = ["raft_id", "cluster_id", "format", "removed"];
 
@@ -81,7 +83,7 @@ impl Identity {
     /// The identity of a new member.
     #[must_use]
     pub fn new(raft_id: u64, cluster_id: &str) -> Self {
-        Self { raft_id, cluster_id: cluster_id.to_owned(), format: PLAIN_FORMAT, removed: false }
+        Self { raft_id, cluster_id: cluster_id.to_owned(), format: FORMAT, removed: false }
     }
 
     /// Whether a data folder belongs to a cluster. A folder that cannot be read does not count as new.
@@ -184,8 +186,8 @@ mod tests {
             let refused = Identity::load(dir.path(), "m1").expect_err("refused").to_string();
             refused.replace(&dir.path().display().to_string(), "DIR")
         };
-        let newer = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 3, "shard": 7}"#);
-        assert_eq!(newer, "DIR/meta.json: format 3 is newer than this binary's 2: upgrade this master");
+        let newer = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 4, "shard": 7}"#);
+        assert_eq!(newer, "DIR/meta.json: format 4 is newer than this binary's 3: upgrade this master");
         let unknown = refused(r#"{"raft_id": 1, "cluster_id": "c", "format": 1, "shard": 7}"#);
         assert_eq!(unknown, "DIR/meta.json: field \"shard\" is from a newer Xebec: upgrade this master");
     }

@@ -13,6 +13,7 @@ use crate::node::stores::OpenStores;
 use crate::{DATA_KEY_FILE, Member, RaftNode, RaftNodeOptions, RaftTimings};
 
 pub(super) const IDENTITY: &str = "identity: {}";
+const FIRST_SEGMENT: &str = "0000000000000000.wal";
 pub(super) const MARKER: &str = "the treasure is under the third mast";
 
 pub(super) fn aesgcm(name: &str, byte: u8) -> String {
@@ -58,11 +59,14 @@ impl TestFolder {
     /// Returns the fingerprint of the data key.
     pub(super) async fn run(&mut self, providers: &[&str]) -> Option<String> {
         let (plan, mut identity) = (self.plan(providers).await.expect("planned"), self.identity());
-        plan.apply("m1", &mut identity).expect("applied");
+        if let Some(cipher) = plan.present_cipher() {
+            crate::upgrade_folder(&self.data, "m1", cipher, &mut identity).expect("converted");
+        }
+        plan.apply("m1").expect("applied");
         if plan.source.is_none() {
             let seeded =
-                crate::seed_databases(&self.data, plan.cipher(), 1, Member::default(), State::default());
-            seeded.await.expect("seeded");
+                crate::seed_databases(&self.data, &plan.cipher(), 1, Member::default(), State::default());
+            seeded.expect("seeded");
             identity.store(&self.data).expect("stored");
         }
         let options = RaftNodeOptions {
@@ -102,26 +106,26 @@ impl TestFolder {
         xebec_tests::folder_content::contains(&self.data, text)
     }
 
+    /// The number of logs and states.
     fn database_count(&self) -> usize {
-        self.files().keys().filter(|path| path.ends_with("db")).count()
+        self.files().keys().filter(|path| path.ends_with("db") || path.ends_with(FIRST_SEGMENT)).count()
     }
 }
 
 #[tokio::test]
 async fn folder_is_encrypted_rotated_and_decrypted() {
     let (mut folder, one, two) = (TestFolder::new(), aesgcm("one", 1), aesgcm("two", 2));
-    let summary =
-        |folder: &TestFolder| (folder.contains(MARKER), folder.identity().format, folder.database_count());
+    let summary = |folder: &TestFolder| (folder.contains(MARKER), folder.database_count());
     folder.run(&[IDENTITY, &one]).await;
-    assert_eq!(summary(&folder), (true, 1, 2));
+    assert_eq!(summary(&folder), (true, 2));
     let first = folder.run(&[&one, IDENTITY]).await;
-    assert_eq!(summary(&folder), (false, 2, 2));
+    assert_eq!(summary(&folder), (false, 2));
     assert_eq!(folder.run(&[&one, &two]).await, first);
     let second = folder.run(&[&two, &one]).await;
     assert_ne!(second, first);
-    assert_eq!(summary(&folder), (false, 2, 2));
+    assert_eq!(summary(&folder), (false, 2));
     folder.run(&[IDENTITY, &two]).await;
-    assert_eq!(summary(&folder), (true, 1, 2));
+    assert_eq!(summary(&folder), (true, 2));
     assert_eq!(folder.run(&[]).await, None);
 }
 
@@ -152,17 +156,16 @@ async fn interrupted_change_can_be_finished_or_abandoned() {
             let plan = folder.plan(&interrupted).await.expect("planned");
             let (source, target) = (plan.source.clone().expect("a member"), plan.cipher());
             rewrite::copy_databases(&folder.data, "m1", &source, &target).expect("copied");
-            folder.identity().store_format(&folder.data, identity::ENCRYPTED_FORMAT).expect("stored");
             if is_committed {
                 plan.target.store(&folder.data).expect("stored");
             }
             // The other generation is half written, or half deleted.
             let [log, _] =
                 crate::disk::generation::folders(&folder.data, if is_committed { &source } else { &target });
-            fs::write(log.join("db"), "torn").expect("written");
+            fs::write(log.join(FIRST_SEGMENT), "torn").expect("written");
             folder.run(&next).await;
             assert_eq!(folder.database_count(), 2);
-            assert_eq!(folder.identity().format, if next == plain { 1 } else { 2 });
+            assert_eq!(folder.data.join(DATA_KEY_FILE).exists(), next == encrypted);
         }
     }
 }
@@ -172,18 +175,15 @@ async fn folder_without_its_log_is_not_rewritten() {
     let mut folder = TestFolder::new();
     folder.run(&[]).await;
     fs::remove_dir_all(folder.data.join("log")).expect("removed");
-    let applied =
-        folder.plan(&[&aesgcm("one", 1)]).await.expect("planned").apply("m1", &mut folder.identity());
+    let applied = folder.plan(&[&aesgcm("one", 1)]).await.expect("planned").apply("m1");
     assert!(matches!(applied, Err(EncryptionError::Store(StartError::LostLog { .. }))));
-    assert_eq!((folder.contains(MARKER), folder.identity().format), (true, 1));
+    assert!(folder.contains(MARKER) && !folder.data.join(DATA_KEY_FILE).exists());
 }
 
-/// Release 0.1.0 wrote this folder, and was killed right after it stored the ConfigMap `last`.
 #[tokio::test]
 async fn released_folder_gets_encrypted() {
     let (mut folder, key) = (TestFolder::new(), aesgcm("one", 1));
-    let archive = zstd::Decoder::new(&include_bytes!("tests/folder-0.1.0.tar.zst")[..]).expect("zstd");
-    tar::Archive::new(archive).unpack(&folder.data).expect("unpacked");
+    crate::disk::migration::tests::unpack_released_folder(&folder.data);
     assert!(folder.contains("\"metadata\""));
     folder.run(&[&key]).await;
     assert!(!folder.contains("\"metadata\""));
@@ -191,4 +191,14 @@ async fn released_folder_gets_encrypted() {
     let state = OpenStores::open(&folder.data, "m1", &cipher, true).expect("opens").applied.state;
     assert!(state.get(&Key::new("configmaps", "harbour", "last")).is_some());
     assert_eq!(state.event_records("secrets", state.revision() - 1).count(), 1, "watches can continue");
+}
+
+#[tokio::test]
+async fn encrypted_folder_goes_back_to_the_earlier_format() {
+    let (mut folder, key) = (TestFolder::new(), aesgcm("one", 1));
+    folder.run(&[&key]).await;
+    let cipher = folder.plan(&[&key]).await.expect("planned").cipher();
+    crate::downgrade_folder(&folder.data, "m1", &cipher, &mut folder.identity()).expect("converted");
+    assert_eq!((folder.identity().format, folder.contains(MARKER)), (2, false));
+    folder.run(&[&key]).await;
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::integrity::LogSummary;
-use crate::types::{self, Entry, LogId, Vote};
+use crate::log::positions::LogPositions;
+use crate::types::{self, Entry, LogId};
 
 /// Bytes of entries kept in memory for replication and apply.
-pub(super) const CACHE_BYTES: usize = 8 << 20;
+pub(super) const CACHE_BYTES: usize = 4 << 20;
 
 /// The log's state and its recent entries. Newer than the disk.
 #[derive(Default)]
@@ -15,39 +15,30 @@ pub(super) struct LogCache {
     pub(super) bytes: usize,
     /// The last entry that is not in `entries`.
     pub(super) last_evicted: Option<LogId>,
-    pub(super) vote: Option<Vote>,
-    pub(super) committed: Option<LogId>,
-    pub(super) purged: Option<LogId>,
-    pub(super) last: Option<LogId>,
-    pub(super) truncations: u64,
+    pub(super) positions: LogPositions,
 }
 
 impl LogCache {
     /// The index of the first entry in memory, or of the next entry if there is none. All earlier
     /// ones are on disk.
     pub(super) fn first(&self) -> u64 {
-        let next = || self.last.map_or(0, |last| last.index + 1);
-        self.entries.keys().next().copied().unwrap_or_else(next)
-    }
-
-    pub(super) fn summary(&self) -> LogSummary {
-        let Self { vote, purged, last, truncations, .. } = *self;
-        LogSummary { vote, purged, last, truncations }
+        self.entries.keys().next().copied().unwrap_or(self.positions.indexes().end)
     }
 
     pub(super) fn push(&mut self, entry: Entry) {
-        self.last = Some(entry.log_id);
+        self.positions.last = Some(entry.log_id);
         self.bytes += types::entry_bytes(&entry);
         if let Some(old) = self.entries.insert(entry.log_id.index, entry) {
             self.bytes -= types::entry_bytes(&old);
         }
     }
 
-    /// Evicts the oldest entries that are on disk until the cache is within its limit.
+    /// Evicts the oldest entries that are on disk until the cache is within its limit. A `flushed` of 0 also
+    /// stands for none.
     pub(super) fn evict(&mut self, flushed: u64) {
         while self.bytes > CACHE_BYTES {
             match self.entries.first_key_value() {
-                Some((index, _)) if *index <= flushed => self.remove_first(),
+                Some((index, _)) if *index <= flushed && flushed > 0 => self.remove_first(),
                 _ => return,
             }
         }
@@ -58,6 +49,10 @@ impl LogCache {
             self.remove_first();
         }
         self.last_evicted = self.last_evicted.max(Some(to));
+        self.positions.purged = Some(to);
+        if self.positions.indexes().is_empty() {
+            self.positions.last = Some(to);
+        }
     }
 
     fn remove_first(&mut self) {
@@ -67,7 +62,12 @@ impl LogCache {
         }
     }
 
-    pub(super) fn truncate(&mut self, from: u64, last: Option<LogId>) {
+    pub(super) fn truncate(&mut self, last: Option<LogId>) {
+        let from = last.map_or(0, |id| id.index + 1);
+        self.positions.truncations += 1;
+        if self.positions.indexes().end > from {
+            self.positions.last = last.or(self.positions.purged);
+        }
         for entry in self.entries.split_off(&from).into_values() {
             self.bytes -= types::entry_bytes(&entry);
         }

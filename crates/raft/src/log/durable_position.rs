@@ -18,16 +18,6 @@ pub(crate) struct DurablePosition {
     pub(crate) truncations: u64,
 }
 
-/// How a write advances the position once it is on disk.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct DurableProgress {
-    pub(crate) last_index: Option<u64>,
-    pub(crate) term: Option<u64>,
-    pub(crate) truncations: Option<u64>,
-    /// Entries before this index are purged and can be deleted.
-    pub(crate) purged_end: Option<u64>,
-}
-
 /// The position, shared by the log writer and the state writer.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedDurablePosition(Arc<Mutex<DurablePosition>>);
@@ -39,15 +29,6 @@ impl SharedDurablePosition {
 
     pub(crate) fn set(&self, durable_position: DurablePosition) {
         *self.lock() = durable_position;
-    }
-
-    pub(crate) fn advance(&self, reached: impl Iterator<Item = DurableProgress>) {
-        let mut durable_position = self.lock();
-        for DurableProgress { last_index, term, truncations, .. } in reached {
-            durable_position.last_index = last_index.unwrap_or(durable_position.last_index);
-            durable_position.term = term.unwrap_or(durable_position.term);
-            durable_position.truncations = truncations.unwrap_or(durable_position.truncations);
-        }
     }
 
     fn lock(&self) -> MutexGuard<'_, DurablePosition> {

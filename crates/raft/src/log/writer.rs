@@ -1,113 +1,138 @@
-//! The thread that writes the log, with group commit: it writes everything in its queue in order,
-//! flushes once, and then notifies each listener.
+//! The thread that writes the log, with group commit: it joins the writes in its queue to one batch, and then
+//! notifies each listener.
 //!
-//! After a failed write or flush the thread ends, and every later write fails: it is unknown what is on
-//! disk after a failed fsync.
+//! It waits while the disk has no room for a segment. After any other failure the thread ends, and every later
+//! write fails: it is unknown what is on disk after a failed sync.
 
 use std::io;
-use std::thread::JoinHandle;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
 
 use openraft::storage::IOFlushed;
-use prost::Message;
-use sled::{IVec, Tree};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, oneshot};
 
-use crate::disk::database;
-use crate::disk::record_cipher::RecordCipher;
-use crate::log::durable_position::{DurableProgress, SharedDurablePosition};
-use crate::log::layout::entry_key;
+use crate::log::durable_position::SharedDurablePosition;
+use crate::log::positions::LogPositions;
+use crate::log::segments::SEGMENT_BYTES;
+use crate::log::wal::{BATCH_BYTES, WriteAheadLog, WriteError};
 use crate::types::{self, Entry, TypeConfig};
 
-/// The length of the write queue. Raft waits while it is full.
-const MAX_QUEUED_WRITES: usize = 1024;
-
-/// How many purged records each group commit deletes, in addition to two per written record.
-const PURGE_BATCH: usize = 64;
-
-/// A key and its value; `None` removes the key.
-pub(crate) type LogRecord = (Vec<u8>, Option<IVec>);
-
-/// The changes of one write.
-pub(crate) enum LogChanges {
-    /// The writer thread encodes the entries. Encoding large ones takes long, and Raft's task must
-    /// not miss a heartbeat meanwhile.
-    Append(Vec<Entry>),
-    Records(Vec<LogRecord>),
-}
+/// The log takes no new entries while this many bytes wait for the disk.
+const MAX_QUEUED_BYTES: usize = 64 << 20;
+/// The log takes no new entries into its last bytes. They are for votes, and for the purge that frees others.
+const MIN_ROOM_BYTES: u64 = SEGMENT_BYTES / 4;
+/// A disk that takes longer for one write hangs.
+pub(crate) const STALL_TIME: Duration = Duration::from_secs(5);
+/// How often to ask a full disk for room.
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A queued write.
 pub(crate) struct LogWrite {
-    pub(crate) changes: LogChanges,
+    /// The writer thread encodes them. That takes long for large ones, and Raft's task must not miss a heartbeat.
+    pub(crate) entries: Vec<Entry>,
+    /// The log's positions after this write.
+    pub(crate) positions: LogPositions,
     pub(crate) listener: FlushListener,
-    /// What is on disk after this write.
-    pub(crate) progress: DurableProgress,
 }
 
 /// Who is notified once the write is on disk.
 pub(crate) enum FlushListener {
     Raft(IOFlushed<TypeConfig>),
     Caller(oneshot::Sender<io::Result<()>>),
-    /// Nobody. The write reaches the disk with the next one that has a listener.
     Nobody,
+}
+
+/// How the log is doing.
+#[derive(Default)]
+pub(crate) struct WriterStatus {
+    pub(crate) durable_position: SharedDurablePosition,
+    /// Notified when the log has begun a segment.
+    pub(crate) grew: Notify,
+    queued_bytes: AtomicUsize,
+    /// The disk has refused a spare segment.
+    is_short_of_room: AtomicBool,
+    is_out_of_room: AtomicBool,
+    /// When the running write began.
+    busy_since: Mutex<Option<Instant>>,
+    pub(crate) syncs: AtomicU64,
+    pub(crate) sync_micros: AtomicU64,
+    /// A reader has found an entry that fails its checksum.
+    pub(super) has_read_damage: AtomicBool,
+    is_closing: AtomicBool,
+}
+
+impl WriterStatus {
+    /// Why the log takes no new entries now, if that is so.
+    pub(crate) fn congestion(&self) -> Option<&'static str> {
+        if self.is_out_of_room.load(Ordering::Relaxed) {
+            return Some("the disk of its log is full");
+        }
+        (self.queued_bytes.load(Ordering::Relaxed) > MAX_QUEUED_BYTES || self.busy_for() > STALL_TIME)
+            .then_some("the disk of its log is too slow")
+    }
+
+    /// Whether the log cannot grow.
+    pub(crate) fn is_short_of_room(&self) -> bool {
+        self.is_short_of_room.load(Ordering::Relaxed)
+    }
+
+    /// How long the running write has taken so far.
+    pub(crate) fn busy_for(&self) -> Duration {
+        self.busy_since.lock().expect("lock is not poisoned").map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
+    fn set_busy_since(&self, since: Option<Instant>) {
+        *self.busy_since.lock().expect("lock is not poisoned") = since;
+    }
 }
 
 /// The sending side of the writer thread. Dropping it ends the thread after the queue is written.
 pub(crate) struct LogWriter {
+    /// Bounded by those who let entries in: they ask [`WriterStatus::congestion`].
     queue: Option<mpsc::Sender<LogWrite>>,
     thread: Option<JoinHandle<()>>,
-    /// What is known to be on disk.
-    pub(crate) durable_position: SharedDurablePosition,
+    pub(crate) status: Arc<WriterStatus>,
 }
 
 impl LogWriter {
-    /// Starts the thread. `durable_position` describes the existing log.
-    pub(crate) fn start(
-        tree: Tree,
-        cipher: RecordCipher,
-        durable_position: SharedDurablePosition,
-    ) -> io::Result<Self> {
-        let (queue, requests) = mpsc::channel(MAX_QUEUED_WRITES);
-        let shared = durable_position.clone();
-        let thread = std::thread::Builder::new()
+    pub(crate) fn start(wal: WriteAheadLog) -> io::Result<Self> {
+        let (queue, requests) = mpsc::channel();
+        let status = Arc::new(WriterStatus::default());
+        status.durable_position.set(wal.positions().durable_position());
+        let shared = status.clone();
+        let thread = thread::Builder::new()
             .name("xebec-log".to_owned())
-            .spawn(move || run(&tree, &cipher, requests, &shared))?;
-        Ok(Self { queue: Some(queue), thread: Some(thread), durable_position })
+            .spawn(move || run(wal, &requests, &shared))?;
+        Ok(Self { queue: Some(queue), thread: Some(thread), status })
     }
 
     /// Queues a write.
     ///
     /// # Errors
     /// If an earlier write failed, which ends the thread.
-    pub(crate) async fn write(&self, write: LogWrite) -> io::Result<()> {
+    pub(crate) fn write(&self, write: LogWrite) -> io::Result<()> {
+        self.status.queued_bytes.fetch_add(write.bytes(), Ordering::Relaxed);
         let queue = self.queue.as_ref().expect("taken only when dropped");
-        queue
-            .send(write)
-            .await
-            .map_err(|_| io::Error::other("the log writer has stopped after a failed write"))
+        queue.send(write).map_err(|_| io::Error::other("the log writer has stopped after a failed write"))
     }
 
-    /// Queues a write and waits until it is on disk.
+    /// Queues new positions, and waits until they are on disk.
     ///
     /// # Errors
     /// If the write failed.
-    pub(crate) async fn write_durably(
-        &self,
-        records: Vec<LogRecord>,
-        progress: DurableProgress,
-    ) -> io::Result<()> {
+    pub(crate) async fn write_durably(&self, positions: LogPositions) -> io::Result<()> {
         let (listener, waiter) = oneshot::channel();
-        self.write(LogWrite {
-            changes: LogChanges::Records(records),
-            listener: FlushListener::Caller(listener),
-            progress,
-        })
-        .await?;
+        self.write(LogWrite { entries: Vec::new(), positions, listener: FlushListener::Caller(listener) })?;
         waiter.await.map_err(|_| io::Error::other("the log writer has stopped"))?
     }
 }
 
 impl Drop for LogWriter {
     fn drop(&mut self) {
+        self.status.is_closing.store(true, Ordering::Relaxed);
         drop(self.queue.take());
         if let Some(thread) = self.thread.take() {
             // A panic of the thread has been reported by the panic hook.
@@ -116,34 +141,37 @@ impl Drop for LogWriter {
     }
 }
 
-fn run(
-    tree: &Tree,
-    cipher: &RecordCipher,
-    mut requests: mpsc::Receiver<LogWrite>,
-    durable_position: &SharedDurablePosition,
-) {
-    let (mut batch, mut purged_end) = (Vec::new(), 0);
-    // Progress that is written but not yet flushed.
-    let mut written = Vec::new();
-    while requests.blocking_recv_many(&mut batch, MAX_QUEUED_WRITES) > 0 {
-        purged_end = batch.iter().filter_map(|write| write.progress.purged_end).fold(purged_end, u64::max);
-        let outcome = commit(tree, cipher, &batch, purged_end);
-        written.extend(
-            batch
-                .iter()
-                .map(|write| write.progress)
-                .filter(|progress| *progress != DurableProgress::default()),
-        );
-        if matches!(outcome, Ok(BatchState::Flushed)) {
-            durable_position.advance(written.drain(..));
+impl LogWrite {
+    fn bytes(&self) -> usize {
+        self.entries.iter().map(types::entry_bytes).sum()
+    }
+}
+
+fn run(mut wal: WriteAheadLog, requests: &mpsc::Receiver<LogWrite>, status: &WriterStatus) {
+    let mut refused_at: Option<Instant> = None;
+    loop {
+        if refused_at.is_none_or(|time| time.elapsed() >= RETRY_INTERVAL) {
+            refused_at = (!wal.reserve_room()).then(Instant::now);
         }
-        let is_unflushed = matches!(outcome, Ok(BatchState::Written));
-        let outcome = outcome.map(drop);
-        for write in batch.drain(..) {
-            let is_awaited = !matches!(write.listener, FlushListener::Nobody);
-            assert!(!(is_awaited && is_unflushed), "a write is acknowledged only after its flush");
-            notify_listener(write.listener, &outcome);
+        let has_all_room = refused_at.is_none();
+        status.is_short_of_room.store(!has_all_room, Ordering::Relaxed);
+        status.is_out_of_room.store(wal.room_bytes() < MIN_ROOM_BYTES, Ordering::Relaxed);
+        let mut writes =
+            match requests.recv_timeout(if has_all_room { Duration::MAX } else { RETRY_INTERVAL }) {
+                Ok(first) => vec![first],
+                Err(RecvTimeoutError::Timeout) => continue,
+                Err(RecvTimeoutError::Disconnected) => return,
+            };
+        let mut bytes = writes[0].bytes();
+        while bytes < BATCH_BYTES
+            && let Ok(next) = requests.try_recv()
+        {
+            bytes += next.bytes();
+            writes.push(next);
         }
+        let outcome = commit(&mut wal, &writes, status);
+        status.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        writes.into_iter().for_each(|write| notify_listener(write.listener, &outcome));
         if let Err(error) = outcome {
             tracing::error!(%error, "failed to write the log; stopping Raft on this master");
             return;
@@ -151,66 +179,28 @@ fn run(
     }
 }
 
-/// How far a batch has come.
-enum BatchState {
-    /// Nobody waits for it, so the next flush will include it.
-    Written,
-    Flushed,
-}
-
-/// Applies the writes in order, then flushes once if anybody waits for them.
-/// A sled batch would be atomic, but costs three writes and three syncs. A power loss
-/// leaves a prefix of the writes, and the log's layout makes every prefix valid.
-fn commit(
-    tree: &Tree,
-    cipher: &RecordCipher,
-    writes: &[LogWrite],
-    purged_end: u64,
-) -> io::Result<BatchState> {
-    let mut records = 0;
-    for write in writes {
-        match &write.changes {
-            LogChanges::Append(entries) => {
-                for entry in entries {
-                    records += append(tree, cipher, entry)?;
-                }
+/// Writes one batch, and publishes its position.
+fn commit(wal: &mut WriteAheadLog, writes: &[LogWrite], status: &WriterStatus) -> io::Result<()> {
+    let positions = writes.last().expect("a batch has a write").positions;
+    let (started, room_bytes) = (Instant::now(), wal.room_bytes());
+    status.set_busy_since(Some(started));
+    #[cfg(test)]
+    crate::tests::cluster::slow_disk::delay_slow_writes(writes, status);
+    loop {
+        match wal.write(positions, writes.iter().flat_map(|write| &write.entries)) {
+            Err(WriteError::NoRoom(_)) if !status.is_closing.load(Ordering::Relaxed) => {
+                status.is_out_of_room.store(true, Ordering::Relaxed);
+                thread::sleep(RETRY_INTERVAL);
             }
-            LogChanges::Records(changed) => {
-                for (key, value) in changed {
-                    match value {
-                        Some(value) => tree.insert(key, value.clone())?,
-                        None => tree.remove(key)?,
-                    };
-                }
-                records += changed.len();
-            }
+            outcome => break outcome?,
         }
     }
-    remove_purged(tree, purged_end, PURGE_BATCH + 2 * records)?;
-    #[cfg(test)]
-    crate::tests::cluster::slow_disk::delay_slow_writes(writes);
-    if writes.iter().all(|write| matches!(write.listener, FlushListener::Nobody)) {
-        return Ok(BatchState::Written);
-    }
-    tree.flush()?;
-    Ok(BatchState::Flushed)
-}
-
-/// Writes one entry, and returns the number of its records.
-fn append(tree: &Tree, cipher: &RecordCipher, entry: &Entry) -> sled::Result<usize> {
-    let bytes = types::entry_to_wire(entry).encode_to_vec();
-    let chunks = database::seal_chunks(cipher, &entry_key(entry.log_id.index), &bytes);
-    let records = chunks.len();
-    for (key, chunk) in chunks {
-        tree.insert(key, chunk)?;
-    }
-    Ok(records)
-}
-
-/// Deletes some of the purged records. Deleting all at once would delay later writes.
-fn remove_purged(tree: &Tree, purged_end: u64, limit: usize) -> sled::Result<()> {
-    for key in tree.range(entry_key(0)..entry_key(purged_end)).keys().take(limit) {
-        tree.remove(key?)?;
+    status.durable_position.set(positions.durable_position());
+    status.set_busy_since(None);
+    status.syncs.fetch_add(1, Ordering::Relaxed);
+    status.sync_micros.fetch_add(started.elapsed().as_micros() as u64, Ordering::Relaxed);
+    if wal.room_bytes() / SEGMENT_BYTES < room_bytes / SEGMENT_BYTES {
+        status.grew.notify_one();
     }
     Ok(())
 }

@@ -35,6 +35,10 @@ pub struct Leadership {
     pub leading: Option<u64>,
     /// When this master lost track of the leader.
     pub leaderless_since: Option<Instant>,
+    /// How many terms with a leader this master has seen.
+    pub leader_changes: u64,
+    /// The last of those terms.
+    pub last_led_term: u64,
 }
 
 impl Leadership {
@@ -57,11 +61,13 @@ impl Leadership {
         let has_applied_own_term =
             metrics.last_applied.is_some_and(|id| id.leader_id.term == metrics.current_term);
         let leading = (is_leader && has_applied_own_term).then_some(metrics.current_term);
-        Self { leader, term: metrics.current_term, leading, leaderless_since: None }
+        Self { leader, term: metrics.current_term, leading, ..Self::default() }
     }
 
-    /// Carries `leaderless_since` over from the previous value.
-    fn with_leaderless_since(&self, mut current: Self) -> Self {
+    /// Carries `leaderless_since` and the count of leaders over from the previous value.
+    fn followed_by(&self, mut current: Self) -> Self {
+        current.last_led_term = if current.leader.is_some() { current.term } else { self.last_led_term };
+        current.leader_changes = self.leader_changes + u64::from(current.last_led_term != self.last_led_term);
         if current.leader.is_none() {
             let since = current.leaderless_since.or(self.leaderless_since);
             current.leaderless_since = since.or_else(|| Some(Instant::now()));
@@ -103,7 +109,7 @@ pub(crate) async fn publish_leadership(
             Leadership::from_metrics(&metrics, peers.seeking_votes_since())
         };
         sender.send_if_modified(|published| {
-            let current = published.with_leaderless_since(current);
+            let current = published.followed_by(current);
             let changed = *published != current;
             *published = current;
             changed

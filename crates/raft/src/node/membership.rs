@@ -55,10 +55,11 @@ impl MembershipChange {
 }
 
 impl RaftHandle {
-    /// Starts an election at once if this master is the only voter.
+    /// Starts an election at once if this master is the only voter. One that rebuilds may not have the entries
+    /// yet that added the others.
     pub(crate) async fn lead_if_only_voter(&self) -> Result<(), ProposeError> {
         let membership = self.raft.metrics().borrow_watched().membership_config.clone();
-        if membership.membership().voter_ids().eq([self.peers.own_id]) {
+        if membership.membership().voter_ids().eq([self.peers.own_id]) && !self.health.is_rebuilding() {
             let elected = self.raft.trigger().elect(false).await;
             elected.map_err(|error| ProposeError::Stopped(error.to_string()))?;
         }

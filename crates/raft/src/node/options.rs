@@ -53,12 +53,17 @@ pub(super) fn raft_config(timings: RaftTimings) -> Result<Config, openraft::Conf
         heartbeat_interval: timings.heartbeat_ms,
         election_timeout_min: timings.election_min_ms,
         election_timeout_max: timings.election_max_ms,
+        // The health monitor turns this on, once it knows that the folder was not set back.
+        enable_elect: false,
+        // Such a member has no vote until it has the lost entries again.
+        allow_log_reversion: Some(true),
         enable_pre_vote: Some(true),
         quorum_loss_probe_interval: Some(2 * timings.election_max_ms),
         max_payload_entries: 256,
         replication_lag_threshold: 5_000,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(5_000),
-        max_in_snapshot_log_to_keep: 1_000,
+        // openraft counts entries. `log_retention` counts bytes.
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
         // A restarted leader must win a new term. In its old term it would count as leading before
         // it has applied the end of its own log, and fences of the previous process would still be
         // valid.

@@ -5,7 +5,7 @@
 //! After [`ProposeError::Unknown`] the proposal may still commit, so it must not be repeated blindly.
 
 use std::error::Error;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +21,7 @@ use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
 use xebec_state::TransactionReply;
 
+use crate::health::monitor::HealthMonitor;
 use crate::log::store::LogObserver;
 use crate::node::leadership::{Leadership, has_lost_quorum};
 use crate::state::machine::{PublishedState, StateMachine};
@@ -55,6 +56,9 @@ pub enum ProposeError {
     /// The request is invalid.
     #[error("{0}")]
     Refused(String),
+    /// The store has no room for the transaction. Nothing was written.
+    #[error("{0}")]
+    Full(String),
     /// This master has left the cluster or has stopped. Nothing was written.
     #[error("{0}")]
     Stopped(String),
@@ -88,6 +92,9 @@ pub(crate) struct RaftHandle {
     pub(crate) log: LogObserver,
     pub(crate) published: Arc<PublishedState>,
     pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) health: Arc<HealthMonitor>,
+    /// Why this master stopped Raft by itself.
+    pub(crate) stop_reason: Arc<OnceLock<String>>,
     /// Held during a membership change, because Raft refuses two at a time.
     pub(crate) membership_lock: Arc<tokio::sync::Mutex<()>>,
 }
@@ -138,6 +145,13 @@ impl RaftHandle {
         if has_lost_quorum(&self.raft.metrics().borrow_watched()) {
             return failed(no_majority_error());
         }
+        if let Some(why) = self.log.status.congestion().filter(|_| self.leadership.borrow().leading.is_some())
+        {
+            return failed(ProposeError::NoLeader(format!(
+                "{} takes no writes: {why}",
+                self.own_member.name
+            )));
+        }
         let outcome = timeout(PROPOSE_TIMEOUT, self.raft.client_write(Command(bytes))).await;
         match outcome {
             Err(_) => failed(ProposeError::Unknown(format!("not committed within {PROPOSE_TIMEOUT:?}"))),
@@ -160,6 +174,7 @@ impl RaftHandle {
         leader: &Member,
         bytes: Bytes,
     ) -> Result<TransactionReply, ProposeError> {
+        let term = self.raft.metrics().borrow_watched().current_term;
         let request = v1::ProposeRequest { envelope: self.peers.envelope(id), transaction: bytes };
         let mut client = self.peer_client(id, leader, TrafficClass::Data)?;
         let response = timeout(2 * PROPOSE_TIMEOUT, client.propose(request)).await;
@@ -168,16 +183,17 @@ impl RaftHandle {
             .map_err(|status| from_status(&status))?
             .into_inner();
         // The transaction is committed, even if this master lags.
-        let local = self.wait_applied(response.applied_index).await;
+        let local = self.wait_applied(term, response.applied_index).await;
         local.map_err(|error| ProposeError::Unknown(error.to_string()))?;
         TransactionReply::decode(response.reply).map_err(|error| ProposeError::Unknown(error.to_string()))
     }
 
     /// Makes a linearizable read possible: asks the leader for a read index, then waits until this
-    /// master has applied it.
-    pub(crate) async fn read_index(&self) -> Result<(), ProposeError> {
+    /// master has applied it. Returns the index.
+    pub(crate) async fn read_index(&self) -> Result<u64, ProposeError> {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
+            let term = self.raft.metrics().borrow_watched().current_term;
             let index = match self.leader() {
                 Some((id, member)) if id != self.peers.own_id => {
                     self.read_index_from_leader(id, &member).await
@@ -185,7 +201,7 @@ impl RaftHandle {
                 _ => self.read_index_as_leader().await,
             };
             match index {
-                Ok(index) => return self.wait_applied(index).await,
+                Ok(index) => return self.wait_applied(term, index).await.map(|()| index),
                 // A read has no side effects, so every error can be retried.
                 Err(ProposeError::Stopped(why)) => return Err(ProposeError::Stopped(why)),
                 Err(_) if self.may_retry_until(deadline) => self.wait_for_leader_change().await,
@@ -253,9 +269,12 @@ impl RaftHandle {
         let _ = timeout(RETRY_INTERVAL, changed).await;
     }
 
-    async fn wait_applied(&self, index: u64) -> Result<(), ProposeError> {
+    /// Waits for an entry of a leader of at least this term. An index alone would also match on a master whose
+    /// applied entries a majority has lost.
+    async fn wait_applied(&self, term: u64, index: u64) -> Result<(), ProposeError> {
         let mut applied = self.published.applied.subscribe();
-        let caught_up = applied.wait_for(|last| last.is_some_and(|last| last.index >= index));
+        let caught_up = applied
+            .wait_for(|last| last.is_some_and(|last| last.index >= index && last.leader_id.term >= term));
         match timeout(PROPOSE_TIMEOUT, caught_up).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(ProposeError::Stopped("this master is shutting down".to_owned())),
@@ -307,7 +326,7 @@ pub(crate) fn to_status(error: ProposeError) -> Status {
     match error {
         ProposeError::NoLeader(why) => Status::failed_precondition(why),
         ProposeError::NotLeading => Status::failed_precondition("the leader has changed"),
-        ProposeError::Refused(why) => Status::invalid_argument(why),
+        ProposeError::Refused(why) | ProposeError::Full(why) => Status::invalid_argument(why),
         ProposeError::Unknown(why) => Status::unknown(why),
         ProposeError::Stopped(why) => Status::unavailable(why),
     }

@@ -33,7 +33,7 @@ async fn run(handle: RaftHandle, mut waiting: mpsc::Receiver<Waiter>) {
     // A read that arrives during a request must wait for the next one. The index of the running
     // request may be older than a write that the reader has already seen.
     while waiting.recv_many(&mut batch, MAX_WAITING_READS).await > 0 {
-        let outcome = handle.read_index().await;
+        let outcome = handle.read_index().await.map(drop);
         for waiter in batch.drain(..) {
             // The reader may have stopped waiting.
             let _ = waiter.send(outcome.clone());

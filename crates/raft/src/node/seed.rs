@@ -7,44 +7,39 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fs, io};
 
-use openraft::storage::RaftLogStorage as _;
 use xebec_state::State;
 
 use crate::disk::generation;
 use crate::disk::record_cipher::RecordCipher;
-use crate::log::store::LogStore;
-use crate::state::store::{AppliedState, StateStore};
+use crate::log::positions::LogPositions;
+use crate::log::wal::WriteAheadLog;
+use crate::state::database::StateDatabase;
+use crate::state::store::AppliedState;
 use crate::types::{self, Member, Membership, StoredMembership, Vote};
 
 const FIRST_TERM: u64 = 1;
 
-/// Writes `log/` and `state/` in `dir`, durably. Replaces what they hold, so the folder must have no
+/// Writes `log/` and `state/` in `dir`, durably, and blocks meanwhile. Replaces what they hold, so the folder must have no
 /// identity yet.
 ///
 /// # Errors
 /// If a database cannot be written.
-pub async fn seed_databases(
+pub fn seed_databases(
     dir: &Path,
-    cipher: RecordCipher,
+    cipher: &RecordCipher,
     raft_id: u64,
     member: Member,
     state: State,
 ) -> io::Result<()> {
     generation::DATABASES.iter().try_for_each(|name| clear_folder(&dir.join(name)))?;
-    let [log_dir, state_dir] = generation::folders(dir, &cipher);
-    let last = types::log_id(FIRST_TERM, 1);
-    let (mut log, _) = LogStore::open(&log_dir, cipher.clone())?;
-    log.purge(last).await?;
-    // Waits for the disk, and so for the purge as well.
-    log.save_vote(&Vote::new(FIRST_TERM, raft_id)).await?;
+    let [log_dir, state_dir] = generation::folders(dir, cipher);
+    let (last, vote) = (Some(types::log_id(FIRST_TERM, 1)), Some(Vote::new(FIRST_TERM, raft_id)));
+    let positions = LogPositions { vote, purged: last, last, ..LogPositions::default() };
+    WriteAheadLog::open(&log_dir, cipher.clone())?.write(positions, [])?;
     let membership = Membership::new(vec![BTreeSet::from([raft_id])], BTreeMap::from([(raft_id, member)]));
-    let membership = StoredMembership::new(Some(last), membership.expect("the voter is a member"));
-    let write_state = move || {
-        let (store, _) = StateStore::open(&state_dir, cipher, log.durable_position())?;
-        store.replace(AppliedState { state, last: Some(last), membership });
-        store.wait_written()
-    };
-    tokio::task::spawn_blocking(write_state).await?
+    let membership = StoredMembership::new(last, membership.expect("the voter is a member"));
+    let applied = AppliedState { state, last, membership };
+    StateDatabase::create(&state_dir, cipher, &applied, positions.durable_position(), &mut None).map(drop)
 }
 
 /// Keeps the folder itself, which may be a disk of its own.

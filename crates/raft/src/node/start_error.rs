@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use crate::disk::data_dir_error::DataDirError;
 use crate::disk::database::DatabaseError;
 use crate::disk::identity;
+use crate::disk::rebuild::REBUILDING;
 
 /// Why a member does not start.
 #[derive(Debug, thiserror::Error)]
@@ -12,6 +13,9 @@ pub enum StartError {
     /// The data folder cannot be used now, but its data may be intact.
     #[error("the data folder cannot be used: {0}")]
     DataDir(#[from] DataDirError),
+    /// The folder's format cannot be recorded.
+    #[error(transparent)]
+    Identity(#[from] identity::IdentityError),
     /// Another version of Xebec wrote the data folder.
     #[error("the data folder {dir} was written by another version: {cause}")]
     OtherVersion {
@@ -22,7 +26,7 @@ pub enum StartError {
         cause: DatabaseError,
     },
     /// A database is damaged.
-    #[error("the data folder {dir} is damaged: {cause}; {}", identity::rejoin_instructions(&.dir.join("log"), .name))]
+    #[error("the data folder {dir} is damaged: {cause}; {}; without a backup, `xebec recover --without-log` goes on with what the state has", identity::rejoin_instructions(&.dir.join("log"), .name))]
     Damaged {
         /// The folder.
         dir: PathBuf,
@@ -45,6 +49,15 @@ pub enum StartError {
         /// The master's name.
         name: String,
     },
+    /// The folder has only a part of the data.
+    #[error(
+        "the data folder {dir} has lost data, and its master has not caught up yet: start the master beside the \
+         others first; if no master has more data, remove the file `{REBUILDING}` in the folder"
+    )]
+    Rebuilding {
+        /// The folder.
+        dir: PathBuf,
+    },
     /// openraft failed to start.
     #[error("Raft did not start: {0}")]
     Raft(String),
@@ -53,7 +66,7 @@ pub enum StartError {
 impl StartError {
     /// Reports damage only if no other cause is possible, because operators discard a damaged
     /// folder.
-    pub(super) fn from_database_error(dir: &Path, name: &str, cause: DatabaseError) -> Self {
+    pub(crate) fn from_database_error(dir: &Path, name: &str, cause: DatabaseError) -> Self {
         if cause.is_version_mismatch() {
             return Self::OtherVersion { dir: dir.to_owned(), cause };
         }

@@ -64,17 +64,15 @@ impl EventStore {
         }
     }
 
-    /// Adds to a batch the changes that bring the stored events up to date with `state`. Set
-    /// `replace_all` if `state` does not derive from the previous one.
+    /// Adds to a batch the changes that bring the stored events up to date with `state`.
     pub(crate) fn add_changes(
         &mut self,
         tree: &Tree,
         cipher: &RecordCipher,
         batch: &mut Batch,
         state: &State,
-        replace_all: bool,
     ) -> sled::Result<()> {
-        if replace_all || self.has_stale_events {
+        if self.has_stale_events {
             for prefix in [b"e", b"r"] {
                 for key in tree.scan_prefix(prefix).keys() {
                     batch.remove(key?);

@@ -13,6 +13,7 @@ use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 use xebec_state::{Key, Operation, State, Transaction, TransactionReply};
 
+use crate::health::digests::DigestHistory;
 use crate::state::store::{AppliedState, StateStore};
 use crate::types::{Command, DisplayReply, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
@@ -24,15 +25,19 @@ pub(crate) struct PublishedState {
     pub(crate) applied: watch::Sender<Option<LogId>>,
     /// The last applied membership. Unlike openraft's effective membership it is committed.
     pub(crate) membership: watch::Sender<StoredMembership>,
+    pub(crate) digests: DigestHistory,
 }
 
 impl PublishedState {
     pub(crate) fn new(applied: &AppliedState) -> Arc<Self> {
+        let digests = DigestHistory::default();
+        digests.record(applied);
         Arc::new(Self {
             state: ArcSwap::from_pointee(applied.state.clone()),
             revision: watch::Sender::new(applied.state.revision()),
             applied: watch::Sender::new(applied.last),
             membership: watch::Sender::new(applied.membership.clone()),
+            digests,
         })
     }
 
@@ -83,6 +88,7 @@ impl StateMachine {
         // Set after the entry is applied: an entry that stopped this replica must stop it again
         // after a restart.
         self.applied.last = Some(entry.log_id);
+        self.published.digests.record(&self.applied);
         Ok(reply)
     }
 
@@ -153,9 +159,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             membership: meta.last_membership.clone(),
         };
         self.published.publish(&self.applied);
+        self.published.digests.record(&self.applied);
         self.store.replace(self.applied.clone());
         // openraft may purge the log up to this snapshot afterwards.
-        wait_written(self.store.clone()).await
+        self.store.wait_written().await
     }
 
     async fn get_current_snapshot(
@@ -180,13 +187,9 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     async fn build_snapshot(
         &mut self,
     ) -> Result<openraft::type_config::alias::SnapshotOf<TypeConfig, State>, io::Error> {
-        wait_written(self.store.clone()).await?;
+        self.store.wait_written().await?;
         Ok(snapshot_from_applied(&self.applied))
     }
-}
-
-async fn wait_written(store: Arc<StateStore>) -> io::Result<()> {
-    tokio::task::spawn_blocking(move || store.wait_written()).await.map_err(io::Error::other)?
 }
 
 fn snapshot_from_applied(

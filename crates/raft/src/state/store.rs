@@ -1,39 +1,36 @@
-//! The database `state/`: the applied state, written by a background thread.
+//! The thread that writes the applied state to its database.
 //!
-//! Applying entries never waits for this database, because the log can rebuild it. Its position
-//! determines how much of the log can be purged.
+//! Applying entries never waits for it, because the log can rebuild what the database lacks. The log is purged
+//! only up to what it has written.
 //!
-//! | key | value |
-//! |---|---|
-//! | `o` + resource NUL namespace NUL name NUL + chunk number | an object, split into chunks |
-//! | `m` | last applied, membership, revision, hash and the log's durable position: one sealed record |
-//! | `e`, `r` | the last events, see [`crate::state::event_store`] |
-//!
-//! One batch updates objects, events and `m`, so the disk always holds one consistent state.
+//! The state is in memory, so the thread can always write a new database: when the old one has grown far beyond
+//! its content, and after a write that a full disk has interrupted.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
-use std::sync::{Arc, Condvar, Mutex};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use prost::Message;
-use sled::{Batch, Tree};
-use xebec_rpc::raft::v1;
-use xebec_state::{Key, State, StateBuilder, encode_object};
+use tokio::sync::watch;
+use xebec_state::{Key, State};
 
-use crate::disk::database::{self, DatabaseError};
+use crate::disk::database::{DatabaseError, panic_message};
 use crate::disk::record_cipher::RecordCipher;
+use crate::disk::space;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
-use crate::state::event_store::EventStore;
-use crate::types::{self, LogId, StoredMembership};
+use crate::state::database::StateDatabase;
+use crate::types::{LogId, StoredMembership};
 
-const STATE_RECORD_KEY: &[u8] = b"m";
 /// The interval between two writes, unless a caller waits for one. It limits how much a restart
 /// replays.
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
+/// The least pause between two new databases, except for a snapshot.
+const REWRITE_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
+/// A database may exceed two and a half times its content by this many bytes.
+const SLACK_BYTES: u64 = 32 << 20;
 
 /// A state, and its position in the log.
 #[derive(Clone, Default)]
@@ -50,26 +47,6 @@ pub(crate) struct LoadedState {
     pub(crate) durable_position: DurablePosition,
 }
 
-#[derive(Clone, PartialEq, Message)]
-struct StateRecord {
-    #[prost(message, optional, tag = "1")]
-    last: Option<v1::LogId>,
-    #[prost(message, optional, tag = "2")]
-    membership_log_id: Option<v1::LogId>,
-    #[prost(message, optional, tag = "3")]
-    membership: Option<v1::Membership>,
-    #[prost(uint64, tag = "4")]
-    revision: u64,
-    #[prost(fixed64, tag = "5")]
-    hash: u64,
-    #[prost(message, optional, tag = "6")]
-    durable_position: Option<DurablePosition>,
-    /// The newest revision without known events. Missing if the writer was a version that keeps no
-    /// events. The events on disk are stale then.
-    #[prost(uint64, optional, tag = "7")]
-    events_floor: Option<u64>,
-}
-
 /// Writes states in the background.
 pub(crate) struct StateStore {
     shared: Arc<WriterShared>,
@@ -79,6 +56,8 @@ pub(crate) struct StateStore {
 struct WriterShared {
     pending: Mutex<PendingState>,
     changed: Condvar,
+    /// The last entry of the state on disk, or why nothing can be written anymore.
+    written: watch::Sender<Result<Option<LogId>, String>>,
 }
 
 /// The next state to write. A newer state replaces it, and the sets of changed keys are merged.
@@ -86,15 +65,24 @@ struct WriterShared {
 struct PendingState {
     next: Option<AppliedState>,
     dirty: BTreeSet<Key>,
-    /// Rewrite everything, as after a snapshot was installed.
-    replace_all: bool,
-    /// The last entry of the newest state that was queued, and of the newest that is on disk.
-    queued: Option<LogId>,
-    written: Option<LogId>,
-    failed: Option<String>,
-    /// The number of callers that wait for `written`.
-    waiters: usize,
+    /// `next` does not derive from the state before it, as after a snapshot was installed.
+    is_unrelated: bool,
+    /// A caller waits for `next`.
+    is_awaited: bool,
     is_closing: bool,
+    /// The last entry of the newest state that was queued.
+    queued: Option<LogId>,
+}
+
+/// The state of the thread.
+struct StateWriter {
+    path: PathBuf,
+    cipher: RecordCipher,
+    durable_position: SharedDurablePosition,
+    /// `None` while the disk lacks [`Self::applied`] and no update can lead there.
+    database: Option<StateDatabase>,
+    applied: AppliedState,
+    next_rewrite: Instant,
 }
 
 impl StateStore {
@@ -107,63 +95,68 @@ impl StateStore {
         cipher: RecordCipher,
         durable_position: SharedDurablePosition,
     ) -> Result<(Self, LoadedState), DatabaseError> {
-        let db = database::open(path)?;
-        let error = |source| DatabaseError::Sled { what: format!("read {}", path.display()), source };
-        let tree = db.open_tree("state").map_err(error)?;
-        let (loaded, mut events) = load(&tree, &cipher)?;
-        // The log may be purged up to this state, so it must be durable.
-        database::sync(&db, path)?;
-        let applied = &loaded.applied;
-        let pending = PendingState { queued: applied.last, written: applied.last, ..PendingState::default() };
-        let shared = Arc::new(WriterShared { pending: Mutex::new(pending), changed: Condvar::new() });
-        let (for_thread, thread) =
-            (shared.clone(), std::thread::Builder::new().name("xebec-state".to_owned()));
-        let thread = thread
-            .spawn(move || {
-                run(&for_thread, |applied, dirty, replace_all| {
-                    write(&tree, &cipher, &mut events, applied, durable_position.get(), dirty, replace_all)
-                });
-                drop((tree, db));
-            })
-            .map_err(|e| DatabaseError::Sled { what: "start the state writer".into(), source: e.into() })?;
-        Ok((Self { shared, thread: Some(thread) }, loaded))
+        let (mut database, loaded) = StateDatabase::open(path, cipher.clone())?;
+        database.reserve_room();
+        let (path, applied, database) = (path.to_owned(), loaded.applied.clone(), Some(database));
+        let mut writer =
+            StateWriter { path, cipher, durable_position, database, applied, next_rewrite: Instant::now() };
+        let store = Self::start(loaded.applied.last, move |pending| writer.write(pending));
+        Ok((
+            store.map_err(|source| DatabaseError::Io { what: "start the state writer".into(), source })?,
+            loaded,
+        ))
+    }
+
+    /// Starts the thread. `write` returns the last entry of what it has written, if it could.
+    fn start(
+        last: Option<LogId>,
+        write: impl FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static,
+    ) -> io::Result<Self> {
+        let pending = Mutex::new(PendingState { queued: last, ..PendingState::default() });
+        let shared = Arc::new(WriterShared {
+            pending,
+            changed: Condvar::new(),
+            written: watch::Sender::new(Ok(last)),
+        });
+        let for_thread = shared.clone();
+        let thread = std::thread::Builder::new()
+            .name("xebec-state".to_owned())
+            .spawn(move || run(&for_thread, write))?;
+        Ok(Self { shared, thread: Some(thread) })
     }
 
     /// Queues a state, with the keys that changed since the previous one.
     pub(crate) fn write_behind(&self, applied: AppliedState, dirty: impl IntoIterator<Item = Key>) {
         let mut pending = self.shared.lock();
         pending.queued = applied.last;
-        pending.next = Some(applied);
         pending.dirty.extend(dirty);
-        self.shared.changed.notify_all();
+        if pending.next.replace(applied).is_none() {
+            self.shared.changed.notify_all();
+        }
     }
 
     /// Queues a state that replaces everything.
     pub(crate) fn replace(&self, applied: AppliedState) {
         let mut pending = self.shared.lock();
-        pending.queued = applied.last;
+        (pending.queued, pending.is_unrelated) = (applied.last, true);
         pending.next = Some(applied);
-        pending.replace_all = true;
         self.shared.changed.notify_all();
     }
 
-    /// Blocks until every queued state is on disk. Call it only from a thread that may block.
+    /// Waits until every queued state is on disk. A full disk only delays that.
     ///
     /// # Errors
     /// If a write failed.
-    pub(crate) fn wait_written(&self) -> io::Result<()> {
-        let mut pending = self.shared.lock();
-        let target = pending.queued;
-        pending.waiters += 1;
+    pub(crate) async fn wait_written(&self) -> io::Result<()> {
+        let target = {
+            let mut pending = self.shared.lock();
+            pending.is_awaited = pending.next.is_some();
+            pending.queued
+        };
         self.shared.changed.notify_all();
-        while pending.written < target && pending.failed.is_none() {
-            pending = self.shared.changed.wait(pending).expect("lock is not poisoned");
-        }
-        pending.waiters -= 1;
-        match &pending.failed {
-            Some(why) => Err(io::Error::other(why.clone())),
-            None => Ok(()),
-        }
+        let mut written = self.shared.written.subscribe();
+        let outcome = written.wait_for(|written| !written.as_ref().is_ok_and(|last| *last < target)).await;
+        outcome.expect("this store owns the sender").clone().map(drop).map_err(io::Error::other)
     }
 }
 
@@ -179,145 +172,98 @@ impl Drop for StateStore {
 }
 
 impl WriterShared {
-    /// The next state to write, or `None` to end. Waits for [`WRITE_INTERVAL`] unless a caller
-    /// waits, because every write delays the log on the same disk.
-    fn next(&self, last: Option<Instant>) -> Option<(AppliedState, BTreeSet<Key>, bool)> {
-        let mut pending = self.lock();
+    /// The next work. Waits for [`WRITE_INTERVAL`] unless a caller waits, because every write delays the log on
+    /// the same disk. Returns without a state after [`REWRITE_INTERVAL`].
+    fn next(&self) -> PendingState {
+        let (mut pending, started) = (self.lock(), Instant::now());
         loop {
-            let due = last.map_or(Duration::ZERO, |last| WRITE_INTERVAL.saturating_sub(last.elapsed()));
-            let is_urgent = pending.is_closing || pending.replace_all || pending.waiters > 0;
-            pending = match pending.next.take() {
-                Some(next) if is_urgent || due.is_zero() => {
-                    return Some((
-                        next,
-                        std::mem::take(&mut pending.dirty),
-                        std::mem::take(&mut pending.replace_all),
-                    ));
-                }
-                Some(next) => {
-                    pending.next = Some(next);
-                    self.changed.wait_timeout(pending, due).expect("lock is not poisoned").0
-                }
-                None if pending.is_closing => return None,
-                None => self.changed.wait(pending).expect("lock is not poisoned"),
-            };
+            let interval = if pending.next.is_some() { WRITE_INTERVAL } else { REWRITE_INTERVAL };
+            let left = interval.saturating_sub(started.elapsed());
+            if left.is_zero() || pending.is_closing || pending.is_unrelated || pending.is_awaited {
+                let rest = PendingState { queued: pending.queued, ..PendingState::default() };
+                return std::mem::replace(&mut pending, rest);
+            }
+            pending = self.changed.wait_timeout(pending, left).expect("lock is not poisoned").0;
         }
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, PendingState> {
+    fn lock(&self) -> MutexGuard<'_, PendingState> {
         self.pending.lock().expect("lock is not poisoned")
     }
 }
 
-fn run(
-    shared: &WriterShared,
-    mut write: impl FnMut(&AppliedState, &BTreeSet<Key>, bool) -> sled::Result<()>,
-) {
-    let mut last = None;
-    while let Some((applied, dirty, replace_all)) = shared.next(last) {
-        last = Some(Instant::now());
-        // sled panics on inconsistent files. Report it to the callers: otherwise a snapshot would
-        // wait forever, and this master could not stop.
-        let outcome = catch_unwind(AssertUnwindSafe(|| write(&applied, &dirty, replace_all)));
-        let outcome = match outcome {
-            Ok(written) => written.map_err(|error| error.to_string()),
-            Err(_) => Err("sled panicked while writing the state".to_owned()),
-        };
-        let mut pending = shared.lock();
+fn run(shared: &WriterShared, mut write: impl FnMut(PendingState) -> io::Result<Option<LogId>>) {
+    loop {
+        let pending = shared.next();
+        let is_closing = pending.is_closing;
+        // sled panics on inconsistent files, and on some failed writes.
+        let outcome = catch_unwind(AssertUnwindSafe(|| write(pending))).unwrap_or_else(|panic| {
+            Err(io::Error::other(format!(
+                "sled panicked while writing the state: {}",
+                panic_message(&*panic)
+            )))
+        });
         match outcome {
-            Ok(()) => pending.written = applied.last,
+            Ok(None) => {}
+            Ok(last) => shared.written.send_modify(|written| *written = Ok(last)),
+            Err(error) if space::is_full(&error) => {
+                tracing::warn!(%error, "cannot write the state: waiting for room")
+            }
             Err(error) => {
                 tracing::error!(%error, "failed to write the state; no further snapshots are possible");
-                pending.failed = Some(error);
+                return shared.written.send_modify(|written| *written = Err(error.to_string()));
             }
         }
-        shared.changed.notify_all();
-        if pending.failed.is_some() {
+        if is_closing {
             return;
         }
     }
 }
 
-fn write(
-    tree: &Tree,
-    cipher: &RecordCipher,
-    events: &mut EventStore,
-    applied: &AppliedState,
-    durable_position: DurablePosition,
-    dirty: &BTreeSet<Key>,
-    replace_all: bool,
-) -> sled::Result<()> {
-    let mut batch = Batch::default();
-    if replace_all {
-        for key in tree.range(b"o".as_slice()..b"p".as_slice()).keys() {
-            batch.remove(key?);
+impl StateWriter {
+    fn write(
+        &mut self,
+        PendingState { next, dirty, is_unrelated, is_closing, .. }: PendingState,
+    ) -> io::Result<Option<LogId>> {
+        if is_unrelated {
+            (self.database, self.next_rewrite) = (None, Instant::now());
         }
-        for (key, _) in applied.state.objects() {
-            put_object(&mut batch, cipher, &applied.state, &key);
-        }
-    } else {
-        for key in dirty {
-            for old in tree.scan_prefix(object_key(key)).keys() {
-                batch.remove(old?);
+        if let Some(applied) = next {
+            self.applied = applied;
+            // A database is not used again after a failure or a panic.
+            if let Some(mut database) = self.database.take() {
+                database.update(&self.applied, self.durable_position.get(), &dirty)?;
+                self.database = Some(database);
             }
-            put_object(&mut batch, cipher, &applied.state, key);
         }
+        let content_bytes = self.applied.state.object_bytes() + self.applied.state.event_bytes() / 2;
+        let is_bloated = |database: &StateDatabase| {
+            !is_closing && database.file_bytes() > content_bytes * 5 / 2 + SLACK_BYTES
+        };
+        if self.database.as_ref().is_none_or(is_bloated) && Instant::now() >= self.next_rewrite {
+            self.rewrite(content_bytes)?;
+        }
+        let Some(database) = &mut self.database else { return Ok(None) };
+        database.reserve_room();
+        Ok(self.applied.last)
     }
-    events.add_changes(tree, cipher, &mut batch, &applied.state, replace_all)?;
-    batch.insert(STATE_RECORD_KEY, database::seal(&state_record(applied, durable_position).encode_to_vec()));
-    tree.apply_batch(batch)?;
-    tree.flush().map(drop)
-}
 
-fn put_object(batch: &mut Batch, cipher: &RecordCipher, state: &State, key: &Key) {
-    let Some(entry) = state.get(key) else { return };
-    for (chunk, record) in database::seal_chunks(cipher, &object_key(key), &encode_object(key, entry)) {
-        batch.insert(chunk, record);
+    /// Does nothing on a disk that cannot hold the new database.
+    fn rewrite(&mut self, content_bytes: u64) -> io::Result<()> {
+        if space::free_bytes(&self.path)? < content_bytes {
+            return Ok(());
+        }
+        let started = Instant::now();
+        self.next_rewrite = started + REWRITE_INTERVAL;
+        let position = self.durable_position.get();
+        let database =
+            StateDatabase::create(&self.path, &self.cipher, &self.applied, position, &mut self.database)?;
+        tracing::debug!(bytes = database.file_bytes(), took = ?started.elapsed(), "wrote a new state database");
+        // A large state must not keep the disk busy.
+        self.next_rewrite = Instant::now() + REWRITE_INTERVAL.max(started.elapsed());
+        self.database = Some(database);
+        Ok(())
     }
-}
-
-/// Names never contain a NUL, so no key is a prefix of another.
-fn object_key(key: &Key) -> Vec<u8> {
-    format!("o{}\0{}\0{}\0", key.resource, key.namespace, key.name).into_bytes()
-}
-
-fn state_record(applied: &AppliedState, durable_position: DurablePosition) -> StateRecord {
-    StateRecord {
-        last: applied.last.as_ref().map(types::log_id_to_wire),
-        membership_log_id: applied.membership.log_id().as_ref().map(types::log_id_to_wire),
-        membership: Some(types::membership_to_wire(applied.membership.membership())),
-        revision: applied.state.revision(),
-        hash: applied.state.hash(),
-        durable_position: Some(durable_position),
-        events_floor: Some(applied.state.events_floor()),
-    }
-}
-
-fn load(tree: &Tree, cipher: &RecordCipher) -> Result<(LoadedState, EventStore), DatabaseError> {
-    let what = || "the state record".to_owned();
-    let sled_error = |source| DatabaseError::Sled { what: "read the state".into(), source };
-    let Some(record) = tree.get(STATE_RECORD_KEY).map_err(sled_error)? else {
-        return Ok(Default::default());
-    };
-    let damaged = || DatabaseError::Checksum { what: what() };
-    let meta = StateRecord::decode(database::unseal(&record, &what)?).map_err(|_| damaged())?;
-    let mut builder = StateBuilder::default();
-    let object = |key: &[u8]| format!("the object {}", String::from_utf8_lossy(key).replace('\0', " "));
-    for value in database::join_chunks(cipher, tree.range(b"o".as_slice()..b"p".as_slice()), object) {
-        let (key, record) = value?;
-        builder.add(record.into()).map_err(|_| DatabaseError::Checksum { what: object(&key) })?;
-    }
-    let state = builder.finish(meta.revision, meta.hash);
-    let state = state
-        .map_err(|error| DatabaseError::Missing { what: format!("the state in this folder: {error}") })?;
-    let (events, state) = EventStore::load(tree, cipher, state, meta.events_floor)?;
-    let membership =
-        types::membership_from_wire(meta.membership.unwrap_or_default()).map_err(|_| damaged())?;
-    let membership_log_id = meta.membership_log_id.as_ref().map(types::log_id_from_wire);
-    let membership = StoredMembership::new(membership_log_id, membership);
-    let last = meta.last.as_ref().map(types::log_id_from_wire);
-    let applied = AppliedState { state, last, membership };
-    Ok((LoadedState { applied, durable_position: meta.durable_position.unwrap_or_default() }, events))
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Several members in one process, connected over loopback.
 
+mod catching_up;
 mod faults;
 mod feature_levels;
 mod folders;
@@ -8,10 +9,12 @@ mod messages;
 pub(crate) mod partition;
 pub(crate) mod slow_disk;
 mod writes;
+mod wrong_data;
 
 use std::path::Path;
 use std::time::Duration;
 
+use openraft::async_runtime::WatchReceiver as _;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -53,6 +56,11 @@ impl TestMember {
             server.serve_with_incoming_shutdown(incoming, stopped.cancelled_owned()).await.expect("serves");
         });
         Ok(Self { node, id, member, stop, server })
+    }
+
+    /// The index of the last purged entry.
+    fn purged(&self) -> Option<u64> {
+        self.node.handle.raft.metrics().borrow_watched().purged.map(|id| id.index)
     }
 
     /// Stops the member as a crash would, without notifying its peers.
@@ -107,8 +115,8 @@ async fn start_three(dir: &TempDir) -> Vec<TestMember> {
 }
 
 /// Waits for a leader, and returns its index in `members`.
-async fn wait_for_leader(members: &[TestMember]) -> usize {
-    let is_leader = |member: &TestMember| member.node.leadership().borrow().leading.is_some();
+async fn wait_for_leader<M: std::borrow::Borrow<TestMember>>(members: &[M]) -> usize {
+    let is_leader = |member: &M| member.borrow().node.leadership().borrow().leading.is_some();
     eventually("a leader is elected", || members.iter().any(is_leader)).await;
     members.iter().position(is_leader).unwrap_or_default()
 }
@@ -123,4 +131,8 @@ fn create(name: &str, size: usize) -> Transaction {
         operations: vec![Operation::Put(key(name), vec![b'x'; size].into())],
         ..Transaction::default()
     }
+}
+
+fn overwrite(name: &str, size: usize) -> Transaction {
+    Transaction { preconditions: Vec::new(), ..create(name, size) }
 }

@@ -6,16 +6,15 @@ use std::path::Path;
 use futures::stream;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry;
-use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
-use prost::Message;
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use xebec_rpc::raft::v1;
 use xebec_state::{Key, Operation, Transaction};
 
 use crate::disk::database::{self, DatabaseError};
 use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::DurablePosition;
-use crate::log::integrity::LogSummary;
-use crate::log::layout::{PURGED, VOTE, entry_key};
+use crate::log::positions::LogPositions;
+use crate::log::sector::SECTOR_BYTES;
 use crate::log::store::LogStore;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::{LoadedState, StateStore};
@@ -23,7 +22,7 @@ use crate::types::{Command, Entry, LogId, Vote, log_id, vote_from_wire};
 
 const ENTRIES: u64 = 120;
 
-fn vote(term: u64) -> Vote {
+pub(crate) fn vote(term: u64) -> Vote {
     let wire = v1::Vote { term, node_id: 1, committed: true };
     vote_from_wire(Some(&wire)).expect("valid")
 }
@@ -33,7 +32,7 @@ fn put(index: u64, bytes: usize) -> Transaction {
     Transaction { operations: vec![Operation::Put(key, vec![b'x'; bytes].into())], ..Transaction::default() }
 }
 
-fn entry(index: u64) -> Entry {
+pub(crate) fn entry(index: u64) -> Entry {
     // Some entries span three chunks.
     let bytes = if index % 50 == 9 { 2 * database::CHUNK_BYTES + 1_000 } else { 500 };
     Entry::new(log_id(1, index), EntryPayload::Normal(Command(put(index, bytes).encode())))
@@ -59,7 +58,7 @@ async fn populate(dir: &Path) {
 fn open(dir: &Path) -> Result<(LogStore, LoadedState), DatabaseError> {
     let (log, _) = LogStore::open(&dir.join("log"), RecordCipher::default())?;
     let (_, loaded) = StateStore::open(&dir.join("state"), RecordCipher::default(), log.durable_position())?;
-    log.summary().check_against_state(loaded.applied.last, loaded.durable_position)?;
+    log.positions().check_against_state(loaded.applied.last, loaded.durable_position)?;
     Ok((log, loaded))
 }
 
@@ -74,37 +73,6 @@ fn copy(from: &Path, to: &Path) {
             fs::copy(file.path(), to).expect("copied");
         }
     }
-}
-
-/// Edits the log's database directly, bypassing the log store.
-fn edit_log_tree(dir: &Path, change: impl FnOnce(&sled::Tree)) {
-    let db = database::open(&dir.join("log")).expect("opens");
-    let tree = db.open_tree("log").expect("exists");
-    change(&tree);
-    db.flush().expect("flushed");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_flipped_bit_in_the_log_is_detected() {
-    let dir = tempfile::tempdir().expect("temporary folder");
-    let intact = dir.path().join("whole");
-    populate(&intact).await;
-    let bytes = fs::read(intact.join("log/db")).expect("exists");
-    let used = bytes.iter().rposition(|byte| *byte != 0).expect("log is not empty");
-    let mut detected = 0;
-    for step in 0..40 {
-        let damaged = dir.path().join(format!("damaged-{step}"));
-        copy(&intact, &damaged);
-        let mut bytes = bytes.clone();
-        bytes[used * step / 40 + 3] ^= 1 << (step % 8);
-        fs::write(damaged.join("log/db"), bytes).expect("written");
-        match open(&damaged) {
-            Err(_) => detected += 1,
-            // The bit was in an obsolete page.
-            Ok((log, _)) => assert_eq!(log.summary().last, Some(log_id(1, ENTRIES - 1)), "step {step}"),
-        }
-    }
-    assert!(detected > 30, "{detected}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -124,86 +92,36 @@ async fn missing_database_is_detected() {
     let (_, loaded) = open(&without("state")).expect("nothing was purged");
     assert_eq!(loaded.applied.last, None);
     let purged = without("state");
-    edit_log_tree(&purged, |tree| {
-        let record = database::seal(&v1::LogId { term: 1, index: 9, node_id: 0 }.encode_to_vec());
-        tree.insert(PURGED, record).expect("inserted");
-    });
+    open(&purged).expect("opens").0.purge(log_id(1, 9)).await.expect("purged");
     let lost = open(&purged).err().expect("damage is detected").to_string();
     assert_eq!(lost, "the log begins after entry 9, but the state ends with no entry");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn interrupted_log_changes_are_completed() {
-    let dir = tempfile::tempdir().expect("temporary folder");
-    {
-        let (mut log, _) =
-            LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("a fresh log opens");
-        log.save_vote(&vote(1)).await.expect("saved");
-        for index in 0..=59 {
-            log.blocking_append([entry(index)]).await.expect("appended");
-        }
-    }
-    edit_log_tree(dir.path(), |tree| {
-        // Entry 59 has three chunks, and the last one was not written.
-        tree.remove(database::chunk_key(&entry_key(59), 2)).expect("removed").expect("exists");
-        // A purge recorded its position, but deleted only some entries.
-        let record = database::seal(&v1::LogId { term: 1, index: 9, node_id: 0 }.encode_to_vec());
-        tree.insert(PURGED, record).expect("inserted");
-        tree.remove(database::chunk_key(&entry_key(0), 0)).expect("removed").expect("exists");
-    });
-    let (mut log, _) = LogStore::open(&dir.path().join("log"), RecordCipher::default()).expect("opens");
-    let summary = log.summary();
-    assert_eq!((summary.purged, summary.last), (Some(log_id(1, 9)), Some(log_id(1, 58))));
-    let entries = log.try_get_log_entries(0..100).await.expect("reads");
-    assert_eq!(entries, (10..=58).map(entry).collect::<Vec<_>>());
-    log.blocking_append([entry(59)]).await.expect("appended");
-    assert_eq!(log.try_get_log_entries(59..60).await.expect("reads"), [entry(59)]);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn missing_log_entry_is_damage() {
+async fn blank_end_of_the_log_is_detected_by_the_state() {
     let dir = tempfile::tempdir().expect("temporary folder");
     populate(dir.path()).await;
-    let error_after = |name: &str, change: &dyn Fn(&sled::Tree)| {
-        let copied = dir.path().join(name);
-        copy(dir.path().join("log").as_path(), &copied.join("log"));
-        copy(dir.path().join("state").as_path(), &copied.join("state"));
-        edit_log_tree(&copied, change);
-        open(&copied).err().expect("damage is detected").to_string()
-    };
-    let remove = |tree: &sled::Tree, index, chunk| {
-        tree.remove(database::chunk_key(&entry_key(index), chunk)).expect("removed").expect("exists");
-    };
-    let errors = [
-        error_after("middle", &|tree| remove(tree, 30, 0)),
-        error_after("part", &|tree| remove(tree, 59, 1)),
-        error_after("end", &|tree| remove(tree, ENTRIES - 1, 0)),
-        error_after("vote", &|tree| drop(tree.remove(VOTE).expect("removed").expect("exists"))),
-        error_after("bits", &|tree| drop(tree.insert(VOTE, b"X\x01four").expect("inserted"))),
-    ];
-    expect_test::expect![[r#"
-        [
-            "entry 30 of the log is missing, found entry 31",
-            "chunk 1 of an entry of the log is lost",
-            "the log ends with entry 118, but had reached 119",
-            "the vote of term 1 is lost",
-            "the log's mvote: a record fails its checksum",
-        ]
-    "#]]
-    .assert_debug_eq(&errors);
+    let path = dir.path().join("log/0000000000000000.wal");
+    let mut bytes = fs::read(&path).expect("exists");
+    let used = bytes.iter().rposition(|byte| *byte != 0).expect("log is not empty");
+    bytes[used - used % SECTOR_BYTES..].fill(0);
+    fs::write(path, bytes).expect("written");
+    let lost = open(dir.path()).err().expect("damage is detected").to_string();
+    assert_eq!(lost, "the log ends with entry 118, but had reached 119");
 }
 
 #[test]
 fn log_is_checked_against_the_state() {
-    let summary = |term, purged: Option<u64>, last: u64, truncations| LogSummary {
+    let summary = |term, purged: Option<u64>, last: u64, truncations| LogPositions {
         vote: (term > 0).then(|| vote(term)),
         purged: purged.map(|index| log_id(1, index)),
         last: Some(log_id(1, last)),
+        committed: None,
         truncations,
     };
     let durable_position = |last_index, term, truncations| DurablePosition { last_index, term, truncations };
     let applied = |index| Some(log_id(1, index));
-    let check = |summary: LogSummary, applied: Option<LogId>, durable_position| match summary
+    let check = |summary: LogPositions, applied: Option<LogId>, durable_position| match summary
         .check_against_state(applied, durable_position)
     {
         Ok(()) => "agree".to_owned(),

@@ -3,7 +3,6 @@
 
 use std::sync::{Arc, Mutex};
 
-use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -24,7 +23,10 @@ use xebec_rpc::tls::Connector;
 use crate::node::removal::{MembershipObservation, RemovalEvidence};
 use crate::state::machine::SnapshotState;
 use crate::transport::address_book::AddressBook;
+use crate::transport::append_deadline::UnansweredAppends;
 use crate::transport::channels::{PeerChannels, TrafficClass};
+use crate::transport::snapshot_receiver::SnapshotReceiver;
+use crate::transport::snapshot_sender::SnapshotTransfers;
 use crate::types::{self, Member, TypeConfig, Vote};
 
 type RpcError = RPCError<TypeConfig>;
@@ -32,8 +34,6 @@ type RpcError = RPCError<TypeConfig>;
 /// The largest message between masters, in bytes. An entry may contain a transaction with many
 /// objects. Batches of entries have their own limit.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 64 << 20;
-/// The size of a snapshot chunk, in bytes.
-const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 
 /// This master's identity towards its peers, and its connections to them.
 #[derive(Clone)]
@@ -42,6 +42,8 @@ pub(crate) struct PeerNetwork {
     pub(crate) own_id: u64,
     pub(crate) channels: PeerChannels,
     pub(crate) addresses: AddressBook,
+    pub(crate) snapshots: SnapshotTransfers,
+    pub(crate) snapshot_receiver: SnapshotReceiver,
     /// What peers reported about this master's membership.
     pub(crate) removal_evidence: Arc<watch::Sender<RemovalEvidence>>,
     /// The time of the first vote request since the last contact from a leader.
@@ -57,6 +59,8 @@ impl PeerNetwork {
             own_id,
             channels,
             addresses: AddressBook::default(),
+            snapshots: SnapshotTransfers::default(),
+            snapshot_receiver: SnapshotReceiver::default(),
             removal_evidence,
             seeking_votes_since: Arc::default(),
         }
@@ -181,10 +185,13 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
             // A heartbeat is a single request without entries.
             let is_heartbeat = first.entries.is_empty() && input.size_hint() == (0, Some(0));
             let traffic = if is_heartbeat { TrafficClass::Control } else { TrafficClass::Data };
-            let requests = futures::stream::iter([first]).chain(input);
+            let unanswered = UnansweredAppends::default();
+            let counter = unanswered.clone();
+            let requests = futures::stream::iter([first]).chain(input).inspect(move |_| counter.add());
             let messages = requests.map(move |request| append_message(&peers, target, &request));
             let mut client = self.client(traffic)?;
-            let responses = client.append_entries(messages).await.map_err(rpc_error)?.into_inner();
+            let responses = unanswered.wait(client.append_entries(messages)).await.map_err(rpc_error)?;
+            let responses = unanswered.watch(responses.into_inner());
             let results = responses.map(|response| append_result(&response.map_err(rpc_error)?));
             Ok(Box::pin(results) as BoxStream<'s, _>)
         })
@@ -217,20 +224,18 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         let header = v1::SnapshotHeader {
             envelope: self.peers.envelope(self.target),
             vote: Some(types::vote_to_wire(&vote)),
-            snapshot_id: String::new(),
+            snapshot_id: uuid::Uuid::new_v4().to_string(),
             last_log_id: snapshot.meta.last_log_id.as_ref().map(types::log_id_to_wire),
             membership_log_id: membership.log_id().as_ref().map(types::log_id_to_wire),
             membership: Some(types::membership_to_wire(membership.membership())),
             total_bytes: 0,
+            first_part: 0,
         };
-        let header = v1::SnapshotChunk { part: Some(v1::snapshot_chunk::Part::Header(header)) };
-        let messages = std::iter::once(header)
-            .chain(snapshot.snapshot.into_snapshot(SNAPSHOT_CHUNK_BYTES).map(snapshot_chunk));
-        let mut client = self.client(TrafficClass::Data).map_err(streaming_error)?;
-        let sending = client.install_snapshot(futures::stream::iter(messages));
+        let client = self.client(TrafficClass::Data).map_err(streaming_error)?;
+        let sending = self.peers.snapshots.send(client, header, snapshot.snapshot);
         let response = tokio::select! {
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            response = sending => response.map_err(|status| streaming_error(rpc_error(status)))?.into_inner(),
+            response = sending => response.map_err(|status| streaming_error(rpc_error(status)))?,
         };
         let vote = types::vote_from_wire(response.vote.as_ref())
             .map_err(|error| streaming_error(invalid_response(error)))?;
@@ -252,10 +257,6 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         call_with_timeout(&option, client.transfer_leader(message)).await?;
         Ok(Ok(()))
     }
-}
-
-fn snapshot_chunk(data: Bytes) -> v1::SnapshotChunk {
-    v1::SnapshotChunk { part: Some(v1::snapshot_chunk::Part::Data(data)) }
 }
 
 fn append_message(

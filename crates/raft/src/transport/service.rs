@@ -14,7 +14,6 @@ use tokio::sync::oneshot;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::snapshot_chunk::Part;
-use xebec_state::SnapshotReader;
 
 use crate::node::feature_level::{FeatureLevel, LEVEL_HEADER};
 use crate::node::membership::MembershipChange;
@@ -67,6 +66,25 @@ impl RaftHandle {
         crate::tests::cluster::partition::check_reachable(envelope)?;
         Ok(())
     }
+
+    /// Refuses an append that openraft would accept, and must not.
+    fn check_append(&self, request: &AppendEntriesRequest<TypeConfig>) -> Result<(), Status> {
+        self.health.check_may_follow(request.vote.leader_id.term)?;
+        let mut ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
+        // A deposed leader may have such entries, and openraft refuses it.
+        if request.vote.leader_id.term >= self.log.status.durable_position.get().term {
+            ids.try_for_each(|id| self.check_history(id))?;
+        }
+        if request.entries.is_empty() { Ok(()) } else { self.check_log_has_room() }
+    }
+
+    /// Makes the leader back off, so that entries do not pile up in this master's memory.
+    fn check_log_has_room(&self) -> Result<(), Status> {
+        self.log
+            .status
+            .congestion()
+            .map_or(Ok(()), |why| Err(Status::unavailable(format!("this master takes no entries: {why}"))))
+    }
 }
 
 #[tonic::async_trait]
@@ -96,6 +114,7 @@ impl v1::raft_server::Raft for RaftRpc {
     async fn vote(&self, request: Request<v1::VoteRequest>) -> Result<Response<v1::VoteResponse>, Status> {
         let wire = request.into_inner();
         self.0.admit(wire.envelope.as_ref())?;
+        self.0.health.check_may_vote()?;
         let from = wire.envelope.as_ref().map_or(0, |envelope| envelope.from);
         let request = VoteRequest {
             vote: types::vote_from_wire(wire.vote.as_ref()).map_err(invalid_argument)?,
@@ -125,14 +144,19 @@ impl v1::raft_server::Raft for RaftRpc {
             return Err(Status::invalid_argument("snapshot must start with a header"));
         };
         self.0.admit(header.envelope.as_ref())?;
-        let mut reader = SnapshotReader::default();
+        self.0.health.check_may_follow(header.vote.map_or(0, |vote| vote.term))?;
+        self.0.check_log_has_room()?;
+        let (receiver, mut parts) = (&self.0.peers.snapshot_receiver, header.first_part);
         while let Some(part) = next_part(&mut chunks).await? {
             let Part::Data(data) = part else {
                 return Err(Status::invalid_argument("snapshot has more than one header"));
             };
-            reader.add(&data).map_err(|error| Status::data_loss(error.to_string()))?;
+            receiver.add(&header.snapshot_id, parts, &data)?;
+            parts += 1;
+            #[cfg(test)]
+            crate::tests::cluster::partition::count_snapshot_part(header.envelope.as_ref())?;
         }
-        let state = reader.finish().map_err(|error| Status::data_loss(error.to_string()))?;
+        let state = receiver.finish(&header.snapshot_id, parts)?;
         let vote = types::vote_from_wire(header.vote.as_ref()).map_err(invalid_argument)?;
         let membership =
             types::membership_from_wire(header.membership.unwrap_or_default()).map_err(invalid_argument)?;
@@ -146,12 +170,24 @@ impl v1::raft_server::Raft for RaftRpc {
         Ok(Response::new(v1::InstallSnapshotResponse { vote: Some(types::vote_to_wire(&response.vote)) }))
     }
 
+    async fn snapshot_progress(
+        &self,
+        request: Request<v1::SnapshotProgressRequest>,
+    ) -> Result<Response<v1::SnapshotProgressResponse>, Status> {
+        let wire = request.into_inner();
+        self.0.admit(wire.envelope.as_ref())?;
+        Ok(Response::new(v1::SnapshotProgressResponse {
+            parts: self.0.peers.snapshot_receiver.parts(&wire.snapshot_id),
+        }))
+    }
+
     async fn transfer_leader(
         &self,
         request: Request<v1::TransferLeaderRequest>,
     ) -> Result<Response<v1::TransferLeaderResponse>, Status> {
         let wire = request.into_inner();
         self.0.admit(wire.envelope.as_ref())?;
+        self.0.health.check_may_vote()?;
         let from = types::vote_from_wire(wire.from_leader.as_ref()).map_err(invalid_argument)?;
         let last = wire.last_log_id.as_ref().map(types::log_id_from_wire);
         let request = TransferLeaderRequest::new(from, wire.to_node_id, last);
@@ -197,6 +233,17 @@ impl v1::peer_server::Peer for PeerRpc {
         Ok(Response::new(v1::ChangeMembershipResponse {}))
     }
 
+    async fn exchange_health(
+        &self,
+        request: Request<v1::HealthExchange>,
+    ) -> Result<Response<v1::HealthExchange>, Status> {
+        let message = request.into_inner();
+        self.0.admit(message.envelope.as_ref())?;
+        let from = message.envelope.as_ref().map_or(0, |envelope| envelope.from);
+        self.0.hear(from, message).ok_or_else(|| Status::invalid_argument("report: missing"))?;
+        Ok(Response::new(self.0.health_message(from)))
+    }
+
     async fn announce(
         &self,
         request: Request<v1::AnnounceRequest>,
@@ -239,7 +286,8 @@ fn admitted_requests(
         .map(move |wire| {
             let request = wire.and_then(|wire| {
                 handle.admit(wire.envelope.as_ref())?;
-                append_request(wire).map_err(invalid_argument)
+                let request = append_request(wire).map_err(invalid_argument)?;
+                handle.check_append(&request).map(|()| request)
             });
             // The peer may be gone already.
             request.map_err(|status| refusal.take().map(|refusal| refusal.send(status))).ok()

@@ -1,5 +1,5 @@
-//! The log is flushed with `fdatasync` before each answer. This depends on how the binary is linked
-//! (see `src/disk/fdatasync.rs`), so the test observes the system calls with strace.
+//! The log is flushed with `fdatasync` before each answer, and sled uses that call too. The latter depends on
+//! how the binary is linked (see `src/disk/fdatasync.rs`), so the test observes the system calls with strace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -55,10 +55,8 @@ fn flush_is_an_fdatasync() {
     assert!(!trace.contains("sync_file_range"), "libc's sync_file_range was linked");
     assert_eq!(count_durable_answers(&trace), WRITES);
     let (_, concurrent) = trace.split_once("\"\\nconcurrent\\n").expect("trace contains the marker");
-    let syncs = concurrent
-        .lines()
-        .filter(|line| line.contains("fdatasync(") && line.contains("/data/log/db>"))
-        .count();
+    let syncs =
+        concurrent.lines().filter(|line| line.contains("fdatasync(") && line.contains(".wal>")).count();
     assert!(
         syncs > 0 && syncs * 4 < CONCURRENT_WRITES,
         "{CONCURRENT_WRITES} concurrent writes should share syncs, but took {syncs}"
@@ -93,7 +91,7 @@ struct TracedLog {
 
 impl TracedLog {
     fn record_call(&mut self, pid: &str, call: &str) {
-        let begins = call.contains("/data/log/db>");
+        let begins = call.contains(".wal>");
         let writes = call.contains("pwrite64");
         if begins && (writes || call.contains("fdatasync")) {
             let carried = if writes { write_numbers(call) } else { self.written.clone() };

@@ -41,10 +41,10 @@ fn child_that_is_killed() {
 
 async fn write_forever(node: Arc<xebec_raft::RaftNode>, writer: u64, base: u64) {
     for number in 0.. {
-        // Half of the writes replace one of a few objects; some are larger than a chunk.
+        // Half of the writes replace one of a few objects; some are so large that segments are reused.
         let name =
             if number % 2 == 0 { format!("hot-{writer}") } else { format!("w-{writer}-{base}-{number}") };
-        let bytes = if number % 97 == 7 { 150_000 } else { 200 + (number % 1_000) as usize };
+        let bytes = if number % 16 == 6 { 300_000 } else { 200 + (number % 1_000) as usize };
         let reply = node.propose(&single_node::put(&name, bytes)).await.expect("accepted");
         let TransactionReply::Applied { revisions } = reply else { panic!("{reply:?}") };
         child_process::report(&format!("answered {name} {bytes} {}", revisions[0]));
@@ -127,14 +127,8 @@ fn power_loss_loses_no_acknowledged_write() {
             "run {seed}, {} objects",
             acknowledged.len()
         );
-        for database in ["log", "state"] {
-            let blobs = dir.path().join("live").join(database).join("blobs");
-            assert_eq!(
-                std::fs::read_dir(blobs).map_or(0, Iterator::count),
-                0,
-                "run {seed}: sled never syncs its blobs"
-            );
-        }
+        let blobs = std::fs::read_dir(dir.path().join("live/state/blobs")).map_or(0, Iterator::count);
+        assert_eq!(blobs, 0, "run {seed}: sled never syncs its blobs");
     }
 }
 

@@ -73,7 +73,7 @@ fn interrupted_first_start_begins_again() {
         MasterConfig { admin_kubeconfig: Some(obstacle.join("admin.kubeconfig")), ..config.clone() };
     for _ in 0..2 {
         assert!(refusal(&failing).contains("/etc: "));
-        assert!(config.data_dir.join("log/db").exists());
+        assert!(config.data_dir.join("log/0000000000000000.wal").exists());
     }
     fs::write(dir.path().join("admin.kubeconfig"), "of the interrupted start").expect("written");
     let cluster_id = IsolatedMaster::start(&config).shared.cluster_id.clone();

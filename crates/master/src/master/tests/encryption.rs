@@ -39,7 +39,7 @@ impl IsolatedMaster {
     fn formats(&self) -> (u32, bool) {
         (
             FeatureLevel::from_state(&self.shared.node.state()).0,
-            self.shared.config.data_dir.join("log/db").exists(),
+            self.shared.config.data_dir.join("log/0000000000000000.wal").exists(),
         )
     }
 

@@ -7,7 +7,7 @@ use xebec_api::error::ApiError;
 use xebec_backup::BackupContent;
 use xebec_rpc::v1::BackupResponse;
 use xebec_rpc::v1::backup_response::{Part, Summary};
-use xebec_state::State;
+use xebec_state::{Key, Operation, State, Transaction};
 
 use super::api_error;
 use crate::master::MasterContext;
@@ -21,11 +21,30 @@ pub(super) async fn open_stream(master: &MasterContext) -> Result<BackupStream, 
     let summary = Summary { revision: state.revision(), objects: state.object_count() as u64 };
     let taken_at_us = master.now().as_microsecond();
     let archive = BackupContent { taken_at_us, sealing_key: master.sealing_key.clone(), state };
-    let parts = archive.encode().map(Part::Data).chain([Part::Summary(summary)]);
+    let parts = archive.encode().map(Part::Data);
     let responses = stream::iter(parts).then(|part| async {
         // Encoding never waits, and Raft's heartbeats need this thread too.
         tokio::task::yield_now().await;
         Ok(BackupResponse { part: Some(part) })
     });
-    Ok(responses.take_until(master.stop.clone().cancelled_owned()).boxed())
+    let (node, time) = (master.node.clone(), master.now().as_second().to_string());
+    let record = stream::once(async move {
+        let transaction = Transaction {
+            operations: vec![Operation::Put(last_backup_key(), time.into())],
+            ..Transaction::default()
+        };
+        // The client ends the call after the summary. A backup is good without this record.
+        tokio::spawn(async move { node.propose(&transaction).await });
+        Ok(BackupResponse { part: Some(Part::Summary(summary)) })
+    });
+    Ok(responses.chain(record).take_until(master.stop.clone().cancelled_owned()).boxed())
+}
+
+/// When a master last sent a whole backup, in seconds since 1970. 0 if none has.
+pub(crate) fn last_backup_time(state: &State) -> u64 {
+    state.get(&last_backup_key()).and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or(0)
+}
+
+fn last_backup_key() -> Key {
+    Key::new("xebec/cluster", "", "last-backup")
 }

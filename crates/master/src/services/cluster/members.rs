@@ -1,25 +1,52 @@
-//! Queries over the cluster's members, as this master sees them: which are reachable, which has a name,
+//! Queries over the cluster's members, as this master sees them: how each is, which has a name,
 //! and which may be removed.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use futures::future::join_all;
-use tokio::net::TcpStream;
-use xebec_raft::{Member, MemberStatus};
+use xebec_raft::{Member, MemberAnswer, MemberProblem, MemberStatus};
+use xebec_rpc::v1;
 
-/// How long a member may take to accept a connection.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+/// The ids of the members that count for a majority.
+pub(crate) fn reliable_members(answers: &[(MemberStatus, MemberAnswer)]) -> BTreeSet<u64> {
+    let reliable =
+        answers.iter().filter(|(_, answer)| answer.problem().is_none_or(MemberProblem::leaves_vote));
+    reliable.map(|(member, _)| member.raft_id).collect()
+}
 
-/// The ids of the members whose peer port accepts connections.
-pub(crate) async fn reachable_members(members: &[MemberStatus], own_name: &str) -> BTreeSet<u64> {
-    let probes = members.iter().map(|member| async move {
-        let connect = TcpStream::connect(&member.member.peer_address);
-        let is_reachable = member.member.name == own_name
-            || matches!(tokio::time::timeout(CONNECT_TIMEOUT, connect).await, Ok(Ok(_)));
-        is_reachable.then_some(member.raft_id)
-    });
-    join_all(probes).await.into_iter().flatten().collect()
+/// The status of each member, with what it has answered.
+pub(crate) fn statuses(answers: &[(MemberStatus, MemberAnswer)]) -> Vec<v1::MasterStatus> {
+    let status = |(member, answer): &(MemberStatus, MemberAnswer)| {
+        let problem = answer.problem().map(|problem| problem.to_string()).unwrap_or_default();
+        let status =
+            v1::MasterStatus { reachable: *answer != MemberAnswer::Silent, problem, ..master_status(member) };
+        let MemberAnswer::Report(report) = answer else { return status };
+        v1::MasterStatus {
+            version: report.version.clone(),
+            applied_index: report.applied_index,
+            folder_bytes: report.folder_bytes,
+            ..status
+        }
+    };
+    let mut statuses: Vec<_> = answers.iter().map(status).collect();
+    let highest = statuses.iter().map(|status| status.applied_index).max().unwrap_or(0);
+    for status in statuses.iter_mut().filter(|status| !status.version.is_empty()) {
+        status.lag = highest - status.applied_index;
+    }
+    statuses
+}
+
+/// The status of a member that was not asked.
+pub(crate) fn master_status(member: &MemberStatus) -> v1::MasterStatus {
+    v1::MasterStatus {
+        name: member.member.name.clone(),
+        raft_id: member.raft_id,
+        client_address: member.member.client_address.clone(),
+        peer_address: member.member.peer_address.clone(),
+        voter: member.voter,
+        reachable: true,
+        matched_index: member.matched_index.unwrap_or_default(),
+        ..v1::MasterStatus::default()
+    }
 }
 
 /// The id of the member with this name.

@@ -27,12 +27,8 @@ async fn reopened_log(dir: &Path, entries: u64) -> LogStore {
 async fn entry_that_is_being_written_is_read_from_memory() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = reopened_log(dir.path(), 3).await;
-    // The writer has written only the first chunk of this entry.
-    let large = entry(3, 3 * database::CHUNK_BYTES);
+    let large = entry(3, 70_000);
     log.cache().push(large.clone());
-    let bytes = types::entry_to_wire(&large).encode_to_vec();
-    let (key, part) = database::seal_chunks(&RecordCipher::default(), &entry_key(3), &bytes).swap_remove(0);
-    log.0.tree.insert(key, part).expect("inserted");
 
     let before: Vec<Entry> = (0..3).map(|index| entry(index, 10)).collect();
     assert_eq!(log.limited_get_log_entries(0, 4).await.expect("read"), before);
@@ -47,7 +43,7 @@ async fn heartbeat_requires_the_durable_vote_and_matching_entries() {
     let mut log = reopened_log(dir.path(), 3).await;
     let observer = log.observer();
     let vote = |term| {
-        let wire = v1::Vote { term, node_id: 4, committed: true };
+        let wire = xebec_rpc::raft::v1::Vote { term, node_id: 4, committed: true };
         types::vote_from_wire(Some(&wire)).expect("valid")
     };
     assert!(!observer.is_following(&vote(2), None), "no vote yet");

@@ -33,8 +33,8 @@ fn open_state(dir: &Path, durable_position: DurablePosition) -> (StateStore, Loa
     StateStore::open(dir, RecordCipher::default(), shared).expect("opens")
 }
 
-#[test]
-fn queued_state_is_written() {
+#[tokio::test]
+async fn queued_state_is_written() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let durable_position = DurablePosition { last_index: 7, term: 2, truncations: 1 };
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), durable_position);
@@ -49,14 +49,14 @@ fn queued_state_is_written() {
     // One object grows to several chunks and shrinks. Another is deleted before it reaches the disk.
     value("grows", 10, &mut applied);
     value("grows", 200_000, &mut applied);
-    store.wait_written().expect("written");
+    store.wait_written().await.expect("written");
     value("grows", 60_000, &mut applied);
     value("gone", 100_000, &mut applied);
     let dirty = apply_operation(&mut applied, Operation::Delete(key("gone")));
     store.write_behind(applied.clone(), dirty);
-    store.wait_written().expect("written");
+    store.wait_written().await.expect("written");
     // A second wait returns at once.
-    store.wait_written().expect("written");
+    store.wait_written().await.expect("written");
     drop(store);
     let (_, loaded) = open_state(dir.path(), DurablePosition::default());
     assert_same_objects(&loaded.applied.state, &applied.state);
@@ -64,8 +64,8 @@ fn queued_state_is_written() {
     assert_eq!(loaded.applied.membership, applied.membership);
 }
 
-#[test]
-fn pending_state_is_written_on_close() {
+#[tokio::test]
+async fn pending_state_is_written_on_close() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), DurablePosition::default());
     for number in 0..500 {
@@ -77,17 +77,17 @@ fn pending_state_is_written_on_close() {
     assert_same_objects(&loaded.applied.state, &applied.state);
 }
 
-#[test]
-fn snapshot_replaces_everything_on_disk() {
+#[tokio::test]
+async fn snapshot_replaces_everything_on_disk() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), DurablePosition::default());
     let dirty = apply_operation(&mut applied, Operation::Put(key("old"), vec![b'v'; 100_000].into()));
     store.write_behind(applied, dirty);
-    store.wait_written().expect("written");
+    store.wait_written().await.expect("written");
     let mut other = AppliedState { last: Some(log_id(5, 900)), ..AppliedState::default() };
     apply_operation(&mut other, Operation::Put(key("new"), "v".into()));
     store.replace(other.clone());
-    store.wait_written().expect("written");
+    store.wait_written().await.expect("written");
     let dirty = apply_operation(&mut other, Operation::Put(key("newer"), "v".into()));
     store.write_behind(other.clone(), dirty);
     drop(store);
@@ -96,14 +96,10 @@ fn snapshot_replaces_everything_on_disk() {
     assert!(loaded.applied.state.get(&key("old")).is_none());
 }
 
-#[test]
-fn writer_panic_is_reported_to_callers() {
-    let shared =
-        Arc::new(WriterShared { pending: Mutex::new(PendingState::default()), changed: Condvar::new() });
-    let for_thread = shared.clone();
-    let thread = std::thread::spawn(move || run(&for_thread, |_, _, _| panic!("simulated sled panic")));
-    let store = StateStore { shared, thread: Some(thread) };
+#[tokio::test]
+async fn writer_panic_is_reported_to_callers() {
+    let store = StateStore::start(None, |_| panic!("simulated")).expect("starts");
     store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
-    let why = store.wait_written().expect_err("nothing was written").to_string();
-    assert_eq!(why, "sled panicked while writing the state");
+    let why = store.wait_written().await.expect_err("nothing was written").to_string();
+    assert_eq!(why, "sled panicked while writing the state: simulated");
 }

@@ -1,7 +1,5 @@
 //! Failed and isolated leaders, masters of other clusters, and damaged data folders.
 
-use openraft::async_runtime::WatchReceiver as _;
-
 use super::partition::Isolation;
 use super::*;
 use crate::ProposeError;
@@ -39,7 +37,7 @@ async fn lost_or_damaged_log_error_says_how_to_rejoin() {
 
     let intact = start_single(dir.path(), 2).await;
     intact.stop().await;
-    let log = dir.path().join("m2/log/db");
+    let log = dir.path().join("m2/log/0000000000000000.wal");
     let length = std::fs::metadata(&log).expect("exists").len();
     std::fs::write(&log, vec![0; length as usize]).expect("wiped");
     let wiped =

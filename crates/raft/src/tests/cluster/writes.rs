@@ -35,8 +35,11 @@ async fn offline_member_catches_up_from_a_snapshot() {
     offline.stop().await;
     let leader = wait_for_leader(&members).await;
     // More than the log keeps, and larger than a chunk.
-    members[leader].node.propose(&create("large", 300_000)).await.expect("accepted");
-    for round in 0..130 {
+    for _ in 0..30 {
+        members[leader].node.propose(&overwrite("large", 1 << 20)).await.expect("accepted");
+    }
+    eventually("the log is purged", || members[leader].purged().is_some()).await;
+    for round in 0..3 {
         let writes = (0..50).map(|i| {
             let transaction = create(&format!("w-{round}-{i}"), 20);
             let node = &members[leader].node;
@@ -64,11 +67,9 @@ async fn offline_member_catches_up_from_a_snapshot() {
         member.stop().await;
     }
     for member in 1..=3 {
-        for database in ["log", "state"] {
-            let blobs = dir.path().join(format!("m{member}/{database}/blobs"));
-            let blobs = std::fs::read_dir(blobs).map_or(0, Iterator::count);
-            assert_eq!(blobs, 0, "sled must create no blobs, because it never syncs them");
-        }
+        let blobs =
+            std::fs::read_dir(dir.path().join(format!("m{member}/state/blobs"))).map_or(0, Iterator::count);
+        assert_eq!(blobs, 0, "sled must create no blobs, because it never syncs them");
     }
 }
 

@@ -28,7 +28,7 @@ fn open(dir: &Path) -> LogStore {
 async fn entries_beyond_the_cache_come_from_the_disk() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = open(dir.path());
-    // Three times the size of the cache.
+    // Several times the size of the cache.
     for index in 0..240 {
         log.blocking_append([entry(1, index, 100_000)]).await.expect("appended");
     }
@@ -85,7 +85,7 @@ async fn restart_restores_the_vote_and_all_positions() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn purged_entries_are_hidden_at_once_and_deleted_later() {
+async fn purged_entries_are_hidden_at_once_and_after_a_restart() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let mut log = open(dir.path());
     log.save_vote(&vote(1)).await.expect("saved");
@@ -100,13 +100,7 @@ async fn purged_entries_are_hidden_at_once_and_deleted_later() {
         log.blocking_append([entry(1, index, 10)]).await.expect("appended");
     }
     drop(log);
-    let db = crate::disk::database::open(dir.path()).expect("opens");
-    let tree = db.open_tree("log").expect("exists");
-    assert_eq!(
-        tree.range(b"e".as_slice()..b"f".as_slice()).count(),
-        120,
-        "later writes delete the purged entries"
-    );
+    assert_eq!(open(dir.path()).try_get_log_entries(..).await.expect("read").len(), 120);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

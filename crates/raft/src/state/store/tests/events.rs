@@ -10,7 +10,8 @@ use xebec_state::{Compacted, Key, Operation, State, Transaction};
 use crate::disk::database;
 use crate::disk::record_cipher::RecordCipher;
 use crate::log::durable_position::SharedDurablePosition;
-use crate::state::store::{AppliedState, STATE_RECORD_KEY, StateRecord, StateStore};
+use crate::state::database::{STATE_RECORD_KEY, StateRecord};
+use crate::state::store::{AppliedState, StateStore};
 use crate::types::log_id;
 
 fn open(dir: &Path) -> (StateStore, AppliedState) {
@@ -44,15 +45,15 @@ fn assert_same(found: &State, expected: &State) {
     assert_eq!(format!("{found:?}"), format!("{expected:?}"));
 }
 
-#[test]
-fn restart_restores_the_events() {
+#[tokio::test]
+async fn restart_restores_the_events() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (mut store, mut applied) = open(dir.path());
     for round in 0..4_u8 {
         for number in 0..20_u8 {
             put_object(&store, &mut applied, &format!("p-{}", number % 7), vec![round; 20_000].into());
             if number == 10 {
-                store.wait_written().expect("written");
+                store.wait_written().await.expect("written");
             }
         }
         drop(store);
@@ -63,14 +64,14 @@ fn restart_restores_the_events() {
     assert_eq!(applied.state.events_after("pods", 0).expect("events are retained").len(), 80);
 }
 
-#[test]
-fn dropped_events_are_deleted_from_disk() {
+#[tokio::test]
+async fn dropped_events_are_deleted_from_disk() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     for round in 0..100_u8 {
         put_object(&store, &mut applied, "big", vec![round; 200_000].into());
         if round % 9 == 0 {
-            store.wait_written().expect("written");
+            store.wait_written().await.expect("written");
         }
     }
     drop(store);
@@ -88,12 +89,12 @@ fn dropped_events_are_deleted_from_disk() {
     assert_eq!(reloaded.state.events_after("pods", 3), Err(Compacted { floor: ring.floor }));
 }
 
-#[test]
-fn snapshot_replaces_the_events() {
+#[tokio::test]
+async fn snapshot_replaces_the_events() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "old", "1".into());
-    store.wait_written().expect("written");
+    store.wait_written().await.expect("written");
     let (other_dir, mut other) = (tempfile::tempdir().expect("temporary folder"), AppliedState::default());
     let (other_store, _) = open(other_dir.path());
     for name in ["new", "newer"] {
@@ -104,8 +105,8 @@ fn snapshot_replaces_the_events() {
     assert_same(&open(dir.path()).1.state, &other.state);
 }
 
-#[test]
-fn stale_events_of_an_older_version_are_ignored() {
+#[tokio::test]
+async fn stale_events_of_an_older_version_are_ignored() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "a", "1".into());

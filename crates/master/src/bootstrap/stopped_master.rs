@@ -1,0 +1,98 @@
+//! What an operator does with the folder of a stopped master: back it up, go on with it alone, or convert it for
+//! the earlier release. Each takes the folder's lock, so none works beside a running master.
+
+use std::fs;
+
+use xebec_apiserver::clock::{Clock as _, SystemClock};
+use xebec_backup::{BackupContent, staging};
+use xebec_raft::identity::{self, Identity};
+use xebec_raft::{EncryptionPlan, RecordCipher};
+
+use super::file_check::SharedFile;
+use super::removed_error;
+use super::restore::check_no_other_master;
+use crate::config::MasterConfig;
+use crate::error::MasterError;
+use crate::pki::{ClusterKeys, PkiFiles, SealingKey};
+
+/// Which of a master's data to use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DataSource {
+    /// Every write that the master has.
+    StateAndLog,
+    /// All but the writes of about the last second, for a master whose log is damaged.
+    StateOnly,
+}
+
+/// The content of a backup of a stopped master.
+///
+/// # Errors
+/// If the master runs, or its folder cannot be read.
+pub async fn read_stopped_master(
+    config: &MasterConfig,
+    source: DataSource,
+) -> Result<BackupContent, MasterError> {
+    read_content(config, source).await.map(|(content, _)| content)
+}
+
+/// Prepares a stopped master to found a cluster of one with its own data, as after a restore. Returns the number
+/// of objects.
+///
+/// # Errors
+/// If another master answers, or the folder cannot be used. It is unchanged then.
+pub async fn recover(config: &MasterConfig, source: DataSource) -> Result<usize, MasterError> {
+    let (content, keys) = read_content(config, source).await?;
+    check_no_other_master(config, &content.state, &keys.authority.hash()).await.map_err(|address| {
+        MasterError::Refused(format!("a master of this cluster answers at {address}: stop all masters first, and recover the one with the newest data"))
+    })?;
+    let (dir, objects) = (&config.data_dir, content.state.object_count());
+    staging::store_beside_data(dir, content)
+        .map_err(|error| MasterError::Refused(format!("{}: {error}", dir.display())))?;
+    // With the identity, a start would discard the archive. Without it, the archive replaces the databases.
+    let path = dir.join(identity::FILE);
+    fs::remove_file(&path)
+        .and_then(|()| xebec_files::sync_folder(dir))
+        .map_err(|source| MasterError::Io { path, source })?;
+    Ok(objects)
+}
+
+/// Converts the folder of a stopped master, so that release 0.2.0 opens it.
+///
+/// # Errors
+/// If the master runs, or the folder cannot be converted. This release still opens it then.
+pub async fn downgrade(config: &MasterConfig) -> Result<(), MasterError> {
+    let (mut identity, cipher) = open_folder(config).await?;
+    Ok(xebec_raft::downgrade_folder(&config.data_dir, &config.name, &cipher, &mut identity)?)
+}
+
+async fn read_content(
+    config: &MasterConfig,
+    source: DataSource,
+) -> Result<(BackupContent, ClusterKeys), MasterError> {
+    let (dir, name, (mut identity, cipher)) = (&config.data_dir, &config.name, open_folder(config).await?);
+    let state = match source {
+        DataSource::StateOnly => xebec_raft::read_state_without_log(dir, name, &cipher)?,
+        DataSource::StateAndLog => {
+            xebec_raft::upgrade_folder(dir, name, &cipher, &mut identity)?;
+            xebec_raft::read_stopped_state(dir, name, &cipher)?
+        }
+    };
+    let damaged = |error| SharedFile::SealingKey.damaged(config, error);
+    let sealing_key = PkiFiles::open(dir)?.read("sealing.key").map_err(damaged)?;
+    let keys =
+        SealingKey::new(&sealing_key).and_then(|key| ClusterKeys::load(&state, &key)).map_err(damaged)?;
+    let keys =
+        keys.ok_or_else(|| MasterError::Refused(format!("{} has no objects of a cluster", dir.display())))?;
+    Ok((BackupContent { taken_at_us: SystemClock.now().as_microsecond(), sealing_key, state }, keys))
+}
+
+async fn open_folder(config: &MasterConfig) -> Result<(Identity, RecordCipher), MasterError> {
+    let dir = &config.data_dir;
+    let no_data = || MasterError::Refused(format!("data_dir = {} has no master's data", dir.display()));
+    let identity = Identity::load(dir, &config.name)?.ok_or_else(no_data)?;
+    if identity.removed {
+        return Err(removed_error(config));
+    }
+    let plan = EncryptionPlan::new(dir, config.encryption_provider_config.as_deref()).await?;
+    Ok((identity, plan.present_cipher().ok_or_else(no_data)?.clone()))
+}

@@ -1,0 +1,85 @@
+//! The `xebec_*` metrics of a master's store and certificates. They are read at the scrape.
+
+use std::fmt;
+use std::sync::{Arc, Weak};
+
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::counter::ConstCounter;
+use prometheus_client::metrics::gauge::ConstGauge;
+use xebec_raft::StoreStatistics;
+
+use super::MasterContext;
+use crate::services::cluster::last_backup_time;
+
+/// Weak, because the master owns the registry.
+#[derive(Debug)]
+struct StoreMetrics(Weak<MasterContext>);
+
+pub(super) fn register(master: &Arc<MasterContext>) {
+    master
+        .api
+        .prometheus_metrics()
+        .registry()
+        .register_collector(Box::new(StoreMetrics(Arc::downgrade(master))));
+}
+
+impl Collector for StoreMetrics {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(master) = self.0.upgrade() else { return Ok(()) };
+        let StoreStatistics { report, limit_bytes, lag, leader_changes, syncs, sync_time } =
+            master.node.statistics();
+        let (leadership, state) = (master.node.leadership().borrow().clone(), master.node.state());
+        let mut add = |name: &str, help: &str, metric: &dyn EncodeMetric| {
+            metric.encode(encoder.encode_descriptor(name, help, None, metric.metric_type())?)
+        };
+        for (name, help, value) in [
+            (
+                "xebec_raft_has_leader",
+                "Whether this master knows a leader",
+                leadership.leader.is_some().into(),
+            ),
+            ("xebec_raft_is_leader", "Whether this master leads", leadership.leading.is_some().into()),
+            ("xebec_raft_term", "The current term", report.term),
+            ("xebec_raft_voters", "Masters with a vote", report.voters.len() as u64),
+            (
+                "xebec_raft_differing_voters",
+                "Voters with other objects than this master",
+                report.differing_voters.into(),
+            ),
+            ("xebec_raft_rebuilding", "Whether this master gets its data anew", report.is_rebuilding.into()),
+            ("xebec_raft_applied_index", "The last applied entry", report.applied_index),
+            ("xebec_raft_lag_entries", "Entries that another master has applied and this one has not", lag),
+            ("xebec_store_object_bytes", "The size of all objects", state.object_bytes()),
+            ("xebec_store_quota_bytes", "This master's quota for all objects", report.quota_bytes),
+            ("xebec_store_limit_bytes", "The size of all objects from which growth is refused", limit_bytes),
+            ("xebec_store_folder_bytes", "The size of the data folder", report.folder_bytes),
+            ("xebec_store_free_bytes", "The free space on the disk of the data folder", report.free_bytes),
+            (
+                "xebec_backup_last_timestamp_seconds",
+                "When a master last sent a whole backup, or 0",
+                last_backup_time(&state),
+            ),
+            (
+                "xebec_ca_expiration_timestamp_seconds",
+                "When the cluster's CA expires",
+                master.keys.authority.expires_at(),
+            ),
+        ] {
+            add(name, help, &ConstGauge::new(value as f64))?;
+        }
+        let running_write = report.write_millis as f64 / 1e3;
+        add(
+            "xebec_log_running_write_seconds",
+            "How long the running write has taken",
+            &ConstGauge::new(running_write),
+        )?;
+        add(
+            "xebec_raft_leader_changes",
+            "Leaders that this master has seen",
+            &ConstCounter::new(leader_changes),
+        )?;
+        add("xebec_log_syncs", "Batches that the log has written", &ConstCounter::new(syncs))?;
+        add("xebec_log_sync_seconds", "The time that those took", &ConstCounter::new(sync_time.as_secs_f64()))
+    }
+}

@@ -1,0 +1,374 @@
+//! Exchanges health reports with the other members, and carries out what follows from them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use futures::future::join_all;
+use openraft::async_runtime::WatchReceiver as _;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+use tonic::{Code, Status};
+use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
+use xebec_state::Transaction;
+
+use crate::disk::record_cipher::random_bytes;
+use crate::disk::space::FolderUsage;
+use crate::disk::{rebuild, space};
+use crate::health::growth::GrowthLimit;
+use crate::health::peer_reports::PeerReports;
+use crate::health::report::{MemberAnswer, MemberProblem, problem_of};
+use crate::health::voting_right::{VotingRight, newest_term};
+use crate::node::membership::MembershipChange;
+use crate::node::raft_handle::{ProposeError, RaftHandle};
+use crate::transport::channels::TrafficClass;
+use crate::types::{LogId, Member};
+
+const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a refusal of growth is repeated before its figures are computed again.
+const REFUSAL_LIFETIME: Duration = Duration::from_secs(2);
+
+/// What one master knows about the health of all.
+pub(crate) struct HealthMonitor {
+    pub(crate) dir: PathBuf,
+    process_id: u64,
+    /// Read by every proposal.
+    limit: ArcSwap<GrowthLimit>,
+    knowledge: Mutex<HealthKnowledge>,
+}
+
+struct HealthKnowledge {
+    right: VotingRight,
+    peers: PeerReports,
+    /// Members that answer, but give no reports.
+    earlier_releases: BTreeSet<u64>,
+    quota_bytes: u64,
+    /// The folder, and the size of the objects when it was measured.
+    usage: (FolderUsage, u64),
+    refusal: Option<(Instant, String)>,
+}
+
+impl HealthMonitor {
+    pub(crate) fn new(dir: &Path, object_bytes: u64) -> Self {
+        let knowledge = HealthKnowledge {
+            right: if rebuild::is_rebuilding(dir) { VotingRight::Suspended } else { VotingRight::Unchecked },
+            peers: PeerReports::default(),
+            earlier_releases: BTreeSet::new(),
+            quota_bytes: u64::MAX,
+            usage: (space::measure(dir), object_bytes),
+            refusal: None,
+        };
+        Self {
+            dir: dir.to_owned(),
+            process_id: u64::from_le_bytes(random_bytes()) | 1,
+            limit: ArcSwap::from_pointee(GrowthLimit::from_reports(Vec::new(), 0)),
+            knowledge: Mutex::new(knowledge),
+        }
+    }
+
+    pub(crate) fn is_rebuilding(&self) -> bool {
+        self.knowledge().right.is_rebuilding()
+    }
+
+    pub(super) fn limit_bytes(&self) -> u64 {
+        self.limit.load().bytes
+    }
+
+    pub(super) fn highest_applied_index(&self) -> u64 {
+        self.knowledge()
+            .peers
+            .current(Instant::now())
+            .map(|(_, report)| report.applied_index)
+            .max()
+            .unwrap_or(0)
+    }
+
+    /// Refuses a request for this master's vote or leadership, unless it has the right to vote.
+    pub(crate) fn check_may_vote(&self) -> Result<(), Status> {
+        let may_vote = self.knowledge().right == VotingRight::Granted;
+        if may_vote { Ok(()) } else { Err(Status::unavailable("this master does not vote yet")) }
+    }
+
+    /// Refuses a leader that this master may not follow.
+    pub(crate) fn check_may_follow(&self, term: u64) -> Result<(), Status> {
+        let may_follow = self.knowledge().right.may_follow(term);
+        if may_follow {
+            Ok(())
+        } else {
+            Err(Status::unavailable("this master rebuilds, and waits for the other voters"))
+        }
+    }
+
+    fn knowledge(&self) -> MutexGuard<'_, HealthKnowledge> {
+        self.knowledge.lock().expect("lock is not poisoned")
+    }
+}
+
+impl RaftHandle {
+    /// Exchanges reports until Raft stops.
+    pub(crate) async fn monitor_health(self) {
+        // Any answer of Raft's task proves that it has read the members.
+        while self.raft.is_initialized().await.is_ok() {
+            let membership = self.membership();
+            join_all(membership.nodes().map(|(id, member)| self.ask_health(*id, member))).await;
+            self.health
+                .knowledge()
+                .peers
+                .forget_silent(|id| membership.get_node(&id).is_some(), Instant::now());
+            self.update_limit();
+            self.advance_voting_right().await;
+            if self.health.knowledge().peers.is_outvoted(&self.voters(), Instant::now()) {
+                return self
+                    .stop_for_rebuild("its objects differ from those of a majority of the masters")
+                    .await;
+            }
+            self.leave_leadership_to_a_better_disk().await;
+            sleep(ROUND_INTERVAL).await;
+        }
+    }
+
+    /// Measures the folder, and records the voters in it. A hanging disk delays nothing else.
+    pub(crate) async fn monitor_folder(self) {
+        let mut recorded = None;
+        loop {
+            let (dir, object_bytes) = (self.health.dir.clone(), self.published.state.load().object_bytes());
+            let has_other_voters = self.voters().iter().any(|id| *id != self.peers.own_id);
+            let is_news = recorded != Some(has_other_voters) && !self.health.is_rebuilding();
+            let work = move || {
+                (
+                    space::measure(&dir),
+                    is_news && rebuild::record_other_voters(&dir, has_other_voters).is_ok(),
+                )
+            };
+            let Ok((usage, is_recorded)) = spawn_blocking(work).await else { return };
+            self.health.knowledge().usage = (usage, object_bytes);
+            if is_recorded {
+                recorded = Some(has_other_voters);
+            }
+            self.peers.snapshot_receiver.drop_abandoned();
+            sleep(ROUND_INTERVAL).await;
+        }
+    }
+
+    /// Exchanges reports with one member, which may be this one.
+    pub(super) async fn ask_health(&self, id: u64, member: &Member) -> MemberAnswer {
+        if id == self.peers.own_id {
+            return MemberAnswer::Report(self.own_report());
+        }
+        let Ok(mut client) = self.peer_client(id, member, TrafficClass::Control) else {
+            return MemberAnswer::Silent;
+        };
+        let answer = match timeout(ANSWER_TIMEOUT, client.exchange_health(self.health_message(id))).await {
+            Ok(Ok(response)) => {
+                self.hear(id, response.into_inner()).map_or(MemberAnswer::Silent, MemberAnswer::Report)
+            }
+            Ok(Err(status)) if status.code() == Code::Unimplemented => MemberAnswer::EarlierRelease,
+            _ => MemberAnswer::Silent,
+        };
+        let earlier_releases = &mut self.health.knowledge().earlier_releases;
+        if answer == MemberAnswer::EarlierRelease {
+            earlier_releases.insert(id)
+        } else {
+            earlier_releases.remove(&id)
+        };
+        answer
+    }
+
+    /// This master's report, and what it knows about the receiver.
+    pub(crate) fn health_message(&self, to: u64) -> HealthExchange {
+        let known = self.health.knowledge().peers.knowledge_of(to);
+        HealthExchange { envelope: self.peers.envelope(to), report: Some(self.own_report()), ..known }
+    }
+
+    /// Records another master's message, and returns its report.
+    pub(crate) fn hear(&self, from: u64, message: HealthExchange) -> Option<HealthReport> {
+        let (report, durable) = (message.report?, self.log.status.durable_position.get());
+        if message
+            .receiver_position
+            .is_some_and(|known| known.term > durable.term || known.index > durable.last_index)
+        {
+            self.suspend_vote(&report);
+        }
+        let differs =
+            report.digest.and_then(|digest| self.published.digests.differs((report.applied_index, digest)));
+        let says_it_differs = message.differing_process_id == self.health.process_id;
+        self.health.knowledge().peers.record(from, report.clone(), differs, says_it_differs, Instant::now());
+        Some(report)
+    }
+
+    pub(super) fn own_report(&self) -> HealthReport {
+        let (durable, digest, voters) =
+            (self.log.status.durable_position.get(), self.published.digests.newest(), self.voters());
+        let (applied_index, term) =
+            (digest.map_or(0, |(index, _)| index), self.raft.metrics().borrow_watched().current_term);
+        let knowledge = self.health.knowledge();
+        let (FolderUsage { used_bytes, free_bytes }, object_bytes) = knowledge.usage;
+        HealthReport {
+            name: self.own_member.name.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            process_id: self.health.process_id,
+            term: term.max(durable.term),
+            applied_index,
+            digest: digest.map(|(_, digest)| digest),
+            position: Some(DiskPosition { term: durable.term, index: applied_index.min(durable.last_index) }),
+            is_rebuilding: knowledge.right.is_rebuilding(),
+            differing_voters: knowledge.peers.differing(&voters, Instant::now()).count() as u32,
+            voters,
+            folder_bytes: used_bytes,
+            free_bytes,
+            object_bytes,
+            quota_bytes: knowledge.quota_bytes,
+            write_millis: self.log.status.busy_for().as_millis() as u64,
+        }
+    }
+
+    /// Refuses a transaction that a full store has no room for.
+    pub(crate) fn check_growth(&self, transaction: &Transaction) -> Result<(), ProposeError> {
+        if self.health.limit.load().admits(&self.published.state.load(), transaction) {
+            return Ok(());
+        }
+        Err(ProposeError::Full(self.explain_limit()))
+    }
+
+    pub(super) fn growth_refusal(&self) -> Option<String> {
+        (self.published.state.load().object_bytes() >= self.health.limit_bytes())
+            .then(|| self.explain_limit())
+    }
+
+    pub(super) fn set_quota(&self, bytes: u64) {
+        self.health.knowledge().quota_bytes = bytes;
+        self.update_limit();
+    }
+
+    /// Stops this master if a leader's entry contradicts one that it has applied. Raft itself never looks at those
+    /// again. It happens after a majority has lost committed entries.
+    pub(crate) fn check_history(&self, leader_entry: LogId) -> Result<(), Status> {
+        let applied = *self.published.applied.borrow();
+        if applied.is_none_or(|applied| leader_entry.index > applied.index || leader_entry <= applied) {
+            return Ok(());
+        }
+        let (handle, why) = (self.clone(), "it has applied entries that the leader does not have");
+        tokio::spawn(async move { handle.stop_for_rebuild(why).await });
+        Err(Status::unavailable(why))
+    }
+
+    /// Stops Raft, and marks the folder so that the next start sets its data aside.
+    pub(crate) async fn stop_for_rebuild(&self, why: &str) {
+        self.stop_reason.get_or_init(|| match rebuild::request(&self.health.dir) {
+            Ok(()) => why.to_owned(),
+            Err(error) => format!("{why}, and its folder cannot be marked for a rebuild: {error}"),
+        });
+        // An error means that it has stopped already.
+        let _ = self.raft.shutdown().await;
+    }
+
+    fn explain_limit(&self) -> String {
+        let recent =
+            self.health.knowledge().refusal.clone().filter(|(time, _)| time.elapsed() < REFUSAL_LIFETIME);
+        recent.map(|(_, text)| text).unwrap_or_else(|| {
+            let text = self.health.limit.load().explain(&self.published.state.load_full());
+            self.health.knowledge().refusal = Some((Instant::now(), text.clone()));
+            text
+        })
+    }
+
+    fn voters(&self) -> Vec<u64> {
+        self.membership().voter_ids().collect()
+    }
+
+    fn update_limit(&self) {
+        let (own, knowledge) = (self.own_report(), self.health.knowledge());
+        let unlimited =
+            HealthReport { free_bytes: u64::MAX, quota_bytes: u64::MAX, ..HealthReport::default() };
+        let earlier_releases = knowledge.earlier_releases.iter().map(|id| (*id, &unlimited));
+        let all = knowledge
+            .peers
+            .current(Instant::now())
+            .chain(earlier_releases)
+            .chain([(self.peers.own_id, &own)]);
+        let reports = all.filter(|(id, _)| own.voters.contains(id)).map(|(_, report)| report).collect();
+        self.health.limit.store(Arc::new(GrowthLimit::from_reports(reports, own.voters.len())));
+    }
+
+    fn suspend_vote(&self, witness: &HealthReport) {
+        let has_other_voters = witness.voters.iter().any(|id| *id != self.peers.own_id);
+        let mut knowledge = self.health.knowledge();
+        if !has_other_voters || knowledge.right.is_rebuilding() {
+            return;
+        }
+        knowledge.right = VotingRight::Suspended;
+        // Only terms that are reported from now on count.
+        knowledge.peers.expire(Instant::now());
+        drop(knowledge);
+        self.raft.runtime_config().elect(false);
+        tracing::warn!(
+            witness = witness.name,
+            "the data folder was set back to an older copy: this master does not vote until it has caught up"
+        );
+        if let Err(error) = rebuild::begin(&self.health.dir) {
+            tracing::warn!(%error, "cannot record that this master rebuilds");
+        }
+    }
+
+    async fn advance_voting_right(&self) {
+        let before = self.health.knowledge().right;
+        let after = match before {
+            VotingRight::Granted => return,
+            VotingRight::Unchecked => VotingRight::Granted,
+            VotingRight::Suspended => {
+                let Some(min_term) = newest_term(self.health.knowledge().peers.current(Instant::now()))
+                else {
+                    return;
+                };
+                VotingRight::CatchingUp { min_term }
+            }
+            VotingRight::CatchingUp { .. } if self.finish_rebuild().await => VotingRight::Granted,
+            VotingRight::CatchingUp { .. } => return,
+        };
+        let mut knowledge = self.health.knowledge();
+        // A report may have suspended the vote meanwhile.
+        if knowledge.right == before {
+            knowledge.right = after;
+            self.raft.runtime_config().elect(after == VotingRight::Granted);
+        }
+    }
+
+    /// Whether this master has everything on its disk that was committed when the call began.
+    async fn finish_rebuild(&self) -> bool {
+        let Ok(Ok(index)) = timeout(ANSWER_TIMEOUT, self.read_index()).await else { return false };
+        let on_disk = async {
+            while self.log.status.durable_position.get().last_index < index {
+                sleep(ROUND_INTERVAL / 100).await;
+            }
+        };
+        let is_finished =
+            timeout(ANSWER_TIMEOUT, on_disk).await.is_ok() && rebuild::finish(&self.health.dir).is_ok();
+        if is_finished {
+            tracing::info!("this master has caught up, and votes again");
+        }
+        is_finished
+    }
+
+    async fn leave_leadership_to_a_better_disk(&self) {
+        let own = self.own_report();
+        let problem = problem_of(&own).filter(|problem| *problem != MemberProblem::Differs);
+        let Some(problem) = problem.filter(|_| self.leadership.borrow().leading.is_some()) else { return };
+        let successor = {
+            let knowledge = self.health.knowledge();
+            let healthy = knowledge
+                .peers
+                .current(Instant::now())
+                .filter(|(id, report)| own.voters.contains(id) && problem_of(report).is_none());
+            healthy.max_by_key(|(_, report)| report.applied_index).map(|(id, _)| id)
+        };
+        if successor.is_some() {
+            tracing::warn!("handing over the leadership, because this master {problem}");
+            let transfer = self.change_membership_as_leader(MembershipChange::Transfer(successor));
+            // The next round tries again.
+            let _ = timeout(ANSWER_TIMEOUT, transfer).await;
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Bounds the log by bytes: writes the state, and purges the segments that it makes needless.
+//!
+//! A leader keeps more for a member that is catching up, or that member would need the next snapshot as soon as
+//! it has one. It keeps at most the size of the state, because from there on a snapshot is the shorter way. A
+//! member that makes no progress holds nothing back.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::errors::Fatal;
+use tokio::time::{Instant, timeout};
+
+use crate::log::segments::SEGMENT_BYTES;
+use crate::node::raft_handle::RaftHandle;
+use crate::types::{LogId, TypeConfig};
+
+/// The newest bytes of the log stay, so that a member which was away briefly needs no snapshot.
+const KEPT_BYTES: u64 = 2 * SEGMENT_BYTES;
+/// The bytes that may stay for a member that is catching up, in addition to the size of the state.
+const CATCH_UP_BYTES: u64 = 64 << 20;
+/// A member whose log has not grown for this long is not catching up.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The last entry that each member is known to have, and since when.
+#[derive(Default)]
+struct ReplicationProgress(BTreeMap<u64, (u64, Instant)>);
+
+impl ReplicationProgress {
+    /// The last entry that all members which make progress have.
+    fn observe(&mut self, matched: impl Iterator<Item = (u64, u64)>, now: Instant) -> Option<u64> {
+        let since =
+            |id, index| self.0.get(&id).filter(|(known, _)| *known == index).map_or(now, |(_, since)| *since);
+        self.0 = matched.map(|(id, index)| (id, (index, since(id, index)))).collect();
+        self.0.values().filter(|(_, since)| now - *since < PROGRESS_TIMEOUT).map(|(index, _)| *index).min()
+    }
+}
+
+/// Purges the log until Raft stops.
+pub(crate) async fn run(handle: RaftHandle) {
+    let mut progress = ReplicationProgress::default();
+    loop {
+        // Without a new segment it still looks: a member may have caught up.
+        let _ = timeout(CHECK_INTERVAL, handle.log.status.grew.notified()).await;
+        let Some(last) = last_needless_entry(&handle, &mut progress) else { continue };
+        if handle.purge_log(last).await.is_err() {
+            return;
+        }
+    }
+}
+
+fn last_needless_entry(handle: &RaftHandle, progress: &mut ReplicationProgress) -> Option<u64> {
+    let metrics = handle.raft.metrics();
+    let metrics = metrics.borrow_watched();
+    let matched =
+        metrics.replication.iter().flatten().filter_map(|(id, matched)| Some((*id, matched.as_ref()?.index)));
+    let needed_after = progress
+        .observe(matched, Instant::now())
+        .into_iter()
+        .chain(handle.peers.snapshots.oldest_index())
+        .min();
+    // A log that cannot grow keeps nothing for others.
+    let last = if handle.log.status.is_short_of_room() {
+        handle.log.last_before(0)
+    } else {
+        let at_least = handle.log.last_before(CATCH_UP_BYTES + handle.published.state.load().object_bytes());
+        handle.log.last_before(KEPT_BYTES).min(needed_after.or(Some(u64::MAX))).max(at_least)
+    };
+    let last = last.min(metrics.last_applied.map(|id| id.index));
+    last.filter(|_| last > metrics.purged.map(|id| id.index))
+}
+
+impl RaftHandle {
+    /// Purges the log up to an entry that is applied, or as far as the state is written within a moment.
+    pub(crate) async fn purge_log(&self, last: u64) -> Result<(), Fatal<TypeConfig>> {
+        let covers = |snapshot: Option<LogId>| snapshot.is_some_and(|id| id.index >= last);
+        let mut metrics = self.raft.metrics();
+        if !covers(metrics.borrow_watched().snapshot) {
+            self.raft.trigger().snapshot().await?;
+            let written = async {
+                while !covers(metrics.borrow_watched().snapshot) && metrics.changed().await.is_ok() {}
+            };
+            // A large state takes longer. The next round purges then.
+            let _ = timeout(CHECK_INTERVAL, written).await;
+        }
+        self.raft.trigger().purge_log(last).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_members_that_make_progress_hold_the_log() {
+        let (mut progress, start) = (ReplicationProgress::default(), Instant::now());
+        let mut observe = |matched: [u64; 2], rounds: u32| {
+            progress.observe((1..).zip(matched), start + PROGRESS_TIMEOUT * rounds)
+        };
+        assert_eq!(observe([90, 10], 0), Some(10));
+        assert_eq!(observe([95, 10], 1), Some(95));
+        assert_eq!(observe([95, 11], 2), Some(11));
+        assert_eq!(observe([95, 11], 3), None);
+    }
+}

@@ -1,0 +1,64 @@
+//! Reads the newest state from the folder of a stopped master, without Raft and without other masters.
+
+use std::io;
+use std::path::Path;
+
+use openraft::EntryPayload;
+use xebec_state::{State, Transaction};
+
+use crate::disk::database::{DatabaseError, catch_sled_panic, lock_folder};
+use crate::disk::record_cipher::RecordCipher;
+use crate::disk::{derived_files, generation};
+use crate::node::start_error::StartError;
+use crate::node::stores::OpenStores;
+use crate::state::database::StateDatabase;
+
+/// The state after every entry of the log. Nobody can tell which of the last ones were committed. So it has them
+/// all: a client that got no answer to a write must expect that it took effect.
+///
+/// # Errors
+/// [`StartError`], as for a start of master `name`.
+pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<State, StartError> {
+    let OpenStores { log, applied, .. } = OpenStores::open_whole(dir, name, cipher)?;
+    let damaged = |cause| StartError::from_database_error(dir, name, cause);
+    let (mut state, mut rest) = (applied.state, log.positions().indexes());
+    // After an interrupted snapshot the log ends before the state, or has entries that the snapshot replaced.
+    rest.start = if applied.last < log.positions().last {
+        applied.last.map_or(0, |last| last.index + 1)
+    } else {
+        rest.end
+    };
+    while let entries @ [.., last] = &log.read(rest.clone()).map_err(damaged)?[..] {
+        for entry in entries {
+            let EntryPayload::Normal(command) = &entry.payload else { continue };
+            let invalid = |why: String| {
+                damaged(DatabaseError::Missing { what: format!("entry {}: {why}", entry.log_id.index) })
+            };
+            let transaction =
+                Transaction::decode(command.0.clone()).map_err(|error| invalid(error.to_string()))?;
+            state
+                .apply(&transaction, entry.log_id.leader_id.term)
+                .map_err(|error| invalid(error.to_string()))?;
+        }
+        rest.start = last.log_id.index + 1;
+    }
+    Ok(state)
+}
+
+/// The state as it was last written, for a master whose log is lost. It lacks the writes of about the last second.
+///
+/// # Errors
+/// [`StartError`], as for a start of master `name`.
+pub fn read_state_without_log(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<State, StartError> {
+    let [log_dir, state_dir] = generation::folders(dir, cipher);
+    let read = || {
+        let io_error =
+            |source: io::Error| DatabaseError::Io { what: format!("open {}", log_dir.display()), source };
+        let _lock = xebec_files::if_found(lock_folder(&log_dir)).map_err(io_error)?;
+        if !derived_files::has_records(&state_dir) {
+            return Err(DatabaseError::Missing { what: format!("{} has no state", state_dir.display()) });
+        }
+        Ok(StateDatabase::open(&state_dir, cipher.clone())?.1.applied.state)
+    };
+    catch_sled_panic(&state_dir, read).map_err(|cause| StartError::from_database_error(dir, name, cause))
+}

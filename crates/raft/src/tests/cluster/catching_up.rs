@@ -1,0 +1,75 @@
+//! The size of a folder under load, and members that fall behind the log.
+
+use super::partition::SnapshotInterruptions;
+use super::slow_disk::HangingDisk;
+use super::*;
+use crate::disk::space::used_bytes;
+
+const MIB: u64 = 1 << 20;
+
+fn log_bytes(dir: &Path, member: &TestMember) -> u64 {
+    used_bytes(&dir.join(format!("m{}/log", member.id)))
+}
+
+async fn wait_until_equal(member: &TestMember, leader: &TestMember) {
+    eventually("the member catches up", || member.node.state().hash() == leader.node.state().hash()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn folder_gives_its_space_back() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let single = start_single(dir.path(), 1).await;
+    let names = || (0..150).map(|number| number.to_string());
+    for name in names() {
+        single.node.propose(&create(&name, 500_000)).await.expect("accepted");
+    }
+    let state_file = || std::fs::metadata(dir.path().join("m1/state/db")).map_or(u64::MAX, |file| file.len());
+    eventually("the state is written", || state_file() > 70 * MIB).await;
+    let operations = names().skip(1).map(|name| Operation::Delete(key(&name))).collect();
+    single.node.propose(&Transaction { operations, ..Transaction::default() }).await.expect("accepted");
+    eventually("the state shrinks", || state_file() < 40 * MIB).await;
+    eventually("the log shrinks", || log_bytes(dir.path(), &single) < 41 * MIB).await;
+    let hash = single.node.state().hash();
+    single.stop().await;
+    let again = TestMember::start(dir.path(), 1, bind().await, true).await.expect("starts");
+    again.node.barrier().await.expect("a leader");
+    assert_eq!(again.node.state().hash(), hash);
+    again.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn interrupted_snapshot_resumes() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let leader = start_single(dir.path(), 1).await;
+    for number in 0..30 {
+        leader.node.propose(&create(&number.to_string(), 1 << 20)).await.expect("accepted");
+    }
+    eventually("the log is purged", || leader.purged().is_some()).await;
+    // Without resuming, no attempt would get beyond the fourth part.
+    let interruptions = SnapshotInterruptions::new(cluster_id(dir.path()), 4);
+    let learner = TestMember::start(dir.path(), 2, bind().await, false).await.expect("starts");
+    leader.node.add_learner(learner.id, learner.member.clone()).await.expect("added");
+    wait_until_equal(&learner, &leader).await;
+    assert_eq!(interruptions.parts(), 30 + 1, "each part arrives once");
+    for member in [leader, learner] {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn hanging_disk_of_a_follower_does_not_hold_the_log() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let members = start_three(&dir).await;
+    let leader = wait_for_leader(&members).await;
+    let (leader, follower) = (&members[leader], &members[(leader + 1) % 3]);
+    let hanging = HangingDisk::new(follower.node.handle.log.status.clone());
+    for _ in 0..60 {
+        leader.node.propose(&overwrite("busy", 1 << 20)).await.expect("two are a quorum");
+    }
+    eventually("the leader purges", || log_bytes(dir.path(), leader) < 41 * MIB).await;
+    drop(hanging);
+    wait_until_equal(follower, leader).await;
+    for member in members {
+        member.stop().await;
+    }
+}

@@ -1,0 +1,185 @@
+//! Members whose folder is set back, damaged or different get their data anew from the others.
+
+use std::fs;
+use std::process::Command;
+
+use super::partition::Isolation;
+use super::*;
+use crate::{MemberAnswer, MemberProblem};
+
+/// Stops a member. Returns what [`restart`] needs.
+async fn stop(member: TestMember) -> (u64, String) {
+    let stopped = (member.id, member.member.peer_address.clone());
+    member.stop().await;
+    stopped
+}
+
+async fn restart(dir: &TempDir, (id, address): &(u64, String)) -> TestMember {
+    let listener = TcpListener::bind(address).await.expect("previous port is free");
+    TestMember::start(dir.path(), *id, listener, true).await.expect("starts again")
+}
+
+/// Three members that know that they are not alone: the leader, then its followers.
+async fn start_replicated(dir: &TempDir) -> [TestMember; 3] {
+    let mut members = start_three(dir).await;
+    eventually("all know the others", || {
+        (1..=3).all(|id| dir.path().join(format!("m{id}/replicated")).exists())
+    })
+    .await;
+    let leader = wait_for_leader(&members).await;
+    members.swap(0, leader);
+    members.try_into().ok().expect("three members")
+}
+
+/// Copies the folder of a member while it is stopped.
+async fn take_copy(dir: &TempDir, member: TestMember) -> TestMember {
+    let stopped = stop(member).await;
+    let copied = Command::new("cp")
+        .arg("-a")
+        .arg(format!("m{}", stopped.0))
+        .arg("copy")
+        .current_dir(dir.path())
+        .status();
+    assert!(copied.expect("cp runs").success());
+    restart(dir, &stopped).await
+}
+
+fn set_back(dir: &TempDir, id: u64) {
+    let folder = dir.path().join(format!("m{id}"));
+    fs::remove_dir_all(&folder).expect("removed");
+    fs::rename(dir.path().join("copy"), folder).expect("moved");
+}
+
+/// Writes an object, and waits until `member` has it on its disk and has told the others.
+async fn write_through(member: &TestMember, name: &str) {
+    member.node.propose(&create(name, 10)).await.expect("accepted");
+    let position = || member.node.statistics().report;
+    eventually("it is on disk", || position().position.expect("known").index == position().applied_index)
+        .await;
+    member.node.ask_members().await;
+}
+
+async fn assert_healed(members: [TestMember; 3], present: &[&str]) {
+    eventually("all vote", || {
+        members.iter().all(|member| member.node.handle.health.check_may_vote().is_ok())
+    })
+    .await;
+    wait_for_leader(&members).await;
+    for member in &members {
+        member.node.barrier().await.expect("read barrier passes");
+        let state = member.node.state();
+        assert_eq!(Vec::from_iter(state.list("configmaps", None).map(|(_, name, _)| &**name)), present);
+    }
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn follower_that_was_set_back_catches_up() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let [leader, follower, third] = start_replicated(&dir).await;
+    let follower = take_copy(&dir, follower).await;
+    write_through(&follower, "later").await;
+    let stopped = stop(follower).await;
+    set_back(&dir, stopped.0);
+    assert_healed([leader, restart(&dir, &stopped).await, third], &["later"]).await;
+}
+
+/// The write is only on the leader and on the follower that forgets it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn follower_that_was_set_back_elects_nobody() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let [leader, follower, third] = start_replicated(&dir).await;
+    let follower = take_copy(&dir, follower).await;
+    let hanging = super::slow_disk::HangingDisk::new(third.node.handle.log.status.clone());
+    write_through(&follower, "later").await;
+    let (leader, follower) = (stop(leader).await, stop(follower).await);
+    drop(hanging);
+    set_back(&dir, follower.0);
+    let follower = restart(&dir, &follower).await;
+    eventually("it knows", || follower.node.is_rebuilding()).await;
+    assert!(third.node.barrier().await.is_err(), "one voter is no majority");
+    let problems =
+        third.node.ask_members().await.into_iter().filter_map(|(_, answer)| MemberAnswer::problem(&answer));
+    assert_eq!(problems.filter(|problem| *problem == MemberProblem::Rebuilding).count(), 1);
+    assert_healed([restart(&dir, &leader).await, follower, third], &["later"]).await;
+}
+
+/// Nobody who is left knows that the follower had the write.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_with_entries_that_a_majority_lost_rebuilds() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let [leader, follower, third] = start_replicated(&dir).await;
+    let (follower, third) = (take_copy(&dir, follower).await, stop(third).await);
+    for name in ["lost-1", "lost-2", "lost-3"] {
+        write_through(&follower, name).await;
+    }
+    let (leader, follower) = (stop(leader).await, stop(follower).await);
+    set_back(&dir, follower.0);
+    let (follower, third) = (restart(&dir, &follower).await, restart(&dir, &third).await);
+    wait_for_leader(&[&follower, &third]).await;
+    write_through(&third, "new").await;
+    let returned = restart(&dir, &leader).await;
+    assert!(returned.node.barrier().await.is_err(), "it serves no read");
+    assert_eq!(returned.node.stopped().await, "it has applied entries that the leader does not have");
+    assert!(returned.node.needs_rebuild());
+    returned.stop().await;
+    assert_healed([restart(&dir, &leader).await, follower, third], &["new"]).await;
+    assert!(dir.path().join(format!("m{}/state/aside/db", leader.0)).exists());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn member_with_other_objects_is_found_under_load() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let [leader, follower, third] = start_replicated(&dir).await;
+    write_through(&follower, "busy").await;
+    let stopped = stop(follower).await;
+    {
+        let (folder, cipher) = (dir.path().join(format!("m{}", stopped.0)), RecordCipher::default());
+        let mut stores = crate::node::stores::OpenStores::open(&folder, "m", &cipher, true).expect("opens");
+        stores.applied.state.apply(&create("invented", 10), 1).expect("applies");
+        stores.store.replace(stores.applied);
+    }
+    let isolation = Isolation::new(cluster_id(dir.path()), stopped.0);
+    let wrong = restart(&dir, &stopped).await;
+    drop(isolation);
+    let load = async { while leader.node.propose(&overwrite("busy", 10)).await.is_ok() {} };
+    tokio::select! {
+        why = wrong.node.stopped() => assert_eq!(why, "its objects differ from those of a majority of the masters"),
+        _ = tokio::time::timeout(TIMEOUT, load) => panic!("the difference was not found"),
+    }
+    wrong.stop().await;
+    assert_healed([leader, restart(&dir, &stopped).await, third], &["busy"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn damaged_member_rebuilds_and_a_single_one_says_so() {
+    let flip_bit = |folder: &Path| {
+        let path = folder.join("log/0000000000000000.wal");
+        let mut bytes = fs::read(&path).expect("read");
+        bytes[20] ^= 1;
+        fs::write(path, bytes).expect("written");
+    };
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let [leader, follower, third] = start_replicated(&dir).await;
+    write_through(&follower, "kept").await;
+    let stopped = stop(follower).await;
+    flip_bit(&dir.path().join(format!("m{}", stopped.0)));
+    assert_healed([leader, restart(&dir, &stopped).await, third], &["kept"]).await;
+
+    let single = start_single(dir.path(), 9).await;
+    write_through(&single, "kept").await;
+    single.stop().await;
+    let folder = dir.path().join("m9");
+    flip_bit(&folder);
+    let refusal =
+        TestMember::start(dir.path(), 9, bind().await, true).await.err().expect("refused").to_string();
+    assert!(
+        refusal.contains("the log has lost acknowledged writes at its start")
+            && refusal.contains("xebec recover"),
+        "{refusal}"
+    );
+    let state = crate::read_state_without_log(&folder, "m9", &RecordCipher::default()).expect("read");
+    assert!(state.get(&key("kept")).is_some());
+}

@@ -1,0 +1,52 @@
+//! Ends a stream of appends that its receiver does not answer.
+//!
+//! openraft purges no entry that is on its way to a member. A member whose disk hangs still answers pings, so
+//! without a deadline it would make the leader's log grow without end.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures::{Stream, StreamExt as _, stream};
+use tokio::time::timeout;
+use tonic::Status;
+
+/// A member has between one and two times this long for an answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 15 });
+
+/// Counts the requests of one stream that have no answer yet. Clones share the count.
+#[derive(Clone, Default)]
+pub(super) struct UnansweredAppends(Arc<AtomicUsize>);
+
+impl UnansweredAppends {
+    pub(super) fn add(&self) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Fails if `answer` takes too long while a request waits.
+    pub(super) async fn wait<T>(&self, answer: impl Future<Output = Result<T, Status>>) -> Result<T, Status> {
+        let mut answer = std::pin::pin!(answer);
+        loop {
+            let is_due = self.0.load(Ordering::Relaxed) > 0;
+            match timeout(ANSWER_TIMEOUT, &mut answer).await {
+                Ok(answer) => return answer,
+                Err(_) if is_due => return Err(Status::unavailable("the member does not answer appends")),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Passes on the answers, each with the deadline.
+    pub(super) fn watch<T>(
+        self,
+        answers: impl Stream<Item = Result<T, Status>> + Unpin,
+    ) -> impl Stream<Item = Result<T, Status>> {
+        stream::unfold((self, answers), |(unanswered, mut answers)| async {
+            let answer = unanswered.wait(async { answers.next().await.transpose() }).await.transpose()?;
+            // A refusal answers no request.
+            let _ =
+                unanswered.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |count| count.checked_sub(1));
+            Some((answer, (unanswered, answers)))
+        })
+    }
+}
