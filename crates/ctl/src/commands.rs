@@ -113,7 +113,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Certificate(command) => Box::pin(certificate::run(session, &command, out)).await?,
         Command::Node(command) => Box::pin(node::run(session, &command, out)).await?,
         Command::Token(command) => Box::pin(token::run(session, &command, out)).await?,
-        Command::Cluster(command) => Box::pin(cluster::run(session, &command, out)).await?,
+        Command::Cluster(command) => return Box::pin(cluster::run(session, &command, out)).await,
         Command::ClusterInfo => Box::pin(cluster_info::run(session, out)).await?,
         Command::ApiVersions => Box::pin(api_versions::run(session, out)).await?,
         Command::Explain(args) => Box::pin(explain::run(session, &args, out)).await?,

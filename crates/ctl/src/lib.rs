@@ -25,6 +25,7 @@ use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
 
 use cli::{Cli, Command, bool_flags, help};
+pub use commands::cluster::backup::{BackupArgs, save_backup};
 use output::{Output, error_hints};
 
 /// The exit code for errors.

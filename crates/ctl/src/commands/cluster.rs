@@ -1,10 +1,13 @@
 //! `cluster status` shows the leader and the state of every master. `cluster remove-master` removes a master
 //! permanently, so that it can join again.
 
-mod backup;
+pub(crate) mod backup;
 mod backup_folder;
+pub(super) mod diagnosis;
 mod passphrase;
 pub(super) mod restore;
+
+use std::process::ExitCode;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
@@ -14,11 +17,12 @@ use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, RemoveMasterReq
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
+use crate::output::printable::printable;
 use crate::session::Session;
 
 #[derive(Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show the masters and the current leader
+    /// Show how each master is. Exits with 1 if the cluster cannot write, and 2 if it has no master to spare
     Status(FormatArgs),
     /// Save all objects and the cluster's keys to an encrypted file
     Backup(backup::BackupArgs),
@@ -35,13 +39,14 @@ pub(crate) struct RemoveMasterArgs {
 }
 
 /// Runs a `cluster` subcommand.
-pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut Output) -> Result<()> {
+pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut Output) -> Result<ExitCode> {
     match command {
-        ClusterCommand::Status(args) => status(session, args, out).await,
-        ClusterCommand::Backup(args) => backup::run(session, args, out).await,
-        ClusterCommand::Restore(args) => restore::run(args, out),
-        ClusterCommand::RemoveMaster(args) => remove_master(session, &args.name, out).await,
+        ClusterCommand::Status(args) => return status(session, args, out).await,
+        ClusterCommand::Backup(args) => backup::run(session, args, out).await?,
+        ClusterCommand::Restore(args) => restore::run(args, out)?,
+        ClusterCommand::RemoveMaster(args) => remove_master(session, &args.name, out).await?,
     }
+    Ok(ExitCode::SUCCESS)
 }
 
 async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Result<()> {
@@ -64,15 +69,24 @@ pub(crate) async fn fetch_status(session: &Session) -> Result<ClusterStatusRespo
     Ok(status.await?)
 }
 
-async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<()> {
+/// Output for programs ends with 0: they ask for the leader also while a master is down.
+async fn status(session: &Session, args: &FormatArgs, out: &mut Output) -> Result<ExitCode> {
     let status = fetch_status(session).await?;
     match args.output {
         Some(StructuredFormat::Json | StructuredFormat::Yaml) => {
-            print_value(&to_json(&status), args.output, out)
+            print_value(&to_json(&status), args.output, out)?
         }
-        Some(StructuredFormat::Name) => Ok(out.line(&status.leader)?),
-        Some(StructuredFormat::Wide) | None => print_status(&status, out),
+        Some(StructuredFormat::Name) => out.line(&status.leader)?,
+        Some(StructuredFormat::Wide) | None => {
+            print_status(&status, out)?;
+            let (condition, explanation) = diagnosis::diagnose(&status);
+            if !explanation.healthy {
+                out.note(format!("\n{}", printable(&explanation.paragraph())))?;
+            }
+            return Ok(condition.exit_code().into());
+        }
     }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn to_json(status: &ClusterStatusResponse) -> Value {
@@ -81,12 +95,14 @@ fn to_json(status: &ClusterStatusResponse) -> Value {
             "name": master.name, "raftId": master.raft_id.to_string(),
             "clientAddress": master.client_address, "peerAddress": master.peer_address,
             "voter": master.voter, "reachable": master.reachable, "matchedIndex": master.matched_index,
+            "version": master.version, "appliedIndex": master.applied_index, "lag": master.lag,
+            "folderBytes": master.folder_bytes, "problem": diagnosis::problem(master),
         })
     });
     json!({
         "clusterId": status.cluster_id, "leader": status.leader, "term": status.term,
         "answeredBy": status.answered_by, "revision": status.revision, "version": status.version,
-        "masters": masters.collect::<Vec<_>>(),
+        "masters": masters.collect::<Vec<_>>(), "exitCode": diagnosis::diagnose(status).0.exit_code(),
     })
 }
 
@@ -113,11 +129,38 @@ fn print_status(status: &ClusterStatusResponse, out: &mut Output) -> Result<()> 
             let reachable = if master.reachable { "yes" } else { "no" };
             let matched =
                 if master.matched_index == 0 { "-".to_owned() } else { master.matched_index.to_string() };
-            [&master.name, role, reachable, &master.client_address, &master.peer_address, &matched]
-                .map(str::to_owned)
-                .to_vec()
+            let known =
+                [&master.name, role, reachable, &master.client_address, &master.peer_address, &matched]
+                    .map(str::to_owned);
+            let reported = [
+                master.version.clone(),
+                master.applied_index.to_string(),
+                master.lag.to_string(),
+                format!("{}Mi", master.folder_bytes >> 20),
+            ];
+            let reported = reported.map(|cell| if master.version.is_empty() { "-".to_owned() } else { cell });
+            known
+                .into_iter()
+                .chain(reported)
+                .chain([diagnosis::problem(master).unwrap_or("ok").to_owned()])
+                .collect()
         })
         .collect();
-    out.table(&["NAME", "ROLE", "REACHABLE", "CLIENTS", "PEERS", "MATCHED"], &rows)?;
+    out.table(
+        &[
+            "NAME",
+            "ROLE",
+            "REACHABLE",
+            "CLIENTS",
+            "PEERS",
+            "MATCHED",
+            "VERSION",
+            "APPLIED",
+            "LAG",
+            "FOLDER",
+            "HEALTH",
+        ],
+        &rows,
+    )?;
     Ok(())
 }

@@ -11,6 +11,8 @@ use xebec_client::{ApiError, Reason};
 use xebec_kinds::resource::Resource;
 use xebec_why::{ClusterFacts, Explanation};
 
+use crate::commands::cluster::diagnosis::diagnose;
+use crate::commands::cluster::fetch_status;
 use crate::commands::get::{StructuredFormat, print_value};
 use crate::output::printable::printable;
 use crate::output::{Output, wrap};
@@ -23,7 +25,7 @@ const MAX_LOGS: usize = 3;
 /// The arguments of `why`.
 #[derive(Args)]
 pub(crate) struct WhyArgs {
-    /// TYPE/NAME or TYPE NAME, such as pod/web or service web
+    /// TYPE/NAME or TYPE NAME, such as pod/web or service web. "cluster" explains the masters
     #[arg(required = true, value_name = "RESOURCE")]
     pub(crate) words: Vec<String>,
     /// Print machine-readable output: {subject, healthy, reasons, fixes}
@@ -52,9 +54,13 @@ impl From<DataFormat> for StructuredFormat {
 /// Explains each object.
 pub(crate) async fn run(session: &Session, args: &WhyArgs, out: &mut Output) -> Result<()> {
     let mut explanations = Vec::new();
-    kind_suggestion::reject_bare_name(session, &args.words).await?;
-    for (resource, name) in session.named_objects(&args.words).await? {
-        explanations.push(explain_object(session, resource, &name).await?);
+    if args.words == ["cluster"] {
+        explanations.push(diagnose(&fetch_status(session).await?).1);
+    } else {
+        kind_suggestion::reject_bare_name(session, &args.words).await?;
+        for (resource, name) in session.named_objects(&args.words).await? {
+            explanations.push(explain_object(session, resource, &name).await?);
+        }
     }
     let Some(format) = args.output else {
         let columns = out.columns();

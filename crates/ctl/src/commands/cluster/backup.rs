@@ -12,7 +12,7 @@ use indicatif::HumanBytes;
 use jiff::Timestamp;
 use tokio::signal::unix::{SignalKind, signal};
 use tonic::{Code, Status, Streaming};
-use xebec_backup::{BackupWriter, is_backup};
+use xebec_backup::{BackupContent, BackupWriter, is_backup};
 use xebec_client::{ApiError, Reason};
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder};
 use xebec_rpc::error::to_status;
@@ -28,8 +28,11 @@ use crate::session::Session;
 /// How long a master may take to send the next part.
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
 
+type FileWriter<'a> = BackupWriter<&'a mut AtomicFile>;
+
+/// Where a backup goes, and its passphrase.
 #[derive(Args)]
-pub(crate) struct BackupArgs {
+pub struct BackupArgs {
     /// The file to write, or a folder (DIR/) for a file that is named by the time
     #[arg(value_name = "FILE")]
     target: PathBuf,
@@ -45,18 +48,49 @@ fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
 }
 
 pub(super) async fn run(session: &Session, args: &BackupArgs, out: &mut Output) -> Result<()> {
+    let receive = async |writer: &mut FileWriter<'_>| {
+        let mut stream = Box::pin(open_stream(session)).await?;
+        loop {
+            match next_part(&mut stream).await? {
+                Part::Data(chunk) => writer.add(&chunk)?,
+                Part::Summary(summary) => return Ok(summary),
+            }
+        }
+    };
+    save_to_target(args, Timestamp::from_second((session.now)())?, receive, out).await
+}
+
+/// Saves content that this process has read, and prints the result as `cluster backup` does.
+///
+/// # Errors
+/// If the file cannot be written.
+pub async fn save_backup(args: &BackupArgs, content: BackupContent) -> Result<()> {
+    let summary =
+        Summary { revision: content.state.revision(), objects: content.state.object_count() as u64 };
+    let encode = async |writer: &mut FileWriter<'_>| {
+        Ok(content.encode().try_for_each(|chunk| writer.add(&chunk)).map(|()| summary)?)
+    };
+    save_to_target(args, Timestamp::now(), encode, &mut Output::stdio()).await
+}
+
+async fn save_to_target(
+    args: &BackupArgs,
+    now: Timestamp,
+    write: impl AsyncFnOnce(&mut FileWriter<'_>) -> Result<Summary>,
+    out: &mut Output,
+) -> Result<()> {
     let target = &args.target;
     let is_folder = target.is_dir() || target.as_os_str().as_encoded_bytes().ends_with(b"/");
     ensure!(is_folder || args.keep.is_none(), "--keep needs a folder: end {} with a slash", target.display());
     ensure!(target != Path::new("-"), "a backup cannot go to standard output: name a file or a folder");
-    let name = backup_folder::file_name(Timestamp::from_second((session.now)())?);
+    let name = backup_folder::file_name(now);
     let path = if is_folder { target.join(&name) } else { target.clone() };
     ensure!(is_replaceable(&path), "{} exists and is not a backup: choose another name", path.display());
     let passphrase = args.passphrase.read_confirmed(out)?;
     if is_folder {
         create_folder(target).with_context(|| format!("cannot create the folder {}", target.display()))?;
     }
-    let report = until_interrupted(save(session, &path, &passphrase)).await;
+    let report = until_interrupted(save(&path, &passphrase, write)).await;
     out.line(report.with_context(|| format!("cannot back up to {}", path.display()))?)?;
     args.keep.map_or(Ok(()), |keep| backup_folder::prune(target, &name, keep, out))
 }
@@ -79,18 +113,16 @@ async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T
 }
 
 /// Writes the backup, and returns the report for the user.
-async fn save(session: &Session, path: &Path, passphrase: &[u8]) -> Result<String> {
+async fn save(
+    path: &Path,
+    passphrase: &[u8],
+    write: impl AsyncFnOnce(&mut FileWriter<'_>) -> Result<Summary>,
+) -> Result<String> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     ensure!(folder.is_dir(), "there is no folder {}: create it", folder.display());
     let mut file = AtomicFile::create_hidden(path, PRIVATE_MODE)?;
     let mut writer = BackupWriter::new(&mut file, passphrase)?;
-    let mut stream = Box::pin(open_stream(session)).await?;
-    let Summary { revision, objects } = loop {
-        match next_part(&mut stream).await? {
-            Part::Data(chunk) => writer.add(&chunk)?,
-            Part::Summary(summary) => break summary,
-        }
-    };
+    let Summary { revision, objects } = write(&mut writer).await?;
     let hash = writer.finish()?;
     file.commit()?;
     let size = HumanBytes(fs::metadata(path)?.len());

@@ -1,0 +1,130 @@
+//! Judges a cluster by the status of its masters, for `cluster status` and `why cluster`.
+
+use xebec_rpc::v1::{ClusterStatusResponse, MasterStatus};
+use xebec_why::Explanation;
+
+/// How well a cluster is, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ClusterCondition {
+    Healthy,
+    /// A master has a problem, and the cluster would survive that of another one.
+    Degraded,
+    /// A master has a problem, and that of another one would stop all writes.
+    NoSpare,
+    CannotWrite,
+}
+
+impl ClusterCondition {
+    pub(super) fn exit_code(self) -> u8 {
+        match self {
+            Self::Healthy | Self::Degraded => 0,
+            Self::CannotWrite => 1,
+            Self::NoSpare => 2,
+        }
+    }
+}
+
+/// What is wrong with a master. A master of an earlier release says only whether it is reachable.
+pub(super) fn problem(master: &MasterStatus) -> Option<&str> {
+    let unreachable = (!master.reachable).then_some("does not answer");
+    Some(master.problem.as_str()).filter(|problem| !problem.is_empty()).or(unreachable)
+}
+
+pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Explanation) {
+    let voters = status.masters.iter().filter(|master| master.voter);
+    let (all, healthy) = (voters.clone().count(), voters.filter(|master| problem(master).is_none()).count());
+    let problems = status
+        .masters
+        .iter()
+        .filter_map(|master| Some(format!("master {} {}", master.name, problem(master)?)));
+    let problems = problems.collect::<Vec<_>>().join(", and ");
+    let because = if problems.is_empty() { String::new() } else { format!(", because {problems}") };
+    let repair = "Check the log and the disk of each such master; replace one that is lost with `xctl cluster remove-master`.";
+    let (condition, reason, fix) = if status.leader.is_empty() {
+        let fix = "Start a majority of the masters; if those are lost for good, run `xebec recover` on the last one.";
+        (
+            ClusterCondition::CannotWrite,
+            format!("The cluster cannot write: it has no leader{because}."),
+            Some(fix),
+        )
+    } else if !status.growth_refusal.is_empty() {
+        (
+            ClusterCondition::CannotWrite,
+            format!("The cluster takes no new objects, because {}.", status.growth_refusal),
+            None,
+        )
+    } else if problems.is_empty() {
+        let masters = if all == 1 {
+            "its only master is well".to_owned()
+        } else {
+            format!("all {all} masters are well")
+        };
+        (
+            ClusterCondition::Healthy,
+            format!("The cluster is healthy: {} leads, and {masters}.", status.leader),
+            None,
+        )
+    } else if healthy == all || healthy > all / 2 + 1 {
+        (ClusterCondition::Degraded, format!("The cluster works, but {problems}."), Some(repair))
+    } else {
+        (
+            ClusterCondition::NoSpare,
+            format!("The cluster works, but has no master to spare{because}."),
+            Some(repair),
+        )
+    };
+    let (healthy, fixes) =
+        (condition == ClusterCondition::Healthy, fix.into_iter().map(str::to_owned).collect());
+    (
+        condition,
+        Explanation {
+            subject: "cluster".to_owned(),
+            healthy,
+            reasons: vec![reason],
+            fixes,
+            missing_log: None,
+        },
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_condition_has_its_sentence_and_exit_code() {
+        let describe = |masters: usize, silent: usize, leader: &str, growth_refusal: &str| {
+            let master = |number| MasterStatus {
+                name: format!("m{number}"),
+                voter: true,
+                reachable: number + silent <= masters,
+                ..MasterStatus::default()
+            };
+            let (masters, leader, growth_refusal) =
+                ((1..=masters).map(master).collect(), leader.to_owned(), growth_refusal.to_owned());
+            let (condition, explanation) = diagnose(&ClusterStatusResponse {
+                masters,
+                leader,
+                growth_refusal,
+                ..ClusterStatusResponse::default()
+            });
+            format!("{} {}", condition.exit_code(), explanation.reasons[0])
+        };
+        let lines = [
+            describe(1, 0, "m1", ""),
+            describe(3, 0, "m1", ""),
+            describe(5, 1, "m1", ""),
+            describe(3, 1, "m1", ""),
+            describe(3, 2, "", ""),
+            describe(3, 0, "m1", "its store is full"),
+        ];
+        expect_test::expect![[r#"
+            0 The cluster is healthy: m1 leads, and its only master is well.
+            0 The cluster is healthy: m1 leads, and all 3 masters are well.
+            0 The cluster works, but master m5 does not answer.
+            2 The cluster works, but has no master to spare, because master m3 does not answer.
+            1 The cluster cannot write: it has no leader, because master m2 does not answer, and master m3 does not answer.
+            1 The cluster takes no new objects, because its store is full."#]]
+        .assert_eq(&lines.join("\n"));
+    }
+}
