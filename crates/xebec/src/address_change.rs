@@ -48,11 +48,11 @@ pub(crate) async fn follow_host_address(
 }
 
 /// Replaces this process with a new one of the same program. Returns only if that fails.
-fn restart_process() -> anyhow::Error {
+pub(crate) fn restart_process() -> anyhow::Error {
     // After an upgrade, the running binary's path may no longer exist.
     let program = std::env::current_exe().ok().filter(|path| path.exists());
     let mut args = std::env::args_os();
     let mut command = std::process::Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()));
     command.arg0(args.next().unwrap_or_else(|| "xebec".into())).args(args);
-    anyhow::Error::new(command.exec()).context("failed to restart at the new address: start xebec again")
+    anyhow::Error::new(command.exec()).context("failed to restart: start xebec again")
 }

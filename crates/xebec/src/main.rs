@@ -16,12 +16,14 @@ mod image;
 mod join;
 mod kubeconfig;
 mod master;
+mod master_args;
 mod name_services;
 mod node_args;
 mod node_name;
 mod open_files;
 mod private_file;
 mod process;
+mod stopped_master;
 mod systemd;
 mod trim_memory;
 mod up;
@@ -51,6 +53,12 @@ enum XebecCommand {
     },
     /// Write a new kubeconfig for the cluster's admin, on the host of a running master.
     Kubeconfig(kubeconfig::KubeconfigArgs),
+    /// Save the objects and keys of this host's stopped master to an encrypted file.
+    Backup(stopped_master::FolderBackupArgs),
+    /// Let this host's stopped master go on as a cluster of one, after the others are lost for good.
+    Recover(stopped_master::StoppedMasterArgs),
+    /// Convert the folder of this host's stopped master, so that the previous release opens it.
+    Downgrade(master_args::MasterArgs),
     /// Run a whole cluster in one process: one master, one node.
     Up(up::UpArgs),
     /// Make this host a node or a master of a cluster. `xctl token create` prints the arguments.
@@ -105,6 +113,9 @@ fn main() -> ExitCode {
     match XebecCommand::parse() {
         XebecCommand::Master { config } => process::run("master", |stop| master::run(config, stop)),
         XebecCommand::Kubeconfig(args) => process::run("kubeconfig", |_| kubeconfig::run(args)),
+        XebecCommand::Backup(args) => process::run("backup", |_| stopped_master::backup(args)),
+        XebecCommand::Recover(args) => process::run("recover", |_| stopped_master::recover(args)),
+        XebecCommand::Downgrade(args) => process::run("downgrade", |_| stopped_master::downgrade(args)),
         XebecCommand::Up(args) => process::run("up", |stop| up::run(args, stop)),
         XebecCommand::Node { config } => process::run("node", |stop| run_node(config, stop)),
         XebecCommand::Down(node) => process::run("down", |_| down::run(node)),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use nix::sys::stat::{Mode, umask};
 use tokio_util::sync::CancellationToken;
-use xebec_master::MasterConfig;
+use xebec_master::{MasterConfig, MasterError};
 
 use crate::config_file::ConfigFile;
 use crate::{address_change, host_address};
@@ -18,8 +18,7 @@ pub(crate) const PEER_PORT: u16 = 6444;
 
 /// Runs the master of a configuration file until `stop`.
 pub(crate) async fn run(config: PathBuf, stop: CancellationToken) -> Result<()> {
-    // The store contains Secrets, and its library creates world-readable files.
-    umask(Mode::from_bits_truncate(0o077));
+    make_files_private();
     crate::open_files::raise_limit();
     address_change::run_configured(&ConfigFile::read(&config)?, MasterConfig::parse, stop, run_when_connected)
         .await
@@ -32,5 +31,17 @@ async fn run_when_connected(config: MasterConfig, stop: CancellationToken) -> Re
     {
         return Ok(());
     }
-    Ok(xebec_master::run(config, stop).await?)
+    restart_for_rebuild(xebec_master::run(config, stop).await)
+}
+
+/// Passes on how a master has ended, unless its next start cures that.
+pub(crate) fn restart_for_rebuild(outcome: Result<(), MasterError>) -> Result<()> {
+    let Err(MasterError::NeedsRebuild(why)) = outcome else { return Ok(outcome?) };
+    tracing::error!("this master restarts and rebuilds its data from the others, because {why}");
+    Err(address_change::restart_process())
+}
+
+/// The store contains Secrets, and its library creates world-readable files.
+pub(crate) fn make_files_private() {
+    umask(Mode::from_bits_truncate(0o077));
 }

@@ -115,7 +115,11 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
     // the node restrict their own subfolders.
     let created = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(data_dir);
     created.with_context(|| data_dir.display().to_string())?;
-    write_private(&data_dir.join(ADDRESS_FILE), &address.to_string())?;
+    let (address_file, address) = (data_dir.join(ADDRESS_FILE), address.to_string());
+    // The master must start on a full disk too.
+    if !std::fs::read_to_string(&address_file).is_ok_and(|known| known == address) {
+        write_private(&address_file, &address)?;
+    }
     // The master stops after the agent, so that it can store the agent's last reports.
     let master_stop = CancellationToken::new();
     let node = async {
@@ -133,7 +137,7 @@ async fn run_at(config: &UpConfig, address: IpAddr, stop: CancellationToken) -> 
                 node.await
             }
             // It ended without being stopped, so it failed.
-            ended => Ok(ended?),
+            ended => crate::master::restart_for_rebuild(ended),
         },
         outcome = &mut node => {
             master.await?;

@@ -1,5 +1,6 @@
 //! Checks that the data of every release opens whole. The release's own binary and the new one each open a
-//! copy, and the new one must serve every object with the same identity and content.
+//! copy, and the new one must serve every object with the same identity and content. So must the previous
+//! release, after the new binary has converted the folder back.
 //!
 //! The release's binary writes the data first, from `tests/released/`. If the shared folder has
 //! `released/COMMIT-data.tar.zst`, with the same layout, that data is opened too.
@@ -53,6 +54,7 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     }
     for release in &RELEASES {
         let (commit, scratch) = (release.commit, tempfile::tempdir()?);
+        let is_previous = RELEASES.last().is_some_and(|last| last.commit == commit);
         let script = dirs.root.join("scripts/released-binary.sh");
         let released_binary = PathBuf::from(read_output(Command::new(script).arg(commit))?);
         let (written, archived) = (scratch.path().join("written"), scratch.path().join("archived"));
@@ -65,7 +67,7 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
         for data in [list_folder(&written)?, list_folder(&archived)?].concat() {
             if data.is_dir() || data.extension().is_some_and(|extension| extension == "backup") {
                 let name = format!("{commit} {}", data.strip_prefix(scratch.path())?.display());
-                checklist.run(&name, || compare_binaries(&data, &released_binary, binary));
+                checklist.run(&name, || compare_binaries(&data, &released_binary, binary, is_previous));
             }
         }
     }
@@ -79,16 +81,26 @@ fn list_folder(folder: &Path) -> Result<Vec<PathBuf>> {
     Ok(paths)
 }
 
-fn compare_binaries(data: &Path, released_binary: &Path, binary: &Path) -> Result<()> {
+fn compare_binaries(data: &Path, released_binary: &Path, binary: &Path, is_previous: bool) -> Result<()> {
     let expected = index_objects(TrialMaster::start(released_binary, data)?.list_objects()?);
-    let served = index_objects(TrialMaster::start(binary, data)?.list_objects()?);
     ensure!(!expected.is_empty(), "the release itself serves none of its objects");
+    let mut master = TrialMaster::start(binary, data)?;
+    check_served(&expected, &master)?;
+    if is_previous {
+        master.downgrade(released_binary)?;
+        check_served(&expected, &master).context("after `xebec downgrade`")?;
+    }
+    println!("{} objects are the same", expected.len());
+    Ok(())
+}
+
+fn check_served(expected: &BTreeMap<String, Value>, master: &TrialMaster) -> Result<()> {
+    let served = index_objects(master.list_objects()?);
     let losses: Vec<String> = expected
         .iter()
         .filter_map(|(name, old)| find_loss(old, served.get(name).unwrap_or(&Value::Null), name))
         .collect();
     ensure!(losses.is_empty(), "{}", losses.join("\n"));
-    println!("{} objects are the same", expected.len());
     Ok(())
 }
 

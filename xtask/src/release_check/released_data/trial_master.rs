@@ -48,8 +48,7 @@ impl TrialMaster {
             settings += &format!("\nencryption_provider_config = {:?}\n", release.join("encryption.yaml"));
         }
         fs::write(&config, settings)?;
-        let log = File::create(dir.path().join("log"))?;
-        let process = Command::new(binary).args(["master", "--config"]).arg(&config).stderr(log).spawn()?;
+        let process = spawn(binary, dir.path())?;
         let mut master = Self { binary: binary.to_owned(), release, process, dir };
         master.await_kubeconfig(&config)?;
         Ok(master)
@@ -72,6 +71,17 @@ impl TrialMaster {
         run_checked(Command::new("kill").args(["-s", signal, &self.process.id().to_string()]))?;
         self.process.wait()?;
         Ok(fs::rename(self.dir.path().join("data"), destination)?)
+    }
+
+    /// Kills the master, converts its folder back, and starts the previous release on it.
+    pub(super) fn downgrade(&mut self, released_binary: &Path) -> Result<()> {
+        self.process.kill()?;
+        self.process.wait()?;
+        let config = self.dir.path().join("m1.toml");
+        read_output(Command::new(&self.binary).args(["downgrade", "--config"]).arg(&config))?;
+        self.process = spawn(released_binary, self.dir.path())?;
+        released_binary.clone_into(&mut self.binary);
+        self.await_kubeconfig(&config)
     }
 
     fn await_kubeconfig(&mut self, config: &Path) -> Result<()> {
@@ -98,6 +108,11 @@ impl TrialMaster {
         let kubeconfig = self.dir.path().join("admin.kubeconfig");
         read_output(Command::new(&self.binary).arg("ctl").arg("--kubeconfig").arg(kubeconfig).args(args))
     }
+}
+
+fn spawn(binary: &Path, dir: &Path) -> Result<Child> {
+    let log = File::create(dir.join("log"))?;
+    Ok(Command::new(binary).args(["master", "--config"]).arg(dir.join("m1.toml")).stderr(log).spawn()?)
 }
 
 impl Drop for TrialMaster {
