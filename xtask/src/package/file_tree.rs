@@ -12,8 +12,9 @@ use walkdir::WalkDir;
 use crate::commands::run_checked;
 
 /// Files and folders of the checkout, and their places below the prefix.
-const TEXT_FILES: [(&str, &str); 6] = [
+const TEXT_FILES: [(&str, &str); 7] = [
     ("packaging/config", "share/xebec"),
+    ("packaging/prometheus/alerts.yaml", "share/xebec/alerts.yaml"),
     ("packaging/systemd", "lib/systemd/system"),
     // The last file wins, and unattended-upgrades brings one with a shorter delay.
     ("packaging/logind.conf", "lib/systemd/logind.conf.d/zz-xebec.conf"),

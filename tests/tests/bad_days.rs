@@ -1,0 +1,250 @@
+//! What the manual promises for a full disk, a restored copy and lost masters, on three real masters. Every
+//! acknowledged write is recorded, and must still be there at the end.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use xebec_tests::child_process::expect_failure;
+use xebec_tests::masters::{Masters, voters};
+use xebec_tests::permissions::write_private;
+use xebec_tests::programs;
+use xebec_tests::skips::{root_or_skip, skip};
+use xebec_tests::small_disk::SmallDisk;
+use xebec_tests::xctl::Xctl;
+
+/// Creates ConfigMaps, and remembers those that were acknowledged.
+#[derive(Default)]
+struct RecordingWriter {
+    attempts: usize,
+    acknowledged: Vec<String>,
+}
+
+impl RecordingWriter {
+    fn try_write(&mut self, masters: &Masters, bytes: usize) -> Result<()> {
+        self.attempts += 1;
+        let (name, file) = (format!("w-{}", self.attempts), masters.dir().join("value"));
+        fs::write(&file, "x".repeat(bytes))?;
+        masters.xctl().run(&["create", "configmap", &name, &format!("--from-file={}", file.display())])?;
+        self.acknowledged.push(name);
+        Ok(())
+    }
+
+    fn write(&mut self, masters: &Masters) {
+        masters.eventually("a write", || self.try_write(masters, 10));
+    }
+
+    /// Writes until the cluster refuses, and returns its message.
+    fn write_until_full(&mut self, masters: &Masters, bytes: usize) -> String {
+        masters.eventually("a refusal", || match self.try_write(masters, bytes) {
+            Err(error) if format!("{error:#}").contains("is full") => Ok(format!("{error:#}")),
+            outcome => anyhow::bail!("{outcome:?}"),
+        })
+    }
+
+    fn delete_one(&mut self, masters: &Masters) {
+        let name = self.acknowledged.pop().expect("there is one");
+        masters.eventually("a deletion", || {
+            masters.xctl().run(&["delete", "configmap", &name, "--ignore-not-found"])
+        });
+    }
+
+    fn assert_all_on(&self, masters: &Masters, name: &str) {
+        let list =
+            masters.eventually("a list", || masters.xctl_for(name).run(&["get", "configmaps", "-o", "name"]));
+        let is_lost = |written: &&String| !list.lines().any(|line| line == format!("configmap/{written}"));
+        assert_eq!(
+            Vec::from_iter(self.acknowledged.iter().filter(is_lost)),
+            Vec::<&String>::new(),
+            "on {name}"
+        );
+    }
+
+    fn assert_healthy(&self, masters: &Masters) {
+        masters.eventually("a healthy cluster", || masters.xctl().run(&["cluster", "status"]));
+        masters.names().iter().for_each(|name| self.assert_all_on(masters, name));
+    }
+}
+
+fn copy_folder(from: &Path, to: &Path) {
+    assert!(Command::new("cp").arg("-a").args([from, to]).status().expect("cp runs").success());
+}
+
+/// A command of `xebec` for one master.
+fn xebec(masters: &Masters, name: &str, words: &[&str]) -> Command {
+    let mut command = Command::new(programs::xebec());
+    command
+        .args(words)
+        .arg("--config")
+        .arg(masters.master_dir(name).join("master.toml"))
+        .current_dir(masters.dir());
+    command
+}
+
+fn expect_success(command: &mut Command) -> String {
+    let output = command.output().expect("the command runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Waits until `xctl why cluster` has this text.
+fn wait_for_explanation(masters: &Masters, xctl: &Xctl, text: &str) {
+    masters.eventually(text, || {
+        let explanation = xctl.json(&["why", "cluster"])?.to_string();
+        ensure!(explanation.contains(text), "{explanation}");
+        Ok(())
+    });
+}
+
+#[test]
+fn three_full_disks_stop_only_growth() {
+    if !root_or_skip("mounting a tmpfs") {
+        return;
+    }
+    let (disk, mut masters, mut writer) =
+        (SmallDisk::mount(512), Masters::three(), RecordingWriter::default());
+    for name in masters.names() {
+        let (data, moved) = (masters.master_dir(&name).join("data"), disk.path().join(&name));
+        masters.kill(&name);
+        copy_folder(&data, &moved);
+        fs::remove_dir_all(&data).expect("removed");
+        std::os::unix::fs::symlink(moved, data).expect("linked");
+        masters.start(&name);
+        writer.write(&masters);
+    }
+    writer.assert_healthy(&masters);
+    disk.fill(0);
+    let refusal = writer.write_until_full(&masters, 10);
+    assert!(refusal.contains("of free disk") && refusal.contains("the largest namespaces are "), "{refusal}");
+    assert_eq!(masters.xctl().output(&["cluster", "status"]).expect("xctl runs").status.code(), Some(1));
+    writer.delete_one(&masters);
+    masters.names().iter().for_each(|name| masters.kill(name));
+    disk.fill(0);
+    masters.names().iter().for_each(|name| masters.start(name));
+    writer.delete_one(&masters);
+    let [backup, passphrase] =
+        ["backup", "passphrase"].map(|name| masters.dir().join(name).display().to_string());
+    write_private(passphrase.as_ref(), "three masts");
+    masters.eventually("a backup", || {
+        masters.xctl().run(&["cluster", "backup", &backup, "--passphrase-file", &passphrase])
+    });
+    disk.free();
+    writer.write(&masters);
+    writer.assert_healthy(&masters);
+}
+
+#[test]
+fn quota_refuses_growth_until_objects_are_deleted() {
+    let (masters, mut writer) =
+        (Masters::three_with_settings("[cluster]\nstore_quota = \"16Mi\"\n"), RecordingWriter::default());
+    for _ in 0..16 {
+        masters.eventually("a write", || writer.try_write(&masters, 1_000_000));
+    }
+    let refusal = writer.write_until_full(&masters, 1_000_000);
+    assert!(
+        refusal.contains("its quota is 16.00 MiB")
+            && refusal.contains("the largest kinds are configmaps (15."),
+        "{refusal}"
+    );
+    writer.delete_one(&masters);
+    masters.eventually("a write", || writer.try_write(&masters, 1_000_000));
+    let metrics = masters.kubectl().run(&["get", "--raw", "/metrics"]).expect("served");
+    let rules = include_str!("../../packaging/prometheus/alerts.yaml");
+    for name in rules
+        .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
+        .filter(|word| word.starts_with("xebec_"))
+    {
+        assert!(metrics.contains(&format!("\n{name} ")), "an alert uses {name}, which no master serves");
+    }
+}
+
+#[test]
+fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
+    let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
+    let (data, copy) = (masters.master_dir("m2").join("data"), masters.dir().join("copy"));
+    masters.kill("m2");
+    copy_folder(&data, &copy);
+    wait_for_explanation(
+        &masters,
+        &masters.xctl(),
+        "has no master to spare, because master m2 does not answer",
+    );
+    masters.start("m2");
+    writer.write(&masters);
+    // A write through m2 and m1 alone is on the disk of m2.
+    masters.kill("m3");
+    writer.write(&masters);
+    masters.start("m3");
+    writer.assert_healthy(&masters);
+    masters.xctl_for("m3").run(&["cluster", "status"]).expect("m3 hears how far m2 is");
+    ["m1", "m2"].iter().for_each(|name| masters.kill(name));
+    fs::remove_dir_all(&data).expect("removed");
+    fs::rename(copy, data).expect("moved");
+    masters.start("m2");
+    wait_for_explanation(&masters, &masters.xctl_for("m3"), "master m2 rebuilds its data from the others");
+    masters.start("m1");
+    writer.write(&masters);
+    writer.assert_healthy(&masters);
+}
+
+#[test]
+fn last_master_goes_on_alone() {
+    let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
+    writer.write(&masters);
+    assert!(expect_failure(&mut xebec(&masters, "m3", &["recover"])).contains("locked by another process"));
+    masters.kill("m3");
+    assert!(
+        expect_failure(&mut xebec(&masters, "m3", &["recover"]))
+            .contains("a master of this cluster answers at")
+    );
+    masters.start("m3");
+    masters.kill("m1");
+    writer.write(&masters);
+    ["m2", "m3"].iter().for_each(|name| masters.kill(name));
+
+    write_private(&masters.dir().join("passphrase"), "three masts");
+    expect_success(&mut xebec(&masters, "m3", &["backup", "saved", "--passphrase-file", "passphrase"]));
+    let mut restore = Command::new(programs::xebec());
+    restore.args([
+        "ctl",
+        "cluster",
+        "restore",
+        "saved",
+        "--passphrase-file",
+        "passphrase",
+        "--data-dir",
+        "restored",
+    ]);
+    let restored = expect_success(restore.current_dir(masters.dir()));
+    let recovered = expect_success(&mut xebec(&masters, "m3", &["recover"]));
+    let objects = restored.split(' ').nth(1).expect("a count");
+    assert!(recovered.starts_with(&format!("master m3 keeps {objects} objects")), "{restored}{recovered}");
+    masters.start("m3");
+    writer.write(&masters);
+    writer.assert_all_on(&masters, "m3");
+    assert_eq!(voters(&masters.xctl().json(&["cluster", "status"]).expect("served")), ["m3"]);
+}
+
+#[test]
+fn master_converts_its_folder_back_and_forth() {
+    let (mut masters, mut writer) = (Masters::one(), RecordingWriter::default());
+    let has_sled_log = |masters: &Masters| masters.master_dir("m1").join("data/log/db").exists();
+    writer.write(&masters);
+    assert!(expect_failure(&mut xebec(&masters, "m1", &["downgrade"])).contains("locked by another process"));
+    masters.kill("m1");
+    expect_success(&mut xebec(&masters, "m1", &["downgrade"]));
+    assert!(has_sled_log(&masters));
+    masters.start("m1");
+    writer.assert_healthy(&masters);
+    assert!(!has_sled_log(&masters));
+}
+
+#[test]
+fn alert_rules_pass_their_tests() {
+    let tests = concat!(env!("CARGO_MANIFEST_DIR"), "/../packaging/prometheus/alerts_test.yaml");
+    let Ok(output) = Command::new("promtool").args(["test", "rules", tests]).output() else {
+        return skip("promtool is not installed");
+    };
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
