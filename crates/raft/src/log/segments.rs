@@ -5,8 +5,10 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
+use std::os::fd::AsRawFd as _;
 use std::path::{Path, PathBuf};
 
+use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 use xebec_files::{if_found, rename_durably};
 
 use crate::disk::space;
@@ -29,6 +31,14 @@ pub(super) struct Segment {
 pub(super) struct SegmentFolder {
     path: PathBuf,
     spares: Vec<PathBuf>,
+}
+
+impl Segment {
+    /// The kernel caches what was read or written in bulk in large units, and each later sync would go through a whole
+    /// one. This is only advice to the kernel, so a failure does not matter.
+    pub(super) fn drop_cached_pages(&self) {
+        let _ = posix_fadvise(self.file.as_raw_fd(), 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+    }
 }
 
 impl SegmentFolder {
@@ -92,6 +102,7 @@ impl SegmentFolder {
             return fs::remove_file(spare);
         }
         self.spares.push(spare);
+        segment.drop_cached_pages();
         segment.file.set_len(SEGMENT_BYTES)
     }
 

@@ -69,6 +69,7 @@ impl WriteAheadLog {
         let (folder, segments) = SegmentFolder::open(path).map_err(io_error)?;
         let segments: Vec<_> = segments.into_iter().map(Arc::new).collect();
         let RecoveredLog { positions, index, next_batch, offset } = recovery::recover(&segments)?;
+        segments.last().inspect(|last| last.drop_cached_pages());
         xebec_files::sync_folder(path).map_err(io_error)?;
         let reader = WalReader { index: Arc::new(Mutex::new(index)), cipher };
         Ok(Self { folder, segments: segments.into(), offset, next_batch, positions, reader, _lock: lock })

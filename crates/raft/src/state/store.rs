@@ -29,7 +29,7 @@ use crate::types::{LogId, StoredMembership};
 const WRITE_INTERVAL: Duration = Duration::from_millis(500);
 /// The least pause between two new databases, except for a snapshot.
 const REWRITE_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
-/// A database may exceed two and a half times its content by this many bytes.
+/// A database may exceed its expected size by this many bytes.
 const SLACK_BYTES: u64 = 32 << 20;
 
 /// A state, and its position in the log.
@@ -83,6 +83,8 @@ struct StateWriter {
     database: Option<StateDatabase>,
     applied: AppliedState,
     next_rewrite: Instant,
+    /// By how much the database may exceed its expected size.
+    slack_bytes: u64,
 }
 
 impl StateStore {
@@ -98,8 +100,15 @@ impl StateStore {
         let (mut database, loaded) = StateDatabase::open(path, cipher.clone())?;
         database.reserve_room();
         let (path, applied, database) = (path.to_owned(), loaded.applied.clone(), Some(database));
-        let mut writer =
-            StateWriter { path, cipher, durable_position, database, applied, next_rewrite: Instant::now() };
+        let mut writer = StateWriter {
+            path,
+            cipher,
+            durable_position,
+            database,
+            applied,
+            next_rewrite: Instant::now(),
+            slack_bytes: SLACK_BYTES,
+        };
         let store = Self::start(loaded.applied.last, move |pending| writer.write(pending));
         Ok((
             store.map_err(|source| DatabaseError::Io { what: "start the state writer".into(), source })?,
@@ -238,7 +247,7 @@ impl StateWriter {
         }
         let content_bytes = self.applied.state.object_bytes() + self.applied.state.event_bytes() / 2;
         let is_bloated = |database: &StateDatabase| {
-            !is_closing && database.file_bytes() > content_bytes * 5 / 2 + SLACK_BYTES
+            !is_closing && database.file_bytes() > expected_file_bytes(content_bytes) + self.slack_bytes
         };
         if self.database.as_ref().is_none_or(is_bloated) && Instant::now() >= self.next_rewrite {
             self.rewrite(content_bytes)?;
@@ -261,9 +270,17 @@ impl StateWriter {
         tracing::debug!(bytes = database.file_bytes(), took = ?started.elapsed(), "wrote a new state database");
         // A large state must not keep the disk busy.
         self.next_rewrite = Instant::now() + REWRITE_INTERVAL.max(started.elapsed());
+        // Even a new file may be larger than expected. It must not be written again and again.
+        self.slack_bytes = SLACK_BYTES
+            .max(database.file_bytes().saturating_sub(expected_file_bytes(content_bytes)) + SLACK_BYTES / 2);
         self.database = Some(database);
         Ok(())
     }
+}
+
+/// sled's file holds old versions of its pages too, also when it is new.
+fn expected_file_bytes(content_bytes: u64) -> u64 {
+    content_bytes * 5 / 2
 }
 
 #[cfg(test)]
