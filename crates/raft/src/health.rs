@@ -14,5 +14,7 @@ pub(crate) mod digests;
 pub(crate) mod growth;
 pub(crate) mod monitor;
 mod peer_reports;
+mod recovery;
 pub(crate) mod report;
+mod store_limit;
 mod voting_right;

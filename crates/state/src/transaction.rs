@@ -18,8 +18,8 @@ pub struct Transaction {
     /// The term in which the proposer led. Set by the leader's loops. The transaction is refused if
     /// its log entry has another term.
     pub fence: Option<u64>,
-    /// The hash of the leader's state at a revision, set from time to time. A replica with another
-    /// hash at this revision stops.
+    /// The hash of the leader's state at a revision. Only leaders of releases up to 0.2.0 set it. A
+    /// replica with another hash at this revision stops.
     pub expect_hash: Option<StateHash>,
     /// Stored with the resulting events, so that a proposer finds them if the reply is lost.
     pub id: Option<ProposalId>,

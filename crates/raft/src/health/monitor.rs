@@ -1,8 +1,8 @@
-//! Exchanges health reports with the other members, and carries out what follows from them.
+//! Exchanges health reports with the other members, and starts what follows from them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -12,7 +12,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
-use xebec_state::Transaction;
 
 use crate::disk::record_cipher::random_bytes;
 use crate::disk::space::FolderUsage;
@@ -20,35 +19,33 @@ use crate::disk::{rebuild, space};
 use crate::health::growth::GrowthLimit;
 use crate::health::peer_reports::PeerReports;
 use crate::health::report::{MemberAnswer, MemberProblem, problem_of};
-use crate::health::voting_right::{VotingRight, newest_term};
+use crate::health::voting_right::VotingRight;
 use crate::node::membership::MembershipChange;
-use crate::node::raft_handle::{ProposeError, RaftHandle};
+use crate::node::raft_handle::RaftHandle;
 use crate::transport::channels::TrafficClass;
-use crate::types::{LogId, Member};
+use crate::types::Member;
 
-const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a refusal of growth is repeated before its figures are computed again.
-const REFUSAL_LIFETIME: Duration = Duration::from_secs(2);
+pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What one master knows about the health of all.
 pub(crate) struct HealthMonitor {
     pub(crate) dir: PathBuf,
     process_id: u64,
     /// Read by every proposal.
-    limit: ArcSwap<GrowthLimit>,
+    pub(super) limit: ArcSwap<GrowthLimit>,
     knowledge: Mutex<HealthKnowledge>,
 }
 
-struct HealthKnowledge {
-    right: VotingRight,
-    peers: PeerReports,
+pub(super) struct HealthKnowledge {
+    pub(super) right: VotingRight,
+    pub(super) peers: PeerReports,
     /// Members that answer, but give no reports.
-    earlier_releases: BTreeSet<u64>,
-    quota_bytes: u64,
+    pub(super) earlier_releases: BTreeSet<u64>,
+    pub(super) quota_bytes: u64,
     /// The folder, and the size of the objects when it was measured.
     usage: (FolderUsage, u64),
-    refusal: Option<(Instant, String)>,
+    pub(super) refusal: Option<(Instant, String)>,
 }
 
 impl HealthMonitor {
@@ -102,7 +99,7 @@ impl HealthMonitor {
         }
     }
 
-    fn knowledge(&self) -> MutexGuard<'_, HealthKnowledge> {
+    pub(super) fn knowledge(&self) -> MutexGuard<'_, HealthKnowledge> {
         self.knowledge.lock().expect("lock is not poisoned")
     }
 }
@@ -225,131 +222,8 @@ impl RaftHandle {
         }
     }
 
-    /// Refuses a transaction that a full store has no room for.
-    pub(crate) fn check_growth(&self, transaction: &Transaction) -> Result<(), ProposeError> {
-        if self.health.limit.load().admits(&self.published.state.load(), transaction) {
-            return Ok(());
-        }
-        Err(ProposeError::Full(self.explain_limit()))
-    }
-
-    pub(super) fn growth_refusal(&self) -> Option<String> {
-        (self.published.state.load().object_bytes() >= self.health.limit_bytes())
-            .then(|| self.explain_limit())
-    }
-
-    pub(super) fn set_quota(&self, bytes: u64) {
-        self.health.knowledge().quota_bytes = bytes;
-        self.update_limit();
-    }
-
-    /// Stops this master if a leader's entry contradicts one that it has applied. Raft itself never looks at those
-    /// again. It happens after a majority has lost committed entries.
-    pub(crate) fn check_history(&self, leader_entry: LogId) -> Result<(), Status> {
-        let applied = *self.published.applied.borrow();
-        if applied.is_none_or(|applied| leader_entry.index > applied.index || leader_entry <= applied) {
-            return Ok(());
-        }
-        let (handle, why) = (self.clone(), "it has applied entries that the leader does not have");
-        tokio::spawn(async move { handle.stop_for_rebuild(why).await });
-        Err(Status::unavailable(why))
-    }
-
-    /// Stops Raft, and marks the folder so that the next start sets its data aside.
-    pub(crate) async fn stop_for_rebuild(&self, why: &str) {
-        self.stop_reason.get_or_init(|| match rebuild::request(&self.health.dir) {
-            Ok(()) => why.to_owned(),
-            Err(error) => format!("{why}, and its folder cannot be marked for a rebuild: {error}"),
-        });
-        // An error means that it has stopped already.
-        let _ = self.raft.shutdown().await;
-    }
-
-    fn explain_limit(&self) -> String {
-        let recent =
-            self.health.knowledge().refusal.clone().filter(|(time, _)| time.elapsed() < REFUSAL_LIFETIME);
-        recent.map(|(_, text)| text).unwrap_or_else(|| {
-            let text = self.health.limit.load().explain(&self.published.state.load_full());
-            self.health.knowledge().refusal = Some((Instant::now(), text.clone()));
-            text
-        })
-    }
-
-    fn voters(&self) -> Vec<u64> {
+    pub(super) fn voters(&self) -> Vec<u64> {
         self.membership().voter_ids().collect()
-    }
-
-    fn update_limit(&self) {
-        let (own, knowledge) = (self.own_report(), self.health.knowledge());
-        let unlimited =
-            HealthReport { free_bytes: u64::MAX, quota_bytes: u64::MAX, ..HealthReport::default() };
-        let earlier_releases = knowledge.earlier_releases.iter().map(|id| (*id, &unlimited));
-        let all = knowledge
-            .peers
-            .current(Instant::now())
-            .chain(earlier_releases)
-            .chain([(self.peers.own_id, &own)]);
-        let reports = all.filter(|(id, _)| own.voters.contains(id)).map(|(_, report)| report).collect();
-        self.health.limit.store(Arc::new(GrowthLimit::from_reports(reports, own.voters.len())));
-    }
-
-    fn suspend_vote(&self, witness: &HealthReport) {
-        let has_other_voters = witness.voters.iter().any(|id| *id != self.peers.own_id);
-        let mut knowledge = self.health.knowledge();
-        if !has_other_voters || knowledge.right.is_rebuilding() {
-            return;
-        }
-        knowledge.right = VotingRight::Suspended;
-        // Only terms that are reported from now on count.
-        knowledge.peers.expire(Instant::now());
-        drop(knowledge);
-        self.raft.runtime_config().elect(false);
-        tracing::warn!(
-            witness = witness.name,
-            "the data folder was set back to an older copy: this master does not vote until it has caught up"
-        );
-        if let Err(error) = rebuild::begin(&self.health.dir) {
-            tracing::warn!(%error, "cannot record that this master rebuilds");
-        }
-    }
-
-    async fn advance_voting_right(&self) {
-        let before = self.health.knowledge().right;
-        let after = match before {
-            VotingRight::Granted => return,
-            VotingRight::Unchecked => VotingRight::Granted,
-            VotingRight::Suspended => {
-                let Some(min_term) = newest_term(self.health.knowledge().peers.current(Instant::now()))
-                else {
-                    return;
-                };
-                VotingRight::CatchingUp { min_term }
-            }
-            VotingRight::CatchingUp { .. } if self.finish_rebuild().await => VotingRight::Granted,
-            VotingRight::CatchingUp { .. } => return,
-        };
-        let mut knowledge = self.health.knowledge();
-        // A report may have suspended the vote meanwhile.
-        if knowledge.right == before {
-            knowledge.right = after;
-            self.raft.runtime_config().elect(after == VotingRight::Granted);
-        }
-    }
-
-    /// Whether this master has everything on its disk that was committed when the call began.
-    async fn finish_rebuild(&self) -> bool {
-        let Ok(Ok(index)) = timeout(ANSWER_TIMEOUT, self.read_index()).await else { return false };
-        let on_disk = async {
-            while self.log.status.durable_position.get().last_index < index {
-                sleep(ROUND_INTERVAL / 100).await;
-            }
-        };
-        let is_finished =
-            timeout(ANSWER_TIMEOUT, on_disk).await.is_ok() && rebuild::finish(&self.health.dir).is_ok();
-        if is_finished {
-            tracing::info!("this master has caught up, and votes again");
-        }
-        is_finished
     }
 
     async fn leave_leadership_to_a_better_disk(&self) {

@@ -86,16 +86,14 @@ async fn follower_that_was_set_back_catches_up() {
     assert_healed([leader, restart(&dir, &stopped).await, third], &["later"]).await;
 }
 
-/// The write is only on the leader and on the follower that forgets it.
+/// For all it knows, only the absent leader has what it has forgotten.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn follower_that_was_set_back_elects_nobody() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let [leader, follower, third] = start_replicated(&dir).await;
     let follower = take_copy(&dir, follower).await;
-    let hanging = super::slow_disk::HangingDisk::new(third.node.handle.log.status.clone());
     write_through(&follower, "later").await;
-    let (leader, follower) = (stop(leader).await, stop(follower).await);
-    drop(hanging);
+    let (follower, leader) = (stop(follower).await, stop(leader).await);
     set_back(&dir, follower.0);
     let follower = restart(&dir, &follower).await;
     eventually("it knows", || follower.node.is_rebuilding()).await;

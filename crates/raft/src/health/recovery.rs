@@ -1,0 +1,94 @@
+//! Takes a master with lost or wrong data out of Raft, and brings it back through the steps of [`VotingRight`].
+
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+use xebec_rpc::raft::v1::HealthReport;
+
+use crate::disk::rebuild;
+use crate::health::monitor::{ANSWER_TIMEOUT, ROUND_INTERVAL};
+use crate::health::voting_right::{VotingRight, newest_term};
+use crate::node::raft_handle::RaftHandle;
+use crate::types::LogId;
+
+impl RaftHandle {
+    /// Stops this master if a leader's entry contradicts one that it has applied. Raft itself never looks at those
+    /// again. It happens after a majority has lost committed entries.
+    pub(crate) fn check_history(&self, leader_entry: LogId) -> Result<(), Status> {
+        let applied = *self.published.applied.borrow();
+        if applied.is_none_or(|applied| leader_entry.index > applied.index || leader_entry <= applied) {
+            return Ok(());
+        }
+        let (handle, why) = (self.clone(), "it has applied entries that the leader does not have");
+        tokio::spawn(async move { handle.stop_for_rebuild(why).await });
+        Err(Status::unavailable(why))
+    }
+
+    /// Stops Raft, and marks the folder so that the next start sets its data aside.
+    pub(crate) async fn stop_for_rebuild(&self, why: &str) {
+        self.stop_reason.get_or_init(|| match rebuild::request(&self.health.dir) {
+            Ok(()) => why.to_owned(),
+            Err(error) => format!("{why}, and its folder cannot be marked for a rebuild: {error}"),
+        });
+        // An error means that it has stopped already.
+        let _ = self.raft.shutdown().await;
+    }
+
+    pub(super) fn suspend_vote(&self, witness: &HealthReport) {
+        let has_other_voters = witness.voters.iter().any(|id| *id != self.peers.own_id);
+        let mut knowledge = self.health.knowledge();
+        if !has_other_voters || knowledge.right.is_rebuilding() {
+            return;
+        }
+        knowledge.right = VotingRight::Suspended;
+        // Only terms that are reported from now on count.
+        knowledge.peers.expire(Instant::now());
+        drop(knowledge);
+        self.raft.runtime_config().elect(false);
+        tracing::warn!(
+            witness = witness.name,
+            "the data folder was set back to an older copy: this master does not vote until it has caught up"
+        );
+        if let Err(error) = rebuild::begin(&self.health.dir) {
+            tracing::warn!(%error, "cannot record that this master rebuilds");
+        }
+    }
+
+    pub(super) async fn advance_voting_right(&self) {
+        let before = self.health.knowledge().right;
+        let after = match before {
+            VotingRight::Granted => return,
+            VotingRight::Unchecked => VotingRight::Granted,
+            VotingRight::Suspended => {
+                let Some(min_term) = newest_term(self.health.knowledge().peers.current(Instant::now()))
+                else {
+                    return;
+                };
+                VotingRight::CatchingUp { min_term }
+            }
+            VotingRight::CatchingUp { .. } if self.finish_rebuild().await => VotingRight::Granted,
+            VotingRight::CatchingUp { .. } => return,
+        };
+        let mut knowledge = self.health.knowledge();
+        // A report may have suspended the vote meanwhile.
+        if knowledge.right == before {
+            knowledge.right = after;
+            self.raft.runtime_config().elect(after == VotingRight::Granted);
+        }
+    }
+
+    /// Whether this master has everything on its disk that was committed when the call began.
+    async fn finish_rebuild(&self) -> bool {
+        let Ok(Ok(index)) = timeout(ANSWER_TIMEOUT, self.read_index()).await else { return false };
+        let on_disk = async {
+            while self.log.status.durable_position.get().last_index < index {
+                sleep(ROUND_INTERVAL / 100).await;
+            }
+        };
+        let is_finished =
+            timeout(ANSWER_TIMEOUT, on_disk).await.is_ok() && rebuild::finish(&self.health.dir).is_ok();
+        if is_finished {
+            tracing::info!("this master has caught up, and votes again");
+        }
+        is_finished
+    }
+}

@@ -1,0 +1,58 @@
+//! Keeps the cluster's [`GrowthLimit`] current, and holds proposals against it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use xebec_rpc::raft::v1::HealthReport;
+use xebec_state::Transaction;
+
+use crate::health::growth::GrowthLimit;
+use crate::node::raft_handle::{ProposeError, RaftHandle};
+
+/// How long a refusal of growth is repeated before its figures are computed again.
+const REFUSAL_LIFETIME: Duration = Duration::from_secs(2);
+
+impl RaftHandle {
+    /// Refuses a transaction that a full store has no room for.
+    pub(crate) fn check_growth(&self, transaction: &Transaction) -> Result<(), ProposeError> {
+        if self.health.limit.load().admits(&self.published.state.load(), transaction) {
+            return Ok(());
+        }
+        Err(ProposeError::Full(self.explain_limit()))
+    }
+
+    pub(super) fn growth_refusal(&self) -> Option<String> {
+        (self.published.state.load().object_bytes() >= self.health.limit_bytes())
+            .then(|| self.explain_limit())
+    }
+
+    pub(super) fn set_quota(&self, bytes: u64) {
+        self.health.knowledge().quota_bytes = bytes;
+        self.update_limit();
+    }
+
+    pub(super) fn update_limit(&self) {
+        let (own, knowledge) = (self.own_report(), self.health.knowledge());
+        let unlimited =
+            HealthReport { free_bytes: u64::MAX, quota_bytes: u64::MAX, ..HealthReport::default() };
+        let earlier_releases = knowledge.earlier_releases.iter().map(|id| (*id, &unlimited));
+        let all = knowledge
+            .peers
+            .current(Instant::now())
+            .chain(earlier_releases)
+            .chain([(self.peers.own_id, &own)]);
+        let reports = all.filter(|(id, _)| own.voters.contains(id)).map(|(_, report)| report).collect();
+        self.health.limit.store(Arc::new(GrowthLimit::from_reports(reports, own.voters.len())));
+    }
+
+    fn explain_limit(&self) -> String {
+        let recent =
+            self.health.knowledge().refusal.clone().filter(|(time, _)| time.elapsed() < REFUSAL_LIFETIME);
+        recent.map(|(_, text)| text).unwrap_or_else(|| {
+            let text = self.health.limit.load().explain(&self.published.state.load_full());
+            self.health.knowledge().refusal = Some((Instant::now(), text.clone()));
+            text
+        })
+    }
+}
