@@ -61,7 +61,7 @@ is_voter() { xctl cluster status -o json | tr -d ' \n' | grep -Eq "\"name\":\"$1
 boot_masters() {
     step "master m1 answers"
     start m1 "$XEBEC" master --config "$CONFIGS/m1.toml"
-    eventually 20 "m1 answers (see $DEMO_DIR/m1/log)" xctl cluster status
+    eventually 20 "m1 answers (see $DEMO_DIR/m1/log)" xctl cluster status -o json
     done_step
     local host
     for host in m2 m3; do

@@ -348,7 +348,7 @@ impl Masters {
     pub fn assert_healthy(&self, name: &str) {
         let log = self.log(name);
         assert!(!log.contains("panicked"), "{log}");
-        self.xctl().run(&["cluster", "status"]).expect("the master still responds");
+        self.xctl().json(&["cluster", "status"]).expect("the master still responds");
     }
 
     /// Like [`eventually`], but prints every master's log on a timeout.

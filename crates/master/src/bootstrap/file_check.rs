@@ -74,8 +74,8 @@ pub(crate) fn check_against_store(
     if stored_cluster_id(&node.state()).is_some_and(|id| id != own.cluster_id) {
         return Err(wrong_identity(config, "cluster_id is not that of the cluster in the databases"));
     }
-    // A master that joins or rebuilds replays memberships from before its time, perhaps with a predecessor of its name.
-    if matches!(membership.origin, super::MembershipOrigin::Member) && !node.is_rebuilding() {
+    // A joining master replays memberships from before its time, perhaps with a predecessor of its name.
+    if matches!(membership.origin, super::MembershipOrigin::Member) {
         let members = node.members();
         if members.iter().all(|known| known.raft_id != own.raft_id)
             && members.iter().any(|known| known.member.name == config.name)
