@@ -87,8 +87,10 @@ impl RaftNode {
         let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
-        let config =
-            Arc::new(raft_config(options.timings).map_err(|error| StartError::Raft(error.to_string()))?);
+        let config = Arc::new(
+            raft_config(options.timings, !health.is_rebuilding())
+                .map_err(|error| StartError::Raft(error.to_string()))?,
+        );
         let observer = log.observer();
         let raft = RaftInstance::new(options.raft_id, config, peers.clone(), log, machine).await;
         let raft = raft.map_err(|error| raft_error(error.to_string()))?;

@@ -54,7 +54,7 @@ async fn install_archive(
     check_no_other_master(config, &state, &keys.authority.hash()).await.map_err(|address| {
         let why = format!(
             "a master of the backup's cluster answers at {address}, and the restore would found a second \
-         cluster: stop all old masters and restart; to join that master instead, {}",
+             cluster: stop all old masters and restart; to join that master instead, {}",
             xebec_raft::identity::fresh_join_instructions(&config.data_dir)
         );
         restore_error(config, why)

@@ -39,11 +39,14 @@ pub async fn read_stopped_master(
 /// of objects.
 ///
 /// # Errors
-/// If another master answers, or the folder cannot be used. It is unchanged then.
+/// If another master answers, or the folder cannot be used. Its data is intact then.
 pub async fn recover(config: &MasterConfig, source: DataSource) -> Result<usize, MasterError> {
     let (content, keys) = read_content(config, source).await?;
     check_no_other_master(config, &content.state, &keys.authority.hash()).await.map_err(|address| {
-        MasterError::Refused(format!("a master of this cluster answers at {address}: stop all masters first, and recover the one with the newest data"))
+        MasterError::Refused(format!(
+            "a master of this cluster answers at {address}: stop all masters first, and \
+             recover the one with the newest data"
+        ))
     })?;
     let (dir, objects) = (&config.data_dir, content.state.object_count());
     staging::store_beside_data(dir, content)

@@ -55,6 +55,11 @@ pub(crate) fn finish(dir: &Path) -> io::Result<()> {
     set_mark(dir, REBUILDING, false)
 }
 
+/// Removes all marks, for a folder whose data is replaced.
+pub(crate) fn clear(dir: &Path) -> io::Result<()> {
+    [REPLICATED, SET_ASIDE, REBUILDING].into_iter().try_for_each(|name| set_mark(dir, name, false))
+}
+
 /// Carries out a request. It can be repeated after a crash at any point.
 pub(crate) fn set_aside(dir: &Path, cipher: &RecordCipher) -> io::Result<()> {
     let [log_dir, state_dir] = generation::folders(dir, cipher);

@@ -51,7 +51,7 @@ pub(super) struct HealthKnowledge {
 impl HealthMonitor {
     pub(crate) fn new(dir: &Path, object_bytes: u64) -> Self {
         let knowledge = HealthKnowledge {
-            right: if rebuild::is_rebuilding(dir) { VotingRight::Suspended } else { VotingRight::Unchecked },
+            right: if rebuild::is_rebuilding(dir) { VotingRight::Suspended } else { VotingRight::Granted },
             peers: PeerReports::default(),
             earlier_releases: BTreeSet::new(),
             quota_bytes: u64::MAX,
@@ -83,12 +83,6 @@ impl HealthMonitor {
             .unwrap_or(0)
     }
 
-    /// Refuses a request for this master's vote or leadership, unless it has the right to vote.
-    pub(crate) fn check_may_vote(&self) -> Result<(), Status> {
-        let may_vote = self.knowledge().right == VotingRight::Granted;
-        if may_vote { Ok(()) } else { Err(Status::unavailable("this master does not vote yet")) }
-    }
-
     /// Refuses a leader that this master may not follow.
     pub(crate) fn check_may_follow(&self, term: u64) -> Result<(), Status> {
         let may_follow = self.knowledge().right.may_follow(term);
@@ -107,6 +101,7 @@ impl HealthMonitor {
 impl RaftHandle {
     /// Exchanges reports until Raft stops.
     pub(crate) async fn monitor_health(self) {
+        let mut applied_membership = self.published.membership.subscribe();
         // Any answer of Raft's task proves that it has read the members.
         while self.raft.is_initialized().await.is_ok() {
             let membership = self.membership();
@@ -123,7 +118,8 @@ impl RaftHandle {
                     .await;
             }
             self.leave_leadership_to_a_better_disk().await;
-            sleep(ROUND_INTERVAL).await;
+            // A new member is asked at once, because it gets no vote before that.
+            let _ = timeout(ROUND_INTERVAL, applied_membership.changed()).await;
         }
     }
 
@@ -150,6 +146,18 @@ impl RaftHandle {
         }
     }
 
+    /// Refuses a member's request for this master's vote or leadership, unless this master may vote.
+    pub(crate) fn check_may_vote(&self, candidate: u64) -> Result<(), Status> {
+        // A master that is no member learns that from the answer.
+        let is_unheard =
+            !self.peers.has_heard_from(candidate) && self.membership().get_node(&candidate).is_some();
+        if is_unheard || self.health.is_rebuilding() {
+            Err(Status::unavailable("this master does not vote yet"))
+        } else {
+            Ok(())
+        }
+    }
+
     /// Exchanges reports with one member, which may be this one.
     pub(super) async fn ask_health(&self, id: u64, member: &Member) -> MemberAnswer {
         if id == self.peers.own_id {
@@ -165,6 +173,9 @@ impl RaftHandle {
             Ok(Err(status)) if status.code() == Code::Unimplemented => MemberAnswer::EarlierRelease,
             _ => MemberAnswer::Silent,
         };
+        if answer == MemberAnswer::EarlierRelease {
+            self.peers.record_report(id);
+        }
         let earlier_releases = &mut self.health.knowledge().earlier_releases;
         if answer == MemberAnswer::EarlierRelease {
             earlier_releases.insert(id)
@@ -193,6 +204,7 @@ impl RaftHandle {
             report.digest.and_then(|digest| self.published.digests.differs((report.applied_index, digest)));
         let says_it_differs = message.differing_process_id == self.health.process_id;
         self.health.knowledge().peers.record(from, report.clone(), differs, says_it_differs, Instant::now());
+        self.peers.record_report(from);
         Some(report)
     }
 

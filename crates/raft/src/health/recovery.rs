@@ -57,7 +57,6 @@ impl RaftHandle {
         let before = self.health.knowledge().right;
         let after = match before {
             VotingRight::Granted => return,
-            VotingRight::Unchecked => VotingRight::Granted,
             VotingRight::Suspended => {
                 let Some(min_term) = newest_term(self.health.knowledge().peers.current(Instant::now()))
                 else {

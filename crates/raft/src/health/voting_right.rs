@@ -5,17 +5,18 @@
 //! in Viewstamped Replication:
 //!
 //! ```text
-//! Unchecked ──the others know nothing newer of it──► Granted ◄──it has all that is committed──┐
-//!     └──────► Suspended ──it knows the term of one voter in every majority──► CatchingUp ────┘
+//! Granted ──another master knows more of it──► Suspended ──it knows the term of a voter in every majority──┐
+//!    └◄───────────────it has all that is committed─────────────── CatchingUp ◄─────────────────────────────┘
 //! ```
+//!
+//! A master that was set back does not know it. So it neither gives nor asks for a member's vote until it has heard
+//! from that member since its start.
 
 use xebec_rpc::raft::v1::HealthReport;
 
 /// The part that this master may take in Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum VotingRight {
-    /// It has just started, and has not asked the others yet. It follows, but does not vote.
-    Unchecked,
     Granted,
     /// It follows nobody: it may have voted for a newer leader than the one that calls.
     Suspended,
@@ -32,7 +33,7 @@ impl VotingRight {
 
     pub(super) fn may_follow(self, term: u64) -> bool {
         match self {
-            Self::Unchecked | Self::Granted => true,
+            Self::Granted => true,
             Self::Suspended => false,
             Self::CatchingUp { min_term } => term >= min_term,
         }

@@ -47,15 +47,14 @@ pub struct RaftNodeOptions {
     pub expect_log: bool,
 }
 
-pub(super) fn raft_config(timings: RaftTimings) -> Result<Config, openraft::ConfigError> {
+pub(super) fn raft_config(timings: RaftTimings, may_vote: bool) -> Result<Config, openraft::ConfigError> {
     let config = Config {
         cluster_name: "xebec".to_owned(),
         heartbeat_interval: timings.heartbeat_ms,
         election_timeout_min: timings.election_min_ms,
         election_timeout_max: timings.election_max_ms,
-        // The health monitor turns this on, once it knows that the folder was not set back.
-        enable_elect: false,
-        // Such a member has no vote until it has the lost entries again.
+        enable_elect: may_vote,
+        // A member that has lost entries gets them again. It has no vote until then.
         allow_log_reversion: Some(true),
         enable_pre_vote: Some(true),
         quorum_loss_probe_interval: Some(2 * timings.election_max_ms),

@@ -9,8 +9,8 @@ use std::{fs, io};
 
 use xebec_state::State;
 
-use crate::disk::generation;
 use crate::disk::record_cipher::RecordCipher;
+use crate::disk::{generation, rebuild};
 use crate::log::positions::LogPositions;
 use crate::log::wal::WriteAheadLog;
 use crate::state::database::StateDatabase;
@@ -32,6 +32,7 @@ pub fn seed_databases(
     state: State,
 ) -> io::Result<()> {
     generation::DATABASES.iter().try_for_each(|name| clear_folder(&dir.join(name)))?;
+    rebuild::clear(dir)?;
     let [log_dir, state_dir] = generation::folders(dir, cipher);
     let (last, vote) = (Some(types::log_id(FIRST_TERM, 1)), Some(Vote::new(FIRST_TERM, raft_id)));
     let positions = LogPositions { vote, purged: last, last, ..LogPositions::default() };

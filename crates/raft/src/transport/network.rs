@@ -1,6 +1,7 @@
 //! Sends Raft messages to peers. Every message names the cluster and the receiver, so that a master
 //! which took over an address refuses messages for its predecessor.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use futures::{Stream, StreamExt};
@@ -46,6 +47,8 @@ pub(crate) struct PeerNetwork {
     pub(crate) snapshot_receiver: SnapshotReceiver,
     /// What peers reported about this master's membership.
     pub(crate) removal_evidence: Arc<watch::Sender<RemovalEvidence>>,
+    /// The masters that have had the chance to say that this one was set back.
+    heard_from: Arc<Mutex<BTreeSet<u64>>>,
     /// The time of the first vote request since the last contact from a leader.
     seeking_votes_since: Arc<Mutex<Option<Instant>>>,
 }
@@ -62,6 +65,7 @@ impl PeerNetwork {
             snapshots: SnapshotTransfers::default(),
             snapshot_receiver: SnapshotReceiver::default(),
             removal_evidence,
+            heard_from: Arc::default(),
             seeking_votes_since: Arc::default(),
         }
     }
@@ -75,6 +79,15 @@ impl PeerNetwork {
     /// Records contact from a leader, or that this master leads.
     pub(crate) fn record_leader_contact(&self) {
         *self.seeking_votes_since.lock().expect("lock is not poisoned") = None;
+    }
+
+    /// Records that a master has reported, or gives no reports.
+    pub(crate) fn record_report(&self, id: u64) {
+        self.heard_from.lock().expect("lock is not poisoned").insert(id);
+    }
+
+    pub(crate) fn has_heard_from(&self, id: u64) -> bool {
+        self.heard_from.lock().expect("lock is not poisoned").contains(&id)
     }
 
     fn record_vote_request(&self) {
@@ -134,6 +147,9 @@ impl PeerConnection {
             leadership_transfer: request.leadership_transfer,
         };
         self.peers.record_vote_request();
+        if !self.peers.has_heard_from(self.target) {
+            return Err(rpc_error(Status::unavailable("the member has not reported yet")));
+        }
         let mut client = self.client(TrafficClass::Control)?;
         let response = call_with_timeout(option, client.vote(message)).await?.into_inner();
         if let Some(asker) = response.asker {

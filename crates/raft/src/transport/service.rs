@@ -114,8 +114,8 @@ impl v1::raft_server::Raft for RaftRpc {
     async fn vote(&self, request: Request<v1::VoteRequest>) -> Result<Response<v1::VoteResponse>, Status> {
         let wire = request.into_inner();
         self.0.admit(wire.envelope.as_ref())?;
-        self.0.health.check_may_vote()?;
         let from = wire.envelope.as_ref().map_or(0, |envelope| envelope.from);
+        self.0.check_may_vote(from)?;
         let request = VoteRequest {
             vote: types::vote_from_wire(wire.vote.as_ref()).map_err(invalid_argument)?,
             last_log_id: wire.last_log_id.as_ref().map(types::log_id_from_wire),
@@ -187,7 +187,7 @@ impl v1::raft_server::Raft for RaftRpc {
     ) -> Result<Response<v1::TransferLeaderResponse>, Status> {
         let wire = request.into_inner();
         self.0.admit(wire.envelope.as_ref())?;
-        self.0.health.check_may_vote()?;
+        self.0.check_may_vote(wire.envelope.as_ref().map_or(0, |envelope| envelope.from))?;
         let from = types::vote_from_wire(wire.from_leader.as_ref()).map_err(invalid_argument)?;
         let last = wire.last_log_id.as_ref().map(types::log_id_from_wire);
         let request = TransferLeaderRequest::new(from, wire.to_node_id, last);

@@ -39,7 +39,8 @@ pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Exp
         .filter_map(|master| Some(format!("master {} {}", master.name, problem(master)?)));
     let problems = problems.collect::<Vec<_>>().join(", and ");
     let because = if problems.is_empty() { String::new() } else { format!(", because {problems}") };
-    let repair = "Check the log and the disk of each such master; replace one that is lost with `xctl cluster remove-master`.";
+    let repair = "Check the log and the disk of each such master, and replace a lost one with \
+                  `xctl cluster remove-master`.";
     let (condition, reason, fix) = if status.leader.is_empty() {
         let fix = "Start a majority of the masters; if those are lost for good, run `xebec recover` on the last one.";
         (

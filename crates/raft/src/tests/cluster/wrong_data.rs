@@ -60,12 +60,11 @@ async fn write_through(member: &TestMember, name: &str) {
 }
 
 async fn assert_healed(members: [TestMember; 3], present: &[&str]) {
-    eventually("all vote", || {
-        members.iter().all(|member| member.node.handle.health.check_may_vote().is_ok())
-    })
-    .await;
+    eventually("all vote", || members.iter().all(|member| !member.node.is_rebuilding())).await;
     wait_for_leader(&members).await;
     for member in &members {
+        // A member that has long been without a leader fails at once until it hears of the new one.
+        eventually("it knows the leader", || member.node.leadership().borrow().leader.is_some()).await;
         member.node.barrier().await.expect("read barrier passes");
         let state = member.node.state();
         assert_eq!(Vec::from_iter(state.list("configmaps", None).map(|(_, name, _)| &**name)), present);
@@ -95,7 +94,12 @@ async fn follower_that_was_set_back_elects_nobody() {
     write_through(&follower, "later").await;
     let (follower, leader) = (stop(follower).await, stop(leader).await);
     set_back(&dir, follower.0);
+    // Its network comes up after its first round of reports.
+    let isolation = Isolation::new(cluster_id(dir.path()), follower.0);
     let follower = restart(&dir, &follower).await;
+    follower.node.ask_members().await;
+    assert!(follower.node.handle.check_may_vote(third.id).is_err());
+    drop(isolation);
     eventually("it knows", || follower.node.is_rebuilding()).await;
     assert!(third.node.barrier().await.is_err(), "one voter is no majority");
     let problems =
