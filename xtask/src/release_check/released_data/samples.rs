@@ -22,6 +22,8 @@ pub(super) fn write(release: &EarlierRelease, binary: &Path, inputs: &Path, dir:
         let master = TrialMaster::start(binary, &dir.join(name))?;
         master.xctl(&["apply", "--filename", &path("objects.yaml")])?;
         master.xctl(&["set", "image", NAMESPACE, "deployment/crane", "main=xebec.local/busybox:2"])?;
+        // Otherwise each binary that opens the folder would create this ReplicaSet itself, with another UID.
+        master.await_output(&["get", "replicasets", NAMESPACE, "--output=json"], "busybox:2")?;
         if release.has_more_formats {
             master.xctl(&["wait", "crd/boats.sea.example", "--for=condition=Established"])?;
             master.xctl(&[

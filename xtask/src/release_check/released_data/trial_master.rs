@@ -98,6 +98,16 @@ impl TrialMaster {
         Ok(())
     }
 
+    /// Repeats a command until it prints `text`.
+    pub(super) fn await_output(&self, args: &[&str], text: &str) -> Result<()> {
+        let deadline = Instant::now() + START_TIMEOUT;
+        while !self.xctl(args)?.contains(text) {
+            ensure!(Instant::now() < deadline, "`xctl {}` does not print {text}", args.join(" "));
+            thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
     fn get(&self, selection: &[&str]) -> Result<Vec<Value>> {
         let mut list: Value =
             serde_json::from_str(&self.xctl(&[&["get", "--output=json"], selection].concat())?)?;
