@@ -93,16 +93,7 @@ impl EncryptionPlan {
     pub async fn new(dir: &Path, config_file: Option<&Path>) -> Result<Self, EncryptionError> {
         let providers = config_file.map(KeyProviders::load).transpose()?.unwrap_or_default();
         let is_member = Identity::exists(dir)?;
-        let wrapped = if is_member { WrappedKey::load(dir)? } else { None };
-        let current = match wrapped {
-            Some(wrapped) => {
-                let reader = providers.readers.get(&wrapped.provider);
-                let reader =
-                    reader.ok_or_else(|| EncryptionError::MissingKey(wrapped.provider.to_string()))?;
-                DataKey::from_wrapped(wrapped, reader).await?
-            }
-            None => DataKey::default(),
-        };
+        let current = if is_member { load_data_key(dir, &providers).await? } else { DataKey::default() };
         let source = is_member.then(|| current.cipher.clone());
         let target = match &providers.writer {
             Some(writer) if current.is_up_to_date(writer).await? => current,
@@ -149,6 +140,22 @@ impl EncryptionPlan {
         }
         Ok(())
     }
+}
+
+/// The cipher that a folder has, whether or not it has an identity.
+pub(crate) async fn load_cipher(
+    dir: &Path,
+    config_file: Option<&Path>,
+) -> Result<RecordCipher, EncryptionError> {
+    let providers = config_file.map(KeyProviders::load).transpose()?.unwrap_or_default();
+    Ok(load_data_key(dir, &providers).await?.cipher)
+}
+
+async fn load_data_key(dir: &Path, providers: &KeyProviders) -> Result<DataKey, EncryptionError> {
+    let Some(wrapped) = WrappedKey::load(dir)? else { return Ok(DataKey::default()) };
+    let reader = providers.readers.get(&wrapped.provider);
+    let reader = reader.ok_or_else(|| EncryptionError::MissingKey(wrapped.provider.to_string()))?;
+    DataKey::from_wrapped(wrapped, reader).await
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ mod node;
 mod state;
 mod transport;
 mod types;
+mod worker;
 
 pub use disk::data_dir_error::{DataDirError, describe_io_error};
 pub use disk::database::DatabaseError;
@@ -35,7 +36,7 @@ pub use node::options::{RaftNodeOptions, RaftTimings};
 pub use node::raft_handle::{MAX_TRANSACTION_BYTES, ProposeError};
 pub use node::seed::seed_databases;
 pub use node::start_error::StartError;
-pub use node::stopped_state::{read_state_without_log, read_stopped_state};
+pub use node::stopped_state::{read_state_without_log, read_stopped_state, reclaim_raft_id};
 pub use node::{MemberStatus, RaftNode};
 pub use transport::service::{PeerService, RaftService};
 pub use types::Member;

@@ -18,6 +18,7 @@ pub(crate) mod stores;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -26,7 +27,6 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
-use tonic::transport::Channel;
 use xebec_rpc::raft::v1;
 use xebec_state::{State, Transaction, TransactionReply};
 
@@ -41,10 +41,13 @@ use crate::node::read_barrier::ReadBarrier;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
 use crate::state::machine::{PublishedState, StateMachine};
-use crate::transport::channels::TrafficClass;
+use crate::transport::channels::{Channel, TrafficClass};
 use crate::transport::network::PeerNetwork;
 use crate::transport::service::{self, PeerService, RaftService};
 use crate::types::Member;
+
+/// How long [`RaftNode::persist_state`] waits for the disk.
+const PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -85,6 +88,7 @@ impl RaftNode {
         generation::remove_others(dir, &options.cipher)?;
         let published = PublishedState::new(&applied);
         let health = Arc::new(HealthMonitor::new(dir, applied.state.object_bytes()));
+        let state_writer = store.observer();
         let machine = StateMachine::new(applied, store, published.clone());
         let peers = PeerNetwork::new(&options.cluster_id, options.raft_id, options.peer_tls);
         let config = Arc::new(
@@ -100,6 +104,7 @@ impl RaftNode {
             peers,
             own_member: Arc::new(options.member.clone()),
             log: observer,
+            state_writer,
             published,
             leadership: leadership.clone(),
             health,
@@ -304,6 +309,12 @@ impl RaftNode {
         rebuild::is_requested(&self.handle.health.dir)
     }
 
+    /// Whether other voters have this master's data too.
+    #[must_use]
+    pub fn is_replicated(&self) -> bool {
+        rebuild::is_possible(&self.handle.health.dir)
+    }
+
     /// Waits until it is proven that this master was removed from the cluster. Never completes if
     /// no other master answers. Memberships that this master applied before the first call do not
     /// count, except the latest.
@@ -319,10 +330,33 @@ impl RaftNode {
 
     /// Stops Raft while others still hold this handle.
     pub async fn stop(&self) {
-        self.stop.cancel();
+        self.stop_tasks();
         if let Err(error) = self.handle.raft.shutdown().await {
             tracing::warn!(%error, "Raft did not shut down cleanly");
         }
+    }
+
+    pub(crate) fn stop_tasks(&self) {
+        self.stop.cancel();
+    }
+
+    /// Waits until a restart would find at least the present state, without any other master.
+    ///
+    /// # Errors
+    /// If the state is not on disk in time.
+    pub async fn persist_state(&self) -> Result<(), ProposeError> {
+        let last = self.handle.published.applied.borrow().map_or(0, |last| last.index);
+        match tokio::time::timeout(PERSIST_TIMEOUT, self.handle.state_writer.wait_for(last)).await {
+            Ok(outcome) => outcome.map_err(|error| ProposeError::Stopped(error.to_string())),
+            Err(_) => {
+                Err(ProposeError::Unknown(format!("the state was not written within {PERSIST_TIMEOUT:?}")))
+            }
+        }
+    }
+
+    /// Calls the other masters over new connections from now on, as after a change of this one's certificate.
+    pub fn reconnect_peers(&self) {
+        self.handle.peers.channels.clear();
     }
 
     /// The gRPC services for the peer port.

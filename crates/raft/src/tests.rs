@@ -3,3 +3,4 @@
 pub(crate) mod cluster;
 pub(crate) mod damage;
 mod openraft_suite;
+pub(crate) mod simulation;

@@ -20,7 +20,13 @@ openraft::declare_raft_types!(
         Node = Member,
         Term = u64,
         LeaderId = LeaderId<u64, u64>,
+        AsyncRuntime = Runtime,
 );
+
+#[cfg(not(test))]
+type Runtime = openraft::impls::TokioRuntime;
+#[cfg(test)]
+type Runtime = crate::tests::simulation::runtime::TestRuntime;
 
 pub(crate) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
 pub(crate) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;

@@ -8,7 +8,6 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver as _;
-use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
@@ -24,6 +23,7 @@ use crate::node::membership::MembershipChange;
 use crate::node::raft_handle::RaftHandle;
 use crate::transport::channels::TrafficClass;
 use crate::types::Member;
+use crate::worker::run_blocking;
 
 pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 1000 });
 pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -136,7 +136,7 @@ impl RaftHandle {
                     is_news && rebuild::record_other_voters(&dir, has_other_voters).is_ok(),
                 )
             };
-            let Ok((usage, is_recorded)) = spawn_blocking(work).await else { return };
+            let Ok((usage, is_recorded)) = run_blocking(work).await else { return };
             self.health.knowledge().usage = (usage, object_bytes);
             if is_recorded {
                 recorded = Some(has_other_voters);
@@ -173,15 +173,13 @@ impl RaftHandle {
             Ok(Err(status)) if status.code() == Code::Unimplemented => MemberAnswer::EarlierRelease,
             _ => MemberAnswer::Silent,
         };
-        if answer == MemberAnswer::EarlierRelease {
-            self.peers.record_report(id);
-        }
         let earlier_releases = &mut self.health.knowledge().earlier_releases;
         if answer == MemberAnswer::EarlierRelease {
-            earlier_releases.insert(id)
+            self.peers.record_report(id);
+            earlier_releases.insert(id);
         } else {
-            earlier_releases.remove(&id)
-        };
+            earlier_releases.remove(&id);
+        }
         answer
     }
 

@@ -18,9 +18,14 @@ impl RaftHandle {
         if applied.is_none_or(|applied| leader_entry.index > applied.index || leader_entry <= applied) {
             return Ok(());
         }
-        let (handle, why) = (self.clone(), "it has applied entries that the leader does not have");
-        tokio::spawn(async move { handle.stop_for_rebuild(why).await });
+        let why = "it has applied entries that the leader does not have";
+        self.begin_stop_for_rebuild(why);
         Err(Status::unavailable(why))
+    }
+
+    fn begin_stop_for_rebuild(&self, why: &'static str) {
+        let handle = self.clone();
+        tokio::spawn(async move { handle.stop_for_rebuild(why).await });
     }
 
     /// Stops Raft, and marks the folder so that the next start sets its data aside.
@@ -50,6 +55,10 @@ impl RaftHandle {
         );
         if let Err(error) = rebuild::begin(&self.health.dir) {
             tracing::warn!(%error, "cannot record that this master rebuilds");
+        }
+        // A snapshot with memory brings a leader back in its old term, in which it would write entries twice.
+        if self.leadership.borrow().leading.is_some() {
+            self.begin_stop_for_rebuild("it was set back while it led");
         }
     }
 

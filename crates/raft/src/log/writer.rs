@@ -5,10 +5,11 @@
 //! write fails: it is unknown what is on disk after a failed sync.
 
 use std::io;
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::{Duration, Instant};
 
 use openraft::storage::IOFlushed;
@@ -19,6 +20,7 @@ use crate::log::positions::LogPositions;
 use crate::log::segments::SEGMENT_BYTES;
 use crate::log::wal::{BATCH_BYTES, WriteAheadLog, WriteError};
 use crate::types::{self, Entry, TypeConfig};
+use crate::worker::{Worker, WorkerThread};
 
 /// The log takes no new entries while this many bytes wait for the disk.
 const MAX_QUEUED_BYTES: usize = 64 << 20;
@@ -92,9 +94,19 @@ impl WriterStatus {
 /// The sending side of the writer thread. Dropping it ends the thread after the queue is written.
 pub(crate) struct LogWriter {
     /// Bounded by those who let entries in: they ask [`WriterStatus::congestion`].
-    queue: Option<mpsc::Sender<LogWrite>>,
-    thread: Option<JoinHandle<()>>,
+    queue: mpsc::Sender<LogWrite>,
     pub(crate) status: Arc<WriterStatus>,
+    // Dropped after the queue, whose end is that of the thread.
+    _thread: WorkerThread,
+}
+
+/// The state of the writer thread.
+pub(crate) struct BatchWriter {
+    wal: WriteAheadLog,
+    requests: mpsc::Receiver<LogWrite>,
+    status: Arc<WriterStatus>,
+    /// When the disk last refused a spare segment, unless the log has got all since.
+    refused_at: Option<Instant>,
 }
 
 impl LogWriter {
@@ -102,11 +114,8 @@ impl LogWriter {
         let (queue, requests) = mpsc::channel();
         let status = Arc::new(WriterStatus::default());
         status.durable_position.set(wal.positions().durable_position());
-        let shared = status.clone();
-        let thread = thread::Builder::new()
-            .name("xebec-log".to_owned())
-            .spawn(move || run(wal, &requests, &shared))?;
-        Ok(Self { queue: Some(queue), thread: Some(thread), status })
+        let writer = BatchWriter { wal, requests, status: status.clone(), refused_at: None };
+        Ok(Self { queue, status, _thread: WorkerThread::spawn(writer)? })
     }
 
     /// Queues a write.
@@ -115,8 +124,9 @@ impl LogWriter {
     /// If an earlier write failed, which ends the thread.
     pub(crate) fn write(&self, write: LogWrite) -> io::Result<()> {
         self.status.queued_bytes.fetch_add(write.bytes(), Ordering::Relaxed);
-        let queue = self.queue.as_ref().expect("taken only when dropped");
-        queue.send(write).map_err(|_| io::Error::other("the log writer has stopped after a failed write"))
+        self.queue
+            .send(write)
+            .map_err(|_| io::Error::other("the log writer has stopped after a failed write"))
     }
 
     /// Queues new positions, and waits until they are on disk.
@@ -133,11 +143,6 @@ impl LogWriter {
 impl Drop for LogWriter {
     fn drop(&mut self) {
         self.status.is_closing.store(true, Ordering::Relaxed);
-        drop(self.queue.take());
-        if let Some(thread) = self.thread.take() {
-            // A panic of the thread has been reported by the panic hook.
-            let _ = thread.join();
-        }
     }
 }
 
@@ -147,35 +152,41 @@ impl LogWrite {
     }
 }
 
-fn run(mut wal: WriteAheadLog, requests: &mpsc::Receiver<LogWrite>, status: &WriterStatus) {
-    let mut refused_at: Option<Instant> = None;
-    loop {
-        if refused_at.is_none_or(|time| time.elapsed() >= RETRY_INTERVAL) {
-            refused_at = (!wal.reserve_room()).then(Instant::now);
-        }
-        let has_all_room = refused_at.is_none();
-        status.is_short_of_room.store(!has_all_room, Ordering::Relaxed);
-        status.is_out_of_room.store(wal.room_bytes() < MIN_ROOM_BYTES, Ordering::Relaxed);
-        let mut writes =
-            match requests.recv_timeout(if has_all_room { Duration::MAX } else { RETRY_INTERVAL }) {
-                Ok(first) => vec![first],
-                Err(RecvTimeoutError::Timeout) => continue,
-                Err(RecvTimeoutError::Disconnected) => return,
-            };
+impl Worker for BatchWriter {
+    const NAME: &str = "xebec-log";
+
+    fn step(&mut self, may_wait: bool) -> ControlFlow<()> {
+        let patience = if self.reserve_room() { Duration::MAX } else { RETRY_INTERVAL };
+        let mut writes = match self.requests.recv_timeout(if may_wait { patience } else { Duration::ZERO }) {
+            Ok(first) => vec![first],
+            Err(RecvTimeoutError::Timeout) => return ControlFlow::Continue(()),
+            Err(RecvTimeoutError::Disconnected) => return ControlFlow::Break(()),
+        };
         let mut bytes = writes[0].bytes();
         while bytes < BATCH_BYTES
-            && let Ok(next) = requests.try_recv()
+            && let Ok(next) = self.requests.try_recv()
         {
             bytes += next.bytes();
             writes.push(next);
         }
-        let outcome = commit(&mut wal, &writes, status);
-        status.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        let outcome = commit(&mut self.wal, &writes, &self.status);
+        self.status.queued_bytes.fetch_sub(bytes, Ordering::Relaxed);
         writes.into_iter().for_each(|write| notify_listener(write.listener, &outcome));
-        if let Err(error) = outcome {
-            tracing::error!(%error, "failed to write the log; stopping Raft on this master");
-            return;
+        let Err(error) = outcome else { return ControlFlow::Continue(()) };
+        tracing::error!(%error, "failed to write the log; stopping Raft on this master");
+        ControlFlow::Break(())
+    }
+}
+
+impl BatchWriter {
+    /// Returns whether the log has all the space that it wants.
+    fn reserve_room(&mut self) -> bool {
+        if self.refused_at.is_none_or(|time| time.elapsed() >= RETRY_INTERVAL) {
+            self.refused_at = (!self.wal.reserve_room()).then(Instant::now);
         }
+        self.status.is_short_of_room.store(self.refused_at.is_some(), Ordering::Relaxed);
+        self.status.is_out_of_room.store(self.wal.room_bytes() < MIN_ROOM_BYTES, Ordering::Relaxed);
+        self.refused_at.is_none()
     }
 }
 

@@ -3,8 +3,9 @@
 //! It is a record in the state. It rises only when a feature needs it and every member supports it, and
 //! it never falls. Members are asked each time, because a stored answer would outlive a downgrade.
 //!
-//! Level 2 changes only a master's own folder, so an older master that joins during the rise is safe. A
-//! level that changes replicated data must also raise the format of that data, which stops such a master.
+//! An older master may join during the rise. Level 2 changes only a master's own folder, and a rotation of keys waits
+//! for every member, so that is safe. A level that changes how entries are applied must also raise their format, which
+//! stops such a master.
 
 use std::fmt;
 use std::time::Duration;
@@ -53,8 +54,10 @@ impl FeatureLevel {
     pub const INITIAL: Self = Self(1);
     /// Data folders may be encrypted.
     pub const ENCRYPTION: Self = Self(2);
+    /// No master goes back to release 0.2.0, and the cluster's keys may be rotated.
+    pub const KEY_ROTATION: Self = Self(3);
     /// The newest level of this binary.
-    pub const SUPPORTED: Self = Self::ENCRYPTION;
+    pub const SUPPORTED: Self = Self::KEY_ROTATION;
 
     /// The level of a cluster. An unreadable record counts as newer than any binary.
     #[must_use]

@@ -72,19 +72,23 @@ fn last_needless_entry(handle: &RaftHandle, progress: &mut ReplicationProgress) 
 }
 
 impl RaftHandle {
-    /// Purges the log up to an entry that is applied, or as far as the state is written within a moment.
+    /// Purges the log up to an entry that is applied, if the state is written that far within a moment.
     pub(crate) async fn purge_log(&self, last: u64) -> Result<(), Fatal<TypeConfig>> {
         let covers = |snapshot: Option<LogId>| snapshot.is_some_and(|id| id.index >= last);
         let mut metrics = self.raft.metrics();
         if !covers(metrics.borrow_watched().snapshot) {
             self.raft.trigger().snapshot().await?;
-            let written = async {
-                while !covers(metrics.borrow_watched().snapshot) && metrics.changed().await.is_ok() {}
-            };
-            // A large state takes longer. The next round purges then.
-            let _ = timeout(CHECK_INTERVAL, written).await;
         }
-        self.raft.trigger().purge_log(last).await
+        let written = async {
+            while !covers(metrics.borrow_watched().snapshot) && metrics.changed().await.is_ok() {}
+            // After a start, openraft takes what it has applied again for a snapshot, although that is not written yet.
+            self.state_writer.wait_for(last).await
+        };
+        match timeout(CHECK_INTERVAL, written).await {
+            Ok(Ok(())) => self.raft.trigger().purge_log(last).await,
+            // A large state takes longer. The next round purges then.
+            Ok(Err(_)) | Err(_) => Ok(()),
+        }
     }
 }
 

@@ -15,7 +15,6 @@ use openraft::raft::ClientWriteResponse;
 use openraft::{Raft, ReadPolicy};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::peer_client::PeerClient;
@@ -25,7 +24,8 @@ use crate::health::monitor::HealthMonitor;
 use crate::log::store::LogObserver;
 use crate::node::leadership::{Leadership, has_lost_quorum};
 use crate::state::machine::{PublishedState, StateMachine};
-use crate::transport::channels::TrafficClass;
+use crate::state::store::StateObserver;
+use crate::transport::channels::{Channel, TrafficClass};
 use crate::transport::network::{MAX_MESSAGE_BYTES, PeerNetwork};
 use crate::types::{Command, Member, TypeConfig};
 
@@ -90,6 +90,7 @@ pub(crate) struct RaftHandle {
     /// The name and addresses that this master runs with.
     pub(crate) own_member: Arc<Member>,
     pub(crate) log: LogObserver,
+    pub(crate) state_writer: StateObserver,
     pub(crate) published: Arc<PublishedState>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) health: Arc<HealthMonitor>,

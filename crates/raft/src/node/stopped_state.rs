@@ -8,7 +8,8 @@ use xebec_state::{State, Transaction};
 
 use crate::disk::database::{DatabaseError, catch_sled_panic, lock_folder};
 use crate::disk::record_cipher::RecordCipher;
-use crate::disk::{derived_files, generation};
+use crate::disk::{derived_files, generation, rebuild};
+use crate::encryption::load_cipher;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
 use crate::state::database::StateDatabase;
@@ -45,7 +46,25 @@ pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Resu
     Ok(state)
 }
 
-/// The state as it was last written, for a master whose log is lost. It lacks the writes of about the last second.
+/// The Raft id under which the state knows master `name`, and that state, for a folder that has lost its identity.
+/// `None` unless other voters have the data too. Nothing proves that the log is that of this id, so the master gives
+/// up its vote until it has caught up.
+pub async fn reclaim_raft_id(
+    dir: &Path,
+    name: &str,
+    encryption_config: Option<&Path>,
+) -> Option<(u64, State)> {
+    if !rebuild::is_possible(dir) {
+        return None;
+    }
+    let cipher = load_cipher(dir, encryption_config).await.ok()?;
+    let OpenStores { log: _lock, applied, .. } = OpenStores::open(dir, name, &cipher, true).ok()?;
+    let (raft_id, _) = applied.membership.membership().nodes().find(|(_, member)| member.name == name)?;
+    rebuild::begin(dir).ok()?;
+    Some((*raft_id, applied.state))
+}
+
+/// The state as it was last written, for a master whose log is lost. It lacks the writes of the last five seconds.
 ///
 /// # Errors
 /// [`StartError`], as for a start of master `name`.

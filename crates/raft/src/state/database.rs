@@ -40,6 +40,8 @@ const MIN_RESERVE_BYTES: u64 = 4 << 20;
 const BYTES_PER_INDEX_BYTE: u64 = 64;
 /// The space that is reserved for the growth of sled's file, so that heartbeats and deletions go on.
 const GROWTH_BYTES: u64 = 24 << 20;
+/// How many chunks a new database gets at a time.
+const CHUNKS_PER_RUN: usize = 512;
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct StateRecord {
@@ -164,9 +166,13 @@ fn write_whole(
     let db = database::open(path)?;
     let (tree, mut events) = (db.open_tree(TREE)?, EventStore::default());
     // A batch would hold a second copy of the state in memory.
-    for (chunk, record) in applied.state.objects().flat_map(|(key, entry)| object_chunks(cipher, &key, entry))
-    {
-        tree.insert(chunk, record)?;
+    let mut chunks =
+        applied.state.objects().flat_map(|(key, entry)| object_chunks(cipher, &key, entry)).peekable();
+    while chunks.peek().is_some() {
+        // sled writes a page again whenever it splits it. With the keys first, it splits pages that are still empty.
+        let run: Vec<_> = chunks.by_ref().take(CHUNKS_PER_RUN).collect();
+        run.iter().try_for_each(|(key, _)| tree.insert(key, &[]).map(drop))?;
+        run.into_iter().try_for_each(|(key, record)| tree.insert(key, record).map(drop))?;
     }
     finish_batch(&tree, cipher, &mut events, Batch::default(), applied, durable_position)?;
     database::sync(&db, path)?;

@@ -8,10 +8,10 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
@@ -23,10 +23,11 @@ use crate::disk::space;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::database::StateDatabase;
 use crate::types::{LogId, StoredMembership};
+use crate::worker::{Worker, WorkerThread};
 
-/// The interval between two writes, unless a caller waits for one. It limits how much a restart
-/// replays.
-const WRITE_INTERVAL: Duration = Duration::from_millis(500);
+/// The interval between two writes, unless a caller waits for one. An object that changes often is written only
+/// once in this time, and a restart replays as much of the log.
+const WRITE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 500 } else { 5000 });
 /// The least pause between two new databases, except for a snapshot.
 const REWRITE_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 /// A database may exceed its expected size by this many bytes.
@@ -50,7 +51,17 @@ pub(crate) struct LoadedState {
 /// Writes states in the background.
 pub(crate) struct StateStore {
     shared: Arc<WriterShared>,
-    thread: Option<JoinHandle<()>>,
+    _thread: WorkerThread,
+}
+
+/// Waits for the writer without keeping the database open.
+#[derive(Clone)]
+pub(crate) struct StateObserver(Arc<WriterShared>);
+
+/// Takes pending states from the queue, and reports what `write` has made of them.
+struct QueueReader<F> {
+    shared: Arc<WriterShared>,
+    write: F,
 }
 
 struct WriterShared {
@@ -62,8 +73,8 @@ struct WriterShared {
 
 /// The next state to write. A newer state replaces it, and the sets of changed keys are merged.
 #[derive(Default)]
-struct PendingState {
-    next: Option<AppliedState>,
+pub(crate) struct PendingState {
+    pub(crate) next: Option<AppliedState>,
     dirty: BTreeSet<Key>,
     /// `next` does not derive from the state before it, as after a snapshot was installed.
     is_unrelated: bool,
@@ -97,6 +108,10 @@ impl StateStore {
         cipher: RecordCipher,
         durable_position: SharedDurablePosition,
     ) -> Result<(Self, LoadedState), DatabaseError> {
+        #[cfg(test)]
+        if crate::tests::simulation::system_calls::is_simulated() {
+            return Ok(crate::tests::simulation::state_disk::open(path, durable_position));
+        }
         let (mut database, loaded) = StateDatabase::open(path, cipher.clone())?;
         database.reserve_room();
         let (path, applied, database) = (path.to_owned(), loaded.applied.clone(), Some(database));
@@ -117,7 +132,7 @@ impl StateStore {
     }
 
     /// Starts the thread. `write` returns the last entry of what it has written, if it could.
-    fn start(
+    pub(crate) fn start(
         last: Option<LogId>,
         write: impl FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static,
     ) -> io::Result<Self> {
@@ -127,11 +142,7 @@ impl StateStore {
             changed: Condvar::new(),
             written: watch::Sender::new(Ok(last)),
         });
-        let for_thread = shared.clone();
-        let thread = std::thread::Builder::new()
-            .name("xebec-state".to_owned())
-            .spawn(move || run(&for_thread, write))?;
-        Ok(Self { shared, thread: Some(thread) })
+        Ok(Self { _thread: WorkerThread::spawn(QueueReader { shared: shared.clone(), write })?, shared })
     }
 
     /// Queues a state, with the keys that changed since the previous one.
@@ -157,15 +168,33 @@ impl StateStore {
     /// # Errors
     /// If a write failed.
     pub(crate) async fn wait_written(&self) -> io::Result<()> {
-        let target = {
-            let mut pending = self.shared.lock();
-            pending.is_awaited = pending.next.is_some();
-            pending.queued
+        let queued = self.shared.lock().queued;
+        let Some(last) = queued else { return Ok(()) };
+        self.observer().wait_for(last.index).await
+    }
+
+    pub(crate) fn observer(&self) -> StateObserver {
+        StateObserver(self.shared.clone())
+    }
+}
+
+impl StateObserver {
+    /// Hurries the writer, and waits until the state on disk has this entry.
+    ///
+    /// # Errors
+    /// If a write failed.
+    pub(crate) async fn wait_for(&self, index: u64) -> io::Result<()> {
+        let is_decided = |written: &Result<Option<LogId>, String>| {
+            !written.as_ref().is_ok_and(|last| last.is_none_or(|last| last.index < index))
         };
-        self.shared.changed.notify_all();
-        let mut written = self.shared.written.subscribe();
-        let outcome = written.wait_for(|written| !written.as_ref().is_ok_and(|last| *last < target)).await;
-        outcome.expect("this store owns the sender").clone().map(drop).map_err(io::Error::other)
+        let mut written = self.0.written.subscribe();
+        if !is_decided(&written.borrow()) {
+            let mut pending = self.0.lock();
+            pending.is_awaited = pending.next.is_some();
+            self.0.changed.notify_all();
+        }
+        let outcome = written.wait_for(is_decided).await;
+        outcome.expect("this observer shares the sender").clone().map(drop).map_err(io::Error::other)
     }
 }
 
@@ -173,22 +202,19 @@ impl Drop for StateStore {
     fn drop(&mut self) {
         self.shared.lock().is_closing = true;
         self.shared.changed.notify_all();
-        if let Some(thread) = self.thread.take() {
-            // A panic of the thread has been reported by the panic hook.
-            let _ = thread.join();
-        }
     }
 }
 
 impl WriterShared {
     /// The next work. Waits for [`WRITE_INTERVAL`] unless a caller waits, because every write delays the log on
     /// the same disk. Returns without a state after [`REWRITE_INTERVAL`].
-    fn next(&self) -> PendingState {
+    fn next(&self, may_wait: bool) -> PendingState {
         let (mut pending, started) = (self.lock(), Instant::now());
         loop {
             let interval = if pending.next.is_some() { WRITE_INTERVAL } else { REWRITE_INTERVAL };
             let left = interval.saturating_sub(started.elapsed());
-            if left.is_zero() || pending.is_closing || pending.is_unrelated || pending.is_awaited {
+            let is_urgent = pending.is_closing || pending.is_unrelated || pending.is_awaited;
+            if left.is_zero() || is_urgent || !may_wait {
                 let rest = PendingState { queued: pending.queued, ..PendingState::default() };
                 return std::mem::replace(&mut pending, rest);
             }
@@ -201,9 +227,12 @@ impl WriterShared {
     }
 }
 
-fn run(shared: &WriterShared, mut write: impl FnMut(PendingState) -> io::Result<Option<LogId>>) {
-    loop {
-        let pending = shared.next();
+impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> Worker for QueueReader<F> {
+    const NAME: &str = "xebec-state";
+
+    fn step(&mut self, may_wait: bool) -> ControlFlow<()> {
+        let Self { shared, write } = self;
+        let pending = shared.next(may_wait);
         let is_closing = pending.is_closing;
         // sled panics on inconsistent files, and on some failed writes.
         let outcome = catch_unwind(AssertUnwindSafe(|| write(pending))).unwrap_or_else(|panic| {
@@ -220,12 +249,11 @@ fn run(shared: &WriterShared, mut write: impl FnMut(PendingState) -> io::Result<
             }
             Err(error) => {
                 tracing::error!(%error, "failed to write the state; no further snapshots are possible");
-                return shared.written.send_modify(|written| *written = Err(error.to_string()));
+                shared.written.send_modify(|written| *written = Err(error.to_string()));
+                return ControlFlow::Break(());
             }
         }
-        if is_closing {
-            return;
-        }
+        if is_closing { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
     }
 }
 

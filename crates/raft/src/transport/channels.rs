@@ -7,8 +7,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tonic::transport::{Channel, Endpoint, Error};
+#[cfg(not(test))]
+pub(crate) use tonic::transport::Channel;
+use tonic::transport::{Endpoint, Error};
 use xebec_rpc::tls::Connector;
+
+#[cfg(test)]
+pub(crate) use crate::tests::simulation::network::Channel;
 
 /// The number of cached channels. Only addresses that masters have left can fill the cache.
 const MAX_CHANNELS: usize = 256;
@@ -37,19 +42,44 @@ impl TrafficClass {
 pub(crate) struct PeerChannels {
     /// `None` only in tests, on loopback.
     tls: Option<Connector>,
-    channels: Arc<Mutex<BTreeMap<(String, TrafficClass), Channel>>>,
+    channels: Arc<Mutex<BTreeMap<(String, TrafficClass), tonic::transport::Channel>>>,
+    #[cfg(test)]
+    simulated_host: Option<Arc<crate::tests::simulation::host::Host>>,
 }
 
 impl PeerChannels {
     pub(crate) fn new(tls: Option<Connector>) -> Self {
-        Self { tls, channels: Arc::default() }
+        Self {
+            tls,
+            channels: Arc::default(),
+            #[cfg(test)]
+            simulated_host: crate::tests::simulation::host::current(),
+        }
     }
 
     /// A channel that connects on first use, and reconnects when the connection breaks.
     ///
     /// # Errors
     /// If the address is invalid.
+    #[cfg_attr(not(test), expect(clippy::useless_conversion, reason = "tests have a channel of their own"))]
     pub(crate) fn get(&self, address: &str, traffic: TrafficClass) -> Result<Channel, Error> {
+        #[cfg(test)]
+        if let Some(host) = &self.simulated_host {
+            return Ok(Channel::simulated(host.clone(), address));
+        }
+        self.get_or_connect(address, traffic).map(Channel::from)
+    }
+
+    /// Makes later calls use new connections. Running calls keep theirs.
+    pub(crate) fn clear(&self) {
+        self.channels.lock().expect("lock is not poisoned").clear();
+    }
+
+    fn get_or_connect(
+        &self,
+        address: &str,
+        traffic: TrafficClass,
+    ) -> Result<tonic::transport::Channel, Error> {
         let mut channels = self.channels.lock().expect("lock is not poisoned");
         let key = (address.to_owned(), traffic);
         if let Some(channel) = channels.get(&key) {
@@ -63,7 +93,7 @@ impl PeerChannels {
         Ok(channel)
     }
 
-    fn connect(&self, address: &str, traffic: TrafficClass) -> Result<Channel, Error> {
+    fn connect(&self, address: &str, traffic: TrafficClass) -> Result<tonic::transport::Channel, Error> {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))?
             .connect_timeout(Duration::from_millis(500))
             .tcp_nodelay(true)

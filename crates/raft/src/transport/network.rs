@@ -15,7 +15,6 @@ use openraft::raft::{
 use openraft::{OptionalSend, type_config::alias::SnapshotOf};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::raft_client::RaftClient;
@@ -25,7 +24,7 @@ use crate::node::removal::{MembershipObservation, RemovalEvidence};
 use crate::state::machine::SnapshotState;
 use crate::transport::address_book::AddressBook;
 use crate::transport::append_deadline::UnansweredAppends;
-use crate::transport::channels::{PeerChannels, TrafficClass};
+use crate::transport::channels::{Channel, PeerChannels, TrafficClass};
 use crate::transport::snapshot_receiver::SnapshotReceiver;
 use crate::transport::snapshot_sender::SnapshotTransfers;
 use crate::types::{self, Member, TypeConfig, Vote};

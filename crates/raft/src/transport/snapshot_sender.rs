@@ -10,12 +10,13 @@ use std::time::Duration;
 use futures::{StreamExt as _, stream};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1;
 use xebec_rpc::raft::v1::raft_client::RaftClient;
 use xebec_rpc::raft::v1::snapshot_chunk::Part;
 use xebec_state::State;
+
+use crate::transport::channels::Channel;
 
 /// The size of a part, in bytes.
 const PART_BYTES: usize = 1 << 20;

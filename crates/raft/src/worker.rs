@@ -1,0 +1,51 @@
+//! The threads that wait for the disk. The simulation takes their steps itself, so nothing else here starts a thread.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::thread::{self, JoinHandle};
+
+use tokio::task::JoinError;
+
+/// Work that is queued by other threads.
+pub(crate) trait Worker: Send + 'static {
+    /// The name of its thread.
+    const NAME: &str;
+
+    /// Does the next piece of work, and breaks after the last one. Without `may_wait`, it does not wait for work.
+    fn step(&mut self, may_wait: bool) -> ControlFlow<()>;
+}
+
+/// The thread of a [`Worker`]. Dropping this waits for its end.
+pub(crate) struct WorkerThread(Option<JoinHandle<()>>);
+
+impl WorkerThread {
+    pub(crate) fn spawn<W: Worker>(mut worker: W) -> io::Result<Self> {
+        #[cfg(test)]
+        if let Some(host) = crate::tests::simulation::host::current() {
+            host.adopt(worker);
+            return Ok(Self(None));
+        }
+        let run = move || while worker.step(true).is_continue() {};
+        Ok(Self(Some(thread::Builder::new().name(W::NAME.to_owned()).spawn(run)?)))
+    }
+}
+
+impl Drop for WorkerThread {
+    fn drop(&mut self) {
+        if let Some(thread) = self.0.take() {
+            // A panic of the thread has been reported by the panic hook.
+            let _ = thread.join();
+        }
+    }
+}
+
+/// Runs one piece of work on a thread that may block.
+pub(crate) async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, JoinError> {
+    #[cfg(test)]
+    if crate::tests::simulation::system_calls::is_simulated() {
+        return Ok(work());
+    }
+    tokio::task::spawn_blocking(work).await
+}
