@@ -61,7 +61,12 @@ groups:
         annotations:
           summary: "Nobody has taken a backup for two days."
       - alert: XebecCAExpires
-        expr: min by (job) (xebec_ca_expiration_timestamp_seconds) - time() < 90 * 86400
+        expr: min by (job) (xebec_certificate_expiration_timestamp_seconds{certificate=~"ca|server-ca"}) - time() < 90 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The cluster's CA expires within 90 days."
+          summary: "The cluster's CA expires within 90 days. Run `xebec rotate-keys`."
+      - alert: XebecCertificateExpires
+        expr: xebec_certificate_expiration_timestamp_seconds{certificate!~"ca|server-ca"} - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.certificate }} of master {{ $labels.instance }} expires within 14 days."

@@ -55,7 +55,7 @@ pub(crate) fn parse_command(line: &str) -> Command {
 }
 
 /// A child process that is killed when dropped, so that a failed test does not leave it running.
-pub(crate) struct KillOnDrop(pub(crate) std::process::Child);
+pub struct KillOnDrop(pub std::process::Child);
 
 impl Drop for KillOnDrop {
     fn drop(&mut self) {

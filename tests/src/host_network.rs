@@ -77,7 +77,11 @@ impl HostNetwork {
         }
     }
 
-    fn drop_from(&self, receiver: u8, sender: u8) {
+    /// Silently drops the packets of one direction.
+    ///
+    /// # Panics
+    /// If nft fails.
+    pub fn drop_from(&self, receiver: u8, sender: u8) {
         let nft = format!("ip netns exec {} nft", self.namespace(receiver));
         run_command_line(&format!("{nft} add table ip partition"));
         run_command_line(&format!(

@@ -1,7 +1,8 @@
-//! One or three masters without nodes, in a temporary directory. They listen on unique loopback
+//! Masters without nodes, in a temporary directory. They listen on unique loopback
 //! addresses, or each on a host of a [`HostNetwork`].
 
 use std::fs::{self, File};
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -19,12 +20,14 @@ use crate::kubectl::Kubectl;
 use crate::machine_lock::MachineLock;
 use crate::permissions::write_private;
 use crate::programs;
+use crate::small_disk::SmallDisk;
 use crate::suite::SharedCluster;
 use crate::waiting::eventually;
 use crate::xctl::Xctl;
 
 /// How long a master may take to respond, to become a voter or to exit.
 const TIMEOUT: Duration = Duration::from_secs(20);
+const DISK_MIB: u32 = 400;
 
 /// Running masters. Dropping this kills them.
 pub struct Masters {
@@ -39,6 +42,8 @@ struct MasterProcess {
     name: String,
     address: String,
     child: Option<Child>,
+    program: PathBuf,
+    disk: Option<SmallDisk>,
 }
 
 impl Masters {
@@ -79,20 +84,43 @@ impl Masters {
         Some(Self::boot(machine_lock, 3, Some(HostNetwork::new(3)?), ""))
     }
 
+    /// Masters that run `program`, each on a host and a disk of its own. Without root, skips the test and
+    /// returns `None`.
+    ///
+    /// # Panics
+    /// With their logs, if they do not come up.
+    #[must_use]
+    pub fn on_hosts_with_disks(count: u8, program: &Path) -> Option<Self> {
+        let mut cluster = Self::plan(MachineLock::shared(), count, Some(HostNetwork::new(count)?));
+        for master in &mut cluster.masters {
+            (master.program, master.disk) = (program.to_owned(), Some(SmallDisk::mount(DISK_MIB)));
+        }
+        Some(cluster.add_all(""))
+    }
+
     fn boot(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>, settings: &str) -> Self {
+        Self::plan(machine_lock, count, hosts).add_all(settings)
+    }
+
+    fn plan(machine_lock: MachineLock, count: u8, hosts: Option<HostNetwork>) -> Self {
         let dir = tempfile::tempdir().expect("the directory is created");
         let loopback = unique_loopback_addresses();
         let master = |number| MasterProcess {
             name: format!("m{number}"),
             address: hosts.as_ref().map_or_else(|| loopback(number), |hosts| hosts.address(number)),
             child: None,
+            program: programs::xebec(),
+            disk: None,
         };
         let masters = (1..=count).map(master).collect();
-        let mut cluster = Self { masters, hosts, dir, _machine_lock: machine_lock };
-        for index in 0..cluster.masters.len() {
-            cluster.add_master(index, if index == 0 { settings } else { "" });
+        Self { masters, hosts, dir, _machine_lock: machine_lock }
+    }
+
+    fn add_all(mut self, settings: &str) -> Self {
+        for index in 0..self.masters.len() {
+            self.add_master(index, if index == 0 { settings } else { "" });
         }
-        cluster
+        self
     }
 
     /// Starts a master for the first time. The first one bootstraps the cluster, and the others join it.
@@ -102,9 +130,7 @@ impl Masters {
         fs::write(self.master_dir(&name).join("master.toml"), self.config(index) + settings)
             .expect("the file is written");
         if index > 0 {
-            let token =
-                self.xctl().run(&["token", "create", "--master", "--ttl", "10m"]).expect("a token is issued");
-            write_private(&self.master_dir(&name).join("token"), &token);
+            self.write_token(&name);
         }
         self.start(&name);
         self.eventually(&format!("{name} to become a voter"), || {
@@ -112,6 +138,28 @@ impl Masters {
             ensure!(voters(&status).contains(&name), "the voters are {:?}", voters(&status));
             Ok(())
         });
+    }
+
+    fn write_token(&self, name: &str) {
+        let token =
+            self.eventually("a token", || self.xctl().run(&["token", "create", "--master", "--ttl", "10m"]));
+        write_private(&self.master_dir(name).join("token"), &token);
+    }
+
+    /// Starts a removed master with an empty folder and a new token.
+    ///
+    /// # Panics
+    /// If it runs.
+    pub fn rejoin(&mut self, name: &str) {
+        fs::remove_dir_all(self.data_dir(name)).expect("the folder is removed");
+        self.write_token(name);
+        self.start(name);
+    }
+
+    /// The binary of a master's next start.
+    pub fn set_program(&mut self, name: &str, program: PathBuf) {
+        let index = self.index(name);
+        self.masters[index].program = program;
     }
 
     fn config(&self, index: usize) -> String {
@@ -122,7 +170,7 @@ impl Masters {
         let mut text = format!(
             "name = {name:?}\ndata_dir = {:?}\nclient_address = \"{address}:6443\"\n\
              peer_address = \"{address}:6444\"\njoin = {join:?}\ntoken_file = {:?}\n",
-            dir.join("data"),
+            self.data_dir(name),
             dir.join("token"),
         );
         if index == 0 {
@@ -169,9 +217,10 @@ impl Masters {
     pub fn start(&mut self, name: &str) {
         let log = File::options().create(true).append(true).open(self.master_dir(name).join("log"));
         let log = log.expect("the log is available");
+        let program = &self.masters[self.index(name)].program;
         let mut command = match &self.hosts {
-            Some(hosts) => hosts.command(self.index(name), &programs::xebec()),
-            None => Command::new(programs::xebec()),
+            Some(hosts) => hosts.command(self.index(name), program),
+            None => Command::new(program),
         };
         command.args(["master", "--config"]).arg(self.master_dir(name).join("master.toml"));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
@@ -189,6 +238,15 @@ impl Masters {
         let mut child = self.masters[index].child.take().expect("the master runs");
         child.kill().expect("the process is killed");
         child.wait().expect("the process exits");
+    }
+
+    /// Stops a master with SIGTERM, and waits for its end.
+    ///
+    /// # Panics
+    /// If it is not running, or fails.
+    pub fn terminate(&mut self, name: &str) {
+        self.signal(name, Signal::SIGTERM);
+        assert!(self.wait_for_exit(name).success(), "{}", self.log(name));
     }
 
     /// Suspends a master with SIGSTOP until [`Masters::thaw`]. Its connections stay open.
@@ -230,6 +288,18 @@ impl Masters {
     #[must_use]
     pub fn xctl(&self) -> Xctl {
         Xctl::new(&self.kubeconfig())
+    }
+
+    /// A command of `xebec` with a master's configuration. It runs in [`Masters::dir`].
+    #[must_use]
+    pub fn command(&self, name: &str, words: &[&str]) -> Command {
+        let mut command = Command::new(programs::xebec());
+        command
+            .args(words)
+            .arg("--config")
+            .arg(self.master_dir(name).join("master.toml"))
+            .current_dir(self.dir());
+        command
     }
 
     /// Returns kubectl with the admin kubeconfig.
@@ -326,6 +396,28 @@ impl Masters {
         self.dir.path().join(name)
     }
 
+    /// A master's `data_dir`.
+    #[must_use]
+    pub fn data_dir(&self, name: &str) -> PathBuf {
+        let disk = self.masters[self.index(name)].disk.as_ref();
+        disk.map_or_else(|| self.master_dir(name), |disk| disk.path().to_owned()).join("data")
+    }
+
+    /// A master's own disk.
+    ///
+    /// # Panics
+    /// If it has none.
+    #[must_use]
+    pub fn disk(&self, name: &str) -> &SmallDisk {
+        self.masters[self.index(name)].disk.as_ref().expect("this master has a disk")
+    }
+
+    /// The number of a master's host.
+    #[must_use]
+    pub fn number(&self, name: &str) -> u8 {
+        self.index(name) as u8 + 1
+    }
+
     /// Returns a master's log.
     #[must_use]
     pub fn log(&self, name: &str) -> String {
@@ -353,10 +445,23 @@ impl Masters {
 
     /// Like [`eventually`], but prints every master's log on a timeout.
     pub fn eventually<T>(&self, description: &str, probe: impl FnMut() -> Result<T>) -> T {
+        let _guard = LogsOnPanic(self);
+        eventually(description, TIMEOUT, probe)
+    }
+
+    /// Like [`Masters::eventually`], and meanwhile starts masters again that exit.
+    pub fn supervise_until(&mut self, description: &str, mut probe: impl FnMut() -> Result<()>) {
         let guard = LogsOnPanic(self);
-        let value = eventually(description, TIMEOUT, probe);
-        std::mem::forget(guard);
-        value
+        eventually(description, 2 * TIMEOUT, || {
+            for index in 0..guard.0.masters.len() {
+                let MasterProcess { name, child, .. } = &mut guard.0.masters[index];
+                if child.take_if(|child| !matches!(child.try_wait(), Ok(None))).is_some() {
+                    let name = name.clone();
+                    guard.0.start(&name);
+                }
+            }
+            probe()
+        });
     }
 
     /// Returns the index of a master in `masters`.
@@ -383,12 +488,14 @@ impl Drop for Masters {
 }
 
 /// Shows the logs when a wait ends in a panic.
-struct LogsOnPanic<'a>(&'a Masters);
+struct LogsOnPanic<M: Deref<Target = Masters>>(M);
 
-impl Drop for LogsOnPanic<'_> {
+impl<M: Deref<Target = Masters>> Drop for LogsOnPanic<M> {
     #[allow(clippy::print_stderr, reason = "a timeout prints the masters' logs")]
     fn drop(&mut self) {
-        eprint!("{}", self.0.logs());
+        if std::thread::panicking() {
+            eprint!("{}", self.0.logs());
+        }
     }
 }
 

@@ -6,7 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use xebec_tests::child_process::expect_failure;
+use xebec_tests::child_process::{expect_failure, expect_success};
+use xebec_tests::folder_content::read_files;
 use xebec_tests::masters::{Masters, voters};
 use xebec_tests::permissions::write_private;
 use xebec_tests::programs;
@@ -69,23 +70,6 @@ impl RecordingWriter {
 
 fn copy_folder(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-a").args([from, to]).status().expect("cp runs").success());
-}
-
-/// A command of `xebec` for one master.
-fn xebec(masters: &Masters, name: &str, words: &[&str]) -> Command {
-    let mut command = Command::new(programs::xebec());
-    command
-        .args(words)
-        .arg("--config")
-        .arg(masters.master_dir(name).join("master.toml"))
-        .current_dir(masters.dir());
-    command
-}
-
-fn expect_success(command: &mut Command) -> String {
-    let output = command.output().expect("the command runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 /// Waits until `xctl why cluster` has this text.
@@ -155,7 +139,8 @@ fn quota_refuses_growth_until_objects_are_deleted() {
         .split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_')
         .filter(|word| word.starts_with("xebec_"))
     {
-        assert!(metrics.contains(&format!("\n{name} ")), "an alert uses {name}, which no master serves");
+        let is_served = [' ', '{'].iter().any(|end| metrics.contains(&format!("\n{name}{end}")));
+        assert!(is_served, "an alert uses {name}, which no master serves");
     }
 }
 
@@ -192,10 +177,10 @@ fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
 fn last_master_goes_on_alone() {
     let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
     writer.write(&masters);
-    assert!(expect_failure(&mut xebec(&masters, "m3", &["recover"])).contains("locked by another process"));
+    assert!(expect_failure(&mut masters.command("m3", &["recover"])).contains("locked by another process"));
     masters.kill("m3");
     assert!(
-        expect_failure(&mut xebec(&masters, "m3", &["recover"]))
+        expect_failure(&mut masters.command("m3", &["recover"]))
             .contains("a master of this cluster answers at")
     );
     masters.start("m3");
@@ -204,7 +189,7 @@ fn last_master_goes_on_alone() {
     ["m2", "m3"].iter().for_each(|name| masters.kill(name));
 
     write_private(&masters.dir().join("passphrase"), "three masts");
-    expect_success(&mut xebec(&masters, "m3", &["backup", "saved", "--passphrase-file", "passphrase"]));
+    expect_success(&mut masters.command("m3", &["backup", "saved", "--passphrase-file", "passphrase"]));
     let mut restore = Command::new(programs::xebec());
     restore.args([
         "ctl",
@@ -217,7 +202,7 @@ fn last_master_goes_on_alone() {
         "restored",
     ]);
     let restored = expect_success(restore.current_dir(masters.dir()));
-    let recovered = expect_success(&mut xebec(&masters, "m3", &["recover"]));
+    let recovered = expect_success(&mut masters.command("m3", &["recover"]));
     let objects = restored.split(' ').nth(1).expect("a count");
     assert!(recovered.starts_with(&format!("master m3 keeps {objects} objects")), "{restored}{recovered}");
     masters.start("m3");
@@ -231,13 +216,33 @@ fn master_converts_its_folder_back_and_forth() {
     let (mut masters, mut writer) = (Masters::one(), RecordingWriter::default());
     let has_sled_log = |masters: &Masters| masters.master_dir("m1").join("data/log/db").exists();
     writer.write(&masters);
-    assert!(expect_failure(&mut xebec(&masters, "m1", &["downgrade"])).contains("locked by another process"));
+    assert!(expect_failure(&mut masters.command("m1", &["downgrade"])).contains("locked by another process"));
     masters.kill("m1");
-    expect_success(&mut xebec(&masters, "m1", &["downgrade"]));
+    expect_success(&mut masters.command("m1", &["downgrade"]));
     assert!(has_sled_log(&masters));
     masters.start("m1");
     writer.assert_healthy(&masters);
     assert!(!has_sled_log(&masters));
+    masters.xctl().run(&["cluster", "finish-upgrade"]).expect("every master is new");
+    masters.kill("m1");
+    assert!(expect_failure(&mut masters.command("m1", &["downgrade"])).contains("finished"));
+}
+
+#[test]
+fn small_files_heal_from_the_others() {
+    let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
+    for file in ["meta.json", "sealing.key", "ca.crt"] {
+        let files = read_files(&masters.data_dir("m2"));
+        let (path, content) = files.iter().find(|(path, _)| path.ends_with(file)).expect(file);
+        for damaged in [Some(&content[..content.len() / 2]), None] {
+            masters.kill("m2");
+            damaged.map_or_else(|| fs::remove_file(path), |half| fs::write(path, half)).expect("damaged");
+            masters.start("m2");
+            writer.write(&masters);
+            writer.assert_healthy(&masters);
+            assert_eq!(fs::read(path).expect(file), *content, "{file}");
+        }
+    }
 }
 
 #[test]

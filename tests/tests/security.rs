@@ -235,7 +235,7 @@ fn running_master_issues_a_new_admin_kubeconfig() {
     }
     masters.kill("m1");
     let stderr = expect_failure(&mut kubeconfig_command());
-    assert!(stderr.contains("error: the master m1 issued no certificate at peer_address = "), "{stderr}");
+    assert!(stderr.contains("error: the master m1 does not answer at peer_address = "), "{stderr}");
     assert!(stderr.contains(": check that it is running on this host"), "{stderr}");
     assert_eq!(fs::read_to_string(&next).expect("the file exists"), text);
 }

@@ -42,8 +42,11 @@ pub async fn run_hollow(
     let node = node_service(&config, &runtime, &clock, &stop);
     let tunnels =
         TunnelServer { node, stats: StatsService { runtime, metrics }, csi: CsiRelayService(Arc::default()) };
-    let cluster_cidr = watch::Sender::default();
-    tasks.spawn(MasterSession { node_name: config.name, client, pki, tunnels, cluster_cidr, stop }.run());
+    let [cluster_cidr, ca_certificate] = [(); 2].map(|()| watch::Sender::default());
+    tasks.spawn(
+        MasterSession { node_name: config.name, client, pki, tunnels, cluster_cidr, ca_certificate, stop }
+            .run(),
+    );
     while tasks.join_next().await.is_some() {}
     Ok(())
 }

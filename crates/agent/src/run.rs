@@ -108,6 +108,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         pki: pki.clone(),
         tunnels,
         cluster_cidr: watch::Sender::default(),
+        ca_certificate: watch::Sender::default(),
         stop: stop.clone(),
     };
     let (nodes, _) = Cache::start(client.clone(), CacheSelection::all(node::KIND));
@@ -120,6 +121,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         manage_firewall: config.network.manage_firewall,
         metrics_ports: kubelet_port.into_iter().chain([xebec_metrics::PROXY_PORT]).collect(),
     };
+    let announced_ca = session.ca_certificate.subscribe();
     tasks.spawn(session.run());
     let reporter = node_reporter(&config, &client, &clock, &host, health, kubelet_port);
     tasks.spawn(until_stopped(&stop, reporter.run()));
@@ -130,7 +132,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         Ok(bus) => drop(tasks.spawn(until_stopped(&stop, inhibitor.run(bus)))),
         Err(error) => tracing::warn!(%error, "DBUS_SYSTEM_BUS_ADDRESS is invalid: correct or unset it"),
     }
-    tasks.spawn(until_stopped(&stop, keep_renewed(config, client, pki, clock)));
+    tasks.spawn(until_stopped(&stop, keep_renewed(config, client, pki, clock, announced_ca)));
 
     Box::pin(fencing.run(Clock::since_boot(), stop.clone())).await?;
     stop.cancelled().await;

@@ -37,6 +37,8 @@ pub(crate) struct MasterSession {
     pub(crate) tunnels: TunnelServer,
     /// Publishes the range of all pod addresses when a master sends it.
     pub(crate) cluster_cidr: watch::Sender<String>,
+    /// Publishes the CAs that a master sends.
+    pub(crate) ca_certificate: watch::Sender<String>,
     pub(crate) stop: CancellationToken,
 }
 
@@ -104,6 +106,11 @@ impl MasterSession {
                 }
                 if !masters.pod_cidr.is_empty() {
                     self.cluster_cidr.send_replace(masters.pod_cidr);
+                }
+                if !masters.ca_certificate.is_empty()
+                    && *self.ca_certificate.borrow() != masters.ca_certificate
+                {
+                    self.ca_certificate.send_replace(masters.ca_certificate);
                 }
             }
             Message::OpenTunnel(open) => {

@@ -16,8 +16,9 @@ mod remote_content;
 mod resource_list;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
+use arc_swap::ArcSwap;
 use futures::future::join_all;
 use xebec_api::object::Object;
 use xebec_state::State;
@@ -44,21 +45,27 @@ type RemoteApis = BTreeMap<String, Arc<RemoteApi>>;
 pub struct ApiAggregator {
     store: Arc<dyn Store>,
     outbound: Arc<Outbound>,
-    front_proxy: OnceLock<FrontProxy>,
-    remotes: CompilationCache<RemoteApis>,
+    caller: ArcSwap<RemoteCaller>,
     sweeps: namespace_sweep::SweepQueue,
+}
+
+/// An identity of this master, and the remote APIs whose connections use it.
+#[derive(Default)]
+struct RemoteCaller {
+    front_proxy: Option<FrontProxy>,
+    remotes: CompilationCache<RemoteApis>,
 }
 
 impl ApiAggregator {
     pub(crate) fn new(store: Arc<dyn Store>, outbound: Arc<Outbound>) -> Self {
-        let (front_proxy, remotes, sweeps) = Default::default();
-        Self { store, outbound, front_proxy, remotes, sweeps }
+        let (caller, sweeps) = Default::default();
+        Self { store, outbound, caller, sweeps }
     }
 
-    /// Sets the identity of this master toward aggregated API servers. Call it before the first request.
+    /// Sets the identity of this master toward aggregated API servers, for all later requests.
     pub fn set_front_proxy(&self, front_proxy: FrontProxy) {
-        // Only the first call has an effect: connections keep the identity that they began with.
-        let _ = self.front_proxy.set(front_proxy);
+        self.caller
+            .store(Arc::new(RemoteCaller { front_proxy: Some(front_proxy), ..RemoteCaller::default() }));
     }
 
     /// The remote API that serves a path: `/apis/GROUP/VERSION` and everything below it.
@@ -96,13 +103,14 @@ impl ApiAggregator {
     }
 
     fn remote_apis(&self, state: &State) -> Arc<RemoteApis> {
-        self.remotes.get(state, &[API_SERVICES], |previous| {
+        let caller = self.caller.load();
+        caller.remotes.get(state, &[API_SERVICES], |previous| {
             let compile = |service: Object| {
                 let known = previous.and_then(|previous| previous.get(service.name()));
                 let remote = match known.filter(|known| known.resource_version == service.resource_version())
                 {
                     Some(unchanged) => unchanged.clone(),
-                    None => Arc::new(RemoteApi::from_service(&service, self.front_proxy.get())?),
+                    None => Arc::new(RemoteApi::from_service(&service, caller.front_proxy.as_ref())?),
                 };
                 Some((service.name().to_owned(), remote))
             };

@@ -3,6 +3,7 @@
 //! There are no anonymous users. TLS has already verified that the cluster's CA issued the
 //! certificate.
 
+pub mod certificate_revocation;
 pub(crate) mod impersonation;
 pub mod login;
 pub mod node_key;
@@ -59,6 +60,7 @@ impl Authentication<'_> {
             (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
                 let user = certificate(der)?;
+                certificate_revocation::check(der, &user, state)?;
                 revocation::check(&user, state, self.settings.clock.now())?;
                 Ok(user)
             }

@@ -65,6 +65,12 @@ pub fn store_beside_data(data_dir: &Path, archive: BackupContent) -> Result<(), 
     Ok(sync_folder(&data_dir.join(".."))?)
 }
 
+/// Whether a data folder has a staged archive.
+#[must_use]
+pub fn is_staged(data_dir: &Path) -> bool {
+    data_dir.join(STAGED_FILE).exists()
+}
+
 /// Reads the staged archive, if there is one.
 ///
 /// # Errors

@@ -2,6 +2,7 @@
 //! HTTP/2.
 
 pub(crate) mod bearer;
+mod ca_file;
 pub(crate) mod in_cluster;
 
 use std::path::PathBuf;
@@ -11,6 +12,8 @@ use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+
+use self::ca_file::CaFileVerifier;
 
 /// Trust and identity of a client.
 #[derive(Clone)]
@@ -26,6 +29,8 @@ pub struct Credentials {
 pub enum Trust {
     /// Servers with a certificate of this CA, in PEM.
     Ca(Vec<u8>),
+    /// Servers with a certificate of a CA in this file, which is read for each connection.
+    CaFile(PathBuf),
     /// None, for servers on loopback without TLS.
     None,
 }
@@ -109,6 +114,9 @@ impl Credentials {
             .map_err(|source| TlsError::Rejected { field: "TLS 1.3", source })?;
         Ok(match &self.trust {
             Trust::Ca(pem) => builder.with_root_certificates(root_store(pem)?),
+            Trust::CaFile(path) => {
+                builder.dangerous().with_custom_certificate_verifier(Arc::new(CaFileVerifier(path.clone())))
+            }
             Trust::None => builder.with_root_certificates(RootCertStore::empty()),
         })
     }

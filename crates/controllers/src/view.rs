@@ -9,6 +9,7 @@ use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
+use xebec_model::well_known::{SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG};
 
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
@@ -151,7 +152,7 @@ impl Default for ClusterSettings {
             node_timeout: Duration::from_secs(5),
             eviction_timeout: Duration::from_secs(10),
             ca_pem: String::new(),
-            system_image: format!("xebec.local/system:{}", xebec_model::well_known::SYSTEM_IMAGE_TAG),
+            system_image: format!("{SYSTEM_IMAGE_PREFIX}{SYSTEM_IMAGE_TAG}"),
         }
     }
 }

@@ -24,6 +24,7 @@ use anyhow::Result;
 use clap::FromArgMatches as _;
 use clap::error::ErrorKind;
 
+pub use cli::durations::parse as parse_duration;
 use cli::{Cli, Command, bool_flags, help};
 pub use commands::cluster::backup::{BackupArgs, save_backup};
 use output::{Output, error_hints};

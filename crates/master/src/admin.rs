@@ -1,36 +1,36 @@
 //! Kubeconfigs for the cluster's admin, with a client certificate that is valid for one year.
 //!
 //! The master that creates the cluster writes one, and so does every master whose `admin_kubeconfig`
-//! is missing. Nothing renews the certificate, because the file may be stored anywhere. `xebec kubeconfig`
-//! writes further ones on the host of any master. It authenticates to the running master with that
+//! is missing. A master gives its own file a new certificate after a revocation or a rotation, but not as time passes.
+//! `xebec kubeconfig` writes further ones on the host of any master. It authenticates to the running master with that
 //! master's own files, so it works even after the admin's certificate has expired.
 
-pub(crate) mod kubeconfig;
+pub(crate) mod key_rotation;
+mod kubeconfig;
+mod local_master;
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use jiff::Timestamp;
-use tonic::transport::{Channel, Endpoint};
-use xebec_raft::identity::Identity;
+use xebec_apiserver::authentication::certificate_revocation;
+use xebec_apiserver::clock::{Clock as _, SystemClock};
 use xebec_rpc::raft::v1;
-use xebec_rpc::raft::v1::host_client::HostClient;
+use xebec_state::State;
 
-use crate::bootstrap;
+use self::kubeconfig::AdminKubeconfig;
+use self::local_master::{LocalMaster, call_error};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
-    CertificateAuthority, CertificatePurpose, PkiFiles, ServingCertificate, certificate_der,
-    generate_key_and_csr, write_private,
+    CA_FILE, CertificatePurpose, ClusterKeys, MasterPort, PkiFiles, certificate_der, expires_at,
+    generate_key_and_csr, pem_certificates, write_private,
 };
-use crate::ports::listen;
 
-/// The timeout for this host's master.
-const LOCAL_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
+const ADMIN_NAME: &str = "xebec-admin";
 
 /// The name and groups in the admin's certificate.
 pub(crate) fn certificate_purpose() -> CertificatePurpose {
-    CertificatePurpose::Client { name: "xebec-admin".to_owned(), groups: vec!["system:masters".to_owned()] }
+    CertificatePurpose::Client { name: ADMIN_NAME.to_owned(), groups: vec!["system:masters".to_owned()] }
 }
 
 /// The default path of the admin's kubeconfig.
@@ -42,12 +42,50 @@ pub(crate) fn kubeconfig_path(config: &MasterConfig) -> PathBuf {
 pub(crate) fn issue_kubeconfig(
     config: &MasterConfig,
     servers: &[String],
-    authority: &CertificateAuthority,
+    keys: &ClusterKeys,
     now: Timestamp,
 ) -> Result<(), MasterError> {
-    let (key, certificate) = authority.issue(&certificate_purpose(), now)?;
-    let text = kubeconfig::render(servers, authority.certificate(), &certificate, &key);
+    let (key, certificate) = keys.authority().issue(&certificate_purpose(), now)?;
+    let text = AdminKubeconfig::new(servers, &keys.client_bundle(), &certificate, &key).to_string();
     store_kubeconfig(&kubeconfig_path(config), &text)
+}
+
+/// Gives the admin's kubeconfig these servers and CAs, and a new certificate if its own is revoked or of an old CA. Does
+/// nothing unless a master of this cluster wrote the file.
+pub(crate) fn refresh_kubeconfig(
+    config: &MasterConfig,
+    servers: &[String],
+    keys: &ClusterKeys,
+    state: &State,
+) -> Result<(), MasterError> {
+    let path = kubeconfig_path(config);
+    let (old, known) =
+        (std::fs::read_to_string(&path).unwrap_or_default(), keys.port_bundle(MasterPort::Client));
+    let is_own = |file: &AdminKubeconfig| pem_certificates(&file.ca()).iter().any(|ca| known.contains(ca));
+    let Some(mut file) = AdminKubeconfig::parse(&old).filter(is_own) else { return Ok(()) };
+    file.set_cluster(servers, &keys.client_bundle());
+    if needs_new_certificate(&file.certificate(), keys, state) {
+        let (key, certificate) =
+            keys.published_authority().issue(&certificate_purpose(), SystemClock.now())?;
+        file.set_user(&certificate, &key);
+        tracing::info!(path = %path.display(), "giving the admin kubeconfig a new certificate");
+    }
+    let new = file.to_string();
+    if new == old { Ok(()) } else { write_private(&path, new.as_bytes()) }
+}
+
+fn needs_new_certificate(pem: &str, keys: &ClusterKeys, state: &State) -> bool {
+    let der = certificate_der(pem).unwrap_or_default();
+    xebec_apiserver::authentication::certificate(&der).is_ok_and(|user| {
+        let is_outdated = keys.published_authority().user_ignoring_expiry(pem).is_none();
+        user.name == ADMIN_NAME && (is_outdated || certificate_revocation::check(&der, &user, state).is_err())
+    })
+}
+
+/// When the certificate in the admin's kubeconfig expires, in seconds since 1970.
+pub(crate) fn kubeconfig_expires_at(config: &MasterConfig) -> Option<i64> {
+    let file = AdminKubeconfig::parse(&std::fs::read_to_string(kubeconfig_path(config)).ok()?)?;
+    expires_at(&certificate_der(&file.certificate()).ok()?)
 }
 
 /// Writes a new admin kubeconfig with its own key and certificate, and returns its path. The master
@@ -56,25 +94,15 @@ pub(crate) fn issue_kubeconfig(
 /// # Errors
 /// [`MasterError`]. The message says what to do.
 pub async fn write_kubeconfig(config: &MasterConfig, to: Option<&Path>) -> Result<PathBuf, MasterError> {
-    let Some(identity) = Identity::load(&config.data_dir, &config.name)? else {
-        let dir = config.data_dir.display();
-        let why = format!(
-            "data_dir = {dir} contains no master data: pass the configuration of a master on this host"
-        );
-        return Err(MasterError::Refused(why));
-    };
-    if identity.removed {
-        return Err(bootstrap::removed_error(config));
-    }
-    let files = PkiFiles::open(&config.data_dir)?;
-    let ca = files.read_text("ca.crt")?;
-    let mut client = HostClient::new(connect_to_local_master(config, &files, &ca).await?);
+    let LocalMaster { mut client, envelope } = LocalMaster::connect(config).await?;
     let (key, csr) = generate_key_and_csr()?;
-    let (own_id, cluster_id) = (identity.raft_id, identity.cluster_id);
-    let envelope = Some(v1::Envelope { cluster_id, from: own_id, to: own_id });
     let response = client.issue_admin(v1::IssueAdminRequest { envelope, csr }).await;
-    let response = response.map_err(|status| issue_error(config, status.message()))?.into_inner();
-    let text = kubeconfig::render(&response.client_addresses, &ca, &response.certificate, &key);
+    let response = response.map_err(|status| call_error(config, &status))?.into_inner();
+    let ca = match response.ca_certificate {
+        none if none.is_empty() => PkiFiles::open(&config.data_dir)?.read_text(CA_FILE)?,
+        bundle => bundle,
+    };
+    let text = AdminKubeconfig::new(&response.client_addresses, &ca, &response.certificate, &key).to_string();
     let path = to.map_or_else(|| kubeconfig_path(config), Path::to_owned);
     store_kubeconfig(&path, &text)?;
     Ok(path)
@@ -87,34 +115,6 @@ pub(crate) fn store_kubeconfig(path: &Path, text: &str) -> Result<(), MasterErro
             .map_err(|source| MasterError::Io { path: folder.to_owned(), source })?;
     }
     write_private(path, text.as_bytes())
-}
-
-/// Connects to the peer port of this host's master, with that master's own certificate.
-async fn connect_to_local_master(
-    config: &MasterConfig,
-    files: &PkiFiles,
-    ca: &str,
-) -> Result<Channel, MasterError> {
-    let (key, certificate) = (files.read_text("peer.key")?, files.read_text("peer.crt")?);
-    let certificate = ServingCertificate::new(&key, &certificate, ca)?;
-    let connector = listen::peer_connector(certificate, &certificate_der(ca)?)?;
-    let address = format!("http://{}", config.peer_address);
-    let endpoint = Endpoint::from_shared(address)
-        .map_err(|error| issue_error(config, &error.to_string()))?
-        .connect_timeout(LOCAL_MASTER_TIMEOUT)
-        .timeout(LOCAL_MASTER_TIMEOUT);
-    let connected = tokio::time::timeout(LOCAL_MASTER_TIMEOUT, connector.connect(&endpoint)).await;
-    connected
-        .map_err(|_| issue_error(config, &format!("no answer within {LOCAL_MASTER_TIMEOUT:?}")))?
-        .map_err(|error| issue_error(config, &xebec_rpc::error::with_causes(&error)))
-}
-
-fn issue_error(config: &MasterConfig, why: &str) -> MasterError {
-    let (name, address) = (&config.name, &config.peer_address);
-    MasterError::Refused(format!(
-        "the master {name} issued no certificate at peer_address = {address:?}: {why}: check that it is \
-         running on this host"
-    ))
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 mod existing_cluster;
 pub(crate) mod file_check;
+pub(crate) mod file_repair;
 mod first_start;
 mod restore;
 pub(crate) mod stopped_master;
@@ -20,13 +21,12 @@ use xebec_rpc::tls::Connector;
 use xebec_rpc::v1;
 use xebec_rpc::v1::cluster_client::ClusterClient;
 
-use self::file_check::SharedFile;
 use self::first_start::FirstStart;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
 use crate::pki::{
-    CertificateAuthority, ClusterKeys, MasterPort, PkiFiles, SealingKey, create_private_folder,
-    generate_key_and_csr,
+    CA_FILE, ClusterKeys, MasterPort, PEER_CA_FILE, PkiFiles, PortTls, SealingKey, certificate_der,
+    create_private_folder, generate_key_and_csr, pem_certificates,
 };
 use crate::tokens::JoinToken;
 
@@ -39,8 +39,8 @@ const JOIN_ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct BootstrappedMaster {
     /// Its own id and its cluster's id.
     pub identity: Identity,
-    /// Decrypts the cluster's keys in the store.
-    pub cipher: SealingKey,
+    /// Decrypts the cluster's keys in the store. Empty if its file is missing.
+    pub sealing_key: Vec<u8>,
     /// Its certificates and keys.
     pub files: PkiFiles,
     /// How it became a member.
@@ -74,11 +74,10 @@ pub(crate) async fn prepare_membership(
         if identity.removed {
             return Err(removed_error(config));
         }
-        let cipher = files.read("sealing.key").and_then(|key| SealingKey::new(&key));
-        let cipher = cipher.map_err(|error| SharedFile::SealingKey.damaged(config, error))?;
+        let sealing_key = files.read_sealing_key()?;
         // The last start may have ended right after it had stored the identity.
         FirstStart::finish(dir)?;
-        return Ok(BootstrappedMaster { identity, cipher, files, origin: MembershipOrigin::Member });
+        return Ok(BootstrappedMaster { identity, sealing_key, files, origin: MembershipOrigin::Member });
     }
     let was_founding = FirstStart::find_interrupted(config)? == Some(FirstStart::Founding);
     if config.bootstrap {
@@ -138,15 +137,14 @@ fn create_cluster(
 ) -> Result<BootstrappedMaster, MasterError> {
     config.cluster.check_room_for_nodes().map_err(MasterError::Refused)?;
     let cluster_id = uuid::Uuid::new_v4().to_string();
-    let authority = CertificateAuthority::create(&cluster_id, now)?;
+    let keys = Box::new(ClusterKeys::create(&cluster_id, now)?);
     let sealing_key = SealingKey::generate()?;
     FirstStart::Founding.begin(&config.data_dir)?;
-    write_founder_files(config, &files, &authority, &sealing_key, now)?;
-    let keys = Box::new(ClusterKeys::create(authority)?);
+    write_founder_files(config, &files, &keys, &sealing_key, now)?;
     let identity = Identity::new(random_id(), &cluster_id);
     Ok(BootstrappedMaster {
         identity,
-        cipher: SealingKey::new(&sealing_key)?,
+        sealing_key: sealing_key.to_vec(),
         files,
         origin: MembershipOrigin::Founder(keys),
     })
@@ -156,17 +154,13 @@ fn create_cluster(
 fn write_founder_files(
     config: &MasterConfig,
     files: &PkiFiles,
-    authority: &CertificateAuthority,
+    keys: &ClusterKeys,
     sealing_key: &[u8],
     now: Timestamp,
 ) -> Result<(), MasterError> {
     files.write("sealing.key", sealing_key)?;
-    files.write("ca.crt", authority.certificate())?;
-    for port in [MasterPort::Client, MasterPort::Peer] {
-        let (key, certificate) = authority.issue(&port.certificate_purpose(config), now)?;
-        port.save_certificate(files, key, certificate)?;
-    }
-    Ok(())
+    let ports = [MasterPort::Client, MasterPort::Peer].map(PortTls::new);
+    ports.iter().try_for_each(|port| port.renew(config, keys, files, now))
 }
 
 async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<BootstrappedMaster, MasterError> {
@@ -195,18 +189,22 @@ async fn join_cluster(config: &MasterConfig, files: PkiFiles) -> Result<Bootstra
         service_cidr: config.cluster.service_cidr.clone(),
     };
     let response = request_join(&config.join, &token.ca_hash, request).await?;
-    if xebec_rpc::pinned::hash(&crate::pki::certificate_der(&response.ca_certificate)?) != token.ca_hash {
+    let is_pinned =
+        |ca: &String| certificate_der(ca).is_ok_and(|der| xebec_rpc::pinned::hash(&der) == token.ca_hash);
+    if !pem_certificates(&response.ca_certificate).iter().any(is_pinned) {
         return Err(MasterError::Join("the CA in the response does not match the token".into()));
     }
     FirstStart::Joining.begin(&config.data_dir)?;
     files.write("sealing.key", &response.sealing_key)?;
-    files.write("ca.crt", &response.ca_certificate)?;
+    files.write(CA_FILE, &response.ca_certificate)?;
+    let peer_ca = Some(&response.peer_ca_certificate).filter(|bundle| !bundle.is_empty());
+    files.write(PEER_CA_FILE, peer_ca.unwrap_or(&response.ca_certificate))?;
     MasterPort::Client.save_certificate(&files, serving_key, response.serving_certificate)?;
     MasterPort::Peer.save_certificate(&files, peer_key, response.peer_certificate)?;
     let identity = Identity::new(raft_id, &response.cluster_id);
     Ok(BootstrappedMaster {
         identity,
-        cipher: SealingKey::new(&response.sealing_key)?,
+        sealing_key: response.sealing_key.to_vec(),
         files,
         origin: MembershipOrigin::Joiner,
     })

@@ -49,7 +49,7 @@ use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
 use crate::master::{MasterContext, until_stopped};
-use crate::pki::CertificateAuthority;
+use crate::pki::ClusterKeys;
 
 /// The delay before the loops restart after a failure.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -65,8 +65,8 @@ pub(crate) struct LeaderContext {
     pub(crate) api: Arc<ApiServer>,
     /// The cluster's settings.
     pub(crate) settings: ClusterSettings,
-    /// The CA that signs approved requests.
-    pub(crate) authority: CertificateAuthority,
+    /// The cluster's keys. The loops start anew when they change.
+    pub(crate) keys: watch::Receiver<Arc<ClusterKeys>>,
     /// The clock.
     pub(crate) clock: Arc<dyn Clock>,
     /// When each node was last heard from.
@@ -90,6 +90,8 @@ pub(crate) struct LeaderTerm {
     /// Monotonic, like the times of the nodes' heartbeats.
     pub(crate) since: Instant,
     pub(crate) context: Arc<LeaderContext>,
+    /// The context's settings, with the present CAs.
+    pub(crate) settings: Arc<ClusterSettings>,
     pub(crate) objects: Arc<ObjectCache>,
     pub(crate) events: Arc<EventRecorder>,
     pub(crate) queue_metrics: QueueMetrics,
@@ -111,7 +113,6 @@ impl LeaderContext {
             service_cidr: shared.config.cluster.service_cidr().to_owned(),
             node_timeout,
             eviction_timeout,
-            ca_pem: shared.keys.authority.certificate().to_owned(),
             ..ClusterSettings::default()
         };
         let for_peers = shared.clone();
@@ -119,7 +120,7 @@ impl LeaderContext {
         Self {
             api: shared.api.clone(),
             settings,
-            authority: shared.keys.authority.clone(),
+            keys: shared.keys.subscribe(),
             clock: Arc::new(SystemClock),
             last_seen: Arc::new(move |node| {
                 Some(time_before(SystemClock.now(), for_liveness.liveness.silence(node)?))
@@ -154,6 +155,7 @@ pub(crate) async fn lead(
 ) {
     let queue_metrics = QueueMetrics::new(&mut context.api.prometheus_metrics().registry());
     let scheduler_metrics = Arc::new(SchedulerMetrics::new(&mut context.api.prometheus_metrics().registry()));
+    let mut keys = context.keys.clone();
     loop {
         let term = tokio::select! {
             biased;
@@ -164,7 +166,9 @@ pub(crate) async fn lead(
             },
         };
         let cancellation = stop.child_token();
+        let ca_pem = keys.borrow_and_update().client_bundle();
         let mut loops = start(&LeaderTerm {
+            settings: Arc::new(ClusterSettings { ca_pem, ..context.settings.clone() }),
             number: term,
             since: Instant::now(),
             context: context.clone(),
@@ -180,6 +184,7 @@ pub(crate) async fn lead(
             biased;
             () = stop.cancelled() => false,
             _ = leadership.wait_for(|leadership| leadership.leading != Some(term)) => false,
+            Ok(()) = keys.changed() => false,
             ended = loops.join_next() => {
                 tracing::error!(term, ?ended, "a leader loop failed; restarting all loops");
                 true

@@ -10,8 +10,8 @@
 
 mod access_setup;
 mod address_publisher;
-mod certificate_renewal;
 mod encryption_setup;
+mod key_upkeep;
 mod replica;
 mod store_adapter;
 mod store_metrics;
@@ -22,6 +22,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_apiserver::clock::{Clock, SystemClock};
@@ -33,17 +34,16 @@ use crate::agents::dialer::TunnelDialer;
 use crate::agents::heartbeat_reports;
 use crate::agents::liveness::NodeLiveness;
 use crate::agents::node_sessions::NodeSessions;
-use crate::bootstrap::file_check::SharedFile;
 use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin};
 use crate::cluster_settings;
 use crate::config::{ClusterConfig, MasterConfig};
 use crate::error::MasterError;
 use crate::events::webhook_failures;
 use crate::leader;
-use crate::master::certificate_renewal::{renew_port_certificate, renew_port_certificates_daily};
+use crate::master::key_upkeep::{SavedKeys, unless_disk_is_full};
 use crate::master::replica::{RunningReplica, start_replica};
 use crate::master::store_adapter::RaftStore;
-use crate::pki::{ClusterKeys, MasterPort, ServingCertificate};
+use crate::pki::{ClusterKeys, MasterPort, PkiFiles, PortTls, issue_front_proxy};
 use crate::ports::listen;
 use crate::ports::serve;
 
@@ -64,14 +64,20 @@ pub(crate) struct MasterContext {
     pub config: Arc<MasterConfig>,
     /// The cluster's id.
     pub cluster_id: String,
+    /// This master's Raft id.
+    pub raft_id: u64,
     /// The local member of the replicated store.
     pub node: Arc<RaftNode>,
     /// The API server on top of the store.
     pub api: Arc<ApiServer>,
-    /// The cluster's keys.
-    pub keys: ClusterKeys,
+    /// The cluster's keys, as this master uses them.
+    pub keys: watch::Sender<Arc<ClusterKeys>>,
     /// The key that encrypts them in the store.
     pub sealing_key: Vec<u8>,
+    /// Its client port and its peer port.
+    pub ports: [PortTls; 2],
+    /// Where it saves their certificates.
+    pub files: PkiFiles,
     /// The sessions of nodes with this master.
     pub sessions: NodeSessions,
     /// When each node was last heard from.
@@ -85,6 +91,10 @@ impl MasterContext {
     #[must_use]
     pub(crate) fn now(&self) -> Timestamp {
         SystemClock.now()
+    }
+
+    pub(crate) fn keys(&self) -> Arc<ClusterKeys> {
+        self.keys.borrow().clone()
     }
 
     /// The client addresses of all masters, beginning with this one's.
@@ -150,14 +160,14 @@ async fn start(
     let clients = listen::bind("client_address", &config.client_address).await?;
     let peers = listen::bind("peer_address", &config.peer_address).await?;
     let now = SystemClock.now();
+    bootstrap::file_repair::restore_identity(&config).await?;
     let encryption =
         EncryptionPlan::new(&config.data_dir, config.encryption_provider_config.as_deref()).await?;
     let membership = bootstrap::prepare_membership(&config, &encryption, now).await?;
     let membership =
         encryption_setup::prepare_folder(&config, membership, &encryption, &peers, &stop).await?;
-    let sealing_key = membership.files.read("sealing.key")?;
     let mut tasks = JoinSet::new();
-    let RunningReplica { node, keys, ca_der, peer_port, gate } =
+    let RunningReplica { node, keys, sealing_key, peer_port, is_saved, gate } =
         start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks).await?;
     if encryption.is_encrypted() {
         // A new folder is encrypted from its first byte. It gets no vote and no clients without the level.
@@ -169,11 +179,20 @@ async fn start(
     let configured = std::mem::replace(&mut config.cluster, settings);
     node.set_quota(parse_setting(config.cluster.store_quota())?);
     let api = create_api_server(&config, &node, &keys, &stop, access)?;
+    api.aggregator().set_front_proxy(issue_front_proxy(&keys)?);
+    let client_port = PortTls::new(MasterPort::Client);
+    let renewed =
+        unless_disk_is_full(client_port.renew(&config, &keys, &membership.files, SystemClock.now()))?;
+    let (keys, tls) = (Arc::new(keys), listen::server_config(&client_port)?);
+    let saved = (is_saved && renewed.is_some()).then(|| SavedKeys(keys.clone(), now));
     let shared = Arc::new(MasterContext {
+        raft_id: own_id,
+        ports: [client_port, peer_port],
+        files: membership.files.clone(),
         cluster_id: membership.identity.cluster_id.clone(),
         node,
         api,
-        keys,
+        keys: watch::Sender::new(keys),
         sealing_key,
         sessions: NodeSessions::default(),
         liveness: NodeLiveness::default(),
@@ -181,7 +200,6 @@ async fn start(
         config: Arc::new(config),
     });
     shared.api.outbound().set_dialer(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
-    shared.api.aggregator().set_front_proxy(crate::pki::issue_front_proxy(&shared.keys.authority)?);
     shared.api.set_usage(Arc::new(TunnelDialer(Arc::downgrade(&shared))));
     store_metrics::register(&shared);
     gate.open(shared.clone());
@@ -194,12 +212,7 @@ async fn start(
         tasks.spawn(until_stopped(&stop, access_setup::reconcile_defaults(shared.api.clone())));
     }
     write_missing_kubeconfig(&shared);
-    let certificate = Arc::new(ServingCertificate::default());
-    let client_port = (MasterPort::Client, certificate.clone());
-    renew_port_certificate(&shared.config, &shared.keys, &membership.files, &client_port)?;
-    let ports = [client_port, peer_port];
-    tasks.spawn(renew_port_certificates_daily(shared.clone(), membership.files.clone(), ports));
-    let tls = listen::server_config(certificate, &ca_der, MasterPort::Client)?;
+    tasks.spawn(until_stopped(&stop, key_upkeep::run(shared.clone(), saved)));
     let (incoming, accepting) = listen::accept(clients, tls, stop.clone());
     tasks.spawn(accepting);
     tasks.spawn(serve::serve_clients(incoming, shared.clone()));
@@ -219,54 +232,6 @@ pub(crate) fn until_stopped<F: Future>(
     task: F,
 ) -> impl Future<Output = ()> + use<F> {
     stop.clone().run_until_cancelled_owned(task).map(drop)
-}
-
-/// Creates the cluster if necessary, and waits until this master has the cluster's keys.
-async fn obtain_cluster_keys(
-    config: &MasterConfig,
-    membership: &BootstrappedMaster,
-    node: &RaftNode,
-) -> Result<ClusterKeys, MasterError> {
-    if let MembershipOrigin::Founder(keys) = &membership.origin {
-        node.bootstrap(bootstrap::member_from_config(config)).await?;
-        let mut transaction =
-            keys.bootstrap_transaction(&membership.identity.cluster_id, &membership.cipher)?;
-        let settings = cluster_settings::initial_record(membership.identity.raft_id, &config.cluster)?;
-        transaction.operations.push(settings);
-        node.propose(&transaction).await?;
-    }
-    wait_until_rebuilt(node).await?;
-    let mut revisions = node.revisions();
-    let mut deadline = tokio::time::Instant::now() + JOIN_TIMEOUT;
-    let keys = loop {
-        let stored = ClusterKeys::load(&node.state(), &membership.cipher);
-        if let Some(keys) = stored.map_err(|error| SharedFile::SealingKey.damaged(config, error))? {
-            break keys;
-        }
-        let changed = tokio::time::timeout_at(deadline, revisions.changed()).await;
-        if changed.is_err() && node.is_receiving_snapshot() {
-            deadline += JOIN_TIMEOUT;
-        } else if changed.is_err() {
-            let why = format!(
-                "the cluster's state did not arrive within {JOIN_TIMEOUT:?}: are the other masters up?"
-            );
-            return Err(MasterError::Join(why));
-        }
-    };
-    Ok(keys)
-}
-
-/// A master that has lost data serves no client until it has caught up.
-async fn wait_until_rebuilt(node: &RaftNode) -> Result<(), MasterError> {
-    if node.is_rebuilding() {
-        tracing::warn!("waiting for the data of the other masters; this needs a majority without this one");
-    }
-    while node.is_rebuilding() {
-        if let Ok(why) = tokio::time::timeout(PROMOTE_RETRY_INTERVAL, node.stopped()).await {
-            return Err(stop_error(node, why));
-        }
-    }
-    Ok(())
 }
 
 /// Catches up with the cluster, and returns the settings to run with. A new master gets its vote only
@@ -355,7 +320,7 @@ fn write_missing_kubeconfig(shared: &MasterContext) {
 }
 
 fn write_kubeconfig(shared: &MasterContext) -> Result<(), MasterError> {
-    admin::issue_kubeconfig(&shared.config, &shared.master_addresses(), &shared.keys.authority, shared.now())
+    admin::issue_kubeconfig(&shared.config, &shared.master_addresses(), &shared.keys(), shared.now())
 }
 
 /// Transfers leadership before shutdown, so that writes pause only briefly instead of for an

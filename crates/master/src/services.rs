@@ -3,9 +3,11 @@
 pub(crate) mod cluster;
 mod host;
 mod join_tokens;
+mod key_rotation;
 mod metrics;
 mod node_locks;
 mod nodes;
+mod revocations;
 mod sessions;
 
 pub(crate) use cluster::ClusterService;

@@ -32,6 +32,8 @@ pub const IP_ALLOCATOR: &str = "ipallocator.k8s.io";
 /// The finalizer of a ResourceClaim that the scheduler has allocated.
 pub const DEVICE_CLAIM_FINALIZER: &str = "resource.kubernetes.io/delete-protection";
 
+/// What precedes the tag in the name of the system image.
+pub const SYSTEM_IMAGE_PREFIX: &str = "xebec.local/system:";
 /// The tag of the image that each node makes from its own binary. It stays that of the first release, so that
 /// nodes of every release have the image that the masters ask for.
 pub const SYSTEM_IMAGE_TAG: &str = "0.1.0";

@@ -23,6 +23,7 @@ mod node_name;
 mod open_files;
 mod private_file;
 mod process;
+mod rotate_keys;
 mod stopped_master;
 mod systemd;
 mod trim_memory;
@@ -53,6 +54,8 @@ enum XebecCommand {
     },
     /// Write a new kubeconfig for the cluster's admin, on the host of a running master.
     Kubeconfig(kubeconfig::KubeconfigArgs),
+    /// Replace the cluster's CA and the key that signs tokens, on the host of a running master.
+    RotateKeys(rotate_keys::RotateKeysArgs),
     /// Save the objects and keys of this host's stopped master to an encrypted file.
     Backup(stopped_master::FolderBackupArgs),
     /// Let this host's stopped master go on as a cluster of one, after the others are lost for good.
@@ -113,6 +116,7 @@ fn main() -> ExitCode {
     match XebecCommand::parse() {
         XebecCommand::Master { config } => process::run("master", |stop| master::run(config, stop)),
         XebecCommand::Kubeconfig(args) => process::run("kubeconfig", |_| kubeconfig::run(args)),
+        XebecCommand::RotateKeys(args) => process::run("rotate-keys", |stop| rotate_keys::run(args, stop)),
         XebecCommand::Backup(args) => process::run("backup", |_| stopped_master::backup(args)),
         XebecCommand::Recover(args) => process::run("recover", |_| stopped_master::recover(args)),
         XebecCommand::Downgrade(args) => process::run("downgrade", |_| stopped_master::downgrade(args)),

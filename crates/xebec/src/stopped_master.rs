@@ -13,7 +13,7 @@ use crate::master_args::MasterArgs;
 pub(crate) struct StoppedMasterArgs {
     #[command(flatten)]
     master: MasterArgs,
-    /// Leave out a damaged or lost log, and with it the writes of about the last second.
+    /// Leave out a damaged or lost log, and with it the writes of the last five seconds.
     #[arg(long)]
     without_log: bool,
 }

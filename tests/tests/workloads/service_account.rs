@@ -1,13 +1,15 @@
 //! A pod calls the API through the `kubernetes` Service, with its mounted token and CA certificate. It
-//! has exactly the permissions of its ServiceAccount.
+//! has exactly the permissions of its ServiceAccount, also while the cluster's keys are replaced.
 
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::ensure;
+use xebec_tests::child_process::KillOnDrop;
 use xebec_tests::demo::Demo;
 use xebec_tests::objects::is_ready;
-use xebec_tests::program_image;
 use xebec_tests::waiting::eventually;
+use xebec_tests::{program_image, programs};
 
 use super::{TIMEOUT, exec_shell, wait_for_object};
 
@@ -61,5 +63,20 @@ pub(crate) fn pod_calls_the_api_with_its_own_permissions(demo: &Demo) {
     let environment = exec_shell(demo, "caller", "echo $KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT")
         .expect("the command succeeds");
     assert_eq!(environment, "10.43.0.1:443\n");
+
+    let ca_before = exec_shell(demo, "caller", &format!("cat {CREDENTIALS_DIR}/ca.crt")).expect("readable");
+    let mut rotation = Command::new(programs::xebec());
+    rotation.args(["rotate-keys", "--overlap=10s", "--data-dir"]).arg(demo.dir().join("single/data"));
+    let mut rotation = KillOnDrop(rotation.spawn().expect("xebec starts"));
+    while rotation.0.try_wait().expect("a child").is_none() {
+        let pods = call("/api/v1/namespaces/default/pods").expect("no request fails during a rotation");
+        assert!(pods.ends_with(" 200"), "{pods}");
+    }
+    assert!(rotation.0.wait().expect("it has ended").success());
+    assert!(call("/api/v1/namespaces/default/pods").expect("the new token works").ends_with(" 200"));
+    let ca_after = exec_shell(demo, "caller", &format!("cat {CREDENTIALS_DIR}/ca.crt")).expect("readable");
+    assert!(ca_after != ca_before && ca_after.contains(ca_before.trim()), "the pod trusts both CAs");
+    let pod = demo.xctl_json(&["get", "pod", "caller"]).expect("the pod exists");
+    assert_eq!(pod["status"]["containerStatuses"][0]["restartCount"], 0);
     demo.xctl(&["delete", "pod", "caller"]).expect("the delete succeeds");
 }

@@ -54,6 +54,16 @@ impl CertificateValidity {
     }
 }
 
+/// Which of the CAs in a bundle a certificate names as its issuer. Both are PEM.
+pub(crate) fn issuer_position(certificate: &[u8], bundle: &[u8]) -> Option<usize> {
+    let der = CertificateDer::from_pem_slice(certificate).ok()?;
+    let (_, certificate) = X509Certificate::from_der(&der).ok()?;
+    let is_issuer = |ca: CertificateDer<'_>| {
+        X509Certificate::from_der(&ca).is_ok_and(|(_, ca)| ca.subject() == certificate.issuer())
+    };
+    CertificateDer::pem_slice_iter(bundle).flatten().position(is_issuer)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use rcgen::KeyPair;
-use xebec_client::Client;
+use tokio::sync::watch;
+use xebec_client::{Client, Credentials, Trust};
 use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_client::NodesClient;
 
-use super::certificate::CertificateAction;
+use super::certificate::{CertificateAction, issuer_position};
 use super::join;
 use super::pki::{NodePki, certificate_error, signing_request};
 use crate::clock::Clock;
@@ -18,18 +19,46 @@ use crate::error::AgentError;
 /// How often the certificate is checked. It is valid for 30 days. The check is frequent because timers pause
 /// while a host is suspended, and masters may be unreachable when a renewal is due.
 const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(3600);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Checks the certificate at the start and then every hour, so that agents which restart often renew it too.
-pub(crate) async fn keep_renewed(config: AgentConfig, client: Client, pki: NodePki, clock: Clock) {
+/// Checks the certificate at the start and then every hour, so that agents which restart often renew it too. Also does
+/// so when the masters announce other CAs.
+pub(crate) async fn keep_renewed(
+    config: AgentConfig,
+    client: Client,
+    pki: NodePki,
+    clock: Clock,
+    mut announced_ca: watch::Receiver<String>,
+) {
     loop {
-        if let Err(error) = renew_if_due(&config, &client, &pki, clock.now()).await {
-            tracing::error!(%error, "failed to renew the certificate; retrying in an hour");
+        let announced = announced_ca.borrow_and_update().clone();
+        let stored = store_ca(&client, &pki, &announced);
+        let pause = match renew_if_due(&config, &client, &pki, clock.now()).await.and(stored) {
+            Ok(()) => CERTIFICATE_CHECK_INTERVAL,
+            Err(error) => {
+                tracing::error!(%error, "failed to renew the certificate; retrying in a minute");
+                RETRY_INTERVAL
+            }
+        };
+        tokio::select! {
+            () = tokio::time::sleep(pause) => {}
+            Ok(()) = announced_ca.changed() => {}
         }
-        tokio::time::sleep(CERTIFICATE_CHECK_INTERVAL).await;
     }
 }
 
-/// Renews the certificate if it is due, or joins again if it has expired.
+/// Trusts these CAs from now on. The pods get them from the file.
+fn store_ca(client: &Client, pki: &NodePki, announced: &str) -> Result<(), AgentError> {
+    if announced.is_empty() || pki.read("ca.crt").is_ok_and(|stored| stored == announced.as_bytes()) {
+        return Ok(());
+    }
+    let credentials = Credentials { trust: Trust::Ca(announced.into()), ..pki.credentials()? };
+    client.set_credentials(&credentials).map_err(certificate_error)?;
+    tracing::info!("the cluster has another CA");
+    pki.write("ca.crt", announced.as_bytes())
+}
+
+/// Renews the certificate if it is due or its CA was replaced, or joins again if it has expired.
 pub(super) async fn renew_if_due(
     config: &AgentConfig,
     client: &Client,
@@ -37,8 +66,13 @@ pub(super) async fn renew_if_due(
     now: Timestamp,
 ) -> Result<(), AgentError> {
     match pki.required_action(now)? {
-        CertificateAction::Keep => Ok(()),
-        CertificateAction::Renew => renew(client, pki).await,
+        // The first CA is the newest.
+        CertificateAction::Keep
+            if issuer_position(&pki.read("node.crt")?, &pki.read("ca.crt")?) == Some(0) =>
+        {
+            Ok(())
+        }
+        CertificateAction::Keep | CertificateAction::Renew => renew(client, pki).await,
         CertificateAction::Rejoin => {
             join(config, pki, now).await?;
             update_client_credentials(client, pki)

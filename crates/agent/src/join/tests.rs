@@ -100,6 +100,13 @@ impl Nodes for FakeNodesService {
         self.issue(&request, &csr)
     }
 
+    async fn review_certificate(
+        &self,
+        _request: Request<v1::ReviewCertificateRequest>,
+    ) -> Result<Response<v1::ReviewCertificateResponse>, Status> {
+        Err(Status::unimplemented("not part of these tests"))
+    }
+
     async fn renew(
         &self,
         request: Request<v1::RenewNodeRequest>,

@@ -9,11 +9,14 @@ use hyper::{HeaderMap, StatusCode};
 use lru::LruCache;
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use tonic::Code;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_api::object::Object;
-use xebec_client::Client;
+use xebec_client::{ApiError, Client};
 use xebec_model::field::{Boolean, Field};
 use xebec_model::{BuiltInKind, UserInfo, subject_access_review, token_review, user_info};
+use xebec_rpc::v1::ReviewCertificateRequest;
+use xebec_rpc::v1::nodes_client::NodesClient;
 
 const MAX_CACHED_REVIEWS: NonZeroUsize = NonZeroUsize::new(256).expect("not zero");
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
@@ -21,7 +24,7 @@ const REFUSAL_LIFETIME: Duration = Duration::from_secs(10);
 /// A status, and the reason for it.
 pub(super) type Refusal = (StatusCode, String);
 
-/// The outcome of each review with its expiry, by the hash of its spec. So it holds no token.
+/// The outcome of each review with its expiry, by the hash of its question. So it holds no token.
 type ReviewCache = LruCache<String, (Instant, Option<UserInfo>)>;
 
 struct ReviewKind {
@@ -64,10 +67,11 @@ impl AccessReviewer {
         headers: &HeaderMap,
         certificate: Option<&[u8]>,
     ) -> Result<UserInfo, Refusal> {
-        if let Some(user) = certificate.and_then(certificate_user) {
-            return Ok(user);
-        }
         let unauthorized = || (StatusCode::UNAUTHORIZED, "Unauthorized".to_owned());
+        if let Some(der) = certificate {
+            let review = self.review_certificate(der);
+            return self.cached(der, TOKEN_REVIEW.grant_lifetime, review).await?.ok_or_else(unauthorized);
+        }
         let token = bearer_token(headers).ok_or_else(unauthorized)?;
         self.review(&TOKEN_REVIEW, json!({"token": token})).await?.ok_or_else(unauthorized)
     }
@@ -92,20 +96,41 @@ impl AccessReviewer {
 
     /// `Some` if the review says yes. Only a TokenReview fills in the user.
     async fn review(&self, review: &ReviewKind, spec: Value) -> Result<Option<UserInfo>, Refusal> {
-        let key = xebec_rpc::pinned::hash(spec.to_string().as_bytes());
+        let (kind, question) = (review.kind, spec.to_string());
+        let request = json!({"apiVersion": format!("{}/v1", kind.group), "kind": kind.name, "spec": spec});
+        let ask = async {
+            let answer = self.client.create(kind, &Object::from_typed(&request)).await;
+            let answer = answer.map_err(|error| review_failure(kind.name, &error))?;
+            Ok(review.verdict.get(&answer).then(|| token_review::status::USER.get(&answer).clone()))
+        };
+        self.cached(question.as_bytes(), review.grant_lifetime, ask).await
+    }
+
+    /// The user of a certificate, unless it is revoked. A master that does not know the question has revoked none.
+    async fn review_certificate(&self, der: &[u8]) -> Result<Option<UserInfo>, Refusal> {
+        let accepted = self.client.call_service(true, |channel| async move {
+            let request = ReviewCertificateRequest { certificate: der.to_vec().into() };
+            match NodesClient::new(channel).review_certificate(request).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(true),
+                answer => Ok(answer?.into_inner().accepted),
+            }
+        });
+        let accepted = accepted.await.map_err(|error| review_failure("review of the certificate", &error))?;
+        Ok(certificate_user(der).filter(|_| accepted))
+    }
+
+    async fn cached(
+        &self,
+        question: &[u8],
+        grant_lifetime: Duration,
+        ask: impl Future<Output = Result<Option<UserInfo>, Refusal>>,
+    ) -> Result<Option<UserInfo>, Refusal> {
+        let key = xebec_rpc::pinned::hash(question);
         if let Some((_, user)) = self.cache().get(&key).filter(|(expiry, _)| Instant::now() < *expiry) {
             return Ok(user.clone());
         }
-        let kind = review.kind;
-        let request = json!({"apiVersion": format!("{}/v1", kind.group), "kind": kind.name, "spec": spec});
-        let answer = self.client.create(kind, &Object::from_typed(&request)).await;
-        // The error names the masters, and the caller may be anybody.
-        let answer = answer.map_err(|error| {
-            tracing::warn!(%error, "failed to review a caller of the kubelet port");
-            (StatusCode::SERVICE_UNAVAILABLE, format!("the {} failed: see the node's log", kind.name))
-        })?;
-        let user = review.verdict.get(&answer).then(|| token_review::status::USER.get(&answer).clone());
-        let lifetime = if user.is_some() { review.grant_lifetime } else { REFUSAL_LIFETIME };
+        let user = ask.await?;
+        let lifetime = if user.is_some() { grant_lifetime } else { REFUSAL_LIFETIME };
         self.cache().put(key, (Instant::now() + lifetime, user.clone()));
         Ok(user)
     }
@@ -113,6 +138,12 @@ impl AccessReviewer {
     fn cache(&self) -> MutexGuard<'_, ReviewCache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The error names the masters, and the caller may be anybody.
+fn review_failure(review: &str, error: &ApiError) -> Refusal {
+    tracing::warn!(%error, "failed to review a caller of the kubelet port");
+    (StatusCode::SERVICE_UNAVAILABLE, format!("the {review} failed: see the node's log"))
 }
 
 fn bearer_token(headers: &HeaderMap) -> Option<&str> {

@@ -30,7 +30,7 @@ use super::port_config::CertificateFiles;
 use crate::clock::Clock;
 use crate::config::AgentConfig;
 use crate::error::AgentError;
-use crate::join::certificate::{CertificateAction, CertificateValidity};
+use crate::join::certificate::{CertificateAction, CertificateValidity, issuer_position};
 use crate::join::pki::NodePki;
 
 const KEY_FILE: &str = "kubelet.key";
@@ -107,6 +107,7 @@ impl ServingCertificate {
     async fn renew_if_due(&self, key: &KeyPair) -> Result<(), AgentError> {
         let (current, key_pem) = (self.issued(), key.serialize_pem().into_bytes());
         if self.load(&current, &key_pem).is_ok()
+            && issuer_position(&current, &self.pki.read("ca.crt")?).is_some()
             && validity(&current)?.required_action(self.clock.now()) == CertificateAction::Keep
         {
             return Ok(());

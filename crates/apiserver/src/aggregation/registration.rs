@@ -74,7 +74,8 @@ pub(crate) async fn sync_api_services(server: &ApiServer, ctx: &RequestContext) 
 }
 
 async fn sync_config_map(server: &ApiServer, ctx: &RequestContext, state: &State) -> Result<(), ApiError> {
-    let Some(front_proxy) = server.aggregator().front_proxy.get() else { return Ok(()) };
+    let caller = server.aggregator().caller.load_full();
+    let Some(front_proxy) = &caller.front_proxy else { return Ok(()) };
     let stored = state.get(&config_map_key()).map(codec::decode).transpose()?;
     let desired = front_proxy.config_map(stored.clone());
     match stored {

@@ -54,19 +54,25 @@ pub(crate) fn extra(public_key: &[u8]) -> BTreeMap<String, Vec<String>> {
     BTreeMap::from([(NODE_KEY.to_owned(), vec![fingerprint(public_key)])])
 }
 
+/// Whether the user is an agent whose Node is bound to its key.
+pub(crate) fn is_registered(user: &User, state: &State) -> bool {
+    let entry = user.node().and_then(|name| state.get(&Key::new("nodes", "", name)));
+    let path = ANNOTATIONS.path().iter().copied().chain([NODE_KEY]);
+    let bound = entry.and_then(|entry| json_scan::plain_text(&entry.value, path));
+    bound.is_some() && bound == proven_by(user)
+}
+
 /// Rejects an agent that is locked out, or whose Node is bound to another key.
 pub(crate) fn check(user: &User, state: &State) -> Result<(), ApiError> {
     let (Some(name), Some(proven)) = (user.node(), proven_by(user)) else { return Ok(()) };
     if NodeLock::read(state, name).is_some_and(|lock| lock.successor.as_deref() != Some(proven)) {
         return Err(unauthorized(locked_out_message(name)));
     }
-    let Some(entry) = state.get(&Key::new("nodes", "", name)) else { return Ok(()) };
     // Every request of an agent passes here, so the usual case decodes nothing.
-    let path = ANNOTATIONS.path().iter().copied().chain([NODE_KEY]);
-    if json_scan::plain_text(&entry.value, path) == Some(proven) {
+    if is_registered(user, state) {
         return Ok(());
     }
-    let node = codec::decode(entry).ok();
+    let node = state.get(&Key::new("nodes", "", name)).and_then(|entry| codec::decode(entry).ok());
     match node.as_ref().and_then(bound_to) {
         Some(bound) if bound != proven => Err(unauthorized(key_mismatch_message(name))),
         _ => Ok(()),

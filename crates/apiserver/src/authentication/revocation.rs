@@ -14,7 +14,8 @@ use xebec_state::{Key, State, json_scan};
 
 use super::node_lock::NodeLock;
 use super::{
-    NODE_NAME, POD_NAME, POD_UID, SECRET_NAME, SECRET_UID, account_name, extra_key, node_key, unauthorized,
+    NODE_NAME, POD_NAME, POD_UID, SECRET_NAME, SECRET_UID, account_name, certificate_revocation, extra_key,
+    node_key, unauthorized,
 };
 use crate::{Authentication, RequestContext, User};
 
@@ -56,18 +57,28 @@ pub(crate) fn check(user: &User, state: &State, now: Timestamp) -> Result<(), Ap
     }
 }
 
-/// The users on whose credentials an open stream depends: its user, and whoever impersonates them.
-pub(crate) struct StreamCredentials(Vec<User>);
+/// The credentials on which an open stream depends.
+pub(crate) struct StreamCredentials {
+    /// Its user, and whoever impersonates them.
+    users: Vec<User>,
+    /// The certificate of the sender.
+    certificate: Option<(Arc<[u8]>, User)>,
+}
 
 impl StreamCredentials {
     pub(crate) fn new(ctx: &RequestContext) -> Self {
         let users = std::iter::once(&ctx.user).chain(ctx.impersonator.as_deref());
         let is_revocable = |user: &&User| user.node().is_some() || account_name(&user.name).is_some();
-        Self(users.filter(is_revocable).cloned().collect())
+        let sender = ctx.impersonator.as_deref().unwrap_or(&ctx.user);
+        let certificate = ctx.certificate.clone().map(|der| (der, sender.clone()));
+        Self { users: users.filter(is_revocable).cloned().collect(), certificate }
     }
 
     pub(crate) fn check(&self, state: &State, now: Timestamp) -> Result<(), ApiError> {
-        self.0.iter().try_for_each(|user| check(user, state, now))
+        self.certificate
+            .iter()
+            .try_for_each(|(der, user)| certificate_revocation::check(der, user, state))?;
+        self.users.iter().try_for_each(|user| check(user, state, now))
     }
 }
 
@@ -76,7 +87,7 @@ impl Authentication<'_> {
     #[must_use]
     pub fn credentials_revoked(&self, ctx: &RequestContext) -> BoxFuture<'static, ApiError> {
         let credentials = StreamCredentials::new(ctx);
-        if credentials.0.is_empty() {
+        if credentials.users.is_empty() && credentials.certificate.is_none() {
             return Box::pin(std::future::pending());
         }
         // A stream must not keep the store of a stopped master open.

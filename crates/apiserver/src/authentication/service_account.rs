@@ -20,13 +20,45 @@ pub fn issuer(cluster_domain: &str) -> String {
     format!("https://kubernetes.default.svc.{cluster_domain}")
 }
 
-/// The key pair that signs and verifies tokens.
+/// The size of a public key as an uncompressed point: the byte 4, then x and y.
+const POINT_BYTES: usize = 65;
+
+/// The key that signs tokens, and those that verify them.
 pub struct TokenKeys {
-    id: String,
     signing: EncodingKey,
-    /// The public key as an uncompressed point: the byte 4, then x and y.
+    /// The first belongs to `signing`.
+    public: Vec<PublicKey>,
+}
+
+struct PublicKey {
+    id: String,
     point: Vec<u8>,
     verifying: DecodingKey,
+    validity: KeyValidity,
+}
+
+/// Which tokens a public key verifies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum KeyValidity {
+    /// Only those in Secrets. Nothing renews them, and they are valid only while their Secret has them.
+    SecretTokens,
+    /// Also those that expire.
+    AllTokens,
+}
+
+impl PublicKey {
+    fn new(point: &[u8], validity: KeyValidity) -> Self {
+        let id = URL_SAFE_NO_PAD.encode(ring::digest::digest(&ring::digest::SHA256, point));
+        Self { id, point: point.to_vec(), verifying: DecodingKey::from_ec_der(point), validity }
+    }
+
+    /// A P-256 SubjectPublicKeyInfo ends with the point.
+    fn from_pem(pem: &[u8], validity: KeyValidity) -> Result<Self, KeyError> {
+        let spki = pem_body(pem)?;
+        let point =
+            spki.last_chunk::<POINT_BYTES>().ok_or_else(|| KeyError("the public key is too short".into()))?;
+        Ok(Self::new(point, validity))
+    }
 }
 
 /// An invalid key.
@@ -41,6 +73,8 @@ pub(crate) enum TokenError {
     Malformed,
     #[error("it was not signed by this cluster")]
     UnknownKey,
+    #[error("its key was replaced: request a new one")]
+    ReplacedKey,
     #[error("it is not valid: {0}")]
     Invalid(#[from] jsonwebtoken::errors::Error),
     #[error("it has expired: request a new one")]
@@ -75,9 +109,8 @@ impl TokenKeys {
     pub fn from_pkcs8(der: &[u8]) -> Result<Self, KeyError> {
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, der, &SystemRandom::new())
             .map_err(|rejected| KeyError(rejected.to_string()))?;
-        let public = pair.public_key().as_ref();
-        let (signing, verifying) = (EncodingKey::from_ec_der(der), DecodingKey::from_ec_der(public));
-        Ok(Self { id: key_id(public), signing, point: public.to_vec(), verifying })
+        let public = vec![PublicKey::new(pair.public_key().as_ref(), KeyValidity::AllTokens)];
+        Ok(Self { signing: EncodingKey::from_ec_der(der), public })
     }
 
     /// Reads a PKCS#8 private key and its public key, both PEM, on the curve P-256.
@@ -86,25 +119,34 @@ impl TokenKeys {
     /// [`KeyError`], also if the keys do not match.
     pub fn from_pem(private: &[u8], public: &[u8]) -> Result<Self, KeyError> {
         let keys = Self::from_pkcs8(&pem_body(private)?)?;
-        // The last 65 bytes of a P-256 SubjectPublicKeyInfo are the point.
-        let spki = pem_body(public)?;
-        let point = spki.len().checked_sub(65).map(|start| key_id(&spki[start..]));
-        if point.as_ref() != Some(&keys.id) {
+        if PublicKey::from_pem(public, KeyValidity::AllTokens)?.id != keys.public[0].id {
             return Err(KeyError("the public key does not match the private key".into()));
         }
         Ok(keys)
     }
 
-    /// The public key as a JSON Web Key (RFC 7518, section 6.2).
-    pub(crate) fn public_jwk(&self) -> Value {
-        let [x, y] = [1..33, 33..65].map(|coordinate| URL_SAFE_NO_PAD.encode(&self.point[coordinate]));
-        json!({"use": "sig", "kty": "EC", "kid": self.id, "crv": "P-256", "alg": "ES256", "x": x, "y": y})
+    /// Also verifies the tokens of another key, PEM.
+    ///
+    /// # Errors
+    /// [`KeyError`].
+    pub fn with_public_key(mut self, public: &[u8], validity: KeyValidity) -> Result<Self, KeyError> {
+        self.public.push(PublicKey::from_pem(public, validity)?);
+        Ok(self)
+    }
+
+    /// The keys of the tokens that expire, as JSON Web Keys (RFC 7518, section 6.2).
+    pub(crate) fn public_jwks(&self) -> Vec<Value> {
+        let to_jwk = |key: &PublicKey| {
+            let [x, y] = [1..33, 33..65].map(|coordinate| URL_SAFE_NO_PAD.encode(&key.point[coordinate]));
+            json!({"use": "sig", "kty": "EC", "kid": key.id, "crv": "P-256", "alg": "ES256", "x": x, "y": y})
+        };
+        self.public.iter().filter(|key| key.validity == KeyValidity::AllTokens).map(to_jwk).collect()
     }
 
     /// Signs a token with these claims.
     pub(crate) fn sign(&self, claims: &impl Serialize) -> Result<String, ApiError> {
         let mut header = Header::new(Algorithm::ES256);
-        header.kid = Some(self.id.clone());
+        header.kid = Some(self.public[0].id.clone());
         jsonwebtoken::encode(&header, claims, &self.signing)
             .map_err(|error| ApiError::new(Reason::InternalError, format!("signing a token: {error}")))
     }
@@ -120,13 +162,19 @@ impl TokenKeys {
         validation.validate_exp = false;
         validation.validate_aud = false;
         validation.set_issuer(&[issuer]);
-        Ok(jsonwebtoken::decode(token, self.verifying_key(token)?, &validation)?.claims)
+        Ok(jsonwebtoken::decode(token, self.verifying_key(token, KeyValidity::SecretTokens)?, &validation)?
+            .claims)
     }
 
-    /// The public key, if the token names it in its header.
-    fn verifying_key(&self, token: &str) -> Result<&DecodingKey, TokenError> {
+    /// The public key that the token names in its header.
+    fn verifying_key(&self, token: &str, needed: KeyValidity) -> Result<&DecodingKey, TokenError> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| TokenError::Malformed)?;
-        if header.kid.as_ref() == Some(&self.id) { Ok(&self.verifying) } else { Err(TokenError::UnknownKey) }
+        let key = self
+            .public
+            .iter()
+            .find(|key| header.kid.as_ref() == Some(&key.id))
+            .ok_or(TokenError::UnknownKey)?;
+        if key.validity < needed { Err(TokenError::ReplacedKey) } else { Ok(&key.verifying) }
     }
 
     /// Verifies a token of this cluster at the current time for one of the audiences, and returns its
@@ -138,7 +186,7 @@ impl TokenKeys {
         audiences: &[&str],
         now: Timestamp,
     ) -> Result<TokenClaims, TokenError> {
-        let key = self.verifying_key(token)?;
+        let key = self.verifying_key(token, KeyValidity::AllTokens)?;
         // Expiry is checked below, with the injected clock.
         let mut validation = Validation::new(Algorithm::ES256);
         validation.validate_exp = false;
@@ -164,10 +212,6 @@ fn pem_body(pem: &[u8]) -> Result<Vec<u8>, KeyError> {
     let text = std::str::from_utf8(pem).map_err(|_| KeyError("not PEM".into()))?;
     let body: String = text.lines().map(str::trim).filter(|line| !line.starts_with("-----")).collect();
     STANDARD.decode(body).map_err(|error| KeyError(format!("not PEM: {error}")))
-}
-
-fn key_id(public: &[u8]) -> String {
-    URL_SAFE_NO_PAD.encode(ring::digest::digest(&ring::digest::SHA256, public))
 }
 
 /// The claims of a token, with the names of RFC 7519. Times are Unix seconds.

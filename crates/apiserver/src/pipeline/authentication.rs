@@ -34,7 +34,11 @@ impl Authentication<'_> {
         credentials: &Credentials<'_>,
         timeout: Option<Duration>,
     ) -> Result<RequestContext, ApiError> {
-        self.open_context(self.find_user(credentials, &self.store.state()), credentials.peer, timeout)
+        let context =
+            self.open_context(self.find_user(credentials, &self.store.state()), credentials.peer, timeout)?;
+        let certificate =
+            credentials.certificate.filter(|_| credentials.authorization.is_none()).map(Arc::from);
+        Ok(RequestContext { certificate, ..context })
     }
 
     /// Creates the context of an authenticated user, or logs the refusal.

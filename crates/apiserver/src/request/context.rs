@@ -65,6 +65,8 @@ pub struct RequestContext {
     pub user: User,
     /// The sender, if that is somebody else who impersonates the user.
     pub impersonator: Option<Arc<User>>,
+    /// The client certificate (DER) with which the sender has authenticated.
+    pub certificate: Option<Arc<[u8]>>,
     /// The timeout of each request made with this context. The leader's loops make many requests with
     /// one context. It does not end a watch.
     pub timeout: Duration,
@@ -135,6 +137,7 @@ impl RequestContext {
         Self {
             user,
             impersonator: None,
+            certificate: None,
             timeout: DEFAULT_TIMEOUT,
             audit_id,
             audit: AuditTrail::default(),

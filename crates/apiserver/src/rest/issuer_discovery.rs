@@ -34,6 +34,6 @@ async fn serve_configuration(State(api): State<Arc<RestApi>>, request: Request) 
 }
 
 async fn serve_key_set(State(api): State<Arc<RestApi>>, request: Request) -> Response {
-    let key = api.server.token_keys().map(|keys| keys.public_jwk());
-    Reply::for_request(&request).send_as("application/jwk-set+json", &json!({"keys": key.as_slice()}))
+    let keys = api.server.token_keys().map(|keys| keys.public_jwks()).unwrap_or_default();
+    Reply::for_request(&request).send_as("application/jwk-set+json", &json!({"keys": keys}))
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use xebec_model::well_known::TOKEN_MOUNT_PATH;
 
 use crate::client::Client;
-use crate::credentials::{Credentials, Identity, TlsError, Trust};
+use crate::credentials::{Credentials, Identity, TlsError, Trust, root_store};
 use crate::server::{Server, ServerError};
 
 /// A pod's shared memory outlives its containers, and only the pod can reach it.
@@ -78,12 +78,14 @@ impl InClusterConfig {
         &self.servers
     }
 
-    /// Creates a client with the ServiceAccount's token, which is read again when it is renewed.
+    /// Creates a client with the ServiceAccount's token and CA, which are read again when they change.
     ///
     /// # Errors
     /// The account's files cannot be read or are invalid.
     pub fn connect(&self) -> Result<Client, InClusterError> {
-        let trust = Trust::Ca(read(&self.credentials.join("ca.crt"))?);
+        let ca_file = self.credentials.join("ca.crt");
+        root_store(&read(&ca_file)?)?;
+        let trust = Trust::CaFile(ca_file);
         let identity = Identity::TokenFile(self.credentials.join("token"));
         Ok(Client::new(self.servers.clone(), &Credentials { trust, identity })?)
     }

@@ -172,6 +172,7 @@ impl Cluster {
         };
         let ca = match &config.credentials.trust {
             Trust::Ca(pem) => Some(STANDARD.encode(pem)),
+            Trust::CaFile(path) => std::fs::read(path).ok().map(|pem| STANDARD.encode(pem)),
             Trust::None => None,
         };
         Self {

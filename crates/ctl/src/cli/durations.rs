@@ -7,8 +7,11 @@ use jiff::fmt::friendly::SpanParser;
 /// A longer duration could overflow the clock when it is added to the current time.
 const LONGEST: Duration = Duration::from_millis(u64::MAX);
 
-/// Parses a duration.
-pub(crate) fn parse(text: &str) -> Result<Duration, String> {
+/// Parses a duration, such as `1h30m`.
+///
+/// # Errors
+/// The message shows the format.
+pub fn parse(text: &str) -> Result<Duration, String> {
     // Go accepts units in any order and jiff does not, so the text is split after each unit.
     let mut terms = text.as_bytes().chunk_by(|a, b| !a.is_ascii_alphabetic() || b.is_ascii_alphabetic());
     let add = |total: Duration, term| total.checked_add(parse_term(str::from_utf8(term).ok()?)?);

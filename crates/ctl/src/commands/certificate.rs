@@ -1,11 +1,14 @@
 //! `certificate approve` and `certificate deny`: add the verdict to CertificateSigningRequests.
 
+mod revocation;
+
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_model::{ConditionStatus, condition, object};
 
+use crate::commands::get::FormatArgs;
 use crate::manifest::ManifestArgs;
 use crate::output::Output;
 use crate::selection::object_selector::{ObjectSelector, fetch_objects};
@@ -18,6 +21,10 @@ pub(crate) enum CertificateCommand {
     Approve(VerdictArgs),
     /// Refuse the certificate
     Deny(VerdictArgs),
+    /// End a user's certificate before it expires
+    Revoke(revocation::RevokeArgs),
+    /// List the revoked certificates
+    Revocations(FormatArgs),
 }
 
 /// Selects the requests.
@@ -35,6 +42,8 @@ pub(crate) async fn run(session: &Session, command: &CertificateCommand, out: &m
     let (args, verdict, reason) = match command {
         CertificateCommand::Approve(args) => (args, "Approved", "XctlApprove"),
         CertificateCommand::Deny(args) => (args, "Denied", "XctlDeny"),
+        CertificateCommand::Revoke(args) => return revocation::revoke(session, args, out).await,
+        CertificateCommand::Revocations(args) => return revocation::list(session, args, out).await,
     };
     let with_kind = |name: &String| if name.contains('/') { name.clone() } else { format!("csr/{name}") };
     let words: Vec<String> = args.names.iter().map(with_kind).collect();

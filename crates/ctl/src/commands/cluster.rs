@@ -12,8 +12,11 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use tonic::{Code, Status};
+use xebec_client::{ApiError, Reason};
+use xebec_rpc::error::to_status;
 use xebec_rpc::v1::cluster_client::ClusterClient;
-use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, RemoveMasterRequest};
+use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, FinishUpgradeRequest, RemoveMasterRequest};
 
 use crate::commands::get::{FormatArgs, StructuredFormat, print_value};
 use crate::output::Output;
@@ -30,6 +33,8 @@ pub(crate) enum ClusterCommand {
     Restore(restore::RestoreArgs),
     /// Remove a master permanently, even if it is unreachable
     RemoveMaster(RemoveMasterArgs),
+    /// After all masters are upgraded, give up the way back to the previous release
+    FinishUpgrade,
 }
 
 #[derive(Args)]
@@ -45,8 +50,26 @@ pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut O
         ClusterCommand::Backup(args) => backup::run(session, args, out).await?,
         ClusterCommand::Restore(args) => restore::run(args, out)?,
         ClusterCommand::RemoveMaster(args) => remove_master(session, &args.name, out).await?,
+        ClusterCommand::FinishUpgrade => finish_upgrade(session, out).await?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+async fn finish_upgrade(session: &Session, out: &mut Output) -> Result<()> {
+    let finished = session.client.call_service(true, |channel| async move {
+        let response = ClusterClient::new(channel).finish_upgrade(FinishUpgradeRequest {}).await;
+        response.map_err(|status| skip_outdated_master(status, "cannot finish an upgrade"))
+    });
+    let level = finished.await?.into_inner().feature_level;
+    Ok(out.line(format!("the upgrade is finished: the cluster has feature level {level}"))?)
+}
+
+/// Makes the client try the next master: during an upgrade only some know a request.
+pub(super) fn skip_outdated_master(status: Status, lack: &str) -> Status {
+    if status.code() != Code::Unimplemented {
+        return status;
+    }
+    to_status(&ApiError::new(Reason::ServiceUnavailable, format!("this master's version {lack}: upgrade it")))
 }
 
 async fn remove_master(session: &Session, name: &str, out: &mut Output) -> Result<()> {

@@ -67,6 +67,27 @@ impl Cluster for FakeMasters {
         Err(to_status(&refused))
     }
 
+    async fn revoke_certificate(
+        &self,
+        _: Request<v1::RevokeCertificateRequest>,
+    ) -> Result<Response<v1::RevokeCertificateResponse>, Status> {
+        Err(Status::unimplemented("not used by these tests"))
+    }
+
+    async fn list_revocations(
+        &self,
+        _: Request<v1::ListRevocationsRequest>,
+    ) -> Result<Response<v1::ListRevocationsResponse>, Status> {
+        Err(Status::unimplemented("not used by these tests"))
+    }
+
+    async fn finish_upgrade(
+        &self,
+        _: Request<v1::FinishUpgradeRequest>,
+    ) -> Result<Response<v1::FinishUpgradeResponse>, Status> {
+        Err(Status::unimplemented("not used by these tests"))
+    }
+
     async fn transfer_leadership(
         &self,
         _: Request<v1::TransferLeadershipRequest>,

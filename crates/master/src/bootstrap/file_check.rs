@@ -1,42 +1,18 @@
 //! Compares the small files of a data folder with the replicated store. They have no checksum, so a damaged
 //! one may still parse.
 
-use std::io;
-
 use xebec_raft::RaftNode;
 use xebec_raft::identity::{self, Identity};
 
-use super::BootstrappedMaster;
+use super::{BootstrappedMaster, file_repair};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::pki::{ClusterKeys, certificate_der, stored_cluster_id};
+use crate::pki::stored_cluster_id;
 
-/// A file in `pki/` that is the same on all masters of a cluster.
-#[derive(Clone, Copy)]
-pub(crate) enum SharedFile {
-    CaCertificate,
-    SealingKey,
-}
-
-impl SharedFile {
-    /// Adds the file and the cure to an error of reading or using it.
-    pub(crate) fn damaged(self, config: &MasterConfig, error: MasterError) -> MasterError {
-        let why = match error {
-            MasterError::Io { source, .. } if source.kind() == io::ErrorKind::NotFound => source.to_string(),
-            MasterError::Certificate(why) => why,
-            // The file may be intact, for example if this user may not read it.
-            other => return other,
-        };
-        let (file, cure) = match self {
-            Self::CaCertificate => (
-                "pki/ca.crt",
-                "copy this file from another master or a node, or decode it from certificate-authority-data \
-                 of the admin's kubeconfig",
-            ),
-            Self::SealingKey => ("pki/sealing.key", "copy this file from another master"),
-        };
-        damaged_file(config, file, why, cure)
-    }
+/// Adds the file and the cure to an error of using the sealing key.
+pub(crate) fn damaged_sealing_key(config: &MasterConfig, error: MasterError) -> MasterError {
+    let MasterError::Certificate(why) = error else { return error };
+    damaged_file(config, "pki/sealing.key", why, "copy this file from another master")
 }
 
 /// Checks that the Raft id is not that of another master, whose log and vote this one lacks. It must pass before
@@ -59,38 +35,29 @@ pub(crate) async fn check_raft_id(
     }
 }
 
-/// Checks that the identity and the CA's certificate belong to the cluster in the store.
+/// Checks that the identity belongs to the cluster in the store.
 ///
 /// # Errors
-/// [`MasterError::Damaged`].
+/// [`MasterError::NeedsRebuild`] if the next start writes it anew, and else [`MasterError::Damaged`].
 pub(crate) fn check_against_store(
     config: &MasterConfig,
     membership: &BootstrappedMaster,
-    ca_der: &[u8],
     node: &RaftNode,
-    keys: &ClusterKeys,
 ) -> Result<(), MasterError> {
-    let own = &membership.identity;
-    if stored_cluster_id(&node.state()).is_some_and(|id| id != own.cluster_id) {
-        return Err(wrong_identity(config, "cluster_id is not that of the cluster in the databases"));
+    let (own, members) = (&membership.identity, node.members());
+    let why = if stored_cluster_id(&node.state()).is_some_and(|id| id != own.cluster_id) {
+        "cluster_id is not that of the cluster in the databases"
+    } else if members.iter().all(|known| known.raft_id != own.raft_id)
+        && members.iter().any(|known| known.member.name == config.name)
+    {
+        "raft_id is not the one that the databases have for this master"
+    } else {
+        return Ok(());
+    };
+    if file_repair::discard_identity(config, node) {
+        return Err(MasterError::NeedsRebuild(format!("in {}, {why}", identity::FILE)));
     }
-    // A joining master replays memberships from before its time, perhaps with a predecessor of its name.
-    if matches!(membership.origin, super::MembershipOrigin::Member) {
-        let members = node.members();
-        if members.iter().all(|known| known.raft_id != own.raft_id)
-            && members.iter().any(|known| known.member.name == config.name)
-        {
-            return Err(wrong_identity(
-                config,
-                "raft_id is not the one that the databases have for this master",
-            ));
-        }
-    }
-    if certificate_der(keys.authority.certificate())? != ca_der {
-        let error = MasterError::Certificate("this is not the certificate of the cluster's CA".to_owned());
-        return Err(SharedFile::CaCertificate.damaged(config, error));
-    }
-    Ok(())
+    Err(wrong_identity(config, why))
 }
 
 fn wrong_identity(config: &MasterConfig, why: &str) -> MasterError {

@@ -48,6 +48,10 @@ impl FirstStart {
         Ok(None)
     }
 
+    pub(super) fn is_marked(dir: &Path) -> bool {
+        Self::ALL.iter().any(|start| start.mark(dir).exists())
+    }
+
     /// Marks the folder, and moves aside the databases of an interrupted first start.
     pub(super) fn begin(self, dir: &Path) -> Result<(), MasterError> {
         write_private(&self.mark(dir), b"")?;

@@ -20,7 +20,7 @@ use super::{member_from_config, random_id, write_founder_files};
 use crate::admin;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::pki::{ClusterKeys, PkiFiles, SealingKey, set_cluster_id};
+use crate::pki::{ClusterKeys, PkiFiles, set_cluster_id};
 
 /// How long another master may take for a TLS handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,9 +49,9 @@ async fn install_archive(
     now: Timestamp,
 ) -> Result<(), MasterError> {
     let BackupContent { taken_at_us, sealing_key, mut state } = archive;
-    let keys = ClusterKeys::load(&state, &SealingKey::new(&sealing_key)?)?;
+    let keys = ClusterKeys::load(&state, &sealing_key)?;
     let keys = keys.ok_or_else(|| restore_error(config, "the backup has no CA: restore another one"))?;
-    check_no_other_master(config, &state, &keys.authority.hash()).await.map_err(|address| {
+    check_no_other_master(config, &state, &keys.server_authority().hash()).await.map_err(|address| {
         let why = format!(
             "a master of the backup's cluster answers at {address}, and the restore would found a second \
              cluster: stop all old masters and restart; to join that master instead, {}",
@@ -70,8 +70,8 @@ async fn install_archive(
     let seed = move || xebec_raft::seed_databases(&folder, &cipher, raft_id, member, state);
     let seeded = tokio::task::spawn_blocking(seed).await.unwrap_or_else(|panic| Err(panic.into()));
     seeded.map_err(|source| MasterError::Io { path: dir.clone(), source })?;
-    write_founder_files(config, files, &keys.authority, &sealing_key, now)?;
-    admin::issue_kubeconfig(config, std::slice::from_ref(&config.client_address), &keys.authority, now)?;
+    write_founder_files(config, files, &keys, &sealing_key, now)?;
+    admin::issue_kubeconfig(config, std::slice::from_ref(&config.client_address), &keys, now)?;
     identity.store(dir)?;
     tracing::info!(cluster_id = identity.cluster_id, revision, "founded a cluster from a backup");
     Ok(())

@@ -8,19 +8,19 @@ use xebec_backup::{BackupContent, staging};
 use xebec_raft::identity::{self, Identity};
 use xebec_raft::{EncryptionPlan, RecordCipher};
 
-use super::file_check::SharedFile;
+use super::file_check::damaged_sealing_key;
 use super::removed_error;
 use super::restore::check_no_other_master;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
-use crate::pki::{ClusterKeys, PkiFiles, SealingKey};
+use crate::pki::{ClusterKeys, PkiFiles};
 
 /// Which of a master's data to use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DataSource {
     /// Every write that the master has.
     StateAndLog,
-    /// All but the writes of about the last second, for a master whose log is damaged.
+    /// All but the writes of the last five seconds, for a master whose log is damaged.
     StateOnly,
 }
 
@@ -42,12 +42,14 @@ pub async fn read_stopped_master(
 /// If another master answers, or the folder cannot be used. Its data is intact then.
 pub async fn recover(config: &MasterConfig, source: DataSource) -> Result<usize, MasterError> {
     let (content, keys) = read_content(config, source).await?;
-    check_no_other_master(config, &content.state, &keys.authority.hash()).await.map_err(|address| {
-        MasterError::Refused(format!(
-            "a master of this cluster answers at {address}: stop all masters first, and \
+    check_no_other_master(config, &content.state, &keys.server_authority().hash()).await.map_err(
+        |address| {
+            MasterError::Refused(format!(
+                "a master of this cluster answers at {address}: stop all masters first, and \
              recover the one with the newest data"
-        ))
-    })?;
+            ))
+        },
+    )?;
     let (dir, objects) = (&config.data_dir, content.state.object_count());
     staging::store_beside_data(dir, content)
         .map_err(|error| MasterError::Refused(format!("{}: {error}", dir.display())))?;
@@ -80,10 +82,8 @@ async fn read_content(
             xebec_raft::read_stopped_state(dir, name, &cipher)?
         }
     };
-    let damaged = |error| SharedFile::SealingKey.damaged(config, error);
-    let sealing_key = PkiFiles::open(dir)?.read("sealing.key").map_err(damaged)?;
-    let keys =
-        SealingKey::new(&sealing_key).and_then(|key| ClusterKeys::load(&state, &key)).map_err(damaged)?;
+    let sealing_key = PkiFiles::open(dir)?.read_sealing_key()?;
+    let keys = ClusterKeys::load(&state, &sealing_key).map_err(|error| damaged_sealing_key(config, error))?;
     let keys =
         keys.ok_or_else(|| MasterError::Refused(format!("{} has no objects of a cluster", dir.display())))?;
     Ok((BackupContent { taken_at_us: SystemClock.now().as_microsecond(), sealing_key, state }, keys))

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_apiserver::certificate_request::SIGNERS;
+use xebec_apiserver::certificate_request::{NODE_SERVING_SIGNER, SIGNERS};
 use xebec_apiserver::store::decode_entry;
 use xebec_apiserver::{RequestContext, Target};
 use xebec_kinds::resource_table;
@@ -67,7 +67,10 @@ fn answer(mut request: Object, leader: &LeaderContext) -> Object {
     let ports = [(leader.masters)(), (leader.peers)()].concat();
     let reserved =
         ReservedAddresses::new(&ports, &[&leader.settings.service_cidr, &leader.settings.pod_cidr]);
-    match leader.authority.sign_requested(&request, &reserved, leader.clock.now()) {
+    let keys = leader.keys.borrow().clone();
+    let is_server = spec::SIGNER_NAME.get(&request) == NODE_SERVING_SIGNER;
+    let authority = if is_server { keys.server_authority() } else { keys.authority() };
+    match authority.sign_requested(&request, &reserved, leader.clock.now()) {
         Ok(pem) => status::CERTIFICATE.set(&mut request, pem.as_bytes()),
         Err(message) => {
             let failed = json!({"type": "Failed", "status": "True", "reason": "SignerValidationFailure", "message": message});

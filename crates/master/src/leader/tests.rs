@@ -32,6 +32,7 @@ use xebec_raft::Leadership;
 use super::execute::execute;
 use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead};
 use crate::events::EventRecorder;
+use crate::pki::ClusterKeys;
 
 struct TestCluster {
     store: Arc<MemoryStore>,
@@ -52,6 +53,7 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
         since: Instant::now(),
         events: Arc::new(EventRecorder::new(context.api.clone())),
         context,
+        settings: Arc::default(),
         objects: Arc::default(),
         queue_metrics: QueueMetrics::new(&mut Registry::default()),
         scheduler_metrics: Arc::new(SchedulerMetrics::new(&mut Registry::default())),
@@ -62,8 +64,8 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
 fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
     Arc::new(LeaderContext {
         api: api.clone(),
-        settings: ClusterSettings { ca_pem: "ca".to_owned(), ..ClusterSettings::default() },
-        authority: crate::pki::CertificateAuthority::create("test", SystemClock.now()).expect("a CA"),
+        settings: ClusterSettings::default(),
+        keys: watch::channel(Arc::new(ClusterKeys::create("test", SystemClock.now()).expect("keys"))).1,
         clock: Arc::new(SystemClock),
         last_seen: Arc::new(|_| Some(SystemClock.now())),
         running_since: Instant::now(),

@@ -175,7 +175,7 @@ impl ClusterView for StateView {
     }
 
     fn settings(&self) -> &ClusterSettings {
-        &self.term.context.settings
+        &self.term.settings
     }
 
     fn masters(&self) -> Vec<String> {

@@ -1,10 +1,11 @@
-//! Passes the masters' addresses on to the agents and to the admin's kubeconfig on this host.
+//! Passes the masters' addresses and CAs on to the agents and to the admin's kubeconfig on this host.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use xebec_apiserver::authentication::certificate_revocation::REVOCATIONS;
+
 use crate::master::MasterContext;
-use crate::pki::write_private;
 use crate::{admin, bootstrap};
 
 /// How often to check whether the masters' addresses have changed.
@@ -12,18 +13,19 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the cluster usually takes at most to record this master's new address.
 const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Publishes every change of the masters' addresses.
+/// Publishes every change of the masters' addresses and of the CAs, and replaces a certificate that was revoked.
 pub(super) async fn publish_changes(shared: Arc<MasterContext>) {
-    let mut interval = tokio::time::interval(CHECK_INTERVAL);
-    let mut published = Vec::new();
+    let (mut published, mut key_changes) = (None, shared.keys.subscribe());
     loop {
-        interval.tick().await;
-        let addresses = shared.master_addresses();
-        if addresses != published {
-            refresh_kubeconfig(&shared, &addresses);
-            shared.sessions.announce_masters(&addresses);
-            published = addresses;
+        let (addresses, bundle) =
+            (shared.master_addresses(), key_changes.borrow_and_update().client_bundle());
+        let current = (addresses, bundle, shared.node.state().changed_at(REVOCATIONS));
+        if published.as_ref() != Some(&current) {
+            refresh_kubeconfig(&shared, &current.0);
+            shared.sessions.announce_masters(&current.0, &current.1);
+            published = Some(current);
         }
+        let _ = tokio::time::timeout(CHECK_INTERVAL, key_changes.changed()).await;
     }
 }
 
@@ -47,12 +49,10 @@ pub(super) async fn warn_if_unrecorded(shared: Arc<MasterContext>) {
     }
 }
 
-/// Updates the servers in the admin's kubeconfig, if a master of this cluster wrote it.
+/// Updates the admin's kubeconfig, if a master of this cluster wrote it.
 fn refresh_kubeconfig(shared: &MasterContext, addresses: &[String]) {
-    let path = admin::kubeconfig_path(&shared.config);
-    let old = std::fs::read_to_string(&path).unwrap_or_default();
-    if let Some(new) = admin::kubeconfig::with_servers(&old, shared.keys.authority.certificate(), addresses)
-        && let Err(error) = write_private(&path, new.as_bytes())
+    if let Err(error) =
+        admin::refresh_kubeconfig(&shared.config, addresses, &shared.keys(), &shared.node.state())
     {
         tracing::warn!(%error, "failed to update the admin kubeconfig");
     }

@@ -5,11 +5,14 @@ use std::sync::{Arc, Weak};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use xebec_raft::StoreStatistics;
 
 use super::MasterContext;
+use crate::admin::kubeconfig_expires_at;
+use crate::pki::expires_at;
 use crate::services::cluster::last_backup_time;
 
 /// Weak, because the master owns the registry.
@@ -60,11 +63,6 @@ impl Collector for StoreMetrics {
                 "When a master last sent a whole backup, or 0",
                 last_backup_time(&state),
             ),
-            (
-                "xebec_ca_expiration_timestamp_seconds",
-                "When the cluster's CA expires",
-                master.keys.authority.expires_at(),
-            ),
         ] {
             add(name, help, &ConstGauge::new(value as f64))?;
         }
@@ -80,6 +78,28 @@ impl Collector for StoreMetrics {
             &ConstCounter::new(leader_changes),
         )?;
         add("xebec_log_syncs", "Batches that the log has written", &ConstCounter::new(syncs))?;
-        add("xebec_log_sync_seconds", "The time that those took", &ConstCounter::new(sync_time.as_secs_f64()))
+        add(
+            "xebec_log_sync_seconds",
+            "The time that those took",
+            &ConstCounter::new(sync_time.as_secs_f64()),
+        )?;
+        encode_certificate_ends(&master, &mut encoder)
     }
+}
+
+fn encode_certificate_ends(master: &MasterContext, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    let (name, help) = ("xebec_certificate_expiration_timestamp_seconds", "When a certificate expires");
+    let (keys, mut family) = (master.keys(), encoder.encode_descriptor(name, help, None, MetricType::Gauge)?);
+    let [client_port, peer_port] = master.ports.each_ref().map(|port| port.certificate.expires_at());
+    for (certificate, end) in [
+        ("ca", expires_at(keys.authority().der())),
+        ("server-ca", expires_at(keys.server_authority().der())),
+        ("client-port", client_port),
+        ("peer-port", peer_port),
+        ("admin-kubeconfig", kubeconfig_expires_at(&master.config)),
+    ] {
+        let Some(end) = end else { continue };
+        ConstGauge::new(end).encode(family.encode_family(&[("certificate", certificate)])?)?;
+    }
+    Ok(())
 }

@@ -21,9 +21,8 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::nodes_server::Nodes as _;
 use xebec_state::{Key, Operation, Transaction};
 
-use super::certificate_renewal::renew_port_certificates;
 use super::*;
-use crate::pki::{CertificatePurpose, PkiFiles, certificate_der, generate_key_and_csr};
+use crate::pki::{CertificatePurpose, ServingCertificate, certificate_der, generate_key_and_csr};
 use crate::ports::ready_gate::ReadyGate;
 use crate::services::{HostService, NodesService};
 
@@ -55,7 +54,7 @@ impl TestMaster {
 
     fn key_and_certificate(&self, name: &str, group: &str) -> (KeyPair, Vec<u8>) {
         let purpose = CertificatePurpose::Client { name: name.to_owned(), groups: vec![group.to_owned()] };
-        let (key, pem) = self.shared.keys.authority.issue(&purpose, self.shared.now()).expect("issued");
+        let (key, pem) = self.shared.keys().authority().issue(&purpose, self.shared.now()).expect("issued");
         (KeyPair::from_pem(&key).expect("a key"), certificate_der(&pem).expect("a certificate"))
     }
 }
@@ -115,7 +114,7 @@ async fn node_can_renew_only_its_own_certificate() {
     let renewed = user(&answer.certificate);
     assert_eq!((renewed.name.as_str(), renewed.node()), ("system:node:n1", Some("n1")));
     assert!(!renewed.groups.iter().any(|group| group == "system:masters"), "{:?}", renewed.groups);
-    assert_eq!(answer.ca_certificate, master.shared.keys.authority.certificate());
+    assert_eq!(answer.ca_certificate, master.shared.keys().authority().certificate());
     let der = certificate_der(&answer.certificate).expect("a certificate");
     let (_, parsed) = X509Certificate::from_der(&der).expect("parses");
     assert_eq!(&*parsed.public_key().subject_public_key.data, key.public_key_raw());
@@ -149,18 +148,11 @@ async fn node_can_renew_only_its_own_certificate() {
 async fn master_renews_the_certificates_of_both_its_ports() {
     let master = TestMaster::start().await;
     let files = PkiFiles::open(&master.dir.path().join("data")).expect("PKI folder opens");
-    let ca = master.shared.keys.authority.certificate();
+    let ca = &master.shared.keys().client_bundle();
     let names = ["serving", "peer"];
     let read = |name: &str| files.read_text(name).expect("a file");
     let before = names.map(|name| (read(&format!("{name}.key")), read(&format!("{name}.crt"))));
-    let ports = [0, 1].map(|index| {
-        let (key, certificate) = &before[index];
-        (
-            [MasterPort::Client, MasterPort::Peer][index],
-            ServingCertificate::new(key, certificate, ca).expect("valid key pair"),
-        )
-    });
-    renew_port_certificates(&master.shared, &files, &ports).expect("renewed");
+    key_upkeep::adopt(&master.shared, master.shared.keys()).expect("renewed");
     for (name, (old_key, old_certificate)) in names.into_iter().zip(before) {
         let (key, certificate) = (read(&format!("{name}.key")), read(&format!("{name}.crt")));
         assert!(key != old_key && certificate != old_certificate, "{name}: key and certificate are new");

@@ -14,6 +14,7 @@ use rustls::pki_types::UnixTime;
 use rustls::server::WebPkiClientVerifier;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_apiserver::User;
+use xebec_apiserver::authentication::certificate_revocation::serial_number;
 
 use crate::error::MasterError;
 
@@ -27,9 +28,11 @@ const CLIENT_DAYS: i64 = 30;
 const ADMIN_DAYS: i64 = 365;
 /// The tolerated difference between clocks.
 pub(super) const SKEW_SECONDS: i64 = 300;
+/// The group in a master's peer certificate.
+pub(crate) const MASTERS_GROUP: &str = "xebec:masters";
 
-/// The cluster's CA.
-#[derive(Clone)]
+/// A CA of the cluster.
+#[derive(Clone, PartialEq)]
 pub(crate) struct CertificateAuthority {
     certificate_pem: String,
     certificate_der: Vec<u8>,
@@ -67,11 +70,11 @@ impl CertificateAuthority {
     ///
     /// # Errors
     /// [`MasterError::Certificate`].
-    pub(crate) fn create(cluster_id: &str, now: Timestamp) -> Result<Self, MasterError> {
+    pub(crate) fn create(name: &str, now: Timestamp) -> Result<Self, MasterError> {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
-        params.distinguished_name.push(DnType::CommonName, format!("xebec-ca-{cluster_id}"));
+        params.distinguished_name.push(DnType::CommonName, format!("xebec-ca-{name}"));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         set_validity_and_serial(&mut params, now, CA_DAYS);
@@ -155,11 +158,16 @@ impl CertificateAuthority {
         Ok((key.serialize_pem(), certificate.pem()))
     }
 
-    /// When the certificate expires, in seconds since 1970.
-    pub(crate) fn expires_at(&self) -> u64 {
-        let parsed = x509_parser::parse_x509_certificate(&self.certificate_der);
-        parsed
-            .map_or(0, |(_, certificate)| certificate.validity().not_after.timestamp().max(0).cast_unsigned())
+    /// The CA's certificate, DER.
+    pub(crate) fn der(&self) -> &[u8] {
+        &self.certificate_der
+    }
+
+    /// The CA's name, DER.
+    pub(super) fn subject(&self) -> Result<Vec<u8>, MasterError> {
+        let parsed = X509Certificate::from_der(&self.certificate_der);
+        let (_, certificate) = parsed.map_err(|error| MasterError::Certificate(error.to_string()))?;
+        Ok(certificate.subject().as_raw().to_vec())
     }
 
     fn issuer(&self) -> Result<Issuer<'static, KeyPair>, MasterError> {
@@ -197,7 +205,7 @@ fn params(purpose: &CertificatePurpose, now: Timestamp) -> Result<CertificatePar
         CertificatePurpose::Client { name, groups } => (name, groups.clone(), &[][..], true, false),
         CertificatePurpose::Serving { name, names } => (name, Vec::new(), names.as_slice(), false, true),
         CertificatePurpose::Peer { name, names } => {
-            (name, vec!["xebec:masters".to_owned()], names.as_slice(), true, true)
+            (name, vec![MASTERS_GROUP.to_owned()], names.as_slice(), true, true)
         }
     };
     let mut params = CertificateParams::default();
@@ -241,7 +249,7 @@ fn set_validity_and_serial(params: &mut CertificateParams, now: Timestamp, days:
     // Whole days are precise enough. Starting a day early covers clock differences.
     params.not_before = date(now.as_second() - SKEW_SECONDS - 86_400);
     params.not_after = date(now.as_second() + days * 86_400);
-    params.serial_number = Some(SerialNumber::from(rand::random::<[u8; 16]>().map(|b| b & 0x7f).to_vec()));
+    params.serial_number = Some(SerialNumber::from_slice(&serial_number(now, rand::random())));
 }
 
 pub(crate) fn certificate_der(certificate_pem: &str) -> Result<Vec<u8>, MasterError> {
@@ -249,6 +257,16 @@ pub(crate) fn certificate_der(certificate_pem: &str) -> Result<Vec<u8>, MasterEr
     use rustls::pki_types::pem::PemObject;
     let der = CertificateDer::from_pem_slice(certificate_pem.as_bytes());
     der.map(|der| der.to_vec()).map_err(|error| MasterError::Certificate(error.to_string()))
+}
+
+/// Splits a bundle into its certificates.
+pub(crate) fn pem_certificates(bundle: &str) -> Vec<String> {
+    bundle.split_inclusive("-----END CERTIFICATE-----\n").map(str::to_owned).collect()
+}
+
+/// When a certificate (DER) expires, in seconds since 1970.
+pub(crate) fn expires_at(der: &[u8]) -> Option<i64> {
+    Some(X509Certificate::from_der(der).ok()?.1.validity().not_after.timestamp())
 }
 
 #[cfg(test)]

@@ -5,6 +5,11 @@ use std::path::{Path, PathBuf};
 
 use crate::error::MasterError;
 
+/// The CAs that clients trust.
+pub(crate) const CA_FILE: &str = "ca.crt";
+/// The CAs of the other masters.
+pub(crate) const PEER_CA_FILE: &str = "peer-ca.crt";
+
 /// The certificate and key files of a master.
 #[derive(Clone, Debug)]
 pub(crate) struct PkiFiles(PathBuf);
@@ -35,6 +40,13 @@ impl PkiFiles {
     /// [`MasterError::Io`].
     pub(crate) fn read_text(&self, name: &str) -> Result<String, MasterError> {
         Ok(String::from_utf8_lossy(&self.read(name)?).into_owned())
+    }
+
+    /// The sealing key, which is empty if its file is missing.
+    pub(crate) fn read_sealing_key(&self) -> Result<Vec<u8>, MasterError> {
+        let path = self.0.join("sealing.key");
+        let key = xebec_files::if_found(fs::read(&path));
+        key.map(Option::unwrap_or_default).map_err(|source| MasterError::Io { path, source })
     }
 
     /// Writes a file atomically.

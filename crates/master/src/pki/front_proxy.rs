@@ -10,7 +10,7 @@ use rcgen::{
 use ring::hmac;
 use xebec_apiserver::FrontProxy;
 
-use super::CertificateAuthority;
+use super::{CertificateAuthority, ClusterKeys};
 use crate::error::MasterError;
 
 /// The name of the CA, and the label from which its key is derived.
@@ -22,21 +22,26 @@ const ED25519_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70
 ///
 /// # Errors
 /// [`MasterError::Certificate`].
-pub(crate) fn issue_front_proxy(authority: &CertificateAuthority) -> Result<FrontProxy, MasterError> {
-    let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, authority.key().as_bytes()), CA_NAME.as_bytes());
-    let pkcs8 = [ED25519_PREFIX, seed.as_ref()].concat();
-    let ca_key = KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8.into(), &rcgen::PKCS_ED25519)?;
-    let mut ca = named(CA_NAME, KeyUsagePurpose::KeyCertSign);
-    ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+pub(crate) fn issue_front_proxy(keys: &ClusterKeys) -> Result<FrontProxy, MasterError> {
     let mut client = named(FrontProxy::COMMON_NAME, KeyUsagePurpose::DigitalSignature);
     client.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+    let (key, (ca, ca_key)) =
+        (KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?, derive_ca(keys.authority())?);
+    let proxy_ca = |authority| derive_ca(authority).and_then(|(ca, key)| Ok(ca.self_signed(&key)?.pem()));
     Ok(FrontProxy {
-        client_ca: authority.certificate().to_owned(),
-        proxy_ca: ca.self_signed(&ca_key)?.pem(),
+        client_ca: keys.accepted_authorities().map(CertificateAuthority::certificate).collect(),
+        proxy_ca: keys.accepted_authorities().map(proxy_ca).collect::<Result<_, _>>()?,
         certificate: client.signed_by(&key, &Issuer::new(ca, ca_key))?.pem(),
         key: key.serialize_pem(),
     })
+}
+
+fn derive_ca(authority: &CertificateAuthority) -> Result<(CertificateParams, KeyPair), MasterError> {
+    let seed = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, authority.key().as_bytes()), CA_NAME.as_bytes());
+    let pkcs8 = [ED25519_PREFIX, seed.as_ref()].concat();
+    let mut ca = named(CA_NAME, KeyUsagePurpose::KeyCertSign);
+    ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    Ok((ca, KeyPair::from_pkcs8_der_and_sign_algo(&pkcs8.into(), &rcgen::PKCS_ED25519)?))
 }
 
 fn named(name: &str, usage: KeyUsagePurpose) -> CertificateParams {
@@ -53,13 +58,13 @@ mod tests {
     #[test]
     fn masters_of_one_cluster_share_a_ca_that_is_not_the_clusters() {
         let now = "2026-11-24T10:00:00Z".parse().expect("a time");
-        let [own, other] = ["a", "b"].map(|id| CertificateAuthority::create(id, now).expect("a CA"));
+        let [own, other] = ["a", "b"].map(|id| ClusterKeys::create(id, now).expect("a CA"));
         let [first, second, foreign] = [&own, &own, &other].map(|ca| issue_front_proxy(ca).expect("issued"));
         assert_eq!(first.proxy_ca, second.proxy_ca);
         let proxy_ca = CertificateAuthority::load(&first.proxy_ca, "").expect("a certificate");
         let user = proxy_ca.user_ignoring_expiry(&second.certificate).expect("trusted");
         assert_eq!(user.name, FrontProxy::COMMON_NAME);
         assert_eq!(proxy_ca.user_ignoring_expiry(&foreign.certificate), None);
-        assert_eq!(own.user_ignoring_expiry(&first.certificate), None);
+        assert_eq!(own.authority().user_ignoring_expiry(&first.certificate), None);
     }
 }

@@ -16,7 +16,7 @@ const API_NAMES: [&str; 5] = [
 ];
 
 /// A port of a master.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum MasterPort {
     /// For gRPC and REST.
     Client,

@@ -10,16 +10,16 @@ use std::net::IpAddr;
 
 use jiff::{SignedDuration, Timestamp};
 use rcgen::{KeyPair, SigningKey as _};
-use x509_parser::prelude::{FromDer as _, X509Certificate};
 use xebec_api::object::Object;
 use xebec_apiserver::User;
+use xebec_apiserver::authentication::certificate_revocation::serial_number;
 use xebec_apiserver::certificate_request::{CertificateRequest, NODE_CLIENT_SIGNER, NODE_SERVING_SIGNER};
 use xebec_model::certificate_signing_request::spec;
 use yasna::models::{ObjectIdentifier, TaggedDerValue};
 use yasna::{DERWriter, Tag, construct_der, tags};
 
 use super::authority::SKEW_SECONDS;
-use super::{CertificateAuthority, ReservedAddresses, certificate_der};
+use super::{CertificateAuthority, ReservedAddresses};
 
 const MAX_LIFETIME_SECONDS: i64 = 365 * 86_400;
 
@@ -56,9 +56,9 @@ impl CertificateAuthority {
             .unwrap_or(MAX_LIFETIME_SECONDS)
             .clamp(0, MAX_LIFETIME_SECONDS);
         let validity = [-SKEW_SECONDS, seconds].map(|offset| now + SignedDuration::from_secs(offset));
-        let own_der = certificate_der(self.certificate()).map_err(|error| error.to_string())?;
-        let (_, own) = X509Certificate::from_der(&own_der).map_err(|error| error.to_string())?;
-        let content = signed_content(&request, own.subject().as_raw(), validity, &extensions);
+        let (issuer, serial) =
+            (self.subject().map_err(|error| error.to_string())?, serial_number(now, rand::random()));
+        let content = signed_content(&request, &issuer, &serial, validity, &extensions);
         let signature = KeyPair::from_pem(self.key()).and_then(|key| key.sign(&content));
         let signature = signature.map_err(|error| error.to_string())?;
         let signature = construct_der(|der| der.write_bitvec_bytes(&signature, signature.len() * 8));
@@ -117,12 +117,13 @@ fn extension(kind: &[u64], item: Vec<u8>) -> Vec<u8> {
 fn signed_content(
     request: &CertificateRequest,
     issuer: &[u8],
+    serial: &[u8],
     validity: [Timestamp; 2],
     extensions: &[u8],
 ) -> Vec<u8> {
     sequence(&[
         construct_der(|der| der.write_tagged(Tag::context(0), |version| version.write_u8(2))),
-        construct_der(|serial| serial.write_u64(rand::random_range(1..=u64::MAX))),
+        construct_der(|der| der.write_bigint_bytes(serial, true)),
         sequence(&[oid(ECDSA_WITH_SHA256)]),
         issuer.to_vec(),
         sequence(&validity.map(|time| construct_der(|der| write_time(der, time)))),

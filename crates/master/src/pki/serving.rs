@@ -25,6 +25,11 @@ impl ServingCertificate {
         Ok(Arc::new(Self(std::sync::RwLock::new(Some(load(key, certificate, ca)?)))))
     }
 
+    /// When the certificate expires, in seconds since 1970.
+    pub(crate) fn expires_at(&self) -> Option<i64> {
+        super::expires_at(self.0.read().expect("lock is not poisoned").as_ref()?.cert.first()?)
+    }
+
     /// Replaces the certificate for new connections.
     ///
     /// # Errors
@@ -109,9 +114,7 @@ mod tests {
 
         let listener = listen::bind("client_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
-        let ca_der = certificate_der(ca.certificate()).expect("a CA");
-        let config =
-            listen::server_config(port.clone(), &ca_der, MasterPort::Client).expect("a configuration");
+        let config = listen::tests::config_for(MasterPort::Client, port.clone(), &ca);
         let stop = CancellationToken::new();
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);
@@ -154,8 +157,7 @@ mod tests {
         let port = ServingCertificate::new(&key, &certificate, ca.certificate()).expect("valid key pair");
         let listener = listen::bind("client_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound").to_string();
-        let ca_der = certificate_der(ca.certificate()).expect("a CA");
-        let config = listen::server_config(port, &ca_der, MasterPort::Client).expect("a configuration");
+        let config = listen::tests::config_for(MasterPort::Client, port, &ca);
         let stop = CancellationToken::new();
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);

@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use rustls::client::Resumption;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -18,7 +19,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_rpc::tls;
 
 use crate::error::MasterError;
-use crate::pki::{MasterPort, ServingCertificate};
+use crate::pki::{MasterPort, PortTls};
 use crate::ports::master_verifier::MasterVerifier;
 
 /// The number of concurrent handshakes on a port.
@@ -55,28 +56,22 @@ pub(crate) async fn bind(field: &'static str, address: &str) -> Result<TcpListen
 }
 
 /// The TLS configuration of a port. The peer port speaks TLS 1.3 and HTTP/2, and demands a master's
-/// certificate of this CA. The client port also speaks TLS 1.2 and HTTP/1.1. Its clients may present any
-/// certificate of this CA or none, and are authorized later.
+/// certificate. The client port also speaks TLS 1.2 and HTTP/1.1. Its clients may present any
+/// certificate of the cluster or none, and are authorized later.
 ///
 /// # Errors
 /// [`MasterError::Certificate`].
 pub(crate) fn server_config(
-    certificate: Arc<ServingCertificate>,
-    ca_der: &[u8],
-    port: MasterPort,
+    PortTls { port, certificate, trust }: &PortTls,
 ) -> Result<ServerConfig, MasterError> {
-    let is_client_port = matches!(port, MasterPort::Client);
-    let mut roots = RootCertStore::empty();
-    roots.add(ca_der.to_vec().into())?;
-    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), tls::provider());
-    let verifier = if is_client_port { verifier.allow_unauthenticated() } else { verifier };
-    let verifier = verifier.build().map_err(|error| MasterError::Certificate(error.to_string()))?;
-    let verifier = if is_client_port { verifier } else { Arc::new(MasterVerifier(verifier)) };
+    let is_client_port = *port == MasterPort::Client;
+    let verifier: Arc<dyn ClientCertVerifier> =
+        if is_client_port { trust.clone() } else { Arc::new(MasterVerifier(trust.clone())) };
     let latest = [&rustls::version::TLS13];
     let mut config = ServerConfig::builder_with_provider(tls::provider())
         .with_protocol_versions(if is_client_port { rustls::ALL_VERSIONS } else { &latest })?
         .with_client_cert_verifier(verifier)
-        .with_cert_resolver(certificate);
+        .with_cert_resolver(certificate.clone());
     config.alpn_protocols = vec![b"h2".to_vec()];
     config.alpn_protocols.extend(is_client_port.then(|| b"http/1.1".to_vec()));
     Ok(config)
@@ -87,16 +82,14 @@ pub(crate) fn server_config(
 ///
 /// # Errors
 /// [`MasterError::Certificate`].
-pub(crate) fn peer_connector(
-    certificate: Arc<ServingCertificate>,
-    ca_der: &[u8],
-) -> Result<tls::Connector, MasterError> {
-    let mut roots = RootCertStore::empty();
-    roots.add(ca_der.to_vec().into())?;
-    let config = ClientConfig::builder_with_provider(tls::provider())
+pub(crate) fn peer_connector(port: &PortTls) -> Result<tls::Connector, MasterError> {
+    let mut config = ClientConfig::builder_with_provider(tls::provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
-        .with_root_certificates(roots)
-        .with_client_cert_resolver(certificate);
+        .dangerous()
+        .with_custom_certificate_verifier(port.trust.clone())
+        .with_client_cert_resolver(port.certificate.clone());
+    // A resumed session would go on with the certificate that began it.
+    config.resumption = Resumption::disabled();
     Ok(tls::Connector::new(config))
 }
 
@@ -203,4 +196,19 @@ async fn drain_after_alert(mut tcp: TcpStream) -> std::io::Result<()> {
     let mut unread = [0; 4096];
     while tcp.read(&mut unread).await? > 0 {}
     Ok(())
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::pki::{CertificateAuthority, ServingCertificate, TrustedAuthorities};
+
+    pub(crate) fn config_for(
+        port: MasterPort,
+        certificate: Arc<ServingCertificate>,
+        ca: &CertificateAuthority,
+    ) -> ServerConfig {
+        let trust = TrustedAuthorities::from_pem(ca.certificate()).expect("a CA");
+        server_config(&PortTls { port, certificate, trust }).expect("a configuration")
+    }
 }

@@ -7,8 +7,7 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DistinguishedName, Error};
 
-/// The group in a master's peer certificate.
-const MASTERS_GROUP: &str = "xebec:masters";
+use crate::pki::MASTERS_GROUP;
 
 /// Accepts a certificate that the inner verifier accepts and that belongs to a master.
 #[derive(Debug)]
@@ -71,7 +70,7 @@ mod tests {
         });
         let listener = listen::bind("peer_address", "127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("bound");
-        let config = listen::server_config(master.clone(), &ca_der, MasterPort::Peer).expect("settings");
+        let config = listen::tests::config_for(MasterPort::Peer, master.clone(), &ca);
         let stop = CancellationToken::new();
         let (mut incoming, accepting) = listen::accept(listener, config, stop.clone());
         let accepting = tokio::spawn(accepting);

@@ -1,13 +1,16 @@
 //! The services on a master's two ports.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use tonic::service::Routes;
+use tonic::service::{InterceptorLayer, Routes};
 use tonic::transport::Server;
+use tonic::{Request, Status};
+use xebec_apiserver::authentication::certificate_revocation::is_of_replaced_ca;
 use xebec_apiserver::grpc::{PodsService, ResourcesService, guard};
 use xebec_apiserver::rest;
+use xebec_raft::RaftNode;
 use xebec_rpc::raft::v1::host_server::HostServer;
 use xebec_rpc::raft::v1::sessions_server::SessionsServer;
 use xebec_rpc::v1;
@@ -62,12 +65,13 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
 /// Serves the peer port until `stop`. Its TLS handshake admits only masters.
 pub(crate) async fn serve_peers(
     incoming: listen::Incoming,
-    raft: xebec_raft::RaftService,
-    peer: xebec_raft::PeerService,
+    node: Weak<RaftNode>,
     gate: ReadyGate,
     stop: CancellationToken,
 ) {
+    let Some((raft, peer)) = node.upgrade().map(|node| node.services()) else { return };
     let server = Server::builder()
+        .layer(InterceptorLayer::new(move |request| refuse_replaced_ca(request, &node)))
         .max_concurrent_streams(MAX_STREAMS)
         .http2_keepalive_interval(Some(Duration::from_secs(1)))
         .add_service(raft)
@@ -85,5 +89,16 @@ pub(crate) async fn serve_peers(
     };
     if let Err(error) = outcome {
         tracing::error!(%error, "the peer server failed");
+    }
+}
+
+/// A connection may be older than a rotation of the keys. Masters have opened new ones by then.
+fn refuse_replaced_ca(request: Request<()>, node: &Weak<RaftNode>) -> Result<Request<()>, Status> {
+    let (chain, node) = (request.peer_certs().unwrap_or_default(), node.upgrade());
+    match chain.first().zip(node) {
+        Some((certificate, node)) if is_of_replaced_ca(certificate, &node.state()) => {
+            Err(Status::unauthenticated("the CA of this master's certificate was replaced"))
+        }
+        _ => Ok(request),
     }
 }

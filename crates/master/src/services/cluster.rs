@@ -1,4 +1,4 @@
-//! `xebec.v1.Cluster`: status, membership of masters, join tokens, the locks of nodes, and backups.
+//! `xebec.v1.Cluster`: status, membership of masters, join tokens, the locks of nodes, revocations and backups.
 
 mod backup;
 mod members;
@@ -16,7 +16,7 @@ use xebec_rpc::v1;
 pub(crate) use self::backup::last_backup_time;
 use crate::config::ClusterConfig;
 use crate::master::MasterContext;
-use crate::pki::{CertificatePurpose, MasterPort};
+use crate::pki::{CertificateAuthority, MasterPort};
 use crate::tokens::TokenUse;
 
 /// Implements the `Cluster` service.
@@ -166,6 +166,33 @@ impl v1::cluster_server::Cluster for ClusterService {
         Ok(Response::new(v1::UnlockNodeResponse {}))
     }
 
+    async fn revoke_certificate(
+        &self,
+        request: Request<v1::RevokeCertificateRequest>,
+    ) -> Result<Response<v1::RevokeCertificateResponse>, Status> {
+        let context = self.authorize_admin(&request, "revoke certificates")?;
+        let revoked = self.0.revoke(&context.user.name, request.into_inner().subject).await;
+        revoked.map(Response::new).map_err(|error| to_status(&error))
+    }
+
+    async fn list_revocations(
+        &self,
+        request: Request<v1::ListRevocationsRequest>,
+    ) -> Result<Response<v1::ListRevocationsResponse>, Status> {
+        self.authorize_admin(&request, "list revocations")?;
+        let revocations = self.0.list_revocations().await.map_err(|error| to_status(&error))?;
+        Ok(Response::new(v1::ListRevocationsResponse { revocations }))
+    }
+
+    async fn finish_upgrade(
+        &self,
+        request: Request<v1::FinishUpgradeRequest>,
+    ) -> Result<Response<v1::FinishUpgradeResponse>, Status> {
+        self.authorize_admin(&request, "finish an upgrade")?;
+        self.0.finish_upgrade().await.map_err(|error| to_status(&error))?;
+        Ok(Response::new(v1::FinishUpgradeResponse { feature_level: FeatureLevel::SUPPORTED.0 }))
+    }
+
     type BackupStream = backup::BackupStream;
 
     async fn backup(
@@ -208,13 +235,14 @@ impl MasterContext {
         let (members, member) = (self.node.members(), crate::bootstrap::member_from_config(&config));
         let is_new = members::is_new_member(&members, request.raft_id, &member)
             .map_err(|why| ApiError::new(Reason::AlreadyExists, why))?;
-        let [serving, peer] =
-            [MasterPort::Client, MasterPort::Peer].map(|port| port.certificate_purpose(&config));
-        let sign = |csr: &str, purpose: &CertificatePurpose| {
-            self.keys.authority.sign(csr, purpose, now).map_err(|error| bad_request(error.to_string()))
+        let sign = |authority: &CertificateAuthority, csr: &str, port: MasterPort| {
+            authority
+                .sign(csr, &port.certificate_purpose(&config), now)
+                .map_err(|error| bad_request(error.to_string()))
         };
-        let serving_certificate = sign(&request.serving_csr, &serving)?;
-        let peer_certificate = sign(&request.peer_csr, &peer)?;
+        let keys = self.keys();
+        let serving_certificate = sign(keys.server_authority(), &request.serving_csr, MasterPort::Client)?;
+        let peer_certificate = sign(keys.authority(), &request.peer_csr, MasterPort::Peer)?;
         self.count_use(&token, TokenUse::Master, &request.raft_id.to_string(), now).await?;
         if is_new {
             self.node.add_learner(request.raft_id, member).await.map_err(api_error)?;
@@ -222,7 +250,8 @@ impl MasterContext {
         tracing::info!(name = request.name, "admitted a joining master");
         Ok(v1::JoinMasterResponse {
             cluster_id: self.cluster_id.clone(),
-            ca_certificate: self.keys.authority.certificate().to_owned(),
+            ca_certificate: keys.client_bundle(),
+            peer_ca_certificate: keys.port_bundle(MasterPort::Peer),
             serving_certificate,
             peer_certificate,
             sealing_key: self.sealing_key.clone().into(),

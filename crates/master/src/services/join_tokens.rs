@@ -37,7 +37,7 @@ impl MasterContext {
         let seconds = if request.ttl_seconds == 0 { DEFAULT_TTL_SECONDS } else { request.ttl_seconds };
         let now = self.now();
         let expires = now.as_second() + i64::from(seconds.min(MAX_TTL_SECONDS));
-        let token = JoinToken::generate(&self.keys.authority.hash());
+        let token = JoinToken::generate(&self.keys().server_authority().hash());
         let record = token.record(r#use, expires, uses, &request.description);
         let mut operations = tokens::remove_expired(&self.node.state(), now);
         operations.push(Operation::Put(token.key(), record.encode().into()));
@@ -82,7 +82,7 @@ impl MasterContext {
         now: Timestamp,
     ) -> Result<JoinToken, ApiError> {
         let token = JoinToken::parse(text).map_err(unauthorized)?;
-        if token.ca_hash != self.keys.authority.hash() {
+        if token.ca_hash != self.keys().server_authority().hash() {
             return Err(unauthorized("the token belongs to another cluster".to_owned()));
         }
         self.node.barrier().await.map_err(api_error)?;

@@ -10,6 +10,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use xebec_api::error::{ApiError, Reason, bad_request};
 use xebec_api::object::Object;
+use xebec_apiserver::authentication::Credentials;
 use xebec_apiserver::grpc::authenticate;
 use xebec_apiserver::node_key::{self, NODE_KEY};
 use xebec_apiserver::{Patch, RequestContext, Target};
@@ -57,6 +58,17 @@ impl v1::nodes_server::Nodes for NodesService {
         renewed.map(Response::new).map_err(|error| to_status(&error))
     }
 
+    async fn review_certificate(
+        &self,
+        request: Request<v1::ReviewCertificateRequest>,
+    ) -> Result<Response<v1::ReviewCertificateResponse>, Status> {
+        self.authenticate_node(&request)?;
+        let credentials =
+            Credentials { certificate: Some(&request.get_ref().certificate), ..Credentials::default() };
+        let accepted = self.0.api.authentication().authenticate(&credentials, None).is_ok();
+        Ok(Response::new(v1::ReviewCertificateResponse { accepted }))
+    }
+
     async fn session(
         &self,
         request: Request<Streaming<v1::SessionUp>>,
@@ -97,7 +109,6 @@ impl v1::nodes_server::Nodes for NodesService {
             shared.sessions.close(&node, id);
             tracing::info!(node, "a node's session ended");
         });
-        self.0.sessions.announce_masters(&self.0.master_addresses());
         let stop = self.0.stop.clone();
         let first = futures::stream::iter([Ok(self.0.describe_cluster())]);
         let outbound = first.chain(ReceiverStream::new(outbound));
@@ -147,7 +158,7 @@ impl MasterContext {
             .map_err(|why| bad_request(format!("node_name = {name:?}: {why}")))?;
         let key = requested_key(&request.csr).map_err(|error| bad_request(error.to_string()))?;
         let key = node_key::fingerprint(&key);
-        let earlier = self.keys.authority.user_ignoring_expiry(&request.certificate);
+        let earlier = self.keys().authority().user_ignoring_expiry(&request.certificate);
         let claim = NodeNameClaim { name, key: &key };
         node_locks::check_join(&self.node.state(), claim, &token.id)?;
         node_name_claim::check_join(claim, earlier.as_ref(), self.get_node(name).await?.as_ref())?;
@@ -221,10 +232,11 @@ impl MasterContext {
             name: format!("system:node:{node}"),
             groups: vec!["system:nodes".to_owned()],
         };
-        let certificate = self.keys.authority.sign(csr, &purpose, self.now());
+        let keys = self.keys();
+        let certificate = keys.authority().sign(csr, &purpose, self.now());
         Ok(v1::JoinNodeResponse {
             certificate: certificate.map_err(|error| bad_request(error.to_string()))?,
-            ca_certificate: self.keys.authority.certificate().to_owned(),
+            ca_certificate: keys.client_bundle(),
             cluster_id: self.cluster_id.clone(),
             masters: self.master_addresses(),
             pod_cidr: self.config.cluster.pod_cidr().to_owned(),
@@ -235,7 +247,8 @@ impl MasterContext {
     /// The first message to an agent.
     fn describe_cluster(&self) -> v1::SessionDown {
         let pod_cidr = self.config.cluster.pod_cidr().to_owned();
-        let masters = v1::Masters { client_addresses: self.master_addresses(), pod_cidr };
+        let (client_addresses, ca_certificate) = (self.master_addresses(), self.keys().client_bundle());
+        let masters = v1::Masters { client_addresses, pod_cidr, ca_certificate };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }
 }

@@ -47,7 +47,7 @@ impl ApiContents {
         resources: CapacityReader,
         ca_certificate: PathBuf,
     ) -> Self {
-        let tokens = Arc::new(TokenCache::new(client.clone(), clock.clone()));
+        let tokens = Arc::new(TokenCache::new(client.clone(), clock.clone(), ca_certificate.clone()));
         let trust_bundles = TrustBundles::new(client.clone());
         let certificates = PodCertificates::new(client.clone(), clock.clone());
         Self { tokens, trust_bundles, certificates, resources, ca_certificate }

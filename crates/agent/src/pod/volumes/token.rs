@@ -1,7 +1,8 @@
 //! ServiceAccount tokens for pods. They are renewed after four fifths of their life, so that a file never
-//! holds an expired one.
+//! holds an expired one. They are also renewed when the node gets another CA, because their key is replaced with it.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use jiff::{SignedDuration, Timestamp};
@@ -21,6 +22,8 @@ struct ServiceAccountToken {
     text: String,
     renewal_time: Timestamp,
     expires_at: Timestamp,
+    /// The hash of the node's CAs before the request.
+    ca_hash: String,
 }
 
 /// The pod's UID, the audience and the life in seconds.
@@ -30,12 +33,13 @@ type TokenKey = (String, String, i64);
 pub(super) struct TokenCache {
     client: Client,
     clock: Clock,
+    ca_certificate: PathBuf,
     tokens: Mutex<BTreeMap<TokenKey, ServiceAccountToken>>,
 }
 
 impl TokenCache {
-    pub(super) fn new(client: Client, clock: Clock) -> Self {
-        Self { client, clock, tokens: Mutex::default() }
+    pub(super) fn new(client: Client, clock: Clock, ca_certificate: PathBuf) -> Self {
+        Self { client, clock, ca_certificate, tokens: Mutex::default() }
     }
 
     /// Returns a valid token, and renews it if it is due.
@@ -50,10 +54,13 @@ impl TokenCache {
     ) -> Result<String, VolumeError> {
         let key = (pod.uid().to_owned(), audience.to_owned(), seconds);
         let (cached, now) = (self.tokens().get(&key).cloned(), self.clock.now());
-        if let Some(token) = cached.as_ref().filter(|token| now < token.renewal_time) {
+        let ca_hash = xebec_rpc::pinned::hash(&std::fs::read(&self.ca_certificate).unwrap_or_default());
+        if let Some(token) =
+            cached.as_ref().filter(|token| now < token.renewal_time && token.ca_hash == ca_hash)
+        {
             return Ok(token.text.clone());
         }
-        match (self.request(pod, audience, seconds).await, cached) {
+        match (self.request(pod, audience, seconds, ca_hash).await, cached) {
             (Ok(token), _) => {
                 self.tokens().insert(key, token.clone());
                 Ok(token.text)
@@ -72,6 +79,7 @@ impl TokenCache {
         pod: &Object,
         audience: &str,
         seconds: i64,
+        ca_hash: String,
     ) -> Result<ServiceAccountToken, VolumeError> {
         let account = service_account_name(pod);
         let audiences: Vec<&str> =
@@ -94,7 +102,7 @@ impl TokenCache {
         let expires_at =
             token_request::status::EXPIRATION_TIMESTAMP.find(&response).unwrap_or(requested_expiry);
         let text = token_request::status::TOKEN.get(&response).to_owned();
-        Ok(ServiceAccountToken { text, renewal_time: renewal_time(issued, expires_at), expires_at })
+        Ok(ServiceAccountToken { text, renewal_time: renewal_time(issued, expires_at), expires_at, ca_hash })
     }
 
     fn tokens(&self) -> MutexGuard<'_, BTreeMap<TokenKey, ServiceAccountToken>> {

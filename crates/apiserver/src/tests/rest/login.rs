@@ -87,8 +87,9 @@ fn provider_routes(keys: Arc<ArcSwap<TokenKeys>>) -> Router {
         let issuer = format!("https://{}", headers["host"].to_str().expect("ASCII"));
         Json(json!({"issuer": issuer, "jwks_uri": format!("{issuer}/keys")}))
     };
-    let key_set =
-        move || async move { Json(json!({"keys": [keys.load().public_jwk(), {"kty": "oct", "k": "YWJj"}]})) };
+    let key_set = move || async move {
+        Json(json!({"keys": [keys.load().public_jwks()[0], {"kty": "oct", "k": "YWJj"}]}))
+    };
     Router::new().route(DISCOVERY_PATH, get(configuration)).route("/keys", get(key_set))
 }
 

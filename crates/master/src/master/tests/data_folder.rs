@@ -111,23 +111,32 @@ fn certificates_of_the_ports_are_written_anew() {
 }
 
 #[test]
-fn damaged_files_are_refused_with_their_cure() {
+fn certificates_of_the_cas_are_written_anew() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let config = founder(&dir);
     let foreign_ca = CertificateAuthority::create("other", SystemClock.now()).expect("a CA");
     let no_certificate = pem::encode(&pem::Pem::new("CERTIFICATE", *b"none"));
+    let paths = ["pki/ca.crt", "pki/peer-ca.crt"].map(|file| config.data_dir.join(file));
+    let intact = fs::read(&paths[0]).expect("exists");
+    for content in [None, Some(""), Some(&no_certificate), Some(foreign_ca.certificate())] {
+        paths.iter().for_each(|path| replace(path, content.map(str::as_bytes)));
+        IsolatedMaster::start(&config);
+        assert!(paths.iter().all(|path| fs::read(path).expect("exists") == intact), "{content:?}");
+    }
+}
+
+#[test]
+fn damaged_files_are_refused_with_their_cure() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let config = founder(&dir);
     let own = Identity::load(&config.data_dir, "m1").expect("valid").expect("exists");
     let [other_id, other_cluster] = [(own.raft_id ^ 1, own.cluster_id.as_str()), (own.raft_id, "other")]
         .map(|(raft_id, cluster_id)| serde_json::to_vec(&Identity::new(raft_id, cluster_id)).expect("JSON"));
-    let (from_master, from_node, own_file) = ("from another master", "or a node", "this master's own file");
-    let cases: [(&str, Option<&[u8]>, &str); 9] = [
+    let (from_master, own_file) = ("from another master", "this master's own file");
+    let cases: [(&str, Option<&[u8]>, &str); 5] = [
         ("pki/sealing.key", None, from_master),
         ("pki/sealing.key", Some(b""), from_master),
         ("pki/sealing.key", Some(&[7; 32]), from_master),
-        ("pki/ca.crt", None, from_node),
-        ("pki/ca.crt", Some(b""), from_node),
-        ("pki/ca.crt", Some(no_certificate.as_bytes()), from_node),
-        ("pki/ca.crt", Some(foreign_ca.certificate().as_bytes()), from_node),
         ("meta.json", Some(&other_id), own_file),
         ("meta.json", Some(&other_cluster), own_file),
     ];

@@ -197,7 +197,7 @@ async fn node_of_an_earlier_version_keeps_its_name() {
     };
     assert_eq!(bound_to(&unbind().await), None);
     other.join(&master, &token, "n1", "").await.expect_err("name belongs to another host");
-    let pem = master.shared.keys.authority.sign(
+    let pem = master.shared.keys().authority().sign(
         &host.csr(),
         &CertificatePurpose::Client {
             name: "system:node:n1".to_owned(),

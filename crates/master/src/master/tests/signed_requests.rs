@@ -61,7 +61,7 @@ async fn connects(
 ) -> bool {
     let (ca_der, mut roots) = (certificate_der(ca.certificate()).expect("a CA"), RootCertStore::empty());
     let port = if is_client_port { MasterPort::Client } else { MasterPort::Peer };
-    let port = listen::server_config(server.clone(), &ca_der, port).expect("valid");
+    let port = listen::tests::config_for(port, server.clone(), ca);
     roots.add(ca_der.into()).expect("a CA");
     let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider())
         .with_protocol_versions(&[version])
@@ -79,8 +79,8 @@ async fn connects(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn signed_certificate_is_a_client_and_never_a_master() {
     let master = TestMaster::start().await;
-    let (api, ca, key) =
-        (&master.shared.api, &master.shared.keys.authority, KeyPair::generate().expect("a key"));
+    let keys = master.shared.keys();
+    let (api, ca, key) = (&master.shared.api, keys.authority(), KeyPair::generate().expect("a key"));
     let wanted = create(api, signing_request(&key, "ops", "client auth")).await;
     let failed = approve(api, &create(api, signing_request(&key, "ops", "server auth")).await).await;
     assert!(xebec_model::condition::find(&failed, "Failed").is_some(), "{failed:?}");

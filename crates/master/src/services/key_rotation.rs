@@ -1,0 +1,167 @@
+//! Begins a rotation of the cluster's keys, describes it, and retires the old CA of the servers. Each first checks that
+//! no node or pod would lose its access.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use xebec_api::error::{ApiError, Reason};
+use xebec_api::object::Object;
+use xebec_apiserver::store::decode_entry;
+use xebec_controllers::is_node_ready;
+use xebec_model::well_known::{ACCOUNT_TOKEN_SECRET, SYSTEM_IMAGE_PREFIX};
+use xebec_model::{container, container_status, node, pod, secret};
+use xebec_raft::FeatureLevel;
+use xebec_rpc::raft::v1::RotationStatus;
+use xebec_state::{Operation, State, TransactionReply, json_scan};
+
+use super::cluster::api_error;
+use crate::error::MasterError;
+use crate::master::MasterContext;
+use crate::pki::{ClusterKeys, KeyGeneration, Rotation, RotationStep, SealingKey};
+use crate::tokens;
+
+/// How long all masters may take to agree on the feature level.
+const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The ends of the versions whose agents renew nothing when the keys change.
+const EARLIER_AGENTS: [&str; 2] = ["+xebec.0.1.0", "+xebec.0.2.0"];
+/// How many nodes or pods a refusal names.
+const NAMED_OBJECTS: usize = 5;
+
+impl MasterContext {
+    /// Raises the feature level, so that no master of the previous release takes part again.
+    pub(super) async fn finish_upgrade(&self) -> Result<(), ApiError> {
+        self.node.raise_feature_level(FeatureLevel::SUPPORTED, AGREEMENT_TIMEOUT).await.map_err(conflict)
+    }
+
+    /// Does nothing while a rotation is in progress.
+    pub(super) async fn begin_rotation(&self, overlap: SignedDuration, force: bool) -> Result<(), ApiError> {
+        self.node.barrier().await.map_err(api_error)?;
+        let state = self.node.state();
+        if Rotation::read(&state).is_some() {
+            return Ok(());
+        }
+        if !force {
+            let is_earlier = |node: &Object| {
+                let version = node::status::node_info::KUBELET_VERSION.get(node);
+                EARLIER_AGENTS.iter().any(|end| version.ends_with(end))
+            };
+            let why =
+                "these nodes run an earlier release, and their pods would lose access for up to an hour";
+            refuse_if_any(&state, "nodes", is_earlier, why, "upgrade them")?;
+        }
+        self.finish_upgrade().await?;
+        let (name, now) = (uuid::Uuid::new_v4().to_string(), self.now());
+        let begin = KeyGeneration::create(&name, now)
+            .and_then(|new| Rotation::begin(&new, &SealingKey::new(&self.sealing_key)?, overlap, now));
+        self.node.propose(&begin.map_err(internal_error)?).await.map_err(api_error)?;
+        tracing::info!("began to rotate the cluster's keys");
+        Ok(())
+    }
+
+    pub(super) fn rotation_status(&self) -> RotationStatus {
+        let state = self.node.state();
+        let Some(rotation) = Rotation::read(&state) else {
+            return RotationStatus { progress: String::new(), advice: advice_after_rotation(&state) };
+        };
+        let step = match rotation.step {
+            RotationStep::Trust => "1/4: the masters accept the new keys too",
+            RotationStep::Sign => "2/4: the masters sign with the new keys",
+            RotationStep::Renew => "3/4: nodes and pods get new certificates and tokens",
+            RotationStep::Refuse => "4/4: the masters refuse the old keys",
+        };
+        let members = self.node.members().into_iter();
+        let missing: Vec<_> =
+            members.filter(|it| !rotation.followers.contains(&it.raft_id)).map(|it| it.member.name).collect();
+        let progress = if missing.is_empty() {
+            format!("{step}, until {:.0}", rotation.step_end())
+        } else {
+            format!("{step}; waiting for master {}", missing.join(", "))
+        };
+        RotationStatus { progress, advice: Vec::new() }
+    }
+
+    pub(super) async fn retire_old_ca(&self, force: bool) -> Result<(), ApiError> {
+        self.node.barrier().await.map_err(api_error)?;
+        let (state, is_rotating) =
+            (self.node.state(), || conflict("a rotation is in progress: wait for its end"));
+        if Rotation::read(&state).is_some() {
+            return Err(is_rotating());
+        }
+        let keys = ClusterKeys::load(&state, &self.sealing_key).map_err(internal_error)?;
+        let rotated_at = keys.and_then(|keys| keys.server_ca_replaced_at());
+        let rotated_at = rotated_at.ok_or_else(|| conflict("the masters already use the newest CA"))?;
+        if !force {
+            let why = "these nodes are not ready, and may not know the new CA";
+            refuse_if_any(&state, "nodes", |node| !is_node_ready(node), why, "start them")?;
+            let why = "these pods run since before the rotation, and may trust only the old CA";
+            refuse_if_any(&state, "pods", |pod| may_have_old_ca(pod, rotated_at), why, "restart them")?;
+        }
+        let mut transaction = Rotation::retire_server_ca();
+        // A join token names the CA of the servers.
+        let join_tokens = tokens::list(&state, self.now());
+        transaction.operations.extend(join_tokens.iter().map(|(id, _)| Operation::Delete(tokens::key(id))));
+        match self.node.propose(&transaction).await.map_err(api_error)? {
+            TransactionReply::Applied { .. } => Ok(()),
+            TransactionReply::Refused(_) => Err(is_rotating()),
+        }
+    }
+}
+
+/// Most programs read `ca.crt` once. Xebec's own read it for each connection.
+fn may_have_old_ca(pod: &Object, rotated_at: Timestamp) -> bool {
+    let is_own =
+        pod::spec::CONTAINERS.get(pod).all(|it| container::IMAGE.get(it).starts_with(SYSTEM_IMAGE_PREFIX));
+    let statuses =
+        pod::status::CONTAINER_STATUSES.get(pod).chain(pod::status::INIT_CONTAINER_STATUSES.get(pod));
+    let mut starts = statuses.filter_map(|status| container_status::state::running::STARTED_AT.find(status));
+    !is_own
+        && pod::spec::AUTOMOUNT_SERVICE_ACCOUNT_TOKEN.find(pod) != Some(false)
+        && starts.any(|started_at| started_at.as_second() < rotated_at.as_second())
+}
+
+fn refuse_if_any(
+    state: &State,
+    resource: &str,
+    is_affected: impl Fn(&Object) -> bool,
+    why: &str,
+    cure: &str,
+) -> Result<(), ApiError> {
+    let objects = state.list(resource, None);
+    let affected = objects.filter(|(_, _, entry)| decode_entry(entry).is_some_and(|it| is_affected(&it)));
+    let mut names: Vec<String> = affected
+        .map(|(namespace, name, _)| format!("{namespace}/{name}").trim_start_matches('/').into())
+        .collect();
+    if names.is_empty() {
+        return Ok(());
+    }
+    if let Some(more @ 1..) = names.len().checked_sub(NAMED_OBJECTS) {
+        names.splice(NAMED_OBJECTS.., [format!("and {more} more")]);
+    }
+    Err(conflict(format!("{why}: {}: {cure}, or use --force", names.join(", "))))
+}
+
+fn advice_after_rotation(state: &State) -> Vec<String> {
+    let secret_type = |value| json_scan::plain_text(value, secret::TYPE.path().iter().copied());
+    let secrets = state.list("secrets", None);
+    let tokens =
+        secrets.filter(|(_, _, entry)| secret_type(&entry.value) == Some(ACCOUNT_TOKEN_SECRET)).count();
+    let mut advice = vec![
+        "Each master has renewed its admin kubeconfig. Copy it again, and give users new certificates.".to_owned(),
+        "The masters still present certificates of the old CA, which running programs trust. Once those have \
+         restarted, run `xebec rotate-keys --retire-old-ca`."
+            .to_owned(),
+    ];
+    advice.extend((tokens > 0).then(|| {
+        format!("Tokens in Secrets stay valid until you delete those: {tokens} have the type {ACCOUNT_TOKEN_SECRET}.")
+    }));
+    advice
+}
+
+fn conflict(why: impl ToString) -> ApiError {
+    ApiError::new(Reason::Conflict, why.to_string())
+}
+
+#[allow(clippy::needless_pass_by_value, reason = "an argument of map_err")]
+fn internal_error(error: MasterError) -> ApiError {
+    ApiError::new(Reason::InternalError, error.to_string())
+}
