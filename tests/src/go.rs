@@ -17,6 +17,18 @@ pub fn kubernetes_program(name: &str) -> PathBuf {
     PathBuf::from(expect_success(Command::new(BUILD_SCRIPT).arg(name)).trim_end()).join(name)
 }
 
+/// Installs `PACKAGE@VERSION` in [`bin_dir`] if its program is missing, and returns the program's path.
+///
+/// # Panics
+/// If the installation fails.
+pub fn install(package: &str) -> PathBuf {
+    let program = bin_dir().join(package.rsplit(['/', '@']).nth(1).expect("the package has a version"));
+    if !program.exists() {
+        expect_success(Command::new("go").args(["install", package]).env("GOBIN", bin_dir()));
+    }
+    program
+}
+
 /// Returns the directory for Go programs: `$GOBIN`, or `~/go/bin` by default.
 ///
 /// # Panics

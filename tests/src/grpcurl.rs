@@ -1,7 +1,6 @@
 //! Installs grpcurl on demand.
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use crate::go;
 
@@ -13,10 +12,5 @@ pub const PROGRAM: &str = "github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4";
 /// # Panics
 /// If the installation fails.
 pub fn install() -> PathBuf {
-    let program = go::bin_dir().join("grpcurl");
-    if !program.exists() {
-        let status = Command::new("go").args(["install", PROGRAM]).env("GOBIN", go::bin_dir()).status();
-        assert!(status.expect("go starts").success(), "go install {PROGRAM} failed");
-    }
-    program
+    go::install(PROGRAM)
 }

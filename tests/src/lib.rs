@@ -24,6 +24,7 @@ pub mod processes;
 pub mod program_image;
 pub mod programs;
 pub mod registry;
+pub mod s3_server;
 pub mod skips;
 pub mod small_disk;
 pub mod standalone_master;

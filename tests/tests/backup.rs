@@ -7,8 +7,10 @@ use std::process::{Command, ExitCode};
 use anyhow::ensure;
 use expect_test::expect;
 use serde_json::{Value, json};
+use xebec_tests::child_process::expect_success;
 use xebec_tests::masters::{Masters, voters};
 use xebec_tests::permissions::{permission_bits, write_private};
+use xebec_tests::s3_server::S3Server;
 use xebec_tests::terminal::Terminal;
 use xebec_tests::xctl::Xctl;
 use xebec_tests::{programs, suite, test_cases};
@@ -20,6 +22,8 @@ fn main() -> ExitCode {
         || Some(Masters::three()),
         test_cases![
             folder_keeps_the_newest_backups,
+            bucket_keeps_the_newest_backups,
+            verify_reads_a_backup_without_a_cluster,
             refused_backup_changes_nothing,
             refused_restore_changes_nothing,
             terminal_asks_for_the_passphrase,
@@ -43,6 +47,64 @@ fn folder_keeps_the_newest_backups(masters: &Masters) {
     run(masters, &masters.xctl(), "backup daily --keep 2").expect("a backup");
     let names = file_names(&folder);
     assert_eq!(names[..names.len() - 1], [older[0], older[2]]);
+}
+
+fn bucket_keeps_the_newest_backups(masters: &Masters) {
+    let server = S3Server::start("hold");
+    let settings = [
+        ("AWS_ENDPOINT_URL", server.url.as_str()),
+        ("AWS_ACCESS_KEY_ID", "key"),
+        ("AWS_SECRET_ACCESS_KEY", "secret"),
+    ];
+    let run = |words: &str| run_with(masters, &masters.xctl(), words, &settings);
+    let curl = |key: &str, args: &[&str]| {
+        expect_success(Command::new("curl").arg("-sf").args(args).arg(format!("{}/hold/{key}", server.url)))
+    };
+    let foreign = ["a%20b/notes", "a%20b/old/xebec-2020-01-01T000000Z.backup"];
+    for key in foreign.into_iter().chain(["a%20b/xebec-2020-01-01T000000Z.backup"]) {
+        curl(key, &["-XPUT", "-HContent-Type: text/plain", "-dtext"]);
+    }
+    // More than one part.
+    fs::write(masters.dir().join("value"), "x".repeat(1_000_000)).expect("the file is written");
+    let from_file = format!("--from-file={}", masters.dir().join("value").display());
+    for number in 0..9 {
+        masters
+            .xctl()
+            .run(&["create", "configmap", &format!("large-{number}"), &from_file])
+            .expect("created");
+    }
+    let report = run("backup s3://hold/a+b/ --keep 1").expect("a backup");
+    assert!(report.ends_with("\nremoved s3://hold/a b/xebec-2020-01-01T000000Z.backup\n"), "{report}");
+    foreign.iter().for_each(|key| assert_eq!(curl(key, &[]), "text"));
+    let (saved, summary) = report["saved ".len()..].split_once(": ").expect("a name");
+    let verdict = run("backup verify s3://hold/a+b/").expect("intact");
+    assert!(
+        verdict
+            .starts_with(&format!("{saved} is intact: {}", &summary[..summary.find(',').expect("a size")]))
+    );
+    run("restore s3://hold/a+b/ --data-dir from-bucket").expect("restored");
+
+    let errors = [
+        "backup s3://hold/a+b/notes",
+        "backup s3://keel/x",
+        "backup verify s3://hold/x",
+        "backup s3://hold/../x",
+    ];
+    expect![[r#"
+        error: s3://hold/a b/notes exists and is not a backup: choose another name
+        error: cannot back up to s3://keel/x: the storage answers NoSuchBucket (The specified bucket does not exist): create the bucket
+        error: s3://hold/x: the storage answers NoSuchKey: check the name
+        error: s3://hold/../x has a folder named . or ..: leave it out
+    "#]]
+    .assert_eq(&errors.map(|words| run(words).expect_err(words)).concat());
+}
+
+fn verify_reads_a_backup_without_a_cluster(masters: &Masters) {
+    run(masters, &masters.xctl(), "backup verify").expect("as in 0.2.0, this is a file's name");
+    let nobody = Xctl::new(&masters.dir().join("no-kubeconfig"));
+    assert!(run(masters, &nobody, "backup verify verify").expect("intact").starts_with("verify is intact: "));
+    let error = run(masters, &nobody, "backup verify verify --passphrase-file admin.kubeconfig");
+    assert!(error.is_err_and(|error| error.contains("passphrase")));
 }
 
 fn refused_backup_changes_nothing(masters: &Masters) {
@@ -186,8 +248,19 @@ fn interrupted_restore_is_repeated_at_later_revisions(masters: &mut Masters) {
 
 /// Runs `xctl cluster …` in the cluster's folder, by default with the passphrase. Returns its output or error.
 fn run(masters: &Masters, xctl: &Xctl, words: &str) -> Result<String, String> {
+    run_with(masters, xctl, words, &[])
+}
+
+/// A plus in `words` stands for a space within a word.
+fn run_with(
+    masters: &Masters,
+    xctl: &Xctl,
+    words: &str,
+    variables: &[(&str, &str)],
+) -> Result<String, String> {
     let mut command = xctl.command(&["cluster"]);
-    command.args(words.split(' ')).current_dir(masters.dir());
+    command.envs(variables.iter().copied());
+    command.args(words.split(' ').map(|word| word.replace('+', " "))).current_dir(masters.dir());
     if !words.contains("--passphrase-file") {
         let path = masters.master_dir("m1").join("passphrase");
         write_private(&path, &format!("{PASSPHRASE}\n"));

@@ -36,6 +36,15 @@ pub struct BackupWriter<W> {
     cipher: SegmentCipher,
     digest: Context,
     segment: Vec<u8>,
+    written_bytes: usize,
+}
+
+/// What [`BackupWriter`] has written.
+pub struct WrittenBackup {
+    /// The file's size.
+    pub bytes: u64,
+    /// Its hash, as `sha256sum` prints it.
+    pub sha256: String,
 }
 
 impl<W: Write> BackupWriter<W> {
@@ -50,7 +59,13 @@ impl<W: Write> BackupWriter<W> {
         file.write_all(&header)?;
         let mut digest = Context::new(&SHA256);
         digest.update(&header);
-        Ok(Self { file, cipher: SegmentCipher::new(passphrase, &salt)?, digest, segment: Vec::new() })
+        let cipher = SegmentCipher::new(passphrase, &salt)?;
+        Ok(Self { file, cipher, digest, segment: Vec::new(), written_bytes: header.len() })
+    }
+
+    /// The file.
+    pub fn get_mut(&mut self) -> &mut W {
+        &mut self.file
     }
 
     /// Adds the next chunk.
@@ -67,22 +82,24 @@ impl<W: Write> BackupWriter<W> {
         Ok(())
     }
 
-    /// Ends the file, and returns its hash as `sha256sum` prints it.
+    /// Ends the file.
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn finish(mut self) -> io::Result<String> {
+    pub fn finish(mut self) -> io::Result<WrittenBackup> {
         self.write_segment(true)?;
         let trailer = self.digest.clone().finish();
         self.file.write_all(trailer.as_ref())?;
         self.digest.update(trailer.as_ref());
-        Ok(hex::encode(self.digest.finish()))
+        let bytes = (self.written_bytes + SHA256_OUTPUT_LEN) as u64;
+        Ok(WrittenBackup { bytes, sha256: hex::encode(self.digest.finish()) })
     }
 
     fn write_segment(&mut self, is_last: bool) -> io::Result<()> {
         self.cipher.seal(&mut self.segment, is_last);
         self.digest.update(&self.segment);
         self.file.write_all(&self.segment)?;
+        self.written_bytes += self.segment.len();
         self.segment.clear();
         Ok(())
     }

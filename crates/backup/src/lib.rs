@@ -13,5 +13,5 @@ mod error;
 pub mod staging;
 
 pub use archive::BackupContent;
-pub use encryption::{BackupFile, BackupWriter, is_backup};
+pub use encryption::{BackupFile, BackupWriter, WrittenBackup, is_backup};
 pub use error::BackupError;

@@ -64,7 +64,14 @@ pub(crate) async fn run(cli: Cli, out: &mut Output) -> Result<ExitCode> {
         Command::Version(args) => Box::pin(version::run(&cli.global, args, out)).await?,
         Command::Completion(args) => complete::print_script(args, out)?,
         Command::Complete(args) => Box::pin(complete::run(&cli.global, args, out)).await?,
-        Command::Cluster(cluster::ClusterCommand::Restore(args)) => cluster::restore::run(args, out)?,
+        Command::Cluster(cluster::ClusterCommand::Restore(args)) => {
+            Box::pin(cluster::restore::run(args, out)).await?;
+        }
+        Command::Cluster(cluster::ClusterCommand::Backup(command))
+            if let Some((source, passphrase)) = command.verification() =>
+        {
+            Box::pin(cluster::backup::verify::run(source, passphrase, out)).await?;
+        }
         _ => {
             let (session, warning) = connection::open_session_with_warning(&cli.global)?;
             if let Some(warning) = warning {

@@ -2,7 +2,7 @@
 //!
 //! - `commands/` holds one file for each command.
 //! - `cli/` parses the command line, `selection/` resolves its arguments, and `manifest/` reads `-f`.
-//! - `session/` talks to the cluster.
+//! - `session/` talks to the cluster, and `http` to other servers.
 //! - Only `output` prints.
 //! - Every error ends as one line on stderr with a hint, formatted by `output::error_hints`.
 
@@ -10,6 +10,7 @@
 
 mod cli;
 mod commands;
+mod http;
 mod manifest;
 mod output;
 mod selection;

@@ -13,8 +13,8 @@ fn encrypt(archive: BackupContent) -> Vec<u8> {
     let mut file = Vec::new();
     let mut writer = BackupWriter::new(&mut file, PASSPHRASE).expect("a key");
     archive.encode().try_for_each(|chunk| writer.add(&chunk)).expect("written");
-    let hash = writer.finish().expect("written");
-    assert_eq!(hash, hex::encode(digest(&SHA256, &file)));
+    let written = writer.finish().expect("written");
+    assert_eq!((written.bytes, written.sha256), (file.len() as u64, hex::encode(digest(&SHA256, &file))));
     file
 }
 

@@ -2,7 +2,6 @@
 //! permanently, so that it can join again.
 
 pub(crate) mod backup;
-mod backup_folder;
 pub(super) mod diagnosis;
 mod passphrase;
 pub(super) mod restore;
@@ -28,7 +27,7 @@ pub(crate) enum ClusterCommand {
     /// Show how each master is. Exits with 1 if the cluster cannot write, and 2 if it has no master to spare
     Status(FormatArgs),
     /// Save all objects and the cluster's keys to an encrypted file
-    Backup(backup::BackupArgs),
+    Backup(backup::BackupCommand),
     /// Prepare this host's stopped master to found a cluster from a backup
     Restore(restore::RestoreArgs),
     /// Remove a master permanently, even if it is unreachable
@@ -47,8 +46,8 @@ pub(crate) struct RemoveMasterArgs {
 pub(crate) async fn run(session: &Session, command: &ClusterCommand, out: &mut Output) -> Result<ExitCode> {
     match command {
         ClusterCommand::Status(args) => return status(session, args, out).await,
-        ClusterCommand::Backup(args) => backup::run(session, args, out).await?,
-        ClusterCommand::Restore(args) => restore::run(args, out)?,
+        ClusterCommand::Backup(args) => Box::pin(backup::run(session, args, out)).await?,
+        ClusterCommand::Restore(args) => restore::run(args, out).await?,
         ClusterCommand::RemoveMaster(args) => remove_master(session, &args.name, out).await?,
         ClusterCommand::FinishUpgrade => finish_upgrade(session, out).await?,
     }

@@ -1,23 +1,21 @@
 //! Downloads manifests from URLs, with the rules of kubectl: redirects are followed, and temporary errors are
-//! retried. Servers are verified by the system's root certificates. Proxies come from the environment.
+//! retried.
 
 use std::io;
-use std::net::IpAddr;
 use std::time::Duration;
 
 use anyhow::{Chain, Context as _, Result, anyhow, bail};
 use reqwest::header::LOCATION;
-use reqwest::{Client, StatusCode, Url, redirect};
-use rustls::{ClientConfig, RootCertStore};
+use reqwest::{Client, StatusCode, Url};
+use rustls::ClientConfig;
 use tokio::time::sleep;
+
+use crate::http::{self, host_name, without_wrappers};
 
 /// Maximum number of requests for one URL.
 const MAX_ATTEMPTS: usize = 3;
 /// Maximum number of followed redirects.
 const MAX_REDIRECTS: usize = 10;
-/// The read timeout also runs while connecting. It is this much longer than the connect timeout, so that an
-/// unreachable server is not reported as a silent one.
-const READ_TIMEOUT_MARGIN: Duration = Duration::from_millis(100);
 
 /// Downloads files over HTTP and HTTPS.
 pub(super) struct Downloader {
@@ -127,42 +125,13 @@ impl Downloader {
     }
 
     fn client_for(&mut self, url: &Url) -> Result<Client> {
-        let tls = if url.scheme() == "https" { self.tls()? } else { client_config(RootCertStore::empty())? };
-        let builder = Client::builder()
-            .tls_backend_preconfigured(tls)
-            .user_agent(concat!("xctl/", env!("CARGO_PKG_VERSION")))
-            .redirect(redirect::Policy::none())
-            .connect_timeout(self.idle_timeout)
-            .read_timeout(self.idle_timeout + READ_TIMEOUT_MARGIN);
-        // As in kubectl, no proxy is used for this host.
-        let host = host_name(url);
-        let is_loopback = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-        Ok(if is_loopback { builder.no_proxy() } else { builder }.build()?)
+        let tls = match (&self.tls, url.scheme()) {
+            (Some(tls), _) => tls.clone(),
+            (None, "https") => self.tls.insert(http::tls_for(url)?).clone(),
+            (None, _) => http::tls_for(url)?,
+        };
+        http::client(url, tls, self.idle_timeout)
     }
-
-    fn tls(&mut self) -> Result<ClientConfig> {
-        if let Some(tls) = &self.tls {
-            return Ok(tls.clone());
-        }
-        let found = rustls_native_certs::load_native_certs();
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(found.certs);
-        if roots.is_empty() {
-            bail!("this machine has no trusted root certificates: install the package ca-certificates");
-        }
-        Ok(self.tls.insert(client_config(roots)?).clone())
-    }
-}
-
-fn client_config(roots: RootCertStore) -> Result<ClientConfig> {
-    let config = ClientConfig::builder_with_provider(xebec_rpc::tls::provider());
-    let config = config.with_safe_default_protocol_versions()?;
-    Ok(config.with_root_certificates(roots).with_no_client_auth())
-}
-
-/// The host of a URL, without the brackets around an IPv6 address.
-fn host_name(url: &Url) -> &str {
-    url.host_str().unwrap_or_default().trim_matches(['[', ']'])
 }
 
 /// A failed connection may be temporary. An invalid certificate is permanent.
@@ -180,13 +149,6 @@ fn connect_failure(url: &Url, error: &reqwest::Error) -> Result<FetchResponse> {
         cause.context(format!("cannot connect to {host} port {port}"))
     };
     if is_invalid { Err(error) } else { Ok(FetchResponse::TemporaryFailure(error)) }
-}
-
-/// The causes of an error, without the outer ones, which only say that a request or its body failed.
-fn without_wrappers(error: &reqwest::Error) -> anyhow::Error {
-    let causes = Chain::new(error).skip_while(|cause| cause.is::<reqwest::Error>());
-    let causes: Vec<String> = causes.skip(usize::from(error.is_request())).map(ToString::to_string).collect();
-    anyhow!(causes.join(": "))
 }
 
 #[cfg(test)]

@@ -1,41 +1,47 @@
 //! `cluster backup` streams the cluster's state from a master into an encrypted file. The file gets its
-//! name only once it is complete and on disk.
+//! name only once it is complete, on this host or in a bucket.
 
-use std::fs::{self, File};
+mod bucket;
+mod folder;
+mod location;
+pub(crate) mod verify;
+
+use std::io::Write;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
-use clap::Args;
+use clap::{Args, Subcommand};
+use futures::{Stream, TryFutureExt as _, TryStreamExt as _, stream};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 use tokio::signal::unix::{SignalKind, signal};
-use tonic::{Code, Status, Streaming};
-use xebec_backup::{BackupContent, BackupWriter, is_backup};
-use xebec_client::{ApiError, Reason};
+use tonic::Streaming;
+use xebec_backup::{BackupContent, BackupWriter, WrittenBackup};
 use xebec_files::{AtomicFile, PRIVATE_MODE, create_folder};
-use xebec_rpc::error::to_status;
 use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{BackupRequest, BackupResponse};
 
-use super::backup_folder;
+use self::bucket::Upload;
+use self::location::Location;
 use super::passphrase::PassphraseArgs;
-use crate::output::Output;
+use super::skip_outdated_master;
+use crate::output::{self, Output};
 use crate::session::Session;
 
 /// How long a master may take to send the next part.
 const PART_TIMEOUT: Duration = Duration::from_secs(60);
 
-type FileWriter<'a> = BackupWriter<&'a mut AtomicFile>;
-
 /// Where a backup goes, and its passphrase.
 #[derive(Args)]
+#[command(subcommand_negates_reqs = true, disable_help_subcommand = true)]
 pub struct BackupArgs {
-    /// The file to write, or a folder (DIR/) for a file that is named by the time
-    #[arg(value_name = "FILE")]
-    target: PathBuf,
+    /// The file to write, or a folder (DIR/ or s3://BUCKET/DIR/) for a file that is named by the time
+    #[arg(value_name = "FILE", required = true)]
+    target: Option<PathBuf>,
     /// After a backup into a folder, remove all but the newest COUNT backups in it
     #[arg(long, value_name = "COUNT", value_parser = parse_count)]
     keep: Option<NonZeroUsize>,
@@ -43,21 +49,45 @@ pub struct BackupArgs {
     passphrase: PassphraseArgs,
 }
 
+#[derive(Args)]
+pub(crate) struct BackupCommand {
+    #[command(flatten)]
+    args: BackupArgs,
+    #[command(subcommand)]
+    action: Option<BackupAction>,
+}
+
+#[derive(Subcommand)]
+enum BackupAction {
+    /// Check that a backup is intact, and that the passphrase opens it
+    Verify {
+        /// A backup, or a folder (DIR/ or s3://BUCKET/DIR/) for its newest one
+        file: Option<PathBuf>,
+    },
+}
+
+impl BackupCommand {
+    /// What `backup verify` is to read, and its passphrase.
+    pub(crate) fn verification(&self) -> Option<(&Path, &PassphraseArgs)> {
+        let BackupAction::Verify { file } = self.action.as_ref()?;
+        Some((file.as_deref()?, &self.args.passphrase))
+    }
+}
+
 fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
     text.parse().map_err(|_| "expected a number of 1 or more")
 }
 
-pub(super) async fn run(session: &Session, args: &BackupArgs, out: &mut Output) -> Result<()> {
-    let receive = async |writer: &mut FileWriter<'_>| {
-        let mut stream = Box::pin(open_stream(session)).await?;
-        loop {
-            match next_part(&mut stream).await? {
-                Part::Data(chunk) => writer.add(&chunk)?,
-                Part::Summary(summary) => return Ok(summary),
-            }
-        }
-    };
-    save_to_target(args, Timestamp::from_second((session.now)())?, receive, out).await
+pub(super) async fn run(session: &Session, command: &BackupCommand, out: &mut Output) -> Result<()> {
+    if command.action.is_some() {
+        output::warning(
+            "`verify` is the name of the new backup here: to check one, run `backup verify FILE`",
+        );
+    }
+    let receive = async |mut parts| anyhow::Ok(Some((next_part(&mut parts).await?, parts)));
+    let parts = Box::pin(open_stream(session)).map_ok(|parts| stream::try_unfold(parts, receive));
+    let now = Timestamp::from_second((session.now)())?;
+    save_to_target(&command.args, now, parts.try_flatten_stream(), out).await
 }
 
 /// Saves content that this process has read, and prints the result as `cluster backup` does.
@@ -67,39 +97,37 @@ pub(super) async fn run(session: &Session, args: &BackupArgs, out: &mut Output) 
 pub async fn save_backup(args: &BackupArgs, content: BackupContent) -> Result<()> {
     let summary =
         Summary { revision: content.state.revision(), objects: content.state.object_count() as u64 };
-    let encode = async |writer: &mut FileWriter<'_>| {
-        Ok(content.encode().try_for_each(|chunk| writer.add(&chunk)).map(|()| summary)?)
-    };
-    save_to_target(args, Timestamp::now(), encode, &mut Output::stdio()).await
+    let parts = content.encode().map(Part::Data).chain([Part::Summary(summary)]).map(Ok);
+    save_to_target(args, Timestamp::now(), stream::iter(parts), &mut Output::stdio()).await
 }
 
 async fn save_to_target(
     args: &BackupArgs,
     now: Timestamp,
-    write: impl AsyncFnOnce(&mut FileWriter<'_>) -> Result<Summary>,
+    parts: impl Stream<Item = Result<Part>>,
     out: &mut Output,
 ) -> Result<()> {
-    let target = &args.target;
-    let is_folder = target.is_dir() || target.as_os_str().as_encoded_bytes().ends_with(b"/");
-    ensure!(is_folder || args.keep.is_none(), "--keep needs a folder: end {} with a slash", target.display());
+    // Release 0.2.0 took the name of the subcommand for a file's.
+    let target = args.target.as_deref().unwrap_or(Path::new("verify"));
     ensure!(target != Path::new("-"), "a backup cannot go to standard output: name a file or a folder");
-    let name = backup_folder::file_name(now);
-    let path = if is_folder { target.join(&name) } else { target.clone() };
-    ensure!(is_replaceable(&path), "{} exists and is not a backup: choose another name", path.display());
+    let target = Location::parse(target)?;
+    let is_folder = target.is_folder();
+    ensure!(is_folder || args.keep.is_none(), "--keep needs a folder: end {target} with a slash");
+    let name = folder::file_name(now);
+    let file = if is_folder { target.join(&name) } else { target.clone() };
+    ensure!(file.is_replaceable().await, "{file} exists and is not a backup: choose another name");
     let passphrase = args.passphrase.read_confirmed(out)?;
-    if is_folder {
-        create_folder(target).with_context(|| format!("cannot create the folder {}", target.display()))?;
+    if is_folder && let Location::Local(path) = &target {
+        create_folder(path).with_context(|| format!("cannot create the folder {target}"))?;
     }
-    let report = until_interrupted(save(&path, &passphrase, write)).await;
-    out.line(report.with_context(|| format!("cannot back up to {}", path.display()))?)?;
-    args.keep.map_or(Ok(()), |keep| backup_folder::prune(target, &name, keep, out))
-}
-
-/// Whether the path is free, an empty file or a backup. The final rename would replace anything else too,
-/// such as a device, a link or the passphrase's file.
-fn is_replaceable(path: &Path) -> bool {
-    let Ok(existing) = fs::symlink_metadata(path) else { return true };
-    existing.is_file() && (existing.len() == 0 || File::open(path).is_ok_and(is_backup))
+    let saved = save(&file, &passphrase, parts).await.with_context(|| format!("cannot back up to {file}"));
+    let (Summary { revision, objects }, WrittenBackup { bytes, sha256 }) = saved?;
+    let size = HumanBytes(bytes);
+    out.line(format!("saved {file}: {objects} objects at revision {revision}, {size}\nsha256 {sha256}"))?;
+    match args.keep {
+        Some(keep) => folder::prune(&target, &name, keep, out).await,
+        None => Ok(()),
+    }
 }
 
 /// Drops the work on a signal, so that it removes its temporary file.
@@ -112,36 +140,65 @@ async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T
     }
 }
 
-/// Writes the backup, and returns the report for the user.
 async fn save(
-    path: &Path,
+    file: &Location,
     passphrase: &[u8],
-    write: impl AsyncFnOnce(&mut FileWriter<'_>) -> Result<Summary>,
-) -> Result<String> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    ensure!(folder.is_dir(), "there is no folder {}: create it", folder.display());
-    let mut file = AtomicFile::create_hidden(path, PRIVATE_MODE)?;
-    let mut writer = BackupWriter::new(&mut file, passphrase)?;
-    let Summary { revision, objects } = write(&mut writer).await?;
-    let hash = writer.finish()?;
-    file.commit()?;
-    let size = HumanBytes(fs::metadata(path)?.len());
-    Ok(format!("saved {}: {objects} objects at revision {revision}, {size}\nsha256 {hash}", path.display()))
+    parts: impl Stream<Item = Result<Part>>,
+) -> Result<(Summary, WrittenBackup)> {
+    match file {
+        Location::Local(path) => {
+            let folder =
+                path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+            ensure!(folder.is_dir(), "there is no folder {}: create it", folder.display());
+            let write = async {
+                let mut file = AtomicFile::create_hidden(path, PRIVATE_MODE)?;
+                let saved = encrypt(parts, passphrase, &mut file, async |_| Ok(())).await?;
+                file.commit()?;
+                Ok(saved)
+            };
+            until_interrupted(write).await
+        }
+        Location::Remote { bucket, key } => {
+            let mut upload = bucket.begin_upload(key).await?;
+            let write = async {
+                let saved = encrypt(parts, passphrase, &mut upload, Upload::send_full_parts).await?;
+                upload.finish().await?;
+                Ok(saved)
+            };
+            let saved = until_interrupted(write).await;
+            if saved.is_err()
+                && let Err(error) = until_interrupted(upload.abort()).await
+            {
+                output::warning(&format!("parts of an unfinished upload stay in the bucket: {error:#}"));
+            }
+            saved
+        }
+    }
+}
+
+/// Calls `drain` after each part, so that the sink need not hold the whole backup.
+async fn encrypt<W: Write>(
+    parts: impl Stream<Item = Result<Part>>,
+    passphrase: &[u8],
+    sink: &mut W,
+    drain: impl AsyncFn(&mut W) -> Result<()>,
+) -> Result<(Summary, WrittenBackup)> {
+    let (mut parts, mut writer) = (pin!(parts), BackupWriter::new(sink, passphrase)?);
+    loop {
+        match parts.try_next().await?.context("the backup is incomplete")? {
+            Part::Data(chunk) => writer.add(&chunk)?,
+            Part::Summary(summary) => return Ok((summary, writer.finish()?)),
+        }
+        drain(writer.get_mut()).await?;
+    }
 }
 
 async fn open_stream(session: &Session) -> Result<Streaming<BackupResponse>> {
     let response = session.client.call_service(true, |channel| async move {
-        ClusterClient::new(channel).backup(BackupRequest {}).await.map_err(skip_outdated_master)
+        let response = ClusterClient::new(channel).backup(BackupRequest {}).await;
+        response.map_err(|status| skip_outdated_master(status, "has no backups"))
     });
     Ok(response.await?.into_inner())
-}
-
-/// Makes the client try the next master: during an upgrade only some can take a backup.
-fn skip_outdated_master(status: Status) -> Status {
-    if status.code() != Code::Unimplemented {
-        return status;
-    }
-    to_status(&ApiError::new(Reason::ServiceUnavailable, "this master's version has no backups: upgrade it"))
 }
 
 async fn next_part(stream: &mut Streaming<BackupResponse>) -> Result<Part> {

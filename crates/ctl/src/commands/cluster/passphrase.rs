@@ -21,7 +21,7 @@ const DELETE: u8 = 0x7f;
 #[derive(Args)]
 pub(crate) struct PassphraseArgs {
     /// Read the passphrase from this file instead of asking for it
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", global = true)]
     passphrase_file: Option<PathBuf>,
 }
 

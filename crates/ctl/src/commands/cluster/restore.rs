@@ -1,20 +1,20 @@
 //! `cluster restore` puts a backup into the data folder of a stopped master, which founds a cluster with it
 //! at its next start. It needs no kubeconfig, and writes nothing before it has verified the whole backup.
 
-use std::fs::{self, File};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use clap::Args;
 use jiff::Timestamp;
-use xebec_backup::{BackupFile, staging};
+use xebec_backup::staging;
 
+use super::backup::verify::{self, VerifiedBackup};
 use super::passphrase::PassphraseArgs;
 use crate::output::{self, Output};
 
 #[derive(Args)]
 pub(crate) struct RestoreArgs {
-    /// A file from `cluster backup`
+    /// A file from `cluster backup`, or a folder (DIR/ or s3://BUCKET/DIR/) for its newest one
     file: PathBuf,
     /// The master's data_dir, missing or empty. For `xebec up --data-dir DIR` it is DIR/master
     #[arg(long, value_name = "DIR", default_value = "/var/lib/xebec/master")]
@@ -23,24 +23,16 @@ pub(crate) struct RestoreArgs {
     passphrase: PassphraseArgs,
 }
 
-pub(crate) fn run(args: &RestoreArgs, out: &mut Output) -> Result<()> {
-    let file_name = || args.file.display().to_string();
+pub(crate) async fn run(args: &RestoreArgs, out: &mut Output) -> Result<()> {
     let folder_name = || format!("--data-dir {}", args.data_dir.display());
     staging::check_unused(&args.data_dir).with_context(folder_name)?;
-    let file = open(&args.file).with_context(file_name)?;
-    let archive = file.decrypt(&args.passphrase.read(out)?).with_context(file_name)?;
-    let taken_at = Timestamp::from_microsecond(archive.taken_at_us).with_context(file_name)?;
-    let objects = archive.state.object_count();
-    staging::store(&args.data_dir, archive).with_context(folder_name)?;
+    let VerifiedBackup { taken_at, content, .. } = verify::read(&args.file, &args.passphrase, out).await?;
+    let objects = content.state.object_count();
+    staging::store(&args.data_dir, content).with_context(folder_name)?;
     if taken_at > Timestamp::now() {
         output::warning("this host's clock is behind the backup: set it before you start the master");
     }
     out.line(format!("restored {objects} objects of {taken_at:.0} into {}", args.data_dir.display()))?;
     Ok(out
         .line("stop all old masters, then start this one; further masters join it with empty data folders")?)
-}
-
-fn open(path: &Path) -> Result<BackupFile<File>> {
-    ensure!(fs::metadata(path)?.is_file(), "not a regular file: name one backup file");
-    Ok(BackupFile::verify(File::open(path)?)?)
 }

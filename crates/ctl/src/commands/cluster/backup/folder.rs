@@ -1,17 +1,17 @@
 //! A folder of backups: their names, and which ones `--keep` removes.
 
-use std::fs;
 use std::num::NonZeroUsize;
-use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
+use super::location::Location;
 use crate::output::Output;
 
 /// In UTC, so that names sort by age. Without colons, which scp takes for a host.
 const NAME_FORMAT: &str = "xebec-%Y-%m-%dT%H%M%SZ.backup";
+const NAME_START: &str = "xebec-";
 
 /// The name of a backup that is taken at this time.
 pub(super) fn file_name(time: Timestamp) -> String {
@@ -19,16 +19,25 @@ pub(super) fn file_name(time: Timestamp) -> String {
 }
 
 /// Keeps `keep` backups: the one named `newest` and those just before it. Removes the older ones.
-pub(super) fn prune(folder: &Path, newest: &str, keep: NonZeroUsize, out: &mut Output) -> Result<()> {
-    let entries = fs::read_dir(folder).with_context(|| format!("--keep: {}", folder.display()))?;
-    let files = entries.flatten().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
-    let names = files.filter_map(|entry| entry.file_name().into_string().ok());
-    for name in expired_names(names, newest, keep) {
-        let path = folder.join(name);
-        fs::remove_file(&path).with_context(|| format!("--keep: cannot remove {}", path.display()))?;
-        out.line(format!("removed {}", path.display()))?;
+pub(super) async fn prune(
+    folder: &Location,
+    newest: &str,
+    keep: NonZeroUsize,
+    out: &mut Output,
+) -> Result<()> {
+    let names = folder.list(NAME_START).await.with_context(|| format!("--keep: {folder}"))?;
+    for name in expired_names(names.into_iter(), newest, keep) {
+        let file = folder.join(&name);
+        file.remove().await.with_context(|| format!("--keep: cannot remove {file}"))?;
+        out.line(format!("removed {file}"))?;
     }
     Ok(())
+}
+
+pub(super) async fn newest(folder: &Location) -> Result<Location> {
+    let name = folder.list(NAME_START).await?.into_iter().filter(|name| is_backup_name(name)).max();
+    Ok(folder
+        .join(&name.context("the folder has no backup that is named by its time: name one backup file")?))
 }
 
 /// Backups that are named later than `newest` are ignored. They come from a clock that ran ahead, and must not

@@ -1,0 +1,248 @@
+//! A bucket of S3-compatible storage. The variables of AWS' tools name the server and the credentials.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use bytes::{Bytes, BytesMut};
+use reqwest::header::ETAG;
+use reqwest::{Client, Method, Response, StatusCode, Url};
+use rusty_s3::actions::ListObjectsV2;
+use rusty_s3::{Credentials, S3Action as _, UrlStyle};
+use tokio::time::sleep;
+
+use crate::http;
+use crate::output::printable::printable;
+
+/// S3 takes 10,000 parts of at least 5 MiB.
+const PART_BYTES: usize = 8 << 20;
+/// How long a request may take, such as the upload of one part.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
+const SIGNATURE_LIFETIME: Duration = Duration::from_secs(900);
+/// The pauses before a request is repeated.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(500), Duration::from_secs(3)];
+
+pub(super) struct Bucket {
+    address: rusty_s3::Bucket,
+    credentials: Credentials,
+    client: Client,
+}
+
+impl Bucket {
+    pub(super) fn open(name: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_".contains(&byte);
+        let is_name = name.starts_with(char::is_alphanumeric) && name.bytes().all(is_allowed);
+        ensure!(is_name, "{name:?} is not the name of a bucket: write s3://BUCKET/FOLDER/");
+        let variable = |name: &str| Some(variable(name)?.trim().to_owned()).filter(|value| !value.is_empty());
+        let required =
+            |name: &str| variable(name).with_context(|| format!("S3 needs credentials: set {name}"));
+        let (key, secret) = (required("AWS_ACCESS_KEY_ID")?, required("AWS_SECRET_ACCESS_KEY")?);
+        let credentials = match variable("AWS_SESSION_TOKEN") {
+            Some(token) => Credentials::new_with_token(key, secret, token),
+            None => Credentials::new(key, secret),
+        };
+        let region = variable("AWS_REGION").or_else(|| variable("AWS_DEFAULT_REGION"));
+        let region = region.unwrap_or_else(|| "us-east-1".to_owned());
+        let endpoint = variable("AWS_ENDPOINT_URL_S3").or_else(|| variable("AWS_ENDPOINT_URL"));
+        // AWS' certificate covers one label in front of its host name.
+        let style =
+            if endpoint.is_some() || name.contains('.') { UrlStyle::Path } else { UrlStyle::VirtualHost };
+        let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));
+        let address = (endpoint.parse().ok())
+            .and_then(|endpoint| rusty_s3::Bucket::new(endpoint, style, name.to_owned(), region).ok())
+            .context(
+                "AWS_ENDPOINT_URL or AWS_REGION is invalid: expected https://HOST[:PORT] and a region",
+            )?;
+        let client = http::client(address.base_url(), http::tls_for(address.base_url())?, REQUEST_TIMEOUT)?;
+        Ok(Self { address, credentials, client })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        self.address.name()
+    }
+
+    /// The keys that begin with `prefix`.
+    pub(super) async fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        let mut request = self.address.list_objects_v2(Some(&self.credentials));
+        request.with_prefix(prefix);
+        let mut keys = Vec::new();
+        loop {
+            let text = self.send(Method::GET, request.sign(SIGNATURE_LIFETIME), Bytes::new()).await?;
+            let page = ListObjectsV2::parse_response(&read_text(text).await?).context(NOT_S3)?;
+            keys.extend(page.contents.into_iter().map(|object| object.key));
+            let Some(token) = page.next_continuation_token else { return Ok(keys) };
+            request.with_continuation_token(token);
+        }
+    }
+
+    /// Copies an object, or at least its first `enough_bytes`, to `file`.
+    pub(super) async fn download(&self, key: &str, file: &mut impl Write, enough_bytes: u64) -> Result<()> {
+        let url = self.address.get_object(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
+        let (mut response, mut copied_bytes) = (self.send(Method::GET, url, Bytes::new()).await?, 0);
+        while copied_bytes < enough_bytes
+            && let Some(chunk) = response.chunk().await.map_err(|error| http::without_wrappers(&error))?
+        {
+            file.write_all(&chunk)
+                .context("cannot write a temporary file: point TMPDIR to a disk with room")?;
+            copied_bytes += chunk.len() as u64;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn remove(&self, key: &str) -> Result<()> {
+        let url = self.address.delete_object(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
+        self.send(Method::DELETE, url, Bytes::new()).await.map(drop)
+    }
+
+    pub(super) async fn begin_upload<'a>(&'a self, key: &'a str) -> Result<Upload<'a>> {
+        let url = self.address.create_multipart_upload(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
+        let text = read_text(self.send(Method::POST, url, Bytes::new()).await?).await?;
+        let id = element(&text, "UploadId").context(NOT_S3)?.to_owned();
+        Ok(Upload { bucket: self, key, id, unsent: BytesMut::new(), etags: Vec::new() })
+    }
+
+    /// No error has the URL: its signature is as good as the credentials.
+    async fn send(&self, method: Method, url: Url, body: Bytes) -> Result<Response> {
+        let mut delays = RETRY_DELAYS.into_iter();
+        loop {
+            let mut request = self.client.request(method.clone(), url.clone());
+            if [Method::PUT, Method::POST].contains(&method) {
+                // Servers insist on the length of an empty body too.
+                request = request.header("content-length", body.len()).body(body.clone());
+            }
+            let error = match request.send().await {
+                Ok(response) if response.status().is_success() => return Ok(response),
+                Ok(response) => {
+                    let status = response.status();
+                    let error = refusal(status, &read_text(response).await.unwrap_or_default());
+                    if !status.is_server_error() && status != StatusCode::TOO_MANY_REQUESTS {
+                        return Err(error);
+                    }
+                    error
+                }
+                Err(error) => {
+                    http::without_wrappers(&error).context(format!("cannot reach {}", url.authority()))
+                }
+            };
+            sleep(delays.next().ok_or(error)?).await;
+        }
+    }
+}
+
+const NOT_S3: &str = "the server does not answer as S3 does: check AWS_ENDPOINT_URL";
+
+async fn read_text(response: Response) -> Result<String> {
+    response.text().await.map_err(|error| http::without_wrappers(&error))
+}
+
+/// The text of an element. Not every server puts its XML into the namespace on which `rusty_s3` insists.
+fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    Some(xml.split_once(&format!("<{name}>"))?.1.split_once('<')?.0)
+}
+
+fn refusal(status: StatusCode, body: &str) -> anyhow::Error {
+    let code = element(body, "Code").unwrap_or(status.canonical_reason().unwrap_or(status.as_str()));
+    let cure = match code {
+        "NoSuchBucket" => "create the bucket",
+        "NoSuchKey" => "check the name",
+        "InvalidAccessKeyId" | "SignatureDoesNotMatch" => "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+        "AccessDenied" => "check the key's rights, and this host's clock",
+        _ if status.is_server_error() => "try again later",
+        _ => "check AWS_ENDPOINT_URL and AWS_REGION",
+    };
+    let message = element(body, "Message").map(|message| format!(" ({message})")).unwrap_or_default();
+    anyhow!("the storage answers {}: {cure}", printable(&format!("{code}{message}")))
+}
+
+/// An object that is being written. It appears only when it is finished.
+pub(super) struct Upload<'a> {
+    bucket: &'a Bucket,
+    key: &'a str,
+    id: String,
+    unsent: BytesMut,
+    etags: Vec<String>,
+}
+
+impl Upload<'_> {
+    /// Some servers want all parts but the last to have one size.
+    pub(super) async fn send_full_parts(&mut self) -> Result<()> {
+        while self.unsent.len() >= PART_BYTES {
+            self.send_part(PART_BYTES).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn finish(&mut self) -> Result<()> {
+        self.send_full_parts().await?;
+        if !self.unsent.is_empty() {
+            self.send_part(self.unsent.len()).await?;
+        }
+        let Bucket { address, credentials, .. } = self.bucket;
+        let etags = self.etags.iter().map(String::as_str);
+        let request = address.complete_multipart_upload(Some(credentials), self.key, &self.id, etags);
+        let url = request.sign(SIGNATURE_LIFETIME);
+        let text = read_text(self.bucket.send(Method::POST, url, request.body().into()).await?).await?;
+        // S3 sends the status before it begins to join the parts.
+        if text.contains("<Error>") {
+            bail!(refusal(StatusCode::INTERNAL_SERVER_ERROR, &text));
+        }
+        Ok(())
+    }
+
+    /// Frees the parts, which would be billed for good.
+    pub(super) async fn abort(self) -> Result<()> {
+        let Bucket { address, credentials, .. } = self.bucket;
+        let url =
+            address.abort_multipart_upload(Some(credentials), self.key, &self.id).sign(SIGNATURE_LIFETIME);
+        self.bucket.send(Method::DELETE, url, Bytes::new()).await.map(drop)
+    }
+
+    async fn send_part(&mut self, bytes: usize) -> Result<()> {
+        let Bucket { address, credentials, .. } = self.bucket;
+        let number = u16::try_from(self.etags.len() + 1).context("the backup has too many parts")?;
+        let url = address.upload_part(Some(credentials), self.key, number, &self.id).sign(SIGNATURE_LIFETIME);
+        let response = self.bucket.send(Method::PUT, url, self.unsent.split_to(bytes).freeze()).await?;
+        let etag = response.headers().get(ETAG).and_then(|etag| etag.to_str().ok()).context(NOT_S3)?;
+        self.etags.push(etag.to_owned());
+        Ok(())
+    }
+}
+
+impl Write for Upload<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.unsent.extend_from_slice(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn open(name: &str, settings: &[(&str, &str)]) -> Result<String> {
+        let all = [settings, &[("AWS_ACCESS_KEY_ID", "key"), ("AWS_SECRET_ACCESS_KEY", "secret")]].concat();
+        let variable =
+            |name: &str| all.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).into());
+        Ok(Bucket::open(name, variable)?.address.base_url().to_string())
+    }
+
+    #[test]
+    fn variables_name_the_server() {
+        let url = |name, settings| open(name, settings).expect("valid");
+        assert_eq!(url("hold", &[]), "https://hold.s3.us-east-1.amazonaws.com/");
+        assert_eq!(url("a.b", &[("AWS_REGION", "eu-west-3\r")]), "https://s3.eu-west-3.amazonaws.com/a.b/");
+        assert_eq!(url("hold", &[("AWS_ENDPOINT_URL", "http://[::1]:9000")]), "http://[::1]:9000/hold/");
+    }
+
+    #[test]
+    fn bad_settings_are_named() {
+        let error = |name, settings| open(name, settings).expect_err("invalid").to_string();
+        assert!(error("..", &[]).contains("not the name of a bucket"));
+        assert!(error("hold", &[("AWS_ENDPOINT_URL", "storage:9000")]).contains("AWS_ENDPOINT_URL"));
+        assert!(error("hold", &[("AWS_SECRET_ACCESS_KEY", "")]).ends_with("set AWS_SECRET_ACCESS_KEY"));
+    }
+}

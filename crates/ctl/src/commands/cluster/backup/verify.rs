@@ -1,0 +1,42 @@
+//! `cluster backup verify` reads a backup as a restore does, and writes nothing. It needs no kubeconfig.
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result};
+use jiff::Timestamp;
+use xebec_backup::{BackupContent, BackupFile};
+
+use super::folder;
+use super::location::Location;
+use crate::commands::cluster::passphrase::PassphraseArgs;
+use crate::output::Output;
+
+/// A backup that is intact, and decrypted in memory.
+pub(crate) struct VerifiedBackup {
+    pub(crate) name: String,
+    pub(crate) taken_at: Timestamp,
+    pub(crate) content: BackupContent,
+}
+
+pub(crate) async fn run(source: &Path, passphrase: &PassphraseArgs, out: &mut Output) -> Result<()> {
+    let VerifiedBackup { name, taken_at, content } = read(source, passphrase, out).await?;
+    let (objects, revision) = (content.state.object_count(), content.state.revision());
+    Ok(out.line(format!("{name} is intact: {objects} objects at revision {revision}, of {taken_at:.0}"))?)
+}
+
+/// Reads a backup, or the newest one of a folder.
+pub(crate) async fn read(
+    source: &Path,
+    passphrase: &PassphraseArgs,
+    out: &mut Output,
+) -> Result<VerifiedBackup> {
+    let mut location = Location::parse(source)?;
+    if location.is_folder() {
+        location = folder::newest(&location).await.with_context(|| location.to_string())?;
+    }
+    let name = || location.to_string();
+    let file = BackupFile::verify(location.open().await.with_context(name)?).with_context(name)?;
+    let content = file.decrypt(&passphrase.read(out)?).with_context(name)?;
+    let taken_at = Timestamp::from_microsecond(content.taken_at_us).with_context(name)?;
+    Ok(VerifiedBackup { name: name(), taken_at, content })
+}
