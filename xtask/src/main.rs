@@ -7,6 +7,7 @@ mod checklist;
 mod commands;
 mod conformance;
 mod facts;
+mod faults;
 mod package;
 mod release_check;
 mod verify;
@@ -22,6 +23,10 @@ enum Task {
     Verify,
     /// Check the release binary: its tests, the released data, conformance and the host test. Needs root.
     ReleaseCheck(release_check::ReleaseCheckArgs),
+    /// Run real masters under faults, and judge their histories. Needs root, `go`, `nft` and `strace`.
+    Faults(faults::FaultsArgs),
+    /// Run the deterministic simulation of Raft, the log and the state.
+    Simulate(faults::SimulateArgs),
     /// Regenerate the table of Kubernetes' types and fields. Needs `go` and the network.
     Facts,
     /// Make the Debian package and the tar archive in target/package.
@@ -42,6 +47,8 @@ fn main() -> ExitCode {
     let outcome = match Task::parse() {
         Task::Verify => verify::run(),
         Task::ReleaseCheck(args) => release_check::run(args),
+        Task::Faults(args) => faults::run(args),
+        Task::Simulate(args) => faults::simulate(&args),
         Task::Facts => facts::run(),
         Task::Package(args) => package::run(args).map(drop),
         Task::HostTest(args) => package::test_on_hosts(args),

@@ -10,9 +10,10 @@ use std::process::Command;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
 
+pub(crate) use self::released_data::previous_release;
 use crate::checklist::Checklist;
 use crate::commands::{WorkspaceDirs, build_release, run_checked};
-use crate::{conformance, package};
+use crate::{conformance, faults, package};
 
 /// Arguments of `release-check`.
 #[derive(Args)]
@@ -30,7 +31,7 @@ enum CheckPart {
     Binary,
     /// Open the data of every release.
     ReleasedData,
-    /// Run many rounds of power losses, and of killed and frozen masters.
+    /// Run many rounds of power losses, and four schedules of `faults`.
     Faults,
     /// Run Kubernetes' conformance suite.
     Conformance,
@@ -55,7 +56,7 @@ pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
         checklist.run(value.get_name(), || match part {
             CheckPart::Binary => test_binary(&binary),
             CheckPart::ReleasedData => released_data::check(&dirs, &binary),
-            CheckPart::Faults => test_faults(&binary),
+            CheckPart::Faults => test_faults(&dirs, &binary),
             CheckPart::Conformance => conformance::run(conformance::ConformanceArgs::whole_suite(&binary)),
             CheckPart::HostTest => package::test_on_hosts(package::PackageArgs::with_binary(&binary)),
         });
@@ -69,12 +70,12 @@ fn test_binary(binary: &Path) -> Result<()> {
     run_checked(cargo_test(binary).arg("--test=binary"))
 }
 
-fn test_faults(binary: &Path) -> Result<()> {
-    let rounds = [("XEBEC_HISTORY_ROUNDS", "30"), ("XEBEC_POWER_LOSS_RUNS", "36")];
-    run_checked(cargo_test(binary).args(["--test=history", "--test=durability"]).envs(rounds))
+fn test_faults(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
+    run_checked(cargo_test(binary).arg("--test=durability").env("XEBEC_POWER_LOSS_RUNS", "36"))?;
+    faults::run_schedules(dirs, binary, 0..4)
 }
 
-fn cargo_test(binary: &Path) -> Command {
+pub(crate) fn cargo_test(binary: &Path) -> Command {
     let mut cargo = Command::new("cargo");
     cargo.args(["test", "--workspace", "--locked"]);
     cargo.env("XEBEC_TEST_BINARY", binary).env("XEBEC_TEST_NO_SKIPS", "1");

@@ -8,8 +8,8 @@ use xebec_client::{Client, Event, WatchParams};
 
 use crate::operation::ObjectVersion;
 
-/// The watcher stops when a ConfigMap with this name is created.
-pub(crate) const END_MARKER: &str = "the-end";
+/// The watcher stops at a ConfigMap whose name begins with this.
+pub(crate) const END_MARKER: &str = "end-";
 /// The number of events after which the watcher moves to the next master.
 const EVENTS_PER_MASTER: usize = 50;
 
@@ -20,16 +20,22 @@ pub(crate) type Changes = BTreeMap<u64, (String, Option<u64>)>;
 /// Skips masters that do not respond.
 ///
 /// # Panics
-/// If an event is repeated or out of order, or if the revision has expired: masters keep their events
-/// across a restart.
+/// If an event is repeated or out of order, or if the revision has expired on a majority: masters keep
+/// their events across a restart, and lose them only with a snapshot.
 pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revision: u64) -> Changes {
     let mut changes = Changes::new();
-    for master in masters.iter().cycle().skip(first) {
+    let mut expired_on = BTreeMap::new();
+    for (index, master) in masters.iter().enumerate().cycle().skip(first) {
+        let mut note_error = |error: ApiError, revision: u64| {
+            expired_on.retain(|_, expired| *expired == revision);
+            expired_on.extend((error.reason == Reason::Expired).then_some((index, revision)));
+            assert!(expired_on.len() <= masters.len() / 2, "watch from {revision}: {error}");
+        };
         let params = WatchParams { resource_version: revision.to_string(), ..WatchParams::default() };
         let mut stream = match master.watch(("", "configmaps"), "default", &params).await {
             Ok(stream) => stream,
             Err(error) => {
-                assert_not_expired(&error, revision);
+                note_error(error, revision);
                 continue;
             }
         };
@@ -38,7 +44,7 @@ pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revis
                 Ok(Some(change)) => change,
                 Ok(None) => break,
                 Err(error) => {
-                    assert_not_expired(&error, revision);
+                    note_error(error, revision);
                     break;
                 }
             };
@@ -50,17 +56,13 @@ pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revis
             );
             revision = event_revision;
             let Some((name, value)) = read_change(event) else { continue };
-            if name == END_MARKER {
+            if name.starts_with(END_MARKER) {
                 return changes;
             }
             changes.insert(revision, (name, value));
         }
     }
     changes
-}
-
-fn assert_not_expired(error: &ApiError, revision: u64) {
-    assert_ne!(error.reason, Reason::Expired, "watch from {revision}: {error}");
 }
 
 /// `None` for a bookmark.

@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::ensure;
-use tokio::runtime::Runtime;
+use tokio::runtime::{Handle, Runtime};
 use tokio::task::JoinHandle;
 use xebec_tests::masters::Masters;
 
@@ -20,6 +20,7 @@ const CONFIG_MAPS: usize = 2;
 const OPERATIONS_PER_PHASE: usize = 150;
 
 pub(crate) struct HistoryRound {
+    runtime: Handle,
     shared: Arc<SharedHistory>,
     clients: Vec<JoinHandle<Vec<Operation>>>,
 }
@@ -38,7 +39,7 @@ impl HistoryRound {
             let client_seed = seed ^ (number << 8) ^ (client as u64);
             runtime.spawn(HistoryClient::new(client, client_seed, shared.clone()).run())
         });
-        Self { clients: clients.collect(), shared }
+        Self { clients: clients.collect(), shared, runtime: runtime.handle().clone() }
     }
 
     /// Waits until the clients have completed another [`OPERATIONS_PER_PHASE`] operations.
@@ -51,13 +52,22 @@ impl HistoryRound {
         });
     }
 
+    /// Lets the clients work for a time, whether or not the cluster answers.
+    pub(crate) fn run_for(&self, duration: Duration) {
+        self.runtime.block_on(async { tokio::time::sleep(duration).await });
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.shared.started_at.elapsed()
+    }
+
     /// Stops the clients and returns their operations.
-    pub(crate) fn end(self, runtime: &Runtime) -> Vec<Operation> {
+    pub(crate) fn end(self) -> Vec<Operation> {
         self.shared.stop.store(true, Ordering::Relaxed);
         let operations = self
             .clients
             .into_iter()
-            .map(|client| runtime.block_on(client).expect("the worker does not panic"));
+            .map(|client| self.runtime.block_on(client).expect("the worker does not panic"));
         operations.flatten().collect()
     }
 }

@@ -1,11 +1,14 @@
 //! Checks histories for linearizability with `porcupine`. The Go program with the model is in `judge/`.
 
-use std::fs::File;
+use std::collections::BTreeSet;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::change_watcher::Changes;
 use crate::operation::Operation;
 
 const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/history/judge");
@@ -25,10 +28,11 @@ impl LinearizabilityChecker {
         Self { program, dir }
     }
 
-    /// Fails with an explanation if the history is not linearizable, and then writes an HTML report.
-    pub(crate) fn check(&self, history: &[Operation]) -> Result<(), String> {
+    /// Fails with an explanation unless the history is linearizable with exactly these changes, and then writes
+    /// an HTML report.
+    pub(crate) fn check(&self, history: &[Operation], watched: &Changes) -> Result<(), String> {
         let (lines, report) = (self.dir.path().join("history.json"), report_path());
-        write_lines(&lines, history);
+        write_lines(&lines, history, watched);
         let lines = File::open(lines).expect("the file is readable");
         let mut checker = Command::new(&self.program);
         let output = checker.arg(report).stdin(lines).stdout(Stdio::null()).stderr(Stdio::piped()).output();
@@ -46,13 +50,21 @@ fn report_path() -> PathBuf {
     xebec_tests::programs::profile_dir().join("history.html")
 }
 
-fn write_lines(path: &Path, history: &[Operation]) {
-    use std::io::Write as _;
-    let mut file = std::io::BufWriter::new(File::create(path).expect("the file is accessible"));
-    for operation in history {
-        let line = serde_json::to_string(operation).expect("the operation serializes");
-        writeln!(file, "{line}").expect("the write succeeds");
-    }
+fn write_lines(path: &Path, history: &[Operation], watched: &Changes) {
+    let end_ns = history.iter().map(|operation| operation.return_ns).max().unwrap_or_default() + 1;
+    let watch = |name: &String| {
+        let changes = watched.iter().filter(|(_, (changed, _))| changed == name);
+        let events: Value =
+            changes.map(|(revision, (_, value))| json!({"revision": revision, "value": value})).collect();
+        json!({
+            "request": {"name": name, "verb": "watch"}, "answer": {"outcome": "ended", "events": events},
+            "call_ns": end_ns, "return_ns": end_ns + 1,
+        })
+    };
+    let names: BTreeSet<&String> = history.iter().map(|operation| &operation.call.name).collect();
+    let lines = history.iter().map(|operation| json!(operation)).chain(names.into_iter().map(watch));
+    fs::write(path, lines.map(|line| format!("{line}\n")).collect::<Vec<_>>().concat())
+        .expect("the file is written");
 }
 
 #[cfg(test)]
@@ -77,12 +89,34 @@ mod tests {
         OperationResult::Done(ObjectVersion { value, revision })
     }
 
+    fn changes(events: &[(u64, Option<u64>)]) -> Changes {
+        events.iter().map(|(revision, value)| (*revision, (NAME.to_owned(), *value))).collect()
+    }
+
+    #[test]
+    fn missing_invented_and_altered_events_are_found() {
+        let checker = LinearizabilityChecker::new();
+        let history = [
+            operation(0, OperationKind::Create, 0, 1, done(1, 7)),
+            operation(10, OperationKind::Patch, 0, 2, OperationResult::Unknown),
+            operation(20, OperationKind::Patch, 0, 3, done(3, 9)),
+        ];
+        let is_legal = |events: &[_]| checker.check(&history, &changes(events)).is_ok();
+        assert!(is_legal(&[(7, Some(1)), (9, Some(3))]));
+        assert!(is_legal(&[(7, Some(1)), (8, Some(2)), (9, Some(3))]));
+        assert!(!is_legal(&[(7, Some(1))]));
+        assert!(!is_legal(&[(7, Some(1)), (8, Some(3))]));
+        assert!(!is_legal(&[(7, Some(1)), (8, Some(0)), (9, Some(3))]));
+        assert!(!is_legal(&[(7, Some(1)), (9, Some(3)), (10, None)]));
+    }
+
     #[test]
     fn two_winners_lost_writes_and_second_deletes_are_found() {
         let checker = LinearizabilityChecker::new();
         let created = operation(0, OperationKind::Create, 0, 1, done(1, 7));
         let won = operation(10, OperationKind::Put, 7, 2, done(2, 8));
         let deleted = operation(30, OperationKind::Delete, 0, 0, done(2, 8));
+        let watched = changes(&[(7, Some(1)), (8, Some(2)), (9, None)]);
         for (second, contradiction) in [
             (operation(12, OperationKind::Put, 7, 2, OperationResult::Conflict), None),
             (operation(12, OperationKind::Put, 7, 2, OperationResult::Unknown), None),
@@ -95,7 +129,7 @@ mod tests {
             (operation(31, OperationKind::Delete, 0, 0, OperationResult::Missing), None),
             (operation(31, OperationKind::Delete, 0, 0, done(2, 8)), Some("delete: done, 2 at revision 8")),
         ] {
-            let verdict = checker.check(&[created.clone(), won.clone(), second, deleted.clone()]);
+            let verdict = checker.check(&[created.clone(), won.clone(), second, deleted.clone()], &watched);
             let Some(contradiction) = contradiction else {
                 verdict.expect("the history is linearizable");
                 continue;

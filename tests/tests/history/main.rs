@@ -1,8 +1,8 @@
-//! Consistency of three masters under concurrent writes, while masters are killed and frozen. Every
-//! ConfigMap has a linearizable history, and every watcher sees each change once and in order.
+//! Consistency of real masters under concurrent writes and faults. Every ConfigMap has a linearizable
+//! history, and every watcher sees exactly its changes, in order.
 //!
-//! A failure prints its seed. Set `XEBEC_HISTORY_SEED` to reuse it, and `XEBEC_HISTORY_ROUNDS` to run
-//! more rounds.
+//! A seed decides the number of masters, the order of the faults, their victims and their lengths.
+//! `cargo xtask faults` runs other seeds than the one here, and begins each on the last release.
 
 mod change_watcher;
 mod fault;
@@ -15,59 +15,70 @@ mod object_request;
 mod operation;
 mod stale_decisions;
 
+use std::env;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use xebec_tests::masters::Masters;
+use xebec_tests::programs;
 
 use change_watcher::{Changes, END_MARKER, follow_changes};
-use fault::Fault;
+use fault::{Fault, Injection};
 use generated_names::GenerateNameClient;
 use history_round::HistoryRound;
 use linearizability::LinearizabilityChecker;
 use master_connection::{MasterConnection, client};
-use operation::{Operation, OperationKind, OperationResult};
 
-/// One round per fault. `cargo xtask release-check faults` runs more.
-const ROUNDS: u64 = 3;
 const SEED: u64 = 20_261_218;
-/// The watchers start at the revision of this ConfigMap.
-const START_MARKER: &str = "the-start";
 /// How long a watcher may take to see the last change.
 const WATCHER_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[test]
 fn histories_are_linearizable_and_watched_in_order_under_faults() {
-    let (rounds, seed) =
-        (number_from_env("XEBEC_HISTORY_ROUNDS", ROUNDS), number_from_env("XEBEC_HISTORY_SEED", SEED));
-    let mut masters = Masters::three();
-    let checker = LinearizabilityChecker::new();
+    let seed = env::var("XEBEC_FAULTS_SEED").map_or(SEED, |text| text.parse().expect("the seed is a number"));
+    let first_program = env::var_os("XEBEC_FAULTS_FIRST_BINARY").map_or_else(programs::xebec, PathBuf::from);
+    let count = if seed.is_multiple_of(2) { 3 } else { 5 };
+    let Some(mut masters) = Masters::on_hosts_with_disks(count, &first_program) else { return };
+    let (checker, mut random) = (LinearizabilityChecker::new(), StdRng::seed_from_u64(seed));
     let runtime = Runtime::new().expect("the runtime starts");
     let connections = runtime.block_on(connect(&masters));
-    let watchers = start_watchers(&runtime, &masters);
     let generated_names = GenerateNameClient::start(&runtime, connections.clone());
-    let mut history = Vec::new();
-    for round in 0..rounds {
-        let fault = Fault::ALL[usize::try_from(round).expect("the index fits into usize") % Fault::ALL.len()];
+    for (round, fault) in (0..).zip(schedule(&mut random)) {
+        let watchers = start_watchers(&runtime, &masters, round);
         let clients = HistoryRound::start(&runtime, &connections, round, seed);
         clients.wait_for_progress(&masters);
-        fault.inject(&mut masters, &clients);
+        Injection::new(&mut masters, &clients, &mut random).run(fault);
         clients.wait_for_progress(&masters);
-        let operations = clients.end(&runtime);
-        let verdict = checker.check(&operations);
+        let operations = clients.end();
+        create_marker(&masters, &format!("{END_MARKER}{round}"));
+        let verdict = checker.check(&operations, &join_watchers(&runtime, watchers));
         verdict.unwrap_or_else(|reason| panic!("seed {seed}, round {round}, {fault:?}: {reason}"));
-        history.extend(operations);
     }
     generated_names.check(&runtime, &masters);
-    masters.xctl().run(&["create", "configmap", END_MARKER]).expect("the create succeeds");
-    assert_all_writes_were_watched(&history, &join_watchers(&runtime, watchers));
+    masters.names().iter().for_each(|name| masters.assert_healthy(name));
 }
 
-fn number_from_env(variable: &str, default: u64) -> u64 {
-    std::env::var(variable)
-        .map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{variable}={text}")))
+/// Every fault once. The upgrade comes first, because the last release does not survive all others.
+fn schedule(random: &mut StdRng) -> [Fault; Fault::ALL.len()] {
+    let mut faults = Fault::ALL;
+    faults.shuffle(random);
+    faults.sort_by_key(|fault| *fault != Fault::RollingUpgrade);
+    faults
+}
+
+/// Returns the revision of the new ConfigMap.
+fn create_marker(masters: &Masters, name: &str) -> u64 {
+    let marker = masters.eventually("a marker", || {
+        let created = masters.xctl().json(&["create", "configmap", name]);
+        created.or_else(|_| masters.xctl().json(&["get", "configmap", name]))
+    });
+    marker["metadata"]["resourceVersion"].as_str().and_then(|text| text.parse().ok()).expect("a revision")
 }
 
 async fn connect(masters: &Masters) -> Vec<MasterConnection> {
@@ -79,11 +90,8 @@ async fn connect(masters: &Masters) -> Vec<MasterConnection> {
 }
 
 /// Starts one watcher at each master.
-fn start_watchers(runtime: &Runtime, masters: &Masters) -> Vec<JoinHandle<Changes>> {
-    masters.xctl().run(&["create", "configmap", START_MARKER]).expect("the create succeeds");
-    let marker = masters.xctl().json(&["get", "configmap", START_MARKER]).expect("the object exists");
-    let revision = marker["metadata"]["resourceVersion"].as_str().and_then(|text| text.parse().ok());
-    let revision: u64 = revision.expect("the revision is a number");
+fn start_watchers(runtime: &Runtime, masters: &Masters, round: u64) -> Vec<JoinHandle<Changes>> {
+    let revision = create_marker(masters, &format!("start-{round}"));
     let clients: Vec<_> = masters.names().iter().map(|name| client(masters, name)).collect();
     let start = |first| runtime.spawn(follow_changes(clients.clone(), first, revision));
     (0..clients.len()).map(start).collect()
@@ -98,22 +106,4 @@ fn join_watchers(runtime: &Runtime, watchers: Vec<JoinHandle<Changes>>) -> Chang
     let seen: Vec<Changes> = seen.collect();
     assert!(seen.iter().all(|changes| *changes == seen[0]), "the watchers saw different changes");
     seen.into_iter().next().expect("there is a watcher")
-}
-
-/// Asserts that every version in a response and every acknowledged deletion appeared as an event.
-fn assert_all_writes_were_watched(history: &[Operation], changes: &Changes) {
-    for operation in history {
-        let OperationResult::Done(version) = operation.answer else { continue };
-        let expected = Some((operation.call.name.clone(), Some(version.value)));
-        assert!(
-            version.revision == 0 || changes.get(&version.revision).cloned() == expected,
-            "no event: {operation:?}"
-        );
-    }
-    let is_deletion = |operation: &&Operation| {
-        operation.call.action == OperationKind::Delete && matches!(operation.answer, OperationResult::Done(_))
-    };
-    let deleted = history.iter().filter(is_deletion).count();
-    let events = changes.values().filter(|(_, value)| value.is_none()).count();
-    assert!(events >= deleted, "{deleted} deletions, but {events} events");
 }

@@ -21,6 +21,8 @@ use crate::object_request::{FIELD_MANAGER, ObjectRequest, Verb};
 
 /// After this time, the outcome of a request counts as unknown. It leaves room for an election.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// Keeps refused clients from taking the cores of a master that is starting.
+const BACK_OFF: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protocol {
@@ -60,9 +62,11 @@ impl MasterConnection {
                 Protocol::Grpc => self.send_by_grpc(request).await,
             }
         };
-        timeout(TIMEOUT, answer)
-            .await
-            .unwrap_or_else(|_| Err(RequestError::Unknown("no answer in time".into())))
+        let answer = timeout(TIMEOUT, answer).await;
+        if matches!(answer, Ok(Err(RequestError::NotExecuted(_)))) {
+            tokio::time::sleep(BACK_OFF).await;
+        }
+        answer.unwrap_or_else(|_| Err(RequestError::Unknown("no answer in time".into())))
     }
 
     /// Both protocols go over one HTTP/2 connection; the master tells them apart by the content type.
@@ -117,7 +121,9 @@ pub(crate) fn client(masters: &Masters, name: &str) -> Client {
 fn classify_api_error(error: ApiError) -> RequestError {
     match error.reason {
         Reason::Timeout => RequestError::Unknown(error.message),
-        Reason::ServiceUnavailable | Reason::TooManyRequests => RequestError::NotExecuted(error.message),
+        Reason::ServiceUnavailable | Reason::TooManyRequests | Reason::InsufficientStorage => {
+            RequestError::NotExecuted(error.message)
+        }
         _ => RequestError::Refused(error),
     }
 }

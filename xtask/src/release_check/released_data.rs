@@ -55,8 +55,7 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
     for release in &RELEASES {
         let (commit, scratch) = (release.commit, tempfile::tempdir()?);
         let is_previous = RELEASES.last().is_some_and(|last| last.commit == commit);
-        let script = dirs.root.join("scripts/released-binary.sh");
-        let released_binary = PathBuf::from(read_output(Command::new(script).arg(commit))?);
+        let released_binary = binary_of(dirs, release)?;
         let (written, archived) = (scratch.path().join("written"), scratch.path().join("archived"));
         samples::write(release, &released_binary, &dirs.root.join("tests/released"), &written)?;
         fs::create_dir(&archived)?;
@@ -72,6 +71,15 @@ pub(super) fn check(dirs: &WorkspaceDirs, binary: &Path) -> Result<()> {
         }
     }
     checklist.finish()
+}
+
+/// The binary of the last release.
+pub(crate) fn previous_release(dirs: &WorkspaceDirs) -> Result<PathBuf> {
+    binary_of(dirs, &RELEASES[RELEASES.len() - 1])
+}
+
+fn binary_of(dirs: &WorkspaceDirs, release: &EarlierRelease) -> Result<PathBuf> {
+    Ok(read_output(Command::new(dirs.root.join("scripts/released-binary.sh")).arg(release.commit))?.into())
 }
 
 fn list_folder(folder: &Path) -> Result<Vec<PathBuf>> {

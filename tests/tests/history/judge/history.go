@@ -12,7 +12,7 @@ import (
 // request is the input of an operation.
 type request struct {
 	Name string `json:"name"`
-	// Verb is get, dry-run, create, put, patch or delete.
+	// Verb is get, dry-run, create, put, patch, delete or watch.
 	Verb  string `json:"verb"`
 	Value int    `json:"value"`
 	// AtRevision is the resourceVersion that a put carries.
@@ -26,6 +26,8 @@ type answer struct {
 	// Value and Revision describe the returned object. Both are 0 for a delete over REST.
 	Value    int   `json:"value"`
 	Revision int64 `json:"revision"`
+	// Events is all that a watch saw.
+	Events []event `json:"events"`
 }
 
 // operation is one line of a history.

@@ -1,6 +1,6 @@
-// Judge reads a history of ConfigMap operations from stdin and checks that it is linearizable. If not, it
-// prints the end of the longest linearization and the operations that cannot follow it, writes an HTML
-// report to the path in its argument, and exits with 1.
+// Judge reads a history of ConfigMap operations from stdin and checks that it is linearizable, with
+// the changes that a watch saw. If not, it prints the end of the longest linearization and the operations
+// that cannot follow it, writes an HTML report to the path in its argument, and exits with 1.
 package main
 
 import (
@@ -30,6 +30,7 @@ func run(reportPath string) error {
 		return err
 	}
 	for _, part := range partitionByName(history) {
+		model := modelOf(part)
 		result, info := porcupine.CheckOperationsVerbose(model, part, searchTimeout)
 		if result == porcupine.Ok {
 			continue

@@ -1,7 +1,5 @@
 package main
 
-import "github.com/anishathalye/porcupine"
-
 // object is the state of one ConfigMap. Revisions only increase, even across deletion and recreation.
 type object struct {
 	Exists   bool
@@ -9,18 +7,6 @@ type object struct {
 	Revision int64
 	// Unobserved means that no client has seen this state yet. Its true revision is greater than Revision.
 	Unobserved bool
-}
-
-// model specifies the behavior of a ConfigMap in Kubernetes.
-var model = porcupine.Model{
-	Partition: partitionByName,
-	Init:      func() interface{} { return object{} },
-	Step: func(state, input, output interface{}) (bool, interface{}) {
-		return step(state.(object), input.(request), output.(answer))
-	},
-	DescribeOperation: func(input, output interface{}) string {
-		return describe(input.(request), output.(answer))
-	},
 }
 
 // step reports whether the answer is legal in this state, and returns the next state.
