@@ -105,6 +105,9 @@ fn verify_reads_a_backup_without_a_cluster(masters: &Masters) {
     assert!(run(masters, &nobody, "backup verify verify").expect("intact").starts_with("verify is intact: "));
     let error = run(masters, &nobody, "backup verify verify --passphrase-file admin.kubeconfig");
     assert!(error.is_err_and(|error| error.contains("passphrase")));
+    for words in ["backup one verify", "backup one verify two", "backup --keep 1 verify two"] {
+        assert!(run(masters, &masters.xctl(), words).is_err_and(|error| error.contains("takes one file")));
+    }
 }
 
 fn refused_backup_changes_nothing(masters: &Masters) {

@@ -70,7 +70,8 @@ impl BackupCommand {
     /// What `backup verify` is to read, and its passphrase.
     pub(crate) fn verification(&self) -> Option<(&Path, &PassphraseArgs)> {
         let BackupAction::Verify { file } = self.action.as_ref()?;
-        Some((file.as_deref()?, &self.args.passphrase))
+        let BackupArgs { target: None, keep: None, passphrase } = &self.args else { return None };
+        Some((file.as_deref()?, passphrase))
     }
 }
 
@@ -79,7 +80,11 @@ fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
 }
 
 pub(super) async fn run(session: &Session, command: &BackupCommand, out: &mut Output) -> Result<()> {
-    if command.action.is_some() {
+    if let Some(BackupAction::Verify { file }) = &command.action {
+        ensure!(
+            file.is_none() && command.args.target.is_none(),
+            "`backup verify` takes one file and no --keep"
+        );
         output::warning(
             "`verify` is the name of the new backup here: to check one, run `backup verify FILE`",
         );
