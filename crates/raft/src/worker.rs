@@ -2,7 +2,7 @@
 
 use std::io;
 use std::ops::ControlFlow;
-use std::thread::{self, JoinHandle};
+use std::thread;
 
 use tokio::task::JoinError;
 
@@ -16,25 +16,25 @@ pub(crate) trait Worker: Send + 'static {
 }
 
 /// The thread of a [`Worker`]. Dropping this waits for its end.
-pub(crate) struct WorkerThread(Option<JoinHandle<()>>);
+pub(crate) struct WorkerThread(Option<Box<dyn FnOnce() + Send + Sync>>);
 
 impl WorkerThread {
     pub(crate) fn spawn<W: Worker>(mut worker: W) -> io::Result<Self> {
         #[cfg(test)]
         if let Some(host) = crate::tests::simulation::host::current() {
-            host.adopt(worker);
-            return Ok(Self(None));
+            return Ok(Self(Some(Box::new(host.adopt(worker)))));
         }
         let run = move || while worker.step(true).is_continue() {};
-        Ok(Self(Some(thread::Builder::new().name(W::NAME.to_owned()).spawn(run)?)))
+        let thread = thread::Builder::new().name(W::NAME.to_owned()).spawn(run)?;
+        // A panic of the thread has been reported by the panic hook.
+        Ok(Self(Some(Box::new(move || drop(thread.join())))))
     }
 }
 
 impl Drop for WorkerThread {
     fn drop(&mut self) {
-        if let Some(thread) = self.0.take() {
-            // A panic of the thread has been reported by the panic hook.
-            let _ = thread.join();
+        if let Some(join) = self.0.take() {
+            join();
         }
     }
 }

@@ -68,17 +68,25 @@ pub(super) fn all_running() -> Vec<RunningMember> {
 }
 
 impl Host {
-    /// Takes a worker's steps, each after the time that a disk would need.
-    pub(crate) fn adopt<W: Worker>(self: Arc<Self>, mut worker: W) {
+    /// Takes a worker's steps, each after the time that a disk would need. Returns what joining its thread would do.
+    pub(crate) fn adopt<W: Worker>(self: Arc<Self>, worker: W) -> impl FnOnce() + Send + Sync {
         let (host, milliseconds) = (self.clone(), if W::NAME == BatchWriter::NAME { 1..12 } else { 1..800 });
+        let worker = Arc::new(Mutex::new(Some(worker)));
+        let unless_crashed = Arc::downgrade(&worker);
+        let goes_on = |slot: &Mutex<Option<W>>| {
+            let mut worker = slot.lock().expect("lock is not poisoned");
+            drop(worker.take_if(|worker| worker.step(false).is_break()));
+            worker.is_some()
+        };
         self.workers.lock().expect("lock is not poisoned").spawn(async move {
             loop {
                 random::pause(milliseconds.clone()).await;
-                if !host.has_hanging_disk.load(Ordering::Relaxed) && worker.step(false).is_break() {
+                if !host.has_hanging_disk.load(Ordering::Relaxed) && !goes_on(&worker) {
                     return;
                 }
             }
         });
+        move || while unless_crashed.upgrade().is_some_and(|worker| goes_on(&worker)) {}
     }
 
     pub(super) fn has_crashed(&self) -> bool {
