@@ -1,17 +1,17 @@
 //! Masters without nodes, in a temporary directory. They listen on unique loopback
 //! addresses, or each on a host of a [`HostNetwork`].
 
-use std::fs::{self, File};
+mod process;
+
+use std::fs;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -208,80 +208,6 @@ impl Masters {
     #[must_use]
     pub fn local_kubeconfig(&self, name: &str) -> PathBuf {
         if self.index(name) == 0 { self.kubeconfig() } else { self.master_dir(name).join("admin.kubeconfig") }
-    }
-
-    /// Starts a stopped master.
-    ///
-    /// # Panics
-    /// If it is already running or cannot be started.
-    pub fn start(&mut self, name: &str) {
-        let log = File::options().create(true).append(true).open(self.master_dir(name).join("log"));
-        let log = log.expect("the log is available");
-        let program = &self.masters[self.index(name)].program;
-        let mut command = match &self.hosts {
-            Some(hosts) => hosts.command(self.index(name), program),
-            None => Command::new(program),
-        };
-        command.args(["master", "--config"]).arg(self.master_dir(name).join("master.toml"));
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log);
-        let index = self.index(name);
-        assert!(self.masters[index].child.is_none(), "{name} is already running");
-        self.masters[index].child = Some(command.spawn().expect("xebec starts"));
-    }
-
-    /// Kills a master with SIGKILL.
-    ///
-    /// # Panics
-    /// If it is not running.
-    pub fn kill(&mut self, name: &str) {
-        let index = self.index(name);
-        let mut child = self.masters[index].child.take().expect("the master runs");
-        child.kill().expect("the process is killed");
-        child.wait().expect("the process exits");
-    }
-
-    /// Stops a master with SIGTERM, and waits for its end.
-    ///
-    /// # Panics
-    /// If it is not running, or fails.
-    pub fn terminate(&mut self, name: &str) {
-        self.signal(name, Signal::SIGTERM);
-        assert!(self.wait_for_exit(name).success(), "{}", self.log(name));
-    }
-
-    /// Suspends a master with SIGSTOP until [`Masters::thaw`]. Its connections stay open.
-    ///
-    /// # Panics
-    /// If it is not running.
-    pub fn freeze(&self, name: &str) {
-        self.signal(name, Signal::SIGSTOP);
-    }
-
-    /// Resumes a frozen master.
-    ///
-    /// # Panics
-    /// If it is not running.
-    pub fn thaw(&self, name: &str) {
-        self.signal(name, Signal::SIGCONT);
-    }
-
-    fn signal(&self, name: &str, signal: Signal) {
-        let pid = i32::try_from(self.pid(name)).expect("the PID is valid");
-        kill(Pid::from_raw(pid), signal).expect("the signal is sent");
-    }
-
-    /// Waits for a master to exit on its own and returns its exit status.
-    ///
-    /// # Panics
-    /// If it was not started or does not exit in time.
-    pub fn wait_for_exit(&mut self, name: &str) -> ExitStatus {
-        let index = self.index(name);
-        let child = self.masters[index].child.as_mut().expect("the master runs");
-        let description = format!("{name} to exit");
-        let status =
-            eventually(&description, TIMEOUT, || child.try_wait()?.context("the process is still running"));
-        self.masters[index].child = None;
-        status
     }
 
     /// Returns `xctl` with the admin kubeconfig, which lists every master.
