@@ -12,6 +12,7 @@ use xebec_state::{Key, ObjectEntry, State};
 
 use super::{node_key, unauthorized};
 use crate::User;
+use crate::request::context::{AUTHENTICATED_GROUP, NODES_GROUP};
 
 /// The resource of [`Revocation`]s.
 pub const REVOCATIONS: &str = "xebec/revocations";
@@ -96,7 +97,12 @@ pub fn is_of_replaced_ca(der: &[u8], state: &State) -> bool {
 /// `Unauthorized`, with the reason.
 pub fn check(der: &[u8], user: &User, state: &State) -> Result<(), ApiError> {
     // Its own key proves a registered node, so one that was off during a rotation still gets a new certificate.
-    if is_of_replaced_ca(der, state) && !node_key::is_registered(user, state) {
+    // It proves no further group: a stolen host may have a node's key and the old CA's.
+    let is_only_a_node = || {
+        node_key::is_registered(user, state)
+            && user.groups.iter().all(|group| [NODES_GROUP, AUTHENTICATED_GROUP].contains(&group.as_str()))
+    };
+    if is_of_replaced_ca(der, state) && !is_only_a_node() {
         return Err(unauthorized(format!(
             "the CA of this certificate was replaced: {NEW_CERTIFICATE_ADVICE}"
         )));
@@ -115,4 +121,35 @@ pub fn check(der: &[u8], user: &User, state: &State) -> Result<(), ApiError> {
         return Err(unauthorized(format!("this certificate was revoked: {NEW_CERTIFICATE_ADVICE}")));
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, DnType, KeyPair};
+    use serde_json::json;
+    use xebec_state::{Operation, Transaction};
+
+    use super::*;
+
+    #[test]
+    fn replaced_ca_vouches_only_for_a_registered_node_without_further_groups() {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, "system:node:n1");
+        params.distinguished_name.push(DnType::OrganizationName, NODES_GROUP);
+        let certificate = params.self_signed(&KeyPair::generate().expect("a key")).expect("signed");
+        let der = certificate.der();
+        let node = crate::authentication::certificate(der).expect("a user");
+        let admin =
+            User { groups: vec![NODES_GROUP.to_owned(), "system:masters".to_owned()], ..node.clone() };
+        let mut state = State::default();
+        let mut accepted_after = |key: Key, value: serde_json::Value| {
+            let operations = vec![Operation::Put(key, value.to_string().into())];
+            state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applied");
+            [&node, &admin].map(|user| check(der, user, &state).is_ok())
+        };
+        let issuer = replaced_ca_key(X509Certificate::from_der(der).expect("parses").1.issuer().as_raw());
+        assert_eq!(accepted_after(issuer, json!({})), [false, false]);
+        let bound = json!({"metadata": {"annotations": {node_key::NODE_KEY: node_key::proven_by(&node)}}});
+        assert_eq!(accepted_after(Key::new("nodes", "", "n1"), bound), [true, false]);
+    }
 }
