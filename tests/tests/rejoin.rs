@@ -1,5 +1,5 @@
-//! Masters that lost their data or were removed from the cluster. One with a damaged log heals by itself. Each
-//! other refuses to run, prints how to rejoin, and rejoins by exactly those commands.
+//! Masters that lost their data or were removed from the cluster. One with a damaged log or identity heals by
+//! itself. Each other refuses to run, prints how to rejoin, and rejoins by exactly those commands.
 //! The other masters keep serving the same cluster.
 
 use std::fs;
@@ -21,7 +21,7 @@ fn main() -> ExitCode {
         test_cases![
             master_with_an_empty_log_rejoins,
             master_with_a_damaged_log_heals_by_itself,
-            master_with_a_damaged_identity_rejoins,
+            master_with_a_damaged_identity_keeps_its_raft_id,
             master_refuses_the_identity_of_another,
             master_with_an_empty_data_dir_rejoins,
             bootstrap_master_rejoins_without_creating_a_second_cluster,
@@ -74,8 +74,14 @@ fn master_with_a_damaged_log_heals_by_itself(masters: &mut Masters) {
     assert!(data.join("log/aside/0000000000000000.wal").exists());
 }
 
-fn master_with_a_damaged_identity_rejoins(masters: &mut Masters) {
-    damage_and_rejoin(masters, "damaged-identity", damage_the_identity);
+fn master_with_a_damaged_identity_keeps_its_raft_id(masters: &mut Masters) {
+    let (baseline, before) = (ClusterBaseline::capture(masters), raft_id(masters, "m2"));
+    masters.kill("m2");
+    damage_the_identity(&masters.data_dir("m2"));
+    write_marker(masters, "damaged-identity");
+    start_and_wait_for_rejoin(masters, "m2", &["damaged-identity"]);
+    assert_eq!(raft_id(masters, "m2"), before);
+    baseline.assert_preserved(masters, "damaged-identity");
 }
 
 fn master_refuses_the_identity_of_another(masters: &mut Masters) {
