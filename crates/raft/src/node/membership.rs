@@ -134,8 +134,15 @@ impl RaftHandle {
     /// cluster its majority.
     async fn wait_until_caught_up(&self, id: u64) -> Result<(), ProposeError> {
         let mut metrics = self.raft.metrics();
-        let expected = metrics.borrow_watched().last_log_index;
+        let applied = *self.published.membership.borrow().log_id();
         let ready = async {
+            // Metrics follow a moment after the answer that added a learner. Until then it looks like a non-member.
+            while *metrics.borrow_watched().membership_config.log_id() < applied {
+                if metrics.changed().await.is_err() {
+                    return;
+                }
+            }
+            let expected = metrics.borrow_watched().last_log_index;
             while !is_ready_to_vote(&metrics.borrow_watched(), id, expected) {
                 if metrics.changed().await.is_err() {
                     return;
