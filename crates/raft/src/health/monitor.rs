@@ -128,7 +128,8 @@ impl RaftHandle {
         let mut recorded = None;
         loop {
             let (dir, object_bytes) = (self.health.dir.clone(), self.published.state.load().object_bytes());
-            let has_other_voters = self.voters().iter().any(|id| *id != self.peers.own_id);
+            // With a wrong `meta.json`, a single master would take its own Raft ID for that of another voter.
+            let has_other_voters = self.voters().len() > 1;
             let is_news = recorded != Some(has_other_voters) && !self.health.is_rebuilding();
             let work = move || {
                 (
