@@ -105,7 +105,9 @@ fn verify_reads_a_backup_without_a_cluster(masters: &Masters) {
     assert!(run(masters, &nobody, "backup verify verify").expect("intact").starts_with("verify is intact: "));
     let error = run(masters, &nobody, "backup verify verify --passphrase-file admin.kubeconfig");
     assert!(error.is_err_and(|error| error.contains("passphrase")));
-    for words in ["backup one verify", "backup one verify two", "backup --keep 1 verify two"] {
+    for words in
+        ["backup one verify", "backup one verify two", "backup --keep 1 verify two", "backup --keep 1 verify"]
+    {
         assert!(run(masters, &masters.xctl(), words).is_err_and(|error| error.contains("takes one file")));
     }
 }
@@ -280,7 +282,7 @@ fn restore(masters: &Masters, words: &str) -> Result<String, String> {
 
 /// Replaces the data of a stopped master, and returns its data folder.
 fn restore_into(masters: &Masters, file: &str, name: &str) -> PathBuf {
-    let data = masters.master_dir(name).join("data");
+    let data = masters.data_dir(name);
     fs::remove_dir_all(&data).expect("the folder is removed");
     restore(masters, &format!("{file} --data-dir {name}/data")).expect("the backup is restored");
     data
@@ -297,7 +299,7 @@ fn join_with_empty_folders(masters: &mut Masters, founder: &str) {
     for name in masters.names().into_iter().filter(|name| name != founder) {
         let token = xctl.run(&["token", "create", "--master"]).expect("a token is issued");
         write_private(&masters.master_dir(&name).join("token"), &token);
-        fs::remove_dir_all(masters.master_dir(&name).join("data")).expect("the folder is removed");
+        fs::remove_dir_all(masters.data_dir(&name)).expect("the folder is removed");
         masters.start(&name);
         masters.eventually(&format!("{name} to become a voter"), || {
             ensure!(voters(&xctl.json(&["cluster", "status"])?).contains(&name));

@@ -25,8 +25,8 @@ use xebec_rpc::v1::backup_response::{Part, Summary};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::{BackupRequest, BackupResponse};
 
-use self::bucket::Upload;
-use self::location::Location;
+use self::bucket::MultipartUpload;
+use self::location::BackupLocation;
 use super::passphrase::PassphraseArgs;
 use super::skip_outdated_master;
 use crate::output::{self, Output};
@@ -82,7 +82,7 @@ fn parse_count(text: &str) -> Result<NonZeroUsize, &'static str> {
 pub(super) async fn run(session: &Session, command: &BackupCommand, out: &mut Output) -> Result<()> {
     if let Some(BackupAction::Verify { file }) = &command.action {
         ensure!(
-            file.is_none() && command.args.target.is_none(),
+            file.is_none() && command.args.target.is_none() && command.args.keep.is_none(),
             "`backup verify` takes one file and no --keep"
         );
         output::warning(
@@ -115,18 +115,22 @@ async fn save_to_target(
     // Release 0.2.0 took the name of the subcommand for a file's.
     let target = args.target.as_deref().unwrap_or(Path::new("verify"));
     ensure!(target != Path::new("-"), "a backup cannot go to standard output: name a file or a folder");
-    let target = Location::parse(target)?;
+    let target = BackupLocation::parse(target)?;
     let is_folder = target.is_folder();
     ensure!(is_folder || args.keep.is_none(), "--keep needs a folder: end {target} with a slash");
     let name = folder::file_name(now);
     let file = if is_folder { target.join(&name) } else { target.clone() };
-    ensure!(file.is_replaceable().await, "{file} exists and is not a backup: choose another name");
+    let failure = || format!("cannot back up to {file}");
+    ensure!(
+        file.is_replaceable().await.with_context(failure)?,
+        "{file} exists and is not a backup: choose another name"
+    );
     let passphrase = args.passphrase.read_confirmed(out)?;
-    if is_folder && let Location::Local(path) = &target {
+    if is_folder && let BackupLocation::Local(path) = &target {
         create_folder(path).with_context(|| format!("cannot create the folder {target}"))?;
     }
-    let saved = save(&file, &passphrase, parts).await.with_context(|| format!("cannot back up to {file}"));
-    let (Summary { revision, objects }, WrittenBackup { bytes, sha256 }) = saved?;
+    let saved = save(&file, &passphrase, parts).await.with_context(failure)?;
+    let (Summary { revision, objects }, WrittenBackup { bytes, sha256 }) = saved;
     let size = HumanBytes(bytes);
     out.line(format!("saved {file}: {objects} objects at revision {revision}, {size}\nsha256 {sha256}"))?;
     match args.keep {
@@ -146,12 +150,12 @@ async fn until_interrupted<T>(work: impl Future<Output = Result<T>>) -> Result<T
 }
 
 async fn save(
-    file: &Location,
+    file: &BackupLocation,
     passphrase: &[u8],
     parts: impl Stream<Item = Result<Part>>,
 ) -> Result<(Summary, WrittenBackup)> {
     match file {
-        Location::Local(path) => {
+        BackupLocation::Local(path) => {
             let folder =
                 path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
             ensure!(folder.is_dir(), "there is no folder {}: create it", folder.display());
@@ -163,10 +167,10 @@ async fn save(
             };
             until_interrupted(write).await
         }
-        Location::Remote { bucket, key } => {
+        BackupLocation::Remote { bucket, key } => {
             let mut upload = bucket.begin_upload(key).await?;
             let write = async {
-                let saved = encrypt(parts, passphrase, &mut upload, Upload::send_full_parts).await?;
+                let saved = encrypt(parts, passphrase, &mut upload, MultipartUpload::send_full_parts).await?;
                 upload.finish().await?;
                 Ok(saved)
             };

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use bytes::{Bytes, BytesMut};
 use reqwest::header::ETAG;
 use reqwest::{Client, Method, Response, StatusCode, Url};
@@ -94,11 +94,11 @@ impl Bucket {
         self.send(Method::DELETE, url, Bytes::new()).await.map(drop)
     }
 
-    pub(super) async fn begin_upload<'a>(&'a self, key: &'a str) -> Result<Upload<'a>> {
+    pub(super) async fn begin_upload<'a>(&'a self, key: &'a str) -> Result<MultipartUpload<'a>> {
         let url = self.address.create_multipart_upload(Some(&self.credentials), key).sign(SIGNATURE_LIFETIME);
         let text = read_text(self.send(Method::POST, url, Bytes::new()).await?).await?;
         let id = element(&text, "UploadId").context(NOT_S3)?.to_owned();
-        Ok(Upload { bucket: self, key, id, unsent: BytesMut::new(), etags: Vec::new() })
+        Ok(MultipartUpload { bucket: self, key, id, unsent: BytesMut::new(), etags: Vec::new() })
     }
 
     /// No error has the URL: its signature is as good as the credentials.
@@ -140,6 +140,14 @@ fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     Some(xml.split_once(&format!("<{name}>"))?.1.split_once('<')?.0)
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("the storage answers {answer}: {cure}")]
+pub(super) struct StorageRefusal {
+    pub(super) status: StatusCode,
+    answer: String,
+    cure: &'static str,
+}
+
 fn refusal(status: StatusCode, body: &str) -> anyhow::Error {
     let code = element(body, "Code").unwrap_or(status.canonical_reason().unwrap_or(status.as_str()));
     let cure = match code {
@@ -151,11 +159,11 @@ fn refusal(status: StatusCode, body: &str) -> anyhow::Error {
         _ => "check AWS_ENDPOINT_URL and AWS_REGION",
     };
     let message = element(body, "Message").map(|message| format!(" ({message})")).unwrap_or_default();
-    anyhow!("the storage answers {}: {cure}", printable(&format!("{code}{message}")))
+    StorageRefusal { status, answer: printable(&format!("{code}{message}")).into_owned(), cure }.into()
 }
 
 /// An object that is being written. It appears only when it is finished.
-pub(super) struct Upload<'a> {
+pub(super) struct MultipartUpload<'a> {
     bucket: &'a Bucket,
     key: &'a str,
     id: String,
@@ -163,7 +171,7 @@ pub(super) struct Upload<'a> {
     etags: Vec<String>,
 }
 
-impl Upload<'_> {
+impl MultipartUpload<'_> {
     /// Some servers want all parts but the last to have one size.
     pub(super) async fn send_full_parts(&mut self) -> Result<()> {
         while self.unsent.len() >= PART_BYTES {
@@ -208,7 +216,7 @@ impl Upload<'_> {
     }
 }
 
-impl Write for Upload<'_> {
+impl Write for MultipartUpload<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.unsent.extend_from_slice(bytes);
         Ok(bytes.len())

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
-use super::location::Location;
+use super::location::BackupLocation;
 use crate::output::Output;
 
 /// In UTC, so that names sort by age. Without colons, which scp takes for a host.
@@ -20,7 +20,7 @@ pub(super) fn file_name(time: Timestamp) -> String {
 
 /// Keeps `keep` backups: the one named `newest` and those just before it. Removes the older ones.
 pub(super) async fn prune(
-    folder: &Location,
+    folder: &BackupLocation,
     newest: &str,
     keep: NonZeroUsize,
     out: &mut Output,
@@ -34,7 +34,7 @@ pub(super) async fn prune(
     Ok(())
 }
 
-pub(super) async fn newest(folder: &Location) -> Result<Location> {
+pub(super) async fn newest(folder: &BackupLocation) -> Result<BackupLocation> {
     let name = folder.list(NAME_START).await?.into_iter().filter(|name| is_backup_name(name)).max();
     Ok(folder
         .join(&name.context("the folder has no backup that is named by its time: name one backup file")?))

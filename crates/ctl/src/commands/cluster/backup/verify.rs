@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use xebec_backup::{BackupContent, BackupFile};
 
 use super::folder;
-use super::location::Location;
+use super::location::BackupLocation;
 use crate::commands::cluster::passphrase::PassphraseArgs;
 use crate::output::Output;
 
@@ -30,7 +30,7 @@ pub(crate) async fn read(
     passphrase: &PassphraseArgs,
     out: &mut Output,
 ) -> Result<VerifiedBackup> {
-    let mut location = Location::parse(source)?;
+    let mut location = BackupLocation::parse(source)?;
     if location.is_folder() {
         location = folder::newest(&location).await.with_context(|| location.to_string())?;
     }
