@@ -133,26 +133,22 @@ impl RaftHandle {
     /// Waits until a learner is reachable and has the log. Otherwise its vote could cost the
     /// cluster its majority.
     async fn wait_until_caught_up(&self, id: u64) -> Result<(), ProposeError> {
-        let mut metrics = self.raft.metrics();
-        let applied = *self.published.membership.borrow().log_id();
+        let (wait, applied) = (self.raft.wait(None), *self.published.membership.borrow().log_id());
         let ready = async {
             // Metrics follow a moment after the answer that added a learner. Until then it looks like a non-member.
-            while *metrics.borrow_watched().membership_config.log_id() < applied {
-                if metrics.changed().await.is_err() {
-                    return;
-                }
-            }
-            let expected = metrics.borrow_watched().last_log_index;
-            while !is_ready_to_vote(&metrics.borrow_watched(), id, expected) {
-                if metrics.changed().await.is_err() {
-                    return;
-                }
-            }
+            let current =
+                wait.metrics(|now| *now.membership_config.log_id() >= applied, "membership").await?;
+            wait.metrics(|now| is_ready_to_vote(now, id, current.last_log_index), "learner").await
         };
-        timeout(PROPOSE_TIMEOUT, ready).await.map_err(|_| {
-            let why = "it is unreachable or has not caught up with the log";
-            ProposeError::Refused(format!("cannot promote member {id}: {why}"))
-        })
+        match timeout(PROPOSE_TIMEOUT, ready).await {
+            Ok(Ok(metrics)) if metrics.replication.is_some() => Ok(()),
+            // These are a follower's metrics, even if this master leads by now. They say nothing about the learner.
+            Ok(_) => Err(leader_changed_error()),
+            Err(_) => {
+                let why = "it is unreachable or has not caught up with the log";
+                Err(ProposeError::Refused(format!("cannot promote member {id}: {why}")))
+            }
+        }
     }
 
     /// Completes membership changes that a former leader left in the joint configuration.
@@ -237,8 +233,8 @@ fn has_responded_recently(metrics: &RaftMetrics<TypeConfig>, id: u64) -> bool {
     last_response.is_some_and(|last_response| last_response.elapsed() < RESPONSE_WINDOW)
 }
 
-/// Whether a learner has caught up and answers. Returns true for non-members and on followers: Raft
-/// refuses those changes itself.
+/// Whether a learner has caught up and answers. Returns true for non-members and on followers, where
+/// there is nothing to wait for.
 fn is_ready_to_vote(metrics: &RaftMetrics<TypeConfig>, id: u64, expected: Option<u64>) -> bool {
     let membership = metrics.membership_config.membership();
     let is_voter = membership.voter_ids().any(|voter| voter == id);
@@ -248,11 +244,13 @@ fn is_ready_to_vote(metrics: &RaftMetrics<TypeConfig>, id: u64, expected: Option
     matched_index(metrics, id) >= expected && has_responded_recently(metrics, id)
 }
 
+fn leader_changed_error() -> ProposeError {
+    ProposeError::NoLeader("the leader has changed".to_owned())
+}
+
 fn change_error(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> ProposeError {
     match error {
-        RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => {
-            ProposeError::NoLeader("the leader has changed".to_owned())
-        }
+        RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => leader_changed_error(),
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_) => {
             ProposeError::Unknown(format!("the membership may have changed: {error}"))
         }
