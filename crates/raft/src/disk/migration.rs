@@ -17,7 +17,7 @@ use crate::log::segments;
 use crate::log::wal::WriteAheadLog;
 use crate::node::feature_level::FeatureLevel;
 use crate::node::start_error::StartError;
-use crate::node::stopped_state::read_stopped_state;
+use crate::node::stopped_state::state_after_log;
 use crate::node::stores::OpenStores;
 use crate::state::database::StateDatabase;
 use crate::types::LogId;
@@ -72,10 +72,10 @@ pub fn downgrade_folder(
 ) -> Result<(), StartError> {
     let [log_dir, _] = generation::folders(dir, cipher);
     if identity.format >= identity::WAL_FORMAT {
-        if FeatureLevel::from_state(&read_stopped_state(dir, name, cipher)?) >= FeatureLevel::KEY_ROTATION {
+        let stores = OpenStores::open_whole(dir, name, cipher)?;
+        if FeatureLevel::from_state(&state_after_log(&stores, dir, name)?) >= FeatureLevel::KEY_ROTATION {
             return Err(StartError::UpgradeFinished);
         }
-        let stores = OpenStores::open_whole(dir, name, cipher)?;
         let positions = without_applied(stores.log.positions(), stores.applied.last);
         write_log(&log_dir, database::is_sled_file, || {
             sled_log::write(&log_dir, cipher, positions, |indexes| stores.log.read(indexes))?;

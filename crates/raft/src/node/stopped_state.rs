@@ -20,9 +20,14 @@ use crate::state::database::StateDatabase;
 /// # Errors
 /// [`StartError`], as for a start of master `name`.
 pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<State, StartError> {
-    let OpenStores { log, applied, .. } = OpenStores::open_whole(dir, name, cipher)?;
+    state_after_log(&OpenStores::open_whole(dir, name, cipher)?, dir, name)
+}
+
+/// The stored state with the rest of the log applied. `dir` and `name` are for errors.
+pub(crate) fn state_after_log(stores: &OpenStores, dir: &Path, name: &str) -> Result<State, StartError> {
+    let OpenStores { log, applied, .. } = stores;
     let damaged = |cause| StartError::from_database_error(dir, name, cause);
-    let (mut state, mut rest) = (applied.state, log.positions().indexes());
+    let (mut state, mut rest) = (applied.state.clone(), log.positions().indexes());
     // After an interrupted snapshot the log ends before the state, or has entries that the snapshot replaced.
     rest.start = if applied.last < log.positions().last {
         applied.last.map_or(0, |last| last.index + 1)
