@@ -7,7 +7,7 @@ use std::thread;
 use tokio::task::JoinError;
 
 /// Work that is queued by other threads.
-pub(crate) trait Worker: Send + 'static {
+pub(crate) trait DiskWorker: Send + 'static {
     /// The name of its thread.
     const NAME: &str;
 
@@ -15,11 +15,11 @@ pub(crate) trait Worker: Send + 'static {
     fn step(&mut self, may_wait: bool) -> ControlFlow<()>;
 }
 
-/// The thread of a [`Worker`]. Dropping this waits for its end.
+/// The thread of a [`DiskWorker`]. Dropping this waits for its end.
 pub(crate) struct WorkerThread(Option<Box<dyn FnOnce() + Send + Sync>>);
 
 impl WorkerThread {
-    pub(crate) fn spawn<W: Worker>(mut worker: W) -> io::Result<Self> {
+    pub(crate) fn spawn<W: DiskWorker>(mut worker: W) -> io::Result<Self> {
         #[cfg(test)]
         if let Some(host) = crate::tests::simulation::host::current() {
             return Ok(Self(Some(Box::new(host.adopt(worker)))));

@@ -20,7 +20,7 @@ use crate::log::positions::LogPositions;
 use crate::log::segments::SEGMENT_BYTES;
 use crate::log::wal::{BATCH_BYTES, WriteAheadLog, WriteError};
 use crate::types::{self, Entry, TypeConfig};
-use crate::worker::{Worker, WorkerThread};
+use crate::worker::{DiskWorker, WorkerThread};
 
 /// The log takes no new entries while this many bytes wait for the disk.
 const MAX_QUEUED_BYTES: usize = 64 << 20;
@@ -152,7 +152,7 @@ impl LogWrite {
     }
 }
 
-impl Worker for BatchWriter {
+impl DiskWorker for BatchWriter {
     const NAME: &str = "xebec-log";
 
     fn step(&mut self, may_wait: bool) -> ControlFlow<()> {

@@ -23,7 +23,7 @@ use crate::disk::space;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::database::StateDatabase;
 use crate::types::{LogId, StoredMembership};
-use crate::worker::{Worker, WorkerThread};
+use crate::worker::{DiskWorker, WorkerThread};
 
 /// The interval between two writes, unless a caller waits for one. An object that changes often is written only
 /// once in this time, and a restart replays as much of the log.
@@ -227,7 +227,7 @@ impl WriterShared {
     }
 }
 
-impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> Worker for QueueReader<F> {
+impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> DiskWorker for QueueReader<F> {
     const NAME: &str = "xebec-state";
 
     fn step(&mut self, may_wait: bool) -> ControlFlow<()> {

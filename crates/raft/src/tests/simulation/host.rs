@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use super::random;
 use crate::RaftNode;
 use crate::log::writer::BatchWriter;
-use crate::worker::Worker;
+use crate::worker::DiskWorker;
 
 tokio::task_local! {
     static STARTING: Arc<Host>;
@@ -69,7 +69,7 @@ pub(super) fn all_running() -> Vec<RunningMember> {
 
 impl Host {
     /// Takes a worker's steps, each after the time that a disk would need. Returns what joining its thread would do.
-    pub(crate) fn adopt<W: Worker>(self: Arc<Self>, worker: W) -> impl FnOnce() + Send + Sync {
+    pub(crate) fn adopt<W: DiskWorker>(self: Arc<Self>, worker: W) -> impl FnOnce() + Send + Sync {
         let (host, milliseconds) = (self.clone(), if W::NAME == BatchWriter::NAME { 1..12 } else { 1..800 });
         let worker = Arc::new(Mutex::new(Some(worker)));
         let unless_crashed = Arc::downgrade(&worker);
