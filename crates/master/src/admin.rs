@@ -124,6 +124,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_a_kubeconfig_of_this_cluster_is_refreshed() {
+        let (root, now) = (tempfile::tempdir().expect("temporary folder"), SystemClock.now());
+        let text = format!(
+            "name = 'm1'\ndata_dir = {:?}\nclient_address = '127.0.0.1:1'\npeer_address = '127.0.0.1:2'\nbootstrap = true",
+            root.path()
+        );
+        let config = MasterConfig::parse(&text, &|_| None).expect("valid");
+        let [own, other] = ["own", "other"].map(|id| ClusterKeys::create(id, now).expect("keys"));
+        for (writer, expected) in [(&own, "https://new:1"), (&other, "https://old:1")] {
+            issue_kubeconfig(&config, &["old:1".to_owned()], writer, now).expect("written");
+            refresh_kubeconfig(&config, &["new:1".to_owned()], &own, &State::default()).expect("no error");
+            let text = std::fs::read_to_string(kubeconfig_path(&config)).expect("a file");
+            assert!(text.contains(expected), "{expected}");
+        }
+    }
+
+    #[test]
     fn missing_kubeconfig_folder_is_created() {
         let root = tempfile::tempdir().expect("temporary folder");
         let path = root.path().join("etc/xebec/admin.kubeconfig");

@@ -10,7 +10,7 @@ use xebec_state::State;
 
 use crate::error::MasterError;
 use crate::master::MasterContext;
-use crate::pki::{ClusterKeys, Rotation, issue_front_proxy};
+use crate::pki::{ClusterKeys, KeyRotation, issue_front_proxy};
 
 /// The interval of certificate renewals, in wall-clock time. The certificates are valid for a week.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(24 * 3600);
@@ -52,10 +52,11 @@ pub(super) fn unless_disk_is_full<T>(outcome: Result<T, MasterError>) -> Result<
 
 /// Never returns.
 pub(super) async fn run(shared: Arc<MasterContext>, mut saved: Option<SavedKeys>) {
+    let mut read_at = None;
     loop {
         let state = shared.node.state();
-        let pause = match keep_up(&shared, &state, &mut saved).await {
-            Ok(()) if Rotation::read(&state).is_some() => ROTATION_CHECK_INTERVAL,
+        let pause = match keep_up(&shared, &state, &mut saved, &mut read_at).await {
+            Ok(()) if KeyRotation::read(&state).is_some() => ROTATION_CHECK_INTERVAL,
             Ok(()) | Err(MasterError::Propose(_)) => CHECK_INTERVAL,
             Err(error) => {
                 tracing::error!(%error, "failed to renew the certificates; will retry");
@@ -67,19 +68,23 @@ pub(super) async fn run(shared: Arc<MasterContext>, mut saved: Option<SavedKeys>
     }
 }
 
+/// `read_at` is the last change of the keys that this master has read.
 async fn keep_up(
     shared: &MasterContext,
     state: &State,
     saved: &mut Option<SavedKeys>,
+    read_at: &mut Option<u64>,
 ) -> Result<(), MasterError> {
-    let Some(keys) = ClusterKeys::load(state, &shared.sealing_key)? else { return Ok(()) };
-    if saved
-        .as_ref()
-        .is_none_or(|SavedKeys(used, issued)| **used != keys || is_renewal_due(*issued, shared.now()))
-    {
-        *saved = Some(adopt(shared, Arc::new(keys))?);
+    let changed_at = Some(ClusterKeys::changed_at(state));
+    let is_due = saved.as_ref().is_none_or(|SavedKeys(_, issued)| is_renewal_due(*issued, shared.now()));
+    if is_due || *read_at != changed_at {
+        let Some(keys) = ClusterKeys::load(state, &shared.sealing_key)? else { return Ok(()) };
+        if is_due || saved.as_ref().is_some_and(|SavedKeys(used, _)| **used != keys) {
+            *saved = Some(adopt(shared, Arc::new(keys))?);
+        }
+        *read_at = changed_at;
     }
-    let Some(rotation) = Rotation::read(state) else { return Ok(()) };
+    let Some(rotation) = KeyRotation::read(state) else { return Ok(()) };
     let transaction = if rotation.followers.contains(&shared.raft_id) {
         let members = shared.node.members().iter().map(|member| member.raft_id).collect();
         rotation.advance(state, &members, shared.now())?

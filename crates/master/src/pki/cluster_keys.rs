@@ -12,10 +12,11 @@ use xebec_apiserver::authentication::certificate_revocation::REPLACED_CAS;
 use xebec_apiserver::service_account::{KeyValidity, TokenKeys};
 use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
-use super::rotation::{Rotation, RotationStep};
+use super::rotation::{KeyRotation, RotationStep};
 use crate::error::MasterError;
 use crate::pki::{CertificateAuthority, MasterPort, SealingKey};
 
+const KEYS_RESOURCE: &str = "xebec/keys";
 /// The records of the CA and of the token key. A record keeps the name under which it was sealed when it moves.
 pub(super) const SIGNING_RECORDS: [&str; 2] = ["ca", "serviceaccounts"];
 pub(super) const OTHER_RECORDS: [&str; 2] = ["other-ca", "other-serviceaccounts"];
@@ -138,8 +139,13 @@ impl ClusterKeys {
             other: KeyGeneration::load(state, OTHER_RECORDS, cipher)?,
             server_ca: load_authority(state, SERVER_CA_RECORD, cipher)?,
             replaced: replaced.flatten().collect(),
-            step: Rotation::read(state).map(|rotation| rotation.step),
+            step: KeyRotation::read(state).map(|rotation| rotation.step),
         }))
+    }
+
+    /// While this revision stays the same, so does the result of [`Self::load`].
+    pub(crate) fn changed_at(state: &State) -> u64 {
+        state.changed_at(KEYS_RESOURCE).max(state.changed_at(REPLACED_CAS))
     }
 
     /// The CA that issues the certificates of clients and of the peer ports.
@@ -226,9 +232,9 @@ fn cluster_record_key() -> Key {
 }
 
 pub(super) fn record_key(name: &str) -> Key {
-    Key::new("xebec/keys", "", name)
+    Key::new(KEYS_RESOURCE, "", name)
 }
 
-pub(super) fn put_json(key: Key, record: &impl Serialize) -> Operation {
+pub(crate) fn put_json(key: Key, record: &impl Serialize) -> Operation {
     Operation::Put(key, serde_json::to_vec(record).expect("plain data serializes").into())
 }

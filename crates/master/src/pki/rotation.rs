@@ -39,7 +39,7 @@ pub(crate) enum RotationStep {
 
 /// A rotation in progress.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Rotation {
+pub(crate) struct KeyRotation {
     pub(crate) step: RotationStep,
     /// The wait after [`RotationStep::Renew`].
     overlap: SignedDuration,
@@ -48,7 +48,7 @@ pub(crate) struct Rotation {
     followed_at: Timestamp,
 }
 
-impl Rotation {
+impl KeyRotation {
     pub(crate) fn read(state: &State) -> Option<Self> {
         serde_json::from_slice(&state.get(&record_key(RECORD))?.value).ok()
     }
@@ -176,7 +176,7 @@ mod tests {
         };
         format!(
             "{:<13} sign {}, serve {}, peers {}, handshake {}, ca.crt {}\n",
-            format!("{:?}", Rotation::read(state).map(|rotation| rotation.step)),
+            format!("{:?}", KeyRotation::read(state).map(|rotation| rotation.step)),
             names(keys.authority().certificate()),
             names(keys.server_authority().certificate()),
             names(&keys.port_bundle(MasterPort::Peer)),
@@ -194,12 +194,13 @@ mod tests {
         let mut output = describe(&state);
         for name in ["B", "C"] {
             let (new, started) = (KeyGeneration::create(name, now).expect("keys"), now);
-            let begin = Rotation::begin(&new, &cipher, SignedDuration::from_secs(60), now).expect("sealed");
+            let begin =
+                KeyRotation::begin(&new, &cipher, SignedDuration::from_secs(60), now).expect("sealed");
             assert!(apply(&mut state, &begin));
-            assert!(!apply(&mut state, &begin) && !apply(&mut state, &Rotation::retire_server_ca()));
-            while Rotation::read(&state).is_some() {
+            assert!(!apply(&mut state, &begin) && !apply(&mut state, &KeyRotation::retire_server_ca()));
+            while KeyRotation::read(&state).is_some() {
                 output += &describe(&state);
-                let rotation = |state: &State| Rotation::read(state).expect("in progress");
+                let rotation = |state: &State| KeyRotation::read(state).expect("in progress");
                 for id in &members {
                     assert!(
                         rotation(&state).advance(&state, &members, Timestamp::MAX).expect("valid").is_none()
@@ -220,7 +221,7 @@ mod tests {
             }
             assert_eq!(now.duration_since(started).as_secs(), 70);
         }
-        assert!(apply(&mut state, &Rotation::retire_server_ca()));
+        assert!(apply(&mut state, &KeyRotation::retire_server_ca()));
         expect_test::expect![[r#"
             None          sign A, serve A, peers A, handshake A, ca.crt A
             Some(Trust)   sign A, serve A, peers AB, handshake AB, ca.crt A

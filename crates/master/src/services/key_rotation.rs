@@ -17,7 +17,7 @@ use xebec_state::{Operation, State, TransactionReply, json_scan};
 use super::cluster::api_error;
 use crate::error::MasterError;
 use crate::master::MasterContext;
-use crate::pki::{ClusterKeys, KeyGeneration, Rotation, RotationStep, SealingKey};
+use crate::pki::{ClusterKeys, KeyGeneration, KeyRotation, RotationStep, SealingKey};
 use crate::tokens;
 
 /// How long all masters may take to agree on the feature level.
@@ -37,7 +37,7 @@ impl MasterContext {
     pub(super) async fn begin_rotation(&self, overlap: SignedDuration, force: bool) -> Result<(), ApiError> {
         self.node.barrier().await.map_err(api_error)?;
         let state = self.node.state();
-        if Rotation::read(&state).is_some() {
+        if KeyRotation::read(&state).is_some() {
             return Ok(());
         }
         if !force {
@@ -52,7 +52,7 @@ impl MasterContext {
         self.finish_upgrade().await?;
         let (name, now) = (uuid::Uuid::new_v4().to_string(), self.now());
         let begin = KeyGeneration::create(&name, now)
-            .and_then(|new| Rotation::begin(&new, &SealingKey::new(&self.sealing_key)?, overlap, now));
+            .and_then(|new| KeyRotation::begin(&new, &SealingKey::new(&self.sealing_key)?, overlap, now));
         self.node.propose(&begin.map_err(internal_error)?).await.map_err(api_error)?;
         tracing::info!("began to rotate the cluster's keys");
         Ok(())
@@ -60,7 +60,7 @@ impl MasterContext {
 
     pub(super) fn rotation_status(&self) -> RotationStatus {
         let state = self.node.state();
-        let Some(rotation) = Rotation::read(&state) else {
+        let Some(rotation) = KeyRotation::read(&state) else {
             return RotationStatus { progress: String::new(), advice: advice_after_rotation(&state) };
         };
         let step = match rotation.step {
@@ -84,7 +84,7 @@ impl MasterContext {
         self.node.barrier().await.map_err(api_error)?;
         let (state, is_rotating) =
             (self.node.state(), || conflict("a rotation is in progress: wait for its end"));
-        if Rotation::read(&state).is_some() {
+        if KeyRotation::read(&state).is_some() {
             return Err(is_rotating());
         }
         let keys = ClusterKeys::load(&state, &self.sealing_key).map_err(internal_error)?;
@@ -96,7 +96,7 @@ impl MasterContext {
             let why = "these pods run since before the rotation, and may trust only the old CA";
             refuse_if_any(&state, "pods", |pod| may_have_old_ca(pod, rotated_at), why, "restart them")?;
         }
-        let mut transaction = Rotation::retire_server_ca();
+        let mut transaction = KeyRotation::retire_server_ca();
         // A join token names the CA of the servers.
         let join_tokens = tokens::list(&state, self.now());
         transaction.operations.extend(join_tokens.iter().map(|(id, _)| Operation::Delete(tokens::key(id))));

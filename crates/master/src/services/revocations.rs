@@ -12,7 +12,9 @@ use xebec_state::{Operation, Transaction};
 
 use super::cluster::api_error;
 use crate::master::MasterContext;
-use crate::pki::{CertificateAuthority, MASTERS_GROUP, MasterPort, certificate_der, pem_certificates};
+use crate::pki::{
+    CertificateAuthority, MASTERS_GROUP, MasterPort, certificate_der, pem_certificates, put_json,
+};
 
 /// No certificate of a user is valid for longer, so an older revocation has no effect.
 const RETENTION: SignedDuration = SignedDuration::from_hours(24 * 367);
@@ -41,9 +43,8 @@ impl MasterContext {
         let revocation = Revocation { user, key, revoked_at: self.now(), revoked_by: revoked_by.to_owned() };
         let is_needless = |old: &Revocation| revocation.revoked_at.duration_since(old.revoked_at) > RETENTION;
         let needless = Vec::from_iter(Revocation::list(&self.node.state()).filter(is_needless));
-        let record = serde_json::to_vec(&revocation).expect("plain data serializes");
         let deletions = needless.iter().map(|old| Operation::Delete(old.store_key()));
-        let operations = deletions.chain([Operation::Put(revocation.store_key(), record.into())]).collect();
+        let operations = deletions.chain([put_json(revocation.store_key(), &revocation)]).collect();
         self.node.propose(&Transaction { operations, ..Transaction::default() }).await.map_err(api_error)?;
         tracing::info!(
             user = revoked_by,
