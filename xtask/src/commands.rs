@@ -34,6 +34,17 @@ pub(crate) fn build_release(target_dir: &Path, packages: &[&str]) -> Result<Path
     Ok(target_dir.join(TRIPLE).join("release"))
 }
 
+/// The `xebec` that `--binary` names, or else that of a release build of `packages`.
+pub(crate) fn named_or_release_binary(
+    named: Option<&Path>,
+    dirs: &WorkspaceDirs,
+    packages: &[&str],
+) -> Result<PathBuf> {
+    let Some(binary) = named else { return Ok(build_release(&dirs.target, packages)?.join("xebec")) };
+    ensure!(binary.is_file(), "{} is not a file: name a xebec binary with --binary", binary.display());
+    Ok(std::path::absolute(binary)?)
+}
+
 /// Runs a program that must succeed.
 pub(crate) fn run_checked(command: &mut Command) -> Result<()> {
     let status =

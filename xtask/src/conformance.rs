@@ -14,7 +14,7 @@ use clap::Args;
 use self::demo_cluster::DemoCluster;
 use self::selection::is_expected_failure;
 use self::suite::{ConformanceSuite, TestResults};
-use crate::commands::{WorkspaceDirs, build_release};
+use crate::commands::{WorkspaceDirs, named_or_release_binary};
 
 const DEFAULT_JOBS: u32 = 6;
 const DEFAULT_MINUTES: u32 = 60;
@@ -55,10 +55,7 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     let suite = ConformanceSuite::build(&scripts)?;
     let all = suite.test_names()?;
     let selected = selection::select(&all, &args.names, args.quick)?;
-    let binary = match &args.binary {
-        Some(binary) => std::path::absolute(binary)?,
-        None => build_release(&dirs.target, &["xebec", "guestbook"])?.join("xebec"),
-    };
+    let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
     fs::create_dir_all(&reports)?;
     let cluster = DemoCluster::boot(&scripts, &binary, &reports)?;
     println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());

@@ -1,13 +1,13 @@
 //! `cargo xtask faults` and `cargo xtask simulate`: the seeded tests of CI, with many more seeds.
 
-use std::path::{self, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
 use clap::Args;
 
 use crate::checklist::Checklist;
-use crate::commands::{WorkspaceDirs, build_release, run_checked};
+use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
 use crate::release_check::{cargo_test, previous_release};
 
 /// Arguments of `faults`.
@@ -37,10 +37,7 @@ pub(crate) struct SimulateArgs {
 
 pub(crate) fn run(args: FaultsArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
-    let binary = match args.binary {
-        Some(binary) => path::absolute(binary)?,
-        None => build_release(&dirs.target, &["xebec"])?.join("xebec"),
-    };
+    let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?;
     run_schedules(&dirs, &binary, (args.seed..).take(usize::try_from(args.seeds)?))
 }
 

@@ -10,7 +10,7 @@ use std::process::Command;
 use anyhow::Result;
 
 use self::file_tree::FileTree;
-use crate::commands::{WorkspaceDirs, build_release, run_checked};
+use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -31,10 +31,7 @@ impl PackageArgs {
 /// Makes both files in `target/package`, and prints and returns their paths.
 pub(crate) fn run(args: PackageArgs) -> Result<[PathBuf; 2]> {
     let dirs = WorkspaceDirs::locate()?;
-    let binary = match args.binary {
-        Some(binary) => binary,
-        None => build_release(&dirs.target, &["xebec"])?.join("xebec"),
-    };
+    let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec"])?;
     let output = dirs.target.join("package");
     let files = [make_deb(&dirs.root, &binary, &output)?, make_archive(&dirs.root, &binary, &output)?];
     files.iter().for_each(|file| println!("{}", file.display()));

@@ -4,15 +4,15 @@
 mod released_data;
 
 use std::fs;
-use std::path::{self, Path, PathBuf};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use clap::{Args, ValueEnum};
 
 pub(crate) use self::released_data::previous_release;
 use crate::checklist::Checklist;
-use crate::commands::{WorkspaceDirs, build_release, run_checked};
+use crate::commands::{WorkspaceDirs, named_or_release_binary, run_checked};
 use crate::{conformance, faults, package};
 
 /// Arguments of `release-check`.
@@ -45,11 +45,7 @@ enum CheckPart {
 /// Names the parts that failed.
 pub(crate) fn run(args: ReleaseCheckArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
-    let binary = match args.binary {
-        Some(binary) => path::absolute(binary)?,
-        None => build_release(&dirs.target, &["xebec", "guestbook"])?.join("xebec"),
-    };
-    ensure!(binary.is_file(), "{} is not a file: name a xebec binary with --binary", binary.display());
+    let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
     let mut checklist = Checklist::new("release-check");
     for part in if args.parts.is_empty() { CheckPart::value_variants() } else { &args.parts } {
         let value = part.to_possible_value().expect("no part is hidden");
