@@ -20,16 +20,21 @@ pub(crate) type Changes = BTreeMap<u64, (String, Option<u64>)>;
 /// Skips masters that do not respond.
 ///
 /// # Panics
-/// If an event is repeated or out of order, or if the revision has expired on a majority: masters keep
-/// their events across a restart, and lose them only with a snapshot.
-pub(crate) async fn follow_changes(masters: Vec<Client>, first: usize, mut revision: u64) -> Changes {
+/// If an event is repeated or out of order, or if the revision has expired on more than `max_expired` masters: they
+/// keep their events across a restart, and lose them only with a snapshot.
+pub(crate) async fn follow_changes(
+    masters: Vec<Client>,
+    first: usize,
+    mut revision: u64,
+    max_expired: usize,
+) -> Changes {
     let mut changes = Changes::new();
     let mut expired_on = BTreeMap::new();
     for (index, master) in masters.iter().enumerate().cycle().skip(first) {
         let mut note_error = |error: ApiError, revision: u64| {
             expired_on.retain(|_, expired| *expired == revision);
             expired_on.extend((error.reason == Reason::Expired).then_some((index, revision)));
-            assert!(expired_on.len() <= masters.len() / 2, "watch from {revision}: {error}");
+            assert!(expired_on.len() <= max_expired, "watch from {revision}: {error}");
         };
         let params = WatchParams { resource_version: revision.to_string(), ..WatchParams::default() };
         let mut stream = match master.watch(("", "configmaps"), "default", &params).await {

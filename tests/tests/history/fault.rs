@@ -53,12 +53,18 @@ impl Fault {
         Self::Replaced,
         Self::RollingUpgrade,
     ];
+
+    /// Whether all masters keep their logs. Otherwise one may catch up by a snapshot, which has no events.
+    pub(crate) fn keeps_logs(self) -> bool {
+        use Fault::{AllKilled, Frozen, Isolated, Killed, RandomCuts, SlowDisk};
+        matches!(self, Killed | AllKilled | Frozen | Isolated | RandomCuts | SlowDisk)
+    }
 }
 
 /// Longer than an election takes, in most cases.
 const DURATION_MS: std::ops::Range<u64> = 300..3000;
 
-pub(crate) struct Injection<'a> {
+pub(crate) struct FaultInjection<'a> {
     masters: &'a mut Masters,
     round: &'a HistoryRound,
     random: &'a mut StdRng,
@@ -66,7 +72,7 @@ pub(crate) struct Injection<'a> {
     bystander: String,
 }
 
-impl<'a> Injection<'a> {
+impl<'a> FaultInjection<'a> {
     pub(crate) fn new(masters: &'a mut Masters, round: &'a HistoryRound, random: &'a mut StdRng) -> Self {
         let leader = masters.eventually("a leader", || masters.xctl().leader());
         let mut victims: Vec<String> = masters.names().into_iter().filter(|name| *name != leader).collect();
@@ -90,8 +96,8 @@ impl<'a> Injection<'a> {
                 .while_active(|all, name| all.hosts().isolate(all.number(name)), |all, _| all.hosts().heal()),
             Fault::RandomCuts => self.cut_at_random(),
             Fault::FullDisk => self.fill_disks(),
-            Fault::SlowDisk => self.tamper_with_syncs("delay_enter=400ms"),
-            Fault::FailingDisk => self.tamper_with_syncs("error=EIO"),
+            Fault::SlowDisk => self.tamper_with_syncs("delay_enter=400ms", "(DELAYED)"),
+            Fault::FailingDisk => self.tamper_with_syncs("error=EIO", "(INJECTED)"),
             Fault::FlippedBit => self.flip_bit(),
             Fault::SetBack => self.set_back(),
             Fault::Replaced => self.replace(),
@@ -136,27 +142,25 @@ impl<'a> Injection<'a> {
         names.iter().for_each(|name| self.masters.disk(name).free());
     }
 
-    fn tamper_with_syncs(&mut self, how: &str) {
+    /// `mark` is what strace prints after a call that it has changed.
+    fn tamper_with_syncs(&mut self, how: &str, mark: &str) {
         let trace = |name: &String| {
             let mut strace = Command::new("strace");
-            strace.args([
-                "-fqq",
-                "-o/dev/null",
-                "-efsync,fdatasync",
-                &format!("-einject=fsync,fdatasync:{how}"),
-            ]);
+            strace.args(["-fqq", "-efsync,fdatasync", &format!("-einject=fsync,fdatasync:{how}")]);
+            strace.arg("-o").arg(self.masters.master_dir(name).join("syncs"));
             strace.arg(format!("-p{}", self.masters.pid(name))).stderr(Stdio::null());
             KillOnDrop(strace.spawn().expect("strace starts"))
         };
-        let mut tracers: Vec<KillOnDrop> = self.victims.iter().map(trace).collect();
+        let _tracers: Vec<KillOnDrop> = self.victims.iter().map(trace).collect();
+        for name in &self.victims {
+            let syncs = self.masters.master_dir(name).join("syncs");
+            self.masters.eventually("a sync to be hit", || {
+                ensure!(fs::read_to_string(&syncs)?.contains(mark), "strace has not reported one");
+                Ok(fs::remove_file(&syncs)?)
+            });
+        }
         self.let_clients_run();
         self.expect_majority_to_write();
-        for KillOnDrop(tracer) in &mut tracers {
-            assert!(
-                tracer.try_wait().expect("a child").is_none_or(|end| end.success()),
-                "strace cannot attach"
-            );
-        }
     }
 
     fn flip_bit(&mut self) {
@@ -166,7 +170,7 @@ impl<'a> Injection<'a> {
         let mut files = read_files(&data);
         // Preallocated files end with zeros.
         let last_used = |bytes: &[u8]| bytes.iter().rposition(|byte| *byte != 0);
-        files.retain(|path, bytes| !path.starts_with(data.join("aside")) && last_used(bytes).is_some());
+        files.retain(|path, bytes| !path.iter().any(|part| part == "aside") && last_used(bytes).is_some());
         let (path, mut bytes) = files.into_iter().choose(self.random).expect("the folder has files");
         let position = self.random.random_range(0..=last_used(&bytes).expect("checked"));
         bytes[position] ^= 1 << self.random.random_range(0..8);

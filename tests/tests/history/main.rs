@@ -29,7 +29,7 @@ use xebec_tests::masters::Masters;
 use xebec_tests::programs;
 
 use change_watcher::{Changes, END_MARKER, follow_changes};
-use fault::{Fault, Injection};
+use fault::{Fault, FaultInjection};
 use generated_names::GenerateNameClient;
 use history_round::HistoryRound;
 use linearizability::LinearizabilityChecker;
@@ -50,10 +50,10 @@ fn histories_are_linearizable_and_watched_in_order_under_faults() {
     let connections = runtime.block_on(connect(&masters));
     let generated_names = GenerateNameClient::start(&runtime, connections.clone());
     for (round, fault) in (0..).zip(schedule(&mut random)) {
-        let watchers = start_watchers(&runtime, &masters, round);
+        let watchers = start_watchers(&runtime, &masters, round, fault);
         let clients = HistoryRound::start(&runtime, &connections, round, seed);
         clients.wait_for_progress(&masters);
-        Injection::new(&mut masters, &clients, &mut random).run(fault);
+        FaultInjection::new(&mut masters, &clients, &mut random).run(fault);
         clients.wait_for_progress(&masters);
         let operations = clients.end();
         create_marker(&masters, &format!("{END_MARKER}{round}"));
@@ -90,10 +90,16 @@ async fn connect(masters: &Masters) -> Vec<MasterConnection> {
 }
 
 /// Starts one watcher at each master.
-fn start_watchers(runtime: &Runtime, masters: &Masters, round: u64) -> Vec<JoinHandle<Changes>> {
+fn start_watchers(
+    runtime: &Runtime,
+    masters: &Masters,
+    round: u64,
+    fault: Fault,
+) -> Vec<JoinHandle<Changes>> {
     let revision = create_marker(masters, &format!("start-{round}"));
     let clients: Vec<_> = masters.names().iter().map(|name| client(masters, name)).collect();
-    let start = |first| runtime.spawn(follow_changes(clients.clone(), first, revision));
+    let max_expired = if fault.keeps_logs() { 0 } else { clients.len() / 2 };
+    let start = |first| runtime.spawn(follow_changes(clients.clone(), first, revision, max_expired));
     (0..clients.len()).map(start).collect()
 }
 
