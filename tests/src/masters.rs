@@ -241,12 +241,17 @@ impl Masters {
     #[must_use]
     pub fn xctl_for(&self, name: &str) -> Xctl {
         let mut config = self.admin_config();
-        let cluster = &mut config["clusters"][0]["cluster"];
-        cluster["server"] = format!("https://{}", self.client_address(name)).into();
-        cluster["extensions"] = Value::Array(Vec::new());
+        self.point_to(name, &mut config);
         let path = self.dir.path().join(format!("only-{name}.kubeconfig"));
         write_private(&path, &config.to_string());
         Xctl::new(&path)
+    }
+
+    /// Makes a parsed kubeconfig list only this master.
+    pub fn point_to(&self, name: &str, kubeconfig: &mut Value) {
+        let cluster = &mut kubeconfig["clusters"][0]["cluster"];
+        cluster["server"] = format!("https://{}", self.client_address(name)).into();
+        cluster["extensions"] = Value::Array(Vec::new());
     }
 
     /// Returns the parsed admin kubeconfig.

@@ -11,8 +11,7 @@ use xebec_tests::folder_content::read_files;
 use xebec_tests::masters::{Masters, voters};
 use xebec_tests::permissions::write_private;
 use xebec_tests::programs;
-use xebec_tests::skips::{root_or_skip, skip};
-use xebec_tests::small_disk::SmallDisk;
+use xebec_tests::skips::skip;
 use xebec_tests::xctl::Xctl;
 
 /// Creates ConfigMaps, and remembers those that were acknowledged.
@@ -83,29 +82,18 @@ fn wait_for_explanation(masters: &Masters, xctl: &Xctl, text: &str) {
 
 #[test]
 fn three_full_disks_stop_only_growth() {
-    if !root_or_skip("mounting a tmpfs") {
-        return;
-    }
-    let (disk, mut masters, mut writer) =
-        (SmallDisk::mount(512), Masters::three(), RecordingWriter::default());
-    for name in masters.names() {
-        let (data, moved) = (masters.master_dir(&name).join("data"), disk.path().join(&name));
-        masters.kill(&name);
-        copy_folder(&data, &moved);
-        fs::remove_dir_all(&data).expect("removed");
-        std::os::unix::fs::symlink(moved, data).expect("linked");
-        masters.start(&name);
-        writer.write(&masters);
-    }
+    let Some(mut masters) = Masters::on_hosts_with_disks(3, &programs::xebec()) else { return };
+    let (names, mut writer) = (masters.names(), RecordingWriter::default());
+    names.iter().for_each(|_| writer.write(&masters));
     writer.assert_healthy(&masters);
-    disk.fill(0);
+    names.iter().for_each(|name| masters.disk(name).fill(0));
     let refusal = writer.write_until_full(&masters, 10);
     assert!(refusal.contains("of free disk") && refusal.contains("the largest namespaces are "), "{refusal}");
     assert_eq!(masters.xctl().output(&["cluster", "status"]).expect("xctl runs").status.code(), Some(1));
     writer.delete_one(&masters);
-    masters.names().iter().for_each(|name| masters.kill(name));
-    disk.fill(0);
-    masters.names().iter().for_each(|name| masters.start(name));
+    names.iter().for_each(|name| masters.kill(name));
+    names.iter().for_each(|name| masters.disk(name).fill(0));
+    names.iter().for_each(|name| masters.start(name));
     writer.delete_one(&masters);
     let [backup, passphrase] =
         ["backup", "passphrase"].map(|name| masters.dir().join(name).display().to_string());
@@ -113,7 +101,7 @@ fn three_full_disks_stop_only_growth() {
     masters.eventually("a backup", || {
         masters.xctl().run(&["cluster", "backup", &backup, "--passphrase-file", &passphrase])
     });
-    disk.free();
+    names.iter().for_each(|name| masters.disk(name).free());
     writer.write(&masters);
     writer.assert_healthy(&masters);
 }
@@ -147,7 +135,7 @@ fn quota_refuses_growth_until_objects_are_deleted() {
 #[test]
 fn restored_copy_of_a_master_has_no_vote_until_it_has_caught_up() {
     let (mut masters, mut writer) = (Masters::three(), RecordingWriter::default());
-    let (data, copy) = (masters.master_dir("m2").join("data"), masters.dir().join("copy"));
+    let (data, copy) = (masters.data_dir("m2"), masters.dir().join("copy"));
     masters.kill("m2");
     copy_folder(&data, &copy);
     wait_for_explanation(

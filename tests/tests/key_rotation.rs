@@ -33,11 +33,7 @@ fn with_change(kubeconfig: &Path, change: impl Fn(&mut Value)) -> Xctl {
 
 fn expect_refusal_by_all(masters: &Masters, kubeconfig: &Path, text: &str) {
     for name in masters.names() {
-        let xctl = with_change(kubeconfig, |config| {
-            let cluster = &mut config["clusters"][0]["cluster"];
-            cluster["server"] = format!("https://{}", masters.client_address(&name)).into();
-            cluster["extensions"] = json!([]);
-        });
+        let xctl = with_change(kubeconfig, |config| masters.point_to(&name, config));
         masters.eventually("a refusal", || {
             let answer = format!("{:?}", xctl.run(&READ));
             ensure!(answer.contains(text), "{answer}");

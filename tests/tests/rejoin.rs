@@ -4,14 +4,14 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use anyhow::ensure;
 use serde_json::Value;
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::masters::{Masters, voters};
 use xebec_tests::permissions::write_private;
-use xebec_tests::{programs, suite, test_cases};
+use xebec_tests::{suite, test_cases};
 
 const MASTER_NAMES: [&str; 3] = ["m1", "m2", "m3"];
 
@@ -59,12 +59,8 @@ impl ClusterBaseline {
     }
 }
 
-fn master_with_an_empty_log_rejoins(masters: &mut Masters) {
-    damage_and_rejoin(masters, "empty-log", empty_the_log);
-}
-
 fn master_with_a_damaged_log_heals_by_itself(masters: &mut Masters) {
-    let (baseline, data) = (ClusterBaseline::capture(masters), masters.master_dir("m2").join("data"));
+    let (baseline, data) = (ClusterBaseline::capture(masters), masters.data_dir("m2"));
     masters.eventually("m2 to know that it is not alone", || Ok(fs::metadata(data.join("replicated"))?));
     masters.kill("m2");
     damage_the_log(&data);
@@ -95,13 +91,12 @@ fn master_refuses_the_identity_of_another(masters: &mut Masters) {
     start_and_wait_for_rejoin(masters, "m2", &[]);
 }
 
-/// Damages the data directory of `m2` and follows the advice in its error.
-fn damage_and_rejoin(masters: &mut Masters, marker: &str, damage: fn(&Path)) {
-    let baseline = ClusterBaseline::capture(masters);
-    let data = masters.master_dir("m2").join("data");
+/// Follows the advice in the master's error.
+fn master_with_an_empty_log_rejoins(masters: &mut Masters) {
+    let (baseline, data, marker) = (ClusterBaseline::capture(masters), masters.data_dir("m2"), "empty-log");
     let before = raft_id(masters, "m2");
     masters.kill("m2");
-    damage(&data);
+    empty_the_log(&data);
     let message = startup_error(masters, "m2");
     assert!(message.contains(&data.display().to_string()), "{marker}: {message}");
     assert!(message.contains("to rejoin: remove the old member"), "{marker}: {message}");
@@ -127,7 +122,7 @@ fn assert_unsafe_removals_are_refused(masters: &Masters) {
 fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
     let baseline = ClusterBaseline::capture(masters);
     masters.kill("m2");
-    fs::remove_dir_all(masters.master_dir("m2").join("data")).expect("the directory is removed");
+    fs::remove_dir_all(masters.data_dir("m2")).expect("the directory is removed");
     let message = startup_error(masters, "m2");
     assert!(message.contains("a master named \"m2\" is already a member: remove it first"), "{message}");
     write_marker(masters, "empty-folder");
@@ -140,7 +135,7 @@ fn master_with_an_empty_data_dir_rejoins(masters: &mut Masters) {
 fn bootstrap_master_rejoins_without_creating_a_second_cluster(masters: &mut Masters) {
     let baseline = ClusterBaseline::capture(masters);
     masters.kill("m1");
-    fs::remove_dir_all(masters.master_dir("m1").join("data")).expect("the directory is removed");
+    fs::remove_dir_all(masters.data_dir("m1")).expect("the directory is removed");
     let message = startup_error(masters, "m1");
     assert!(message.contains("a cluster already exists (its admin_kubeconfig exists at "), "{message}");
     let (kubeconfig, moved) = (masters.kubeconfig(), masters.dir().join("away.kubeconfig"));
@@ -183,7 +178,7 @@ fn remove_and_rejoin(masters: &mut Masters, name: &str, marker: &str) {
     masters.xctl().run(&["cluster", "remove-master", name]).expect("the master is removed");
     assert_eq!(masters.wait_for_exit(name).code(), Some(1));
     let message = last_error(masters, name);
-    let data = masters.master_dir(name).join("data");
+    let data = masters.data_dir(name);
     let prefix = format!(
         "error: master {name} was removed from the cluster; to join again: move {} \
          aside, save a master token",
@@ -222,8 +217,7 @@ fn damage_the_identity(data: &Path) {
 
 /// Starts a master that must refuse to run and returns its error.
 fn startup_error(masters: &Masters, name: &str) -> String {
-    let config = masters.master_dir(name).join("master.toml");
-    let message = expect_failure(Command::new(programs::xebec()).args(["master", "--config"]).arg(config));
+    let message = expect_failure(&mut masters.command(name, &["master"]));
     let error = message.lines().find(|line| line.starts_with("error: "));
     error.unwrap_or_else(|| panic!("no error line in: {message}")).to_owned()
 }

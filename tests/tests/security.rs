@@ -321,7 +321,7 @@ fn data_files_are_private() {
     let masters = Masters::three();
     let mut files = vec![masters.kubeconfig()];
     for name in masters.names() {
-        collect_files_of_private_dirs(&masters.master_dir(&name).join("data"), &mut files);
+        collect_files_of_private_dirs(&masters.data_dir(&name), &mut files);
     }
     assert!(files.len() > 3 * 8, "expected keys and databases: {files:?}");
     assert_private(&files);
