@@ -3,4 +3,5 @@
 pub(crate) mod database;
 mod event_store;
 pub(crate) mod machine;
+pub(crate) mod reserve;
 pub(crate) mod store;

@@ -12,7 +12,7 @@ use nix::errno::Errno;
 
 use crate::disk::database::{DatabaseError, is_locked};
 use crate::disk::{generation, space};
-use crate::state::database::RESERVE_FILE;
+use crate::state::reserve::RESERVE_FILE;
 
 /// The free space that a new or converted folder needs, in bytes: a segment of the log, and some of sled's.
 const MIN_FREE_BYTES: u64 = 16 << 20;

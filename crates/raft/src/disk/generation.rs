@@ -15,7 +15,8 @@ use crate::disk::database;
 use crate::disk::rebuild::{ASIDE_FOLDER, PARTIAL_ASIDE_FOLDER};
 use crate::disk::record_cipher::RecordCipher;
 use crate::log::segments;
-use crate::state::database::{NEXT_FOLDER, RESERVE_FILE};
+use crate::state::database::NEXT_FOLDER;
+use crate::state::reserve::RESERVE_FILE;
 
 /// The names of the databases' folders.
 pub(crate) const DATABASES: [&str; 2] = ["log", "state"];

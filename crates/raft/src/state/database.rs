@@ -26,6 +26,7 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::disk::{derived_files, space};
 use crate::log::durable_position::DurablePosition;
 use crate::state::event_store::EventStore;
+use crate::state::reserve;
 use crate::state::store::{AppliedState, LoadedState};
 use crate::types::{self, StoredMembership};
 
@@ -33,11 +34,6 @@ pub(super) const STATE_RECORD_KEY: &[u8] = b"m";
 const TREE: &str = "state";
 /// The folder of a file that is being written.
 pub(crate) const NEXT_FOLDER: &str = "next";
-/// A file that only holds space. sled writes an index whenever it opens, also on a full disk.
-pub(crate) const RESERVE_FILE: &str = "reserve";
-/// The least size of that file, and how many bytes of the database add one to it.
-const MIN_RESERVE_BYTES: u64 = 4 << 20;
-const BYTES_PER_INDEX_BYTE: u64 = 64;
 /// The space that is reserved for the growth of sled's file, so that heartbeats and deletions go on.
 const GROWTH_BYTES: u64 = 24 << 20;
 /// How many chunks a new database gets at a time.
@@ -89,7 +85,7 @@ impl StateDatabase {
         let error = |source| DatabaseError::Sled { what: format!("open {}", path.display()), source };
         let io_error = |source: io::Error| error(source.into());
         if_found(fs::remove_dir_all(path.join(NEXT_FOLDER))).map_err(io_error)?;
-        if_found(fs::remove_file(path.join(RESERVE_FILE))).map_err(io_error)?;
+        reserve::free_for_start(path).map_err(io_error)?;
         let db = database::open(path)?;
         let tree = db.open_tree(TREE).map_err(error)?;
         // The log may be purged up to this state, so it must be durable.
@@ -142,17 +138,15 @@ impl StateDatabase {
         self.file.metadata().map_or(0, |metadata| metadata.len())
     }
 
-    /// Reserves space for the next start and for growth, as far as the disk has any.
+    /// Reserves space for the next start, for a new database and for growth, as far as the disk has any.
     pub(super) fn reserve_room(&mut self) {
         let length = self.file_bytes();
         if self.reserved_at == Some(length) {
             return;
         }
-        let reserve = OpenOptions::new().append(true).create(true).open(self.path.join(RESERVE_FILE));
-        let for_start = reserve
-            .and_then(|file| space::allocate_ahead(&file, MIN_RESERVE_BYTES + length / BYTES_PER_INDEX_BYTE));
+        let reserved = reserve::take(&self.path);
         let for_growth = space::allocate_ahead(&self.file, GROWTH_BYTES);
-        self.reserved_at = for_start.and(for_growth).is_ok().then_some(length);
+        self.reserved_at = reserved.and(for_growth).is_ok().then_some(length);
     }
 }
 

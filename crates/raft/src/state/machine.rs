@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use xebec_state::{Key, Operation, State, Transaction, TransactionReply};
 
 use crate::health::digests::DigestHistory;
-use crate::state::store::{AppliedState, StateStore};
+use crate::state::store::{AppliedState, StateObserver, StateStore};
 use crate::types::{Command, DisplayReply, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
 /// The applied state, for readers.
@@ -63,12 +63,12 @@ impl PublishedState {
 pub(crate) struct StateMachine {
     applied: AppliedState,
     published: Arc<PublishedState>,
-    store: Arc<StateStore>,
+    store: StateStore,
 }
 
 impl StateMachine {
     pub(crate) fn new(applied: AppliedState, store: StateStore, published: Arc<PublishedState>) -> Self {
-        Self { applied, published, store: Arc::new(store) }
+        Self { applied, published, store }
     }
 
     fn apply_entry(
@@ -149,7 +149,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
-        SnapshotBuilder { applied: self.applied.clone(), store: self.store.clone() }
+        SnapshotBuilder { applied: self.applied.clone(), writer: self.store.observer() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: State) -> Result<(), io::Error> {
@@ -162,7 +162,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         self.published.digests.record(&self.applied);
         self.store.replace(self.applied.clone());
         // openraft may purge the log up to this snapshot afterwards.
-        self.store.wait_written().await
+        self.store.observer().wait_written().await
     }
 
     async fn get_current_snapshot(
@@ -178,7 +178,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 /// Builds a snapshot after the state is on disk, because openraft may then purge the log up to it.
 pub(crate) struct SnapshotBuilder {
     applied: AppliedState,
-    store: Arc<StateStore>,
+    /// A builder can wait for a full disk beyond the end of Raft, so it must not keep the database open.
+    writer: StateObserver,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
@@ -187,7 +188,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     async fn build_snapshot(
         &mut self,
     ) -> Result<openraft::type_config::alias::SnapshotOf<TypeConfig, State>, io::Error> {
-        self.store.wait_written().await?;
+        self.writer.wait_written().await?;
         Ok(snapshot_from_applied(&self.applied))
     }
 }

@@ -22,6 +22,7 @@ use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
 use crate::state::database::StateDatabase;
+use crate::state::reserve;
 use crate::types::{LogId, StoredMembership};
 use crate::worker::{DiskWorker, WorkerThread};
 
@@ -163,26 +164,26 @@ impl StateStore {
         self.shared.changed.notify_all();
     }
 
-    /// Waits until every queued state is on disk. A full disk only delays that.
-    ///
-    /// # Errors
-    /// If a write failed.
-    pub(crate) async fn wait_written(&self) -> io::Result<()> {
-        let queued = self.shared.lock().queued;
-        let Some(last) = queued else { return Ok(()) };
-        self.observer().wait_for(last.index).await
-    }
-
     pub(crate) fn observer(&self) -> StateObserver {
         StateObserver(self.shared.clone())
     }
 }
 
 impl StateObserver {
+    /// Waits until every queued state is on disk. A full disk only delays that.
+    ///
+    /// # Errors
+    /// If a write failed, or the store was closed before.
+    pub(crate) async fn wait_written(&self) -> io::Result<()> {
+        let queued = self.0.lock().queued;
+        let Some(last) = queued else { return Ok(()) };
+        self.wait_for(last.index).await
+    }
+
     /// Hurries the writer, and waits until the state on disk has this entry.
     ///
     /// # Errors
-    /// If a write failed.
+    /// If a write failed, or the store was closed before.
     pub(crate) async fn wait_for(&self, index: u64) -> io::Result<()> {
         let is_decided = |written: &Result<Option<LogId>, String>| {
             !written.as_ref().is_ok_and(|last| last.is_none_or(|last| last.index < index))
@@ -233,7 +234,7 @@ impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> DiskW
     fn step(&mut self, may_wait: bool) -> ControlFlow<()> {
         let Self { shared, write } = self;
         let pending = shared.next(may_wait);
-        let is_closing = pending.is_closing;
+        let (is_closing, queued) = (pending.is_closing, pending.queued);
         // sled panics on inconsistent files, and on some failed writes.
         let outcome = catch_unwind(AssertUnwindSafe(|| write(pending))).unwrap_or_else(|panic| {
             Err(io::Error::other(format!(
@@ -253,7 +254,13 @@ impl<F: FnMut(PendingState) -> io::Result<Option<LogId>> + Send + 'static> DiskW
                 return ControlFlow::Break(());
             }
         }
-        if is_closing { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        if !is_closing {
+            return ControlFlow::Continue(());
+        }
+        if *shared.written.borrow() != Ok(queued) {
+            shared.written.send_modify(|written| *written = Err("closed while the disk was full".to_owned()));
+        }
+        ControlFlow::Break(())
     }
 }
 
@@ -287,9 +294,10 @@ impl StateWriter {
 
     /// Does nothing on a disk that cannot hold the new database.
     fn rewrite(&mut self, content_bytes: u64) -> io::Result<()> {
-        if space::free_bytes(&self.path)? < content_bytes {
+        if space::free_bytes(&self.path)?.saturating_add(reserve::REWRITE_BYTES) < content_bytes {
             return Ok(());
         }
+        reserve::free_for_rewrite(&self.path)?;
         let started = Instant::now();
         self.next_rewrite = started + REWRITE_INTERVAL;
         let position = self.durable_position.get();

@@ -49,14 +49,14 @@ async fn queued_state_is_written() {
     // One object grows to several chunks and shrinks. Another is deleted before it reaches the disk.
     value("grows", 10, &mut applied);
     value("grows", 200_000, &mut applied);
-    store.wait_written().await.expect("written");
+    store.observer().wait_written().await.expect("written");
     value("grows", 60_000, &mut applied);
     value("gone", 100_000, &mut applied);
     let dirty = apply_operation(&mut applied, Operation::Delete(key("gone")));
     store.write_behind(applied.clone(), dirty);
-    store.wait_written().await.expect("written");
+    store.observer().wait_written().await.expect("written");
     // A second wait returns at once.
-    store.wait_written().await.expect("written");
+    store.observer().wait_written().await.expect("written");
     drop(store);
     let (_, loaded) = open_state(dir.path(), DurablePosition::default());
     assert_same_objects(&loaded.applied.state, &applied.state);
@@ -83,11 +83,11 @@ async fn snapshot_replaces_everything_on_disk() {
     let (store, LoadedState { mut applied, .. }) = open_state(dir.path(), DurablePosition::default());
     let dirty = apply_operation(&mut applied, Operation::Put(key("old"), vec![b'v'; 100_000].into()));
     store.write_behind(applied, dirty);
-    store.wait_written().await.expect("written");
+    store.observer().wait_written().await.expect("written");
     let mut other = AppliedState { last: Some(log_id(5, 900)), ..AppliedState::default() };
     apply_operation(&mut other, Operation::Put(key("new"), "v".into()));
     store.replace(other.clone());
-    store.wait_written().await.expect("written");
+    store.observer().wait_written().await.expect("written");
     let dirty = apply_operation(&mut other, Operation::Put(key("newer"), "v".into()));
     store.write_behind(other.clone(), dirty);
     drop(store);
@@ -100,6 +100,16 @@ async fn snapshot_replaces_everything_on_disk() {
 async fn writer_panic_is_reported_to_callers() {
     let store = StateStore::start(None, |_| panic!("simulated")).expect("starts");
     store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
-    let why = store.wait_written().await.expect_err("nothing was written").to_string();
+    let why = store.observer().wait_written().await.expect_err("nothing was written").to_string();
     assert_eq!(why, "sled panicked while writing the state: simulated");
+}
+
+#[tokio::test]
+async fn closing_on_a_full_disk_releases_those_who_wait() {
+    let store = StateStore::start(None, |_| Err(io::Error::from_raw_os_error(libc::ENOSPC))).expect("starts");
+    store.write_behind(AppliedState { last: Some(log_id(1, 7)), ..AppliedState::default() }, []);
+    let observer = store.observer();
+    drop(store);
+    let why = observer.wait_written().await.expect_err("nothing was written").to_string();
+    assert_eq!(why, "closed while the disk was full");
 }

@@ -62,10 +62,10 @@ async fn master_starts_and_overwrites_on_a_full_disk() {
     let disk = SmallDisk::mount(160);
     populate(disk.path()).await;
     run_again(disk.path(), 1).await;
-    // In all, these writes are larger than the reserved space.
-    for _ in 0..4 {
+    // The writes of each run are larger than the room for sled's growth.
+    for _ in 0..3 {
         disk.fill(0);
-        run_again(disk.path(), 250).await;
+        run_again(disk.path(), 500).await;
     }
     assert_intact(disk.path()).await;
 }

@@ -53,7 +53,7 @@ async fn restart_restores_the_events() {
         for number in 0..20_u8 {
             put_object(&store, &mut applied, &format!("p-{}", number % 7), vec![round; 20_000].into());
             if number == 10 {
-                store.wait_written().await.expect("written");
+                store.observer().wait_written().await.expect("written");
             }
         }
         drop(store);
@@ -71,7 +71,7 @@ async fn dropped_events_are_deleted_from_disk() {
     for round in 0..100_u8 {
         put_object(&store, &mut applied, "big", vec![round; 200_000].into());
         if round % 9 == 0 {
-            store.wait_written().await.expect("written");
+            store.observer().wait_written().await.expect("written");
         }
     }
     drop(store);
@@ -94,7 +94,7 @@ async fn snapshot_replaces_the_events() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let (store, mut applied) = open(dir.path());
     put_object(&store, &mut applied, "old", "1".into());
-    store.wait_written().await.expect("written");
+    store.observer().wait_written().await.expect("written");
     let (other_dir, mut other) = (tempfile::tempdir().expect("temporary folder"), AppliedState::default());
     let (other_store, _) = open(other_dir.path());
     for name in ["new", "newer"] {
