@@ -122,15 +122,12 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
+    use crate::config::founder_config;
 
     #[test]
     fn only_a_kubeconfig_of_this_cluster_is_refreshed() {
         let (root, now) = (tempfile::tempdir().expect("temporary folder"), SystemClock.now());
-        let text = format!(
-            "name = 'm1'\ndata_dir = {:?}\nclient_address = '127.0.0.1:1'\npeer_address = '127.0.0.1:2'\nbootstrap = true",
-            root.path()
-        );
-        let config = MasterConfig::parse(&text, &|_| None).expect("valid");
+        let config = founder_config(root.path(), "");
         let [own, other] = ["own", "other"].map(|id| ClusterKeys::create(id, now).expect("keys"));
         for (writer, expected) in [(&own, "https://new:1"), (&other, "https://old:1")] {
             issue_kubeconfig(&config, &["old:1".to_owned()], writer, now).expect("written");

@@ -14,6 +14,7 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction, TransactionR
 use self::record::{SettingsRecord, unreadable_error};
 use crate::config::ClusterConfig;
 use crate::error::MasterError;
+use crate::json_record::put_json;
 use crate::master::MasterContext;
 
 /// The pause between two attempts to store the settings, and between two checks for changes.
@@ -100,7 +101,7 @@ fn proxy_networks(state: &State) -> Option<ClusterConfig> {
 }
 
 fn put(record: &SettingsRecord) -> Operation {
-    Operation::Put(key(), serde_json::to_vec(record).expect("plain data serializes").into())
+    put_json(key(), record)
 }
 
 fn key() -> Key {

@@ -92,6 +92,16 @@ impl MasterConfig {
     }
 }
 
+/// The configuration of a master that creates a cluster.
+#[cfg(test)]
+pub(crate) fn founder_config(data_dir: &std::path::Path, extra_lines: &str) -> MasterConfig {
+    let text = format!(
+        "name = 'm1'\ndata_dir = {data_dir:?}\nclient_address = '127.0.0.1:1'\npeer_address = '127.0.0.1:2'\n\
+         bootstrap = true\n{extra_lines}"
+    );
+    MasterConfig::parse(&text, &|_| None).expect("valid")
+}
+
 #[cfg(test)]
 mod tests {
     use std::path::Path;

@@ -55,13 +55,10 @@ pub(crate) fn second_cluster_error(config: &MasterConfig, evidence: &str) -> Mas
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::founder_config;
 
     fn config(extra_lines: &str) -> MasterConfig {
-        let text = format!(
-            "name = \"m1\"\ndata_dir = \"/data\"\nclient_address = \"127.0.0.1:1\"\npeer_address = \
-             \"127.0.0.1:2\"\nbootstrap = true\n{extra_lines}"
-        );
-        MasterConfig::parse(&text, &|_| None).expect("valid")
+        founder_config("/data".as_ref(), extra_lines)
     }
 
     #[tokio::test]

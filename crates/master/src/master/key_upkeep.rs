@@ -20,8 +20,21 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const ROTATION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The keys that a master uses and has saved, and when it issued its certificates with them.
-pub(super) struct SavedKeys(pub(super) Arc<ClusterKeys>, pub(super) Timestamp);
+/// The keys that a master uses and has saved.
+#[derive(Clone)]
+pub(super) struct SavedKeys {
+    keys: Arc<ClusterKeys>,
+    /// When it issued its certificates with them.
+    issued: Timestamp,
+    /// The last change of the stored keys, once they were compared with these.
+    changed_at: Option<u64>,
+}
+
+impl SavedKeys {
+    pub(super) fn new(keys: Arc<ClusterKeys>, issued: Timestamp) -> Self {
+        Self { keys, issued, changed_at: None }
+    }
+}
 
 /// Uses these keys for everything that this master signs and verifies, and saves what its next start needs.
 pub(super) fn adopt(shared: &MasterContext, keys: Arc<ClusterKeys>) -> Result<SavedKeys, MasterError> {
@@ -34,7 +47,7 @@ pub(super) fn adopt(shared: &MasterContext, keys: Arc<ClusterKeys>) -> Result<Sa
         shared.node.reconnect_peers();
         shared.keys.send_replace(keys.clone());
     }
-    client.and(peer).map(|()| SavedKeys(keys, now))
+    client.and(peer).map(|()| SavedKeys::new(keys, now))
 }
 
 /// A master must start on a full disk. Only its next start and the commands on its host read the files.
@@ -52,10 +65,9 @@ pub(super) fn unless_disk_is_full<T>(outcome: Result<T, MasterError>) -> Result<
 
 /// Never returns.
 pub(super) async fn run(shared: Arc<MasterContext>, mut saved: Option<SavedKeys>) {
-    let mut read_at = None;
     loop {
         let state = shared.node.state();
-        let pause = match keep_up(&shared, &state, &mut saved, &mut read_at).await {
+        let pause = match keep_up(&shared, &state, &mut saved).await {
             Ok(()) if KeyRotation::read(&state).is_some() => ROTATION_CHECK_INTERVAL,
             Ok(()) | Err(MasterError::Propose(_)) => CHECK_INTERVAL,
             Err(error) => {
@@ -68,21 +80,20 @@ pub(super) async fn run(shared: Arc<MasterContext>, mut saved: Option<SavedKeys>
     }
 }
 
-/// `read_at` is the last change of the keys that this master has read.
 async fn keep_up(
     shared: &MasterContext,
     state: &State,
     saved: &mut Option<SavedKeys>,
-    read_at: &mut Option<u64>,
 ) -> Result<(), MasterError> {
     let changed_at = Some(ClusterKeys::changed_at(state));
-    let is_due = saved.as_ref().is_none_or(|SavedKeys(_, issued)| is_renewal_due(*issued, shared.now()));
-    if is_due || *read_at != changed_at {
+    let fresh = saved.as_ref().filter(|saved| !is_renewal_due(saved.issued, shared.now()));
+    if fresh.is_none_or(|fresh| fresh.changed_at != changed_at) {
         let Some(keys) = ClusterKeys::load(state, &shared.sealing_key)? else { return Ok(()) };
-        if is_due || saved.as_ref().is_some_and(|SavedKeys(used, _)| **used != keys) {
-            *saved = Some(adopt(shared, Arc::new(keys))?);
-        }
-        *read_at = changed_at;
+        let current = match fresh.filter(|fresh| *fresh.keys == keys) {
+            Some(unchanged) => unchanged.clone(),
+            None => adopt(shared, Arc::new(keys))?,
+        };
+        *saved = Some(SavedKeys { changed_at, ..current });
     }
     let Some(rotation) = KeyRotation::read(state) else { return Ok(()) };
     let transaction = if rotation.followers.contains(&shared.raft_id) {

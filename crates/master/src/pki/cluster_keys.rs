@@ -14,6 +14,7 @@ use xebec_state::{Key, Operation, Precondition, State, Transaction};
 
 use super::rotation::{KeyRotation, RotationStep};
 use crate::error::MasterError;
+use crate::json_record::put_json;
 use crate::pki::{CertificateAuthority, MasterPort, SealingKey};
 
 const KEYS_RESOURCE: &str = "xebec/keys";
@@ -233,8 +234,4 @@ fn cluster_record_key() -> Key {
 
 pub(super) fn record_key(name: &str) -> Key {
     Key::new(KEYS_RESOURCE, "", name)
-}
-
-pub(crate) fn put_json(key: Key, record: &impl Serialize) -> Operation {
-    Operation::Put(key, serde_json::to_vec(record).expect("plain data serializes").into())
 }

@@ -18,11 +18,11 @@ use xebec_apiserver::authentication::certificate_revocation::replaced_ca_key;
 use xebec_state::{Operation, Precondition, State, Transaction};
 
 use super::cluster_keys::{
-    KeyGeneration, OTHER_RECORDS, ReplacedKeys, SERVER_CA_RECORD, SIGNING_RECORDS, SealedKeyPair, put_json,
-    record_key,
+    KeyGeneration, OTHER_RECORDS, ReplacedKeys, SERVER_CA_RECORD, SIGNING_RECORDS, SealedKeyPair, record_key,
 };
 use super::{CertificateAuthority, SealingKey};
 use crate::error::MasterError;
+use crate::json_record::put_json;
 
 const RECORD: &str = "rotation";
 /// The longest wait after [`RotationStep::Trust`].
