@@ -32,6 +32,7 @@ pub(super) fn problem(master: &MasterStatus) -> Option<&str> {
 
 pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Explanation) {
     let voters = status.masters.iter().filter(|master| master.voter);
+    let reachable = voters.clone().filter(|master| master.reachable).count();
     let (all, healthy) = (voters.clone().count(), voters.filter(|master| problem(master).is_none()).count());
     let problems = status
         .masters
@@ -41,11 +42,14 @@ pub(crate) fn diagnose(status: &ClusterStatusResponse) -> (ClusterCondition, Exp
     let because = if problems.is_empty() { String::new() } else { format!(", because {problems}") };
     let repair = "Check the log and the disk of each such master, and replace a lost one with \
                   `xctl cluster remove-master`.";
-    let (condition, reason, fix) = if status.leader.is_empty() {
+    // A follower still names its last leader for a moment after that has died.
+    let lacks_leader = status.leader.is_empty();
+    let (condition, reason, fix) = if lacks_leader || reachable <= all / 2 {
+        let lack = if lacks_leader { "leader" } else { "majority" };
         let fix = "Start a majority of the masters; if those are lost for good, run `xebec recover` on the last one.";
         (
             ClusterCondition::CannotWrite,
-            format!("The cluster cannot write: it has no leader{because}."),
+            format!("The cluster cannot write: it has no {lack}{because}."),
             Some(fix),
         )
     } else if !status.growth_refusal.is_empty() {
@@ -117,6 +121,8 @@ mod tests {
             describe(5, 1, "m1", ""),
             describe(3, 1, "m1", ""),
             describe(3, 2, "", ""),
+            describe(3, 2, "m3", ""),
+            describe(2, 1, "m1", ""),
             describe(3, 0, "m1", "its store is full"),
         ];
         expect_test::expect![[r#"
@@ -125,6 +131,8 @@ mod tests {
             0 The cluster works, but master m5 does not answer.
             2 The cluster works, but has no master to spare, because master m3 does not answer.
             1 The cluster cannot write: it has no leader, because master m2 does not answer, and master m3 does not answer.
+            1 The cluster cannot write: it has no majority, because master m2 does not answer, and master m3 does not answer.
+            1 The cluster cannot write: it has no majority, because master m2 does not answer.
             1 The cluster takes no new objects, because its store is full."#]]
         .assert_eq(&lines.join("\n"));
     }
