@@ -19,6 +19,7 @@ const HAPROXY_OFFSET: u16 = 10_000;
 const TUNED_OFFSET: u16 = 20_000;
 const DNAT_OFFSET: u16 = 30_000;
 const NGINX_OFFSET: u16 = 40_000;
+const STREAM_MODULE: &str = "/usr/lib/nginx/modules/ngx_stream_module.so";
 
 /// The running servers. Dropping this kills them.
 pub(crate) struct Baselines {
@@ -49,6 +50,7 @@ pub(crate) fn nginx_address(port: u16) -> String {
 impl Baselines {
     /// Starts all servers and waits until the web server is reachable.
     pub(crate) fn start() -> Result<Self> {
+        ensure!(Path::new(STREAM_MODULE).exists(), "nginx lacks a module: install the package libnginx-mod-stream");
         let dir = TempDir::with_prefix("xebec-bench-peers-")?;
         let file = |name: &str, text: &str| -> Result<String> {
             let path = dir.path().join(name);
@@ -104,7 +106,7 @@ fn haproxy_config(offset: u16, tuning: &str) -> String {
 
 fn nginx_config(name: &str, body: &str) -> String {
     format!(
-        "load_module /usr/lib/nginx/modules/ngx_stream_module.so;\ndaemon off;\nmaster_process off;\nworker_processes 1;\nworker_rlimit_nofile 16384;\npid {name}.pid;\nerror_log stderr crit;\nevents {{ worker_connections 8000; }}\n{body}"
+        "load_module {STREAM_MODULE};\ndaemon off;\nmaster_process off;\nworker_processes 1;\nworker_rlimit_nofile 16384;\npid {name}.pid;\nerror_log stderr crit;\nevents {{ worker_connections 8000; }}\n{body}"
     )
 }
 
