@@ -12,6 +12,7 @@ pub(crate) mod request_identity;
 pub(crate) mod revocation;
 pub(crate) mod secret_token;
 pub mod service_account;
+mod verified_tokens;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

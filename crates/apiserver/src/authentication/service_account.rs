@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, Reason};
 
+use super::verified_tokens::{TokenDigest, VerifiedTokens};
+
 /// Where an issuer publishes its OpenID configuration.
 pub(crate) const DISCOVERY_PATH: &str = "/.well-known/openid-configuration";
 
@@ -28,6 +30,7 @@ pub struct TokenKeys {
     signing: EncodingKey,
     /// The first belongs to `signing`.
     public: Vec<PublicKey>,
+    verified: VerifiedTokens,
 }
 
 struct PublicKey {
@@ -110,7 +113,7 @@ impl TokenKeys {
         let pair = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, der, &SystemRandom::new())
             .map_err(|rejected| KeyError(rejected.to_string()))?;
         let public = vec![PublicKey::new(pair.public_key().as_ref(), KeyValidity::AllTokens)];
-        Ok(Self { signing: EncodingKey::from_ec_der(der), public })
+        Ok(Self { signing: EncodingKey::from_ec_der(der), public, verified: VerifiedTokens::default() })
     }
 
     /// Reads a PKCS#8 private key and its public key, both PEM, on the curve P-256.
@@ -162,8 +165,23 @@ impl TokenKeys {
         validation.validate_exp = false;
         validation.validate_aud = false;
         validation.set_issuer(&[issuer]);
-        Ok(jsonwebtoken::decode(token, self.verifying_key(token, KeyValidity::SecretTokens)?, &validation)?
-            .claims)
+        self.decode(token, KeyValidity::SecretTokens, validation)
+    }
+
+    /// The claims of a token with a valid signature.
+    fn decode<T: DeserializeOwned>(
+        &self,
+        token: &str,
+        needed: KeyValidity,
+        mut validation: Validation,
+    ) -> Result<T, TokenError> {
+        let (key, digest) = (self.verifying_key(token, needed)?, TokenDigest::new(token));
+        if self.verified.contains(digest) {
+            validation.insecure_disable_signature_validation();
+        }
+        let claims = jsonwebtoken::decode(token, key, &validation)?.claims;
+        self.verified.insert(digest);
+        Ok(claims)
     }
 
     /// The public key that the token names in its header.
@@ -186,13 +204,12 @@ impl TokenKeys {
         audiences: &[&str],
         now: Timestamp,
     ) -> Result<TokenClaims, TokenError> {
-        let key = self.verifying_key(token, KeyValidity::AllTokens)?;
         // Expiry is checked below, with the injected clock.
         let mut validation = Validation::new(Algorithm::ES256);
         validation.validate_exp = false;
         validation.set_audience(audiences);
         validation.set_issuer(&[issuer]);
-        let claims = jsonwebtoken::decode::<TokenClaims>(token, key, &validation)?.claims;
+        let claims: TokenClaims = self.decode(token, KeyValidity::AllTokens, validation)?;
         let now = now.as_second();
         if claims.exp <= now {
             return Err(TokenError::Expired);
