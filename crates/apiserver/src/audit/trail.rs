@@ -16,11 +16,13 @@ use http_body_util::BodyExt as _;
 use serde_json::{Map, Value, json};
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
+use xebec_state::ObjectEntry;
 
 use super::AuditLog;
 use super::policy::{AuditDecision, AuditLevel, AuditStage};
 use crate::authentication::request_identity;
 use crate::clock::{Clock, rfc3339_micro};
+use crate::store::codec;
 use crate::{AccessRequest, ApiServerSettings, Patch, RequestContext, User};
 
 const MAX_ANNOTATIONS: usize = 256;
@@ -121,6 +123,13 @@ impl AuditTrail {
         let Some(mut pending) = self.lock() else { return };
         pending.complete_name(object);
         pending.set_body("responseObject", AuditLevel::RequestResponse, || object.clone().into_value());
+    }
+
+    pub(crate) fn record_stored_response(&self, entry: &ObjectEntry) {
+        let Some(mut pending) = self.lock() else { return };
+        pending.set_body("responseObject", AuditLevel::RequestResponse, || {
+            codec::decode(entry).map(Object::into_value).unwrap_or_default()
+        });
     }
 
     pub(crate) fn record_error(&self, error: &ApiError) {

@@ -16,12 +16,14 @@ use xebec_api::error::{ApiError, Reason};
 use xebec_model::{Status, status};
 use xebec_schema::protobuf;
 use xebec_schema::text_format::yaml;
+use xebec_state::ObjectEntry;
 
 use super::compression;
 use super::list_body::ListBody;
 use super::negotiate::{self, MediaType};
 use super::query::Query;
 use crate::Warnings;
+use crate::store::stored_json::{self, MAX_ADDED_BYTES, TypeFields};
 
 /// The `Retry-After` of errors that do not specify one.
 const RETRY_SECONDS: u64 = 1;
@@ -54,6 +56,11 @@ impl Reply {
         self.media == MediaType::Protobuf
     }
 
+    /// Whether the response has the form in which objects are stored.
+    pub(super) fn is_compact_json(&self) -> bool {
+        self.media == MediaType::Json && !self.pretty
+    }
+
     /// The same with another media type.
     pub(super) fn with_media_type(self, media: MediaType) -> Self {
         Self { media, ..self }
@@ -77,6 +84,14 @@ impl Reply {
             }
         };
         self.bytes_response(code, content_type, bytes)
+    }
+
+    /// The response with a stored object, as compact JSON.
+    pub(super) fn send_stored(&self, entry: &ObjectEntry) -> Response {
+        let mut json = Vec::with_capacity(entry.value.len() + MAX_ADDED_BYTES + 1);
+        stored_json::write_object(&mut json, entry, TypeFields::Keep);
+        json.push(b'\n');
+        self.bytes_response(StatusCode::OK, "application/json", json)
     }
 
     /// A JSON response with its own content type, such as a discovery document.
@@ -112,7 +127,7 @@ impl Reply {
 
     /// The response with a list. A large one is sent while it is written.
     pub(super) fn send_list(&self, list: ListBody) -> Result<Response, ApiError> {
-        if (self.pretty || self.media != MediaType::Json) && list.bytes() <= MAX_TREE_LIST_BYTES {
+        if !self.is_compact_json() && list.bytes() <= MAX_TREE_LIST_BYTES {
             return Ok(self.send(StatusCode::OK, &list.into_value()?));
         }
         let mut list = list.into_chunks(self.media)?;

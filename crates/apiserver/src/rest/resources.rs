@@ -136,6 +136,13 @@ fn verb(method: &Method, target: &Target, watch: bool) -> Result<Verb, ApiError>
 
 impl ResourceRequest {
     async fn get(self) -> Result<Response, ApiError> {
+        let is_whole =
+            self.target.subresource.is_empty() && self.representation.form == negotiate::ObjectForm::Whole;
+        if is_whole && self.reply.is_compact_json() {
+            let entry = self.server.get_stored(&self.ctx, &self.target).await?;
+            self.ctx.audit.record_stored_response(&entry);
+            return Ok(self.reply.send_stored(&entry));
+        }
         let object = self.server.get(&self.ctx, &self.target).await?;
         Ok(self.send(StatusCode::OK, object))
     }

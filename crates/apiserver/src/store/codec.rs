@@ -2,6 +2,8 @@
 //! of the entry and is added when it is read.
 
 use bytes::Bytes;
+use serde::ser::{Serialize, SerializeMap as _, Serializer};
+use serde_json::{Map, Value};
 use xebec_api::error::{ApiError, Reason};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::RESOURCE_VERSION;
@@ -28,9 +30,28 @@ pub(crate) fn set_revision(object: &mut Object, revision: u64) {
 
 /// Encodes an object for the store.
 pub(crate) fn encode(object: &Object) -> Bytes {
-    let mut object = object.clone();
-    RESOURCE_VERSION.remove(&mut object);
-    object.to_json().into()
+    serde_json::to_vec(&WithoutField(object.as_map(), RESOURCE_VERSION.path()))
+        .expect("a map of JSON values always serializes")
+        .into()
+}
+
+/// Serializes a map without the field at a path. Removing the field would copy the whole tree.
+struct WithoutField<'a>(&'a Map<String, Value>, &'a [&'a str]);
+
+impl Serialize for WithoutField<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut map = serializer.serialize_map(None)?;
+        for (key, value) in self.0 {
+            match (self.1, value) {
+                ([name], _) if name == key => {}
+                ([name, rest @ ..], Value::Object(inner)) if name == key => {
+                    map.serialize_entry(key, &WithoutField(inner, rest))?;
+                }
+                _ => map.serialize_entry(key, value)?,
+            }
+        }
+        map.end()
+    }
 }
 
 /// The operation that stores an object.

@@ -109,7 +109,11 @@ mod tests {
                 object.set(&["metadata", "labels", &key], value);
             }
             let entry = ObjectEntry { value: codec::encode(&object), revision };
+            prop_assert_eq!(&entry.value, &object.to_json());
             codec::set_revision(&mut object, revision);
+            let mut unversioned = object.clone();
+            unversioned.remove(&["metadata", "resourceVersion"]);
+            prop_assert_eq!(codec::encode(&object), unversioned.to_json());
 
             prop_assert!(labels(&entry.value).eq(object.labels()));
             let kind = object.get(&["kind"]).and_then(Value::as_str);

@@ -3,9 +3,11 @@
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
 use xebec_kinds::object_part::ObjectPart;
+use xebec_state::ObjectEntry;
 
 use super::{method_not_allowed, read_converted, scale, stored_form};
 use crate::pipeline::Selectors;
+use crate::selection::object_scan::{convert_entries, needing_conversion};
 use crate::{ApiServer, RequestContext, Target, Verb};
 
 impl ApiServer {
@@ -15,9 +17,7 @@ impl ApiServer {
     /// [`ApiError`]; `NotFound` if it does not exist.
     pub async fn get(&self, ctx: &RequestContext, target: &Target) -> Result<Object, ApiError> {
         let handler = async {
-            target.check_scope(true)?;
-            target.check_name()?;
-            self.store().barrier().await?;
+            self.prepare_get(target).await?;
             let object = read_converted(self.served_kinds(), &self.state(), &target.stored()).await?;
             match target.part() {
                 None | Some(ObjectPart::Finalize) => Err(method_not_allowed(target, "get")),
@@ -26,5 +26,28 @@ impl ApiServer {
             }
         };
         self.run(ctx, Verb::Get, target, Selectors::default(), handler).await
+    }
+
+    /// Like [`ApiServer::get`] without a subresource, but the object stays bytes, which it shares with the state.
+    pub(crate) async fn get_stored(
+        &self,
+        ctx: &RequestContext,
+        target: &Target,
+    ) -> Result<ObjectEntry, ApiError> {
+        let handler = async {
+            self.prepare_get(target).await?;
+            let stored = target.stored();
+            let mut entry = self.state().get(&stored.key()).cloned().ok_or_else(|| stored.not_found())?;
+            let mut foreign = needing_conversion(&target.row, std::iter::once(&mut entry));
+            convert_entries(self.served_kinds(), &target.row, &mut foreign).await?;
+            Ok(entry)
+        };
+        self.run(ctx, Verb::Get, target, Selectors::default(), handler).await
+    }
+
+    async fn prepare_get(&self, target: &Target) -> Result<(), ApiError> {
+        target.check_scope(true)?;
+        target.check_name()?;
+        Ok(self.store().barrier().await?)
     }
 }
