@@ -28,8 +28,10 @@ mod scheduler_metrics;
 mod scheduling;
 mod state_changes;
 mod view;
+mod wakeups;
 mod work_queue;
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,6 +65,8 @@ pub(crate) type MasterAddresses = Arc<dyn Fn() -> Vec<String> + Send + Sync>;
 pub(crate) struct LeaderContext {
     /// The API server, for all reads and writes.
     pub(crate) api: Arc<ApiServer>,
+    /// Notified when the loops should look at the state again, see [`wakeups`].
+    pub(crate) revisions: watch::Receiver<u64>,
     /// The cluster's settings.
     pub(crate) settings: ClusterSettings,
     /// The cluster's keys. The loops start anew when they change.
@@ -102,11 +106,17 @@ pub(crate) struct LeaderTerm {
 /// Runs the loops whenever this master leads, until the master stops.
 pub(crate) async fn run(shared: Arc<MasterContext>) {
     let (leadership, stop) = (shared.node.leadership(), shared.stop.clone());
-    own_threads::run(lead(Arc::new(LeaderContext::from_master(&shared)), leadership, stop)).await;
+    let (sender, revisions) = watch::channel(0);
+    let context = Arc::new(LeaderContext::from_master(&shared, revisions));
+    let mut loops = pin!(own_threads::run(lead(context, leadership, stop)));
+    tokio::select! {
+        () = &mut loops => {}
+        () = wakeups::relay(&**shared.api.store(), sender) => loops.await,
+    }
 }
 
 impl LeaderContext {
-    fn from_master(shared: &Arc<MasterContext>) -> Self {
+    fn from_master(shared: &Arc<MasterContext>, revisions: watch::Receiver<u64>) -> Self {
         let (node_timeout, eviction_timeout) = shared.config.node_timeouts();
         let settings = ClusterSettings {
             pod_cidr: shared.config.cluster.pod_cidr().to_owned(),
@@ -119,6 +129,7 @@ impl LeaderContext {
         let (for_liveness, for_reception, members) = (shared.clone(), shared.clone(), shared.clone());
         Self {
             api: shared.api.clone(),
+            revisions,
             settings,
             keys: shared.keys.subscribe(),
             clock: Arc::new(SystemClock),

@@ -48,6 +48,8 @@ use crate::types::Member;
 
 /// How long [`RaftNode::persist_state`] waits for the disk.
 const PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often to look for a reason to stop. Raft may take long to end after it has one.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -282,7 +284,9 @@ impl RaftNode {
     /// Waits until Raft has stopped on this master: after [`RaftNode::stop`], a disk failure, or an
     /// entry that cannot be applied. Returns the reason and what to do.
     pub async fn stopped(&self) -> String {
-        let mut metrics = self.handle.raft.metrics();
+        // The full metrics change several times with each write, and would wake the caller's thread as often.
+        let (metrics, mut server) = (self.handle.raft.metrics(), self.handle.raft.server_metrics());
+        let mut has_ended = false;
         loop {
             if let Some(why) = self.handle.stop_reason.get() {
                 return why.clone();
@@ -297,9 +301,11 @@ impl RaftNode {
                 let unknown = || format!("{why}: check the logs, fix the cause and restart");
                 return fault.map_or_else(unknown, |fault| fault.to_string());
             }
-            if metrics.changed().await.is_err() {
+            if has_ended {
                 return "Raft has stopped".to_owned();
             }
+            has_ended =
+                matches!(tokio::time::timeout(STOP_CHECK_INTERVAL, server.changed()).await, Ok(Err(_)));
         }
     }
 

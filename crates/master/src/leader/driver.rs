@@ -60,7 +60,7 @@ pub(crate) async fn run(term: LeaderTerm, controllers: Vec<Box<dyn Controller>>)
     let cancellation = term.cancellation.clone();
     let returned_nodes = term.context.returned_nodes.clone();
     let store = term.context.api.store().clone();
-    let mut revisions = store.revisions();
+    let mut revisions = term.context.revisions.clone();
     let mut stalled_calls = term.context.api.admission_control().stalled_webhook_calls();
     let state = store.state();
     let queue =

@@ -51,7 +51,7 @@ struct Scheduler {
 /// Runs the scheduler until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     let store = term.context.api.store().clone();
-    let mut revisions = store.revisions();
+    let mut revisions = term.context.revisions.clone();
     let mut scheduler = Scheduler::new(term);
     loop {
         // The state is read after the reports, so it has every write that they report.

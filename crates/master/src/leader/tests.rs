@@ -30,7 +30,7 @@ use xebec_kinds::resource_table;
 use xebec_raft::Leadership;
 
 use super::execute::execute;
-use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead};
+use super::{LeaderContext, LeaderTerm, QueueMetrics, SchedulerMetrics, lead, wakeups};
 use crate::events::EventRecorder;
 use crate::pki::ClusterKeys;
 
@@ -62,8 +62,11 @@ fn term(api: &Arc<ApiServer>) -> LeaderTerm {
 }
 
 fn leader_context(api: &Arc<ApiServer>) -> Arc<LeaderContext> {
+    let (store, (sender, revisions)) = (api.store().clone(), watch::channel(0));
+    tokio::spawn(async move { wakeups::relay(&*store, sender).await });
     Arc::new(LeaderContext {
         api: api.clone(),
+        revisions,
         settings: ClusterSettings::default(),
         keys: watch::channel(Arc::new(ClusterKeys::create("test", SystemClock.now()).expect("keys"))).1,
         clock: Arc::new(SystemClock),
