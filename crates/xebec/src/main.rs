@@ -114,13 +114,15 @@ fn main() -> ExitCode {
         return ExitCode::from(u8::try_from(code).unwrap_or(1));
     }
     match XebecCommand::parse() {
-        XebecCommand::Master { config } => process::run("master", |stop| master::run(config, stop)),
+        XebecCommand::Master { config } => {
+            process::run_on_all_cores("master", |stop| master::run(config, stop))
+        }
         XebecCommand::Kubeconfig(args) => process::run("kubeconfig", |_| kubeconfig::run(args)),
         XebecCommand::RotateKeys(args) => process::run("rotate-keys", |stop| rotate_keys::run(args, stop)),
         XebecCommand::Backup(args) => process::run("backup", |_| stopped_master::backup(args)),
         XebecCommand::Recover(args) => process::run("recover", |_| stopped_master::recover(args)),
         XebecCommand::Downgrade(args) => process::run("downgrade", |_| stopped_master::downgrade(args)),
-        XebecCommand::Up(args) => process::run("up", |stop| up::run(args, stop)),
+        XebecCommand::Up(args) => process::run_on_all_cores("up", |stop| up::run(args, stop)),
         XebecCommand::Node { config } => process::run("node", |stop| run_node(config, stop)),
         XebecCommand::Down(node) => process::run("down", |_| down::run(node)),
         XebecCommand::Drain(args) => process::run("drain", |stop| drain::run(args, stop)),

@@ -15,24 +15,29 @@ use tracing_subscriber::EnvFilter;
 
 use crate::trim_memory;
 
+/// The most worker threads. Each holds some memory of its own.
+const MAX_THREADS: usize = 16;
+
 /// The number of worker threads of a component.
 #[derive(Clone, Copy)]
 pub(crate) enum WorkerThreads {
     /// Two threads, so that a long computation does not block other tasks.
     Two,
-    /// Two threads, or one on a single core, where a second would only add context switches.
+    /// A thread for each core, and at least two for the same reason.
+    TwoOrMore,
+    /// A thread for each core. On a single core, a second would only add context switches.
     ByCores,
 }
 
 impl WorkerThreads {
     /// Builds the runtime for a process with this many cores, according to its affinity and cgroup.
     fn runtime(self, cores: usize) -> std::io::Result<Runtime> {
-        let mut builder = match self {
-            Self::ByCores if cores == 1 => Builder::new_current_thread(),
-            Self::ByCores | Self::Two => Builder::new_multi_thread(),
+        let threads = match self {
+            Self::ByCores if cores == 1 => return Builder::new_current_thread().enable_all().build(),
+            Self::Two => 2,
+            Self::TwoOrMore | Self::ByCores => cores.clamp(2, MAX_THREADS),
         };
-        // The number applies only to the multi-threaded runtime.
-        builder.worker_threads(2).enable_all().build()
+        Builder::new_multi_thread().worker_threads(threads).enable_all().build()
     }
 }
 
@@ -42,6 +47,14 @@ where
     F: Future<Output = anyhow::Result<()>>,
 {
     exit_code(block_on(name, WorkerThreads::Two, async |stop| component(stop).await))
+}
+
+/// Like [`run`], for a component with a master in it.
+pub(crate) fn run_on_all_cores<F>(name: &str, component: impl FnOnce(CancellationToken) -> F) -> ExitCode
+where
+    F: Future<Output = anyhow::Result<()>>,
+{
+    exit_code(block_on(name, WorkerThreads::TwoOrMore, async |stop| component(stop).await))
 }
 
 /// Like [`run`], with a choice of threads. Returns the component's error. A process may call it only once.
@@ -113,15 +126,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn single_core_uses_one_thread_if_possible() {
-        use tokio::runtime::RuntimeFlavor::{CurrentThread, MultiThread};
-        let flavor = |threads: WorkerThreads, cores| {
-            threads.runtime(cores).expect("a runtime").handle().runtime_flavor()
+    fn threads_follow_the_cores() {
+        let threads = |threads: WorkerThreads| {
+            [1, 2, 8, 96].map(|cores| threads.runtime(cores).expect("a runtime").metrics().num_workers())
         };
-        assert_eq!(flavor(WorkerThreads::ByCores, 1), CurrentThread);
         assert_eq!(
-            (flavor(WorkerThreads::ByCores, 2), flavor(WorkerThreads::Two, 1)),
-            (MultiThread, MultiThread)
+            [WorkerThreads::Two, WorkerThreads::TwoOrMore, WorkerThreads::ByCores].map(threads),
+            [[2, 2, 2, 2], [2, 2, 8, 16], [1, 2, 8, 16]]
         );
     }
 
