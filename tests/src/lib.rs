@@ -4,6 +4,7 @@
 //! [`demo`] is the full cluster that `scripts/up.sh` boots. It uses fixed names, so only one can run on a
 //! machine. [`masters`] is a control plane without nodes. [`suite`] runs several tests on one cluster.
 
+pub mod allocations;
 pub mod child_process;
 pub mod csi_driver;
 pub mod curl;

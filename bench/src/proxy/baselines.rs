@@ -50,7 +50,10 @@ pub(crate) fn nginx_address(port: u16) -> String {
 impl Baselines {
     /// Starts all servers and waits until the web server is reachable.
     pub(crate) fn start() -> Result<Self> {
-        ensure!(Path::new(STREAM_MODULE).exists(), "nginx lacks a module: install the package libnginx-mod-stream");
+        ensure!(
+            Path::new(STREAM_MODULE).exists(),
+            "nginx lacks a module: install the package libnginx-mod-stream"
+        );
         let dir = TempDir::with_prefix("xebec-bench-peers-")?;
         let file = |name: &str, text: &str| -> Result<String> {
             let path = dir.path().join(name);

@@ -1,7 +1,6 @@
 //! Tests of whole pods, from the object to the status, with a runtime and an API in memory. Time is paused,
 //! and advances when every task waits.
 
-pub(crate) mod allocations;
 mod certificate_volumes;
 mod claims;
 mod container_options;
@@ -34,3 +33,8 @@ mod termination;
 mod test_cluster;
 mod volumes;
 mod worker_faults;
+
+use xebec_tests::allocations::CountingAllocator;
+
+#[global_allocator]
+static ALLOCATOR: CountingAllocator = CountingAllocator;

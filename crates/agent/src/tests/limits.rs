@@ -5,8 +5,8 @@ use std::fs;
 use serde_json::{Value, json};
 use xebec_runtime::MountSource;
 use xebec_runtime::fake::Behavior;
+use xebec_tests::allocations::AllocationMeter;
 
-use super::allocations::AllocationMeter;
 use super::claims::until_refused;
 use super::test_cluster::{TestCluster, single_container};
 use super::volumes::{run_pod, source, spec_with_volume};

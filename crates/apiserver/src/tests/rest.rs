@@ -5,6 +5,7 @@ mod aggregation;
 mod apply;
 mod audit_log;
 mod bodies;
+mod costs;
 mod custom_resources;
 mod discovery;
 mod large_lists;

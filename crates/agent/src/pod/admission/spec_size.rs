@@ -56,13 +56,14 @@ fn is_credential(source: &VolumeProjection) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use xebec_tests::allocations::AllocationMeter;
+
     use std::sync::Arc;
 
     use serde_json::json;
 
     use super::*;
     use crate::pod::model::BoundPod;
-    use crate::tests::allocations::AllocationMeter;
 
     fn pod(variables: usize) -> Object {
         let container = json!({"name": "web", "env": vec![json!({"name": "A"}); variables]});

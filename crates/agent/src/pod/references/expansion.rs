@@ -137,8 +137,9 @@ fn split_references(text: &str) -> impl Iterator<Item = TextPart<'_>> {
 
 #[cfg(test)]
 mod tests {
+    use xebec_tests::allocations::AllocationMeter;
+
     use super::*;
-    use crate::tests::allocations::AllocationMeter;
 
     fn with_variable(value: &str) -> ContainerEnvironment {
         let mut env = ContainerEnvironment::new(1);

@@ -1,18 +1,17 @@
-//! Measures the heap of one test. A test's agent runs on the test's thread, so each thread counts for itself.
+//! Measures the heap of one test. Each thread counts for itself, so the code under test must run on the test's thread.
 #![allow(unsafe_code, reason = "an allocator is an unsafe trait")]
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-#[global_allocator]
-static ALLOCATOR: CountingAllocator = CountingAllocator;
-
 thread_local! {
     /// The bytes that this thread has allocated and not freed, and their maximum.
     static HEAP_BYTES: Cell<(isize, isize)> = const { Cell::new((0, 0)) };
+    static ALLOCATIONS: Cell<usize> = const { Cell::new(0) };
 }
 
-struct CountingAllocator;
+/// The `global_allocator` that an [`AllocationMeter`] needs.
+pub struct CountingAllocator;
 
 fn count(change: isize) {
     let (current, peak) = HEAP_BYTES.get();
@@ -23,6 +22,7 @@ fn count(change: isize) {
 unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
+        ALLOCATIONS.set(ALLOCATIONS.get() + 1);
         // SAFETY: the caller keeps the same contract.
         unsafe { System.alloc(layout) }
     }
@@ -34,16 +34,27 @@ unsafe impl GlobalAlloc for CountingAllocator {
     }
 }
 
-/// Measures how far the heap of this thread grows from now on.
-pub(crate) struct AllocationMeter(());
+/// Measures what this thread allocates.
+pub struct AllocationMeter(());
 
 impl AllocationMeter {
-    pub(crate) fn start() -> Self {
+    /// Counts from now on.
+    #[must_use]
+    pub fn start() -> Self {
         HEAP_BYTES.set((0, 0));
+        ALLOCATIONS.set(0);
         Self(())
     }
 
-    pub(crate) fn peak_bytes(&self) -> usize {
+    /// How far the heap has grown at most.
+    #[must_use]
+    pub fn peak_bytes(&self) -> usize {
         HEAP_BYTES.get().1.unsigned_abs()
+    }
+
+    /// How often memory was allocated or resized.
+    #[must_use]
+    pub fn allocations(&self) -> usize {
+        ALLOCATIONS.get()
     }
 }
