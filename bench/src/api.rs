@@ -1,10 +1,11 @@
-//! The REST API of one master, compared with one kube-apiserver on one etcd member.
+//! The REST API of one and of three masters, compared with one kube-apiserver on as many members of etcd.
 //!
 //! Each round starts both anew, fills them with the same ConfigMaps, and runs each workload on one and
 //! then on the other. Every client has its own HTTP/2 connection over TLS.
 
 mod connection;
 mod kubernetes;
+mod samples;
 mod watchers;
 mod workload;
 
@@ -21,18 +22,19 @@ use crate::BenchOptions;
 use crate::masters::{MasterGroup, client_address};
 use crate::process::ChildProcess;
 use crate::report::Report;
-use crate::stats::median_by;
+use crate::stats::{median_by, percentile};
 
 /// One of the two servers.
 struct MeasuredServer<'a> {
     endpoint: ApiEndpoint,
-    processes: &'a [ChildProcess],
+    processes: Vec<&'a ChildProcess>,
 }
 
 /// The result of a workload on a server.
 struct WorkloadStats {
     per_second: f64,
     cpu_us_each: f64,
+    p99_ms: f64,
 }
 
 /// The results of one round. Each pair has Xebec first.
@@ -41,55 +43,52 @@ struct RoundStats {
     filled_mib: [f64; 2],
 }
 
-/// Runs the benchmark and adds its table to the report.
+/// Runs the benchmark and adds its tables to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
-    let title = format!(
-        "The API with {} ConfigMaps of 0.8 KB, beside {}",
-        options.objects,
-        options.kubernetes.versions()?
-    );
+    measure_members(options, report, 1).await?;
+    report.print_last();
+    measure_members(options, report, 3).await
+}
+
+async fn measure_members(options: &BenchOptions, report: &mut Report, members: usize) -> Result<()> {
+    let (objects, versions) = (options.objects, options.kubernetes.versions()?);
     let mut rounds = Vec::new();
     for _ in 0..options.rounds {
-        rounds.push(run_round(options).await?);
+        rounds.push(run_round(options, members).await?);
     }
     report.start_table(
-        &title,
-        &["what", "Xebec", "Kubernetes", "× better", "CPU µs each: Xebec", "Kubernetes"],
+        &format!("The API with {objects} ConfigMaps of 0.8 KB, beside {versions}; members: {members}"),
+        &["what", "ratio", "CPU µs each: Xebec / Kubernetes", "per second", "p99 ms"],
     );
+    let pair = |[ours, theirs]: [f64; 2], digits: usize| format!("{ours:.digits$} / {theirs:.digits$}");
+    let ratio = |[ours, theirs]: [f64; 2]| format!("{:.1}", theirs / ours);
     for (index, workload) in WORKLOADS.iter().enumerate() {
-        let [ours, theirs] =
-            [0, 1].map(|side| median_by(&rounds, |round| round.workloads[index][side].per_second));
-        let cpu = |side: usize| {
-            format!("{:.1}", median_by(&rounds, |round| round.workloads[index][side].cpu_us_each))
+        let medians = |metric: fn(&WorkloadStats) -> f64| {
+            [0, 1].map(|side| median_by(&rounds, |round| metric(&round.workloads[index][side])))
         };
+        let cpu = medians(|stats| stats.cpu_us_each);
         report.add_row([
             workload.to_string(),
-            format!("{ours:.0}/s"),
-            format!("{theirs:.0}/s"),
-            format!("{:.1}", ours / theirs),
-            cpu(0),
-            cpu(1),
+            ratio(cpu),
+            pair(cpu, usize::from(cpu[0] < 100.0)),
+            pair(medians(|stats| stats.per_second), 0),
+            pair(medians(|stats| stats.p99_ms), 1),
         ]);
     }
-    let [ours, theirs] = [0, 1].map(|side| median_by(&rounds, |round| round.filled_mib[side]));
-    report.add_row([
-        "resident memory".into(),
-        format!("{ours:.0} MiB"),
-        format!("{theirs:.0} MiB"),
-        format!("{:.1}", theirs / ours),
-    ]);
+    let memory = [0, 1].map(|side| median_by(&rounds, |round| round.filled_mib[side]));
+    report.add_row(["resident memory, MiB".into(), ratio(memory), pair(memory, 0)]);
     Ok(())
 }
 
-async fn run_round(options: &BenchOptions) -> Result<RoundStats> {
-    let master = MasterGroup::boot(&options.xebec, 1).await?;
+async fn run_round(options: &BenchOptions, members: usize) -> Result<RoundStats> {
+    let master = MasterGroup::boot(&options.xebec, members).await?;
     let credentials = Kubeconfig::read(&master.kubeconfig_path())?.credentials;
     let ours = MeasuredServer {
-        endpoint: ApiEndpoint::new(&client_address(0), &credentials)?,
-        processes: &master.processes,
+        endpoint: ApiEndpoint::new(&client_address(master.leader(0).await?), &credentials)?,
+        processes: master.processes.iter().collect(),
     };
-    let baseline = KubernetesServer::boot(&options.kubernetes).await?;
-    let theirs = MeasuredServer { endpoint: baseline.endpoint.clone(), processes: &baseline.processes };
+    let baseline = KubernetesServer::boot(&options.kubernetes, members).await?;
+    let theirs = MeasuredServer { endpoint: baseline.endpoint.clone(), processes: baseline.processes() };
     // Only now do both hold the same: later, the faster one has more objects.
     let filled_mib = [ours.fill(options.objects).await?, theirs.fill(options.objects).await?];
     let mut workloads = Vec::new();
@@ -103,18 +102,20 @@ impl MeasuredServer<'_> {
     /// Creates the objects, and returns the resident memory in MiB.
     async fn fill(&self, objects: usize) -> Result<f64> {
         workload::fill(&self.endpoint, objects).await?;
-        self.processes.iter().map(ChildProcess::rss_mib).sum()
+        self.processes.iter().map(|process| process.rss_mib()).sum()
     }
 
     async fn run(&self, workload: Workload, options: &BenchOptions) -> Result<WorkloadStats> {
         let connections = self.endpoint.connect_many(workload.connections()).await?;
-        let cpu = || self.processes.iter().map(ChildProcess::cpu_time).sum::<Duration>();
+        let cpu = || self.processes.iter().map(|process| process.cpu_time()).sum::<Duration>();
         let (before, start) = (cpu(), Instant::now());
         let deadline = start + Duration::from_secs(options.seconds);
-        let count = workload.run(connections, options.objects, deadline).await? as f64;
+        let mut outcome = workload.run(connections, options.objects, deadline).await?;
+        let count = outcome.count as f64;
         Ok(WorkloadStats {
             per_second: count / start.elapsed().as_secs_f64(),
             cpu_us_each: (cpu() - before).as_secs_f64() * 1e6 / count,
+            p99_ms: percentile(&mut outcome.latencies_ms, 99),
         })
     }
 }

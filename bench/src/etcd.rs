@@ -1,5 +1,6 @@
-//! The baseline for the store: three members of Debian's etcd on loopback, with default settings.
+//! The baseline for the store: members of etcd on loopback, with default settings.
 
+use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -18,14 +19,15 @@ pub(crate) struct EtcdCluster {
 }
 
 impl EtcdCluster {
-    /// Starts three members and waits until they accept a write. Needs the package etcd-server.
-    pub(crate) async fn boot() -> Result<Self> {
+    /// Starts the members and waits until they accept a write.
+    pub(crate) async fn boot(program: &Path, members: usize) -> Result<Self> {
         let dir = TempDir::with_prefix("xebec-bench-etcd-")?;
-        let peers: Vec<String> = (0..3).map(|i| format!("e{i}=http://127.0.0.1:{}", 2400 + i)).collect();
+        let peers: Vec<String> =
+            (0..members).map(|i| format!("e{i}=http://127.0.0.1:{}", 2400 + i)).collect();
         let mut processes = Vec::new();
-        for index in 0..3 {
+        for index in 0..members {
             let (client, peer) = (client_url(index), format!("http://127.0.0.1:{}", 2400 + index));
-            let mut command = Command::new("etcd");
+            let mut command = Command::new(program);
             command
                 .args(["--name", &format!("e{index}"), "--initial-cluster", &peers.join(",")])
                 .args(["--data-dir", &dir.path().join(format!("e{index}")).display().to_string()])
@@ -52,7 +54,7 @@ impl EtcdCluster {
     }
 }
 
-fn client_url(index: usize) -> String {
+pub(crate) fn client_url(index: usize) -> String {
     format!("http://127.0.0.1:{}", 2379 + 10 * index)
 }
 

@@ -127,7 +127,11 @@ fn main() -> ExitCode {
 }
 
 fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
-    let needs_kubernetes = options.subjects.is_empty() || options.subjects.contains(&Subject::Api);
+    let needs_kubernetes = options.subjects.is_empty()
+        || options
+            .subjects
+            .iter()
+            .any(|subject| matches!(subject, Subject::Api | Subject::Memory | Subject::Writes));
     let flags = if needs_kubernetes { options.kubernetes.build_missing()? } else { Vec::new() };
     sandbox::enter(&flags)
 }

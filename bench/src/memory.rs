@@ -9,7 +9,6 @@ use xebec_kinds::resource_table;
 use xebec_model::condition;
 
 use crate::BenchOptions;
-use crate::etcd::EtcdCluster;
 use crate::masters::MasterGroup;
 use crate::node::{NodeAgent, pod_spec};
 use crate::process::ChildProcess;
@@ -28,7 +27,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     report.start_table("Resident memory when idle", &["process", "MiB", "private MiB", "goal MiB", ""]);
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
     let node = NodeAgent::join(&options.xebec, &masters).await?;
-    let etcd = EtcdCluster::boot().await?;
+    let etcd = options.kubernetes.boot_etcd(3).await?;
     run_pods(&masters).await?;
     tokio::time::sleep(IDLE_TIME).await;
     let leader = masters.leader(0).await?;
@@ -37,7 +36,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         (0..3).filter(|index| *index != leader).map(|index| &masters.processes[index]).collect();
     add_row(report, "another master", &followers, Some(MASTER_GOAL_MIB))?;
     add_row(report, "an agent with ten pods", &[&node.process], Some(AGENT_GOAL_MIB))?;
-    add_row(report, "a member of etcd 3.4, empty", &etcd.processes.iter().collect::<Vec<_>>(), None)?;
+    let name = format!("a member of {}, empty", options.kubernetes.etcd_version()?);
+    add_row(report, &name, &etcd.processes.iter().collect::<Vec<_>>(), None)?;
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use xebec_api::object::Object;
 use xebec_kinds::resource_table;
 
 use crate::BenchOptions;
-use crate::etcd::{EtcdClient, EtcdCluster};
+use crate::etcd::EtcdClient;
 use crate::masters::MasterGroup;
 use crate::process::ChildProcess;
 use crate::report::Report;
@@ -34,7 +34,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         &["clients", "server", "writes/s", "p50 ms", "p99 ms", "CPU µs per write", "× etcd's rate"],
     );
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
-    let etcd = EtcdCluster::boot().await?;
+    let etcd = options.kubernetes.boot_etcd(3).await?;
     let duration = Duration::from_secs(options.seconds);
     for clients in CLIENTS {
         let (mut xebec_runs, mut etcd_runs) = (Vec::new(), Vec::new());
@@ -48,7 +48,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
         }
         let etcd_rate = median_by(&etcd_runs, |run| run.per_second);
         add_row(report, clients, "xebec", &xebec_runs, etcd_rate);
-        add_row(report, clients, "etcd 3.4", &etcd_runs, etcd_rate);
+        add_row(report, clients, &options.kubernetes.etcd_version()?, &etcd_runs, etcd_rate);
     }
     Ok(())
 }

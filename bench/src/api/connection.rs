@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use anyhow::{Result, bail};
 use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use http::{Method, Request};
-use http_body_util::BodyExt;
-use hyper::body::Incoming;
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::http2::{self, SendRequest};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::net::TcpStream;
@@ -55,26 +55,26 @@ pub(super) struct ApiRequest {
     pub(super) method: Method,
     pub(super) path: String,
     pub(super) accept: &'static str,
-    pub(super) body: String,
+    pub(super) content_type: &'static str,
+    pub(super) body: Vec<u8>,
 }
 
 impl ApiRequest {
     pub(super) fn get(path: String) -> Self {
-        Self { method: Method::GET, path, accept: JSON, body: String::new() }
+        Self { method: Method::GET, path, accept: JSON, content_type: JSON, body: Vec::new() }
     }
 }
 
 pub(super) struct ApiConnection {
     endpoint: ApiEndpoint,
-    sender: SendRequest<String>,
+    sender: SendRequest<Full<Bytes>>,
 }
 
 impl ApiConnection {
     /// Sends a request that must succeed, and returns the body of its response.
     pub(super) async fn open(&mut self, request: ApiRequest) -> Result<Incoming> {
-        let ApiRequest { method, path, accept, body } = request;
+        let ApiRequest { method, path, accept, content_type, body } = request;
         let url = format!("https://{}{path}", self.endpoint.address);
-        let content_type = if method == Method::PATCH { "application/merge-patch+json" } else { JSON };
         let mut head = Request::builder()
             .method(&method)
             .uri(&url)
@@ -83,7 +83,7 @@ impl ApiConnection {
         if let Identity::Token(token) = &self.endpoint.identity {
             head = head.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        let (head, body) = self.sender.send_request(head.body(body)?).await?.into_parts();
+        let (head, body) = self.sender.send_request(head.body(body.into())?).await?.into_parts();
         if !head.status.is_success() {
             let text = body.collect().await?.to_bytes();
             bail!("{method} {url}: {}: {}", head.status, String::from_utf8_lossy(&text));

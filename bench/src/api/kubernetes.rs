@@ -1,4 +1,4 @@
-//! The baseline for the API: kube-apiserver on one etcd member. It gets the cheapest setup: a static
+//! The baseline for the API: kube-apiserver on one or three members of etcd. It gets the cheapest setup: a static
 //! token, no TLS to etcd, and no controllers.
 
 use std::fs;
@@ -11,11 +11,11 @@ use tempfile::TempDir;
 use xebec_client::{Credentials, Identity, Trust};
 
 use super::connection::{ApiEndpoint, ApiRequest};
+use crate::etcd::{EtcdCluster, client_url};
 use crate::process::ChildProcess;
 use crate::sandbox::HOST_ADDRESS;
 
 const BUILD_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/kubernetes-programs.sh");
-const ETCD_URL: &str = "http://127.0.0.1:2379";
 const PORT: u16 = 7443;
 const TOKEN: &str = "bench";
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -26,7 +26,7 @@ pub(crate) struct KubernetesPrograms {
     /// The path of kube-apiserver for `api`. By default, it is built from its Go module.
     #[arg(long)]
     kube_apiserver: Option<PathBuf>,
-    /// The path of etcd for `api`. By default, it is built from its Go module.
+    /// The path of etcd for `api`, `memory` and `writes`. By default, it is built from its Go module.
     #[arg(long)]
     etcd: Option<PathBuf>,
 }
@@ -49,8 +49,15 @@ impl KubernetesPrograms {
     /// What the programs say about their versions.
     pub(super) fn versions(&self) -> Result<String> {
         let api_server = first_line(command(self.kube_apiserver.as_deref())?.arg("--version"))?;
-        let etcd = first_line(command(self.etcd.as_deref())?.arg("--version"))?;
-        Ok(format!("{api_server} and {}", etcd.replace(" Version:", "")))
+        Ok(format!("{api_server} and {}", self.etcd_version()?))
+    }
+
+    pub(crate) fn etcd_version(&self) -> Result<String> {
+        Ok(first_line(command(self.etcd.as_deref())?.arg("--version"))?.replace(" Version:", ""))
+    }
+
+    pub(crate) async fn boot_etcd(&self, members: usize) -> Result<EtcdCluster> {
+        EtcdCluster::boot(command(self.etcd.as_deref())?.get_program().as_ref(), members).await
     }
 }
 
@@ -69,32 +76,35 @@ fn first_line(command: &mut Command) -> Result<String> {
 /// The running processes. Dropping this kills them.
 pub(super) struct KubernetesServer {
     pub(super) endpoint: ApiEndpoint,
-    pub(super) processes: [ChildProcess; 2],
+    api_server: ChildProcess,
+    etcd: EtcdCluster,
     _dir: TempDir,
 }
 
 impl KubernetesServer {
     /// Starts both programs and waits until the API is ready.
-    pub(super) async fn boot(programs: &KubernetesPrograms) -> Result<Self> {
+    pub(super) async fn boot(programs: &KubernetesPrograms, members: usize) -> Result<Self> {
         let dir = TempDir::with_prefix("xebec-bench-kubernetes-")?;
         let endpoint = ApiEndpoint::new(&format!("{HOST_ADDRESS}:{PORT}"), &write_credentials(dir.path())?)?;
-        let mut etcd = command(programs.etcd.as_deref())?;
-        etcd.args(["--listen-client-urls", ETCD_URL, "--advertise-client-urls", ETCD_URL]);
+        let etcd = programs.boot_etcd(members).await?;
+        let etcd_urls = (0..members).map(client_url).collect::<Vec<_>>().join(",");
         let mut api_server = command(programs.kube_apiserver.as_deref())?;
         api_server
             .args([format!("--bind-address={HOST_ADDRESS}"), format!("--secure-port={PORT}")])
-            .args(["--etcd-servers", ETCD_URL, "--service-cluster-ip-range=10.96.0.0/16"])
+            .args(["--etcd-servers", &etcd_urls, "--service-cluster-ip-range=10.96.0.0/16"])
             .args(["--tls-cert-file=tls.crt", "--tls-private-key-file=tls.key"])
             .args(["--token-auth-file=tokens.csv", "--authorization-mode=Node,RBAC"])
             .args(["--service-account-key-file=tls.crt", "--service-account-signing-key-file=tls.key"])
             .arg("--service-account-issuer=https://kubernetes.default.svc");
-        let start =
-            |command: &mut Command| ChildProcess::start(command.current_dir(&dir), &dir.path().join("log"));
-        let processes = [start(&mut etcd)?, start(&mut api_server)?];
+        let api_server = ChildProcess::start(api_server.current_dir(&dir), &dir.path().join("log"))?;
         if let Err(error) = wait_until_ready(&endpoint).await {
             bail!("kube-apiserver did not start: {error:#}: see the log in {}", dir.keep().display());
         }
-        Ok(Self { endpoint, processes, _dir: dir })
+        Ok(Self { endpoint, api_server, etcd, _dir: dir })
+    }
+
+    pub(super) fn processes(&self) -> Vec<&ChildProcess> {
+        self.etcd.processes.iter().chain([&self.api_server]).collect()
     }
 }
 

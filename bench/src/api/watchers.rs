@@ -26,13 +26,13 @@ pub(super) struct WatcherGroup {
 
 impl WatcherGroup {
     /// Opens one watch on each connection, after the existing objects.
-    pub(super) async fn open(mut connections: Vec<ApiConnection>, collection: &'static str) -> Result<Self> {
+    pub(super) async fn open(mut connections: Vec<ApiConnection>, collection: &str) -> Result<Self> {
         let list = connections[0].open(ApiRequest::get(collection.into())).await?.collect().await?;
         let start = resource_version(&serde_json::from_slice(&list.to_bytes())?)?;
         let mut group = Self::default();
-        let watch =
-            move |version: &str| ApiRequest::get(format!("{collection}?watch=1&resourceVersion={version}"));
         for mut connection in connections {
+            let path = format!("{collection}?watch=1&resourceVersion=");
+            let watch = move |version: &str| ApiRequest::get(format!("{path}{version}"));
             let (mut body, delivered) = (connection.open(watch(&start)).await?, group.delivered.clone());
             group.tasks.spawn(async move {
                 loop {

@@ -5,34 +5,40 @@ use std::time::Instant;
 
 use anyhow::Result;
 use http::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::task::JoinSet;
+use xebec_schema::protobuf;
 
 use super::connection::{ApiConnection, ApiEndpoint, ApiRequest, JSON};
+use super::samples::{ACCOUNT, SampleKind, custom_definition};
 use super::watchers::WatcherGroup;
+use crate::stats::as_millis;
 
 const CLIENTS: usize = 16;
 const FILLING_CLIENTS: usize = 64;
 const WATCHERS: usize = 100;
-/// With its metadata, a ConfigMap then has 0.8 KB.
-const VALUE_BYTES: usize = 400;
 /// What the typed clients of client-go accept.
 const PROTOBUF_OR_JSON: &str = "application/vnd.kubernetes.protobuf, application/json";
 
-const FILLED: &str = "/api/v1/namespaces/filled/configmaps";
-const CREATED: &str = "/api/v1/namespaces/created/configmaps";
-const WATCHED: &str = "/api/v1/namespaces/watched/configmaps";
+/// The namespaces.
+const FILLED: &str = "filled";
+const CREATED: &str = "created";
+const WATCHED: &str = "watched";
 
 /// Reads come first, while both servers hold the same objects.
-pub(super) const WORKLOADS: [Workload; 8] = [
+pub(super) const WORKLOADS: [Workload; 12] = [
     Workload::List { accept: JSON },
     Workload::List { accept: PROTOBUF_OR_JSON },
     Workload::Get,
     Workload::Patch,
+    Workload::Apply,
     Workload::Watch,
     Workload::Create { clients: 1 },
     Workload::Create { clients: 16 },
-    Workload::Create { clients: 64 },
+    Workload::Create { clients: 128 },
+    Workload::CreateByProtobuf,
+    Workload::CreatePod,
+    Workload::CreateCustom,
 ];
 
 #[derive(Clone, Copy)]
@@ -40,8 +46,20 @@ pub(super) enum Workload {
     List { accept: &'static str },
     Get,
     Patch,
+    Apply,
     Watch,
     Create { clients: usize },
+    CreateByProtobuf,
+    CreatePod,
+    CreateCustom,
+}
+
+/// What the clients of a workload got.
+pub(super) struct WorkloadOutcome {
+    /// The number of requests, listed objects or delivered events.
+    pub(super) count: usize,
+    /// The time of each request.
+    pub(super) latencies_ms: Vec<f64>,
 }
 
 impl fmt::Display for Workload {
@@ -49,11 +67,15 @@ impl fmt::Display for Workload {
         match self {
             Self::List { accept: JSON } => write!(f, "listed objects, JSON"),
             Self::List { .. } => write!(f, "listed objects, protobuf or JSON"),
-            Self::Get => write!(f, "gets, {CLIENTS} clients"),
-            Self::Patch => write!(f, "patches, {CLIENTS} clients"),
-            Self::Watch => write!(f, "events to {WATCHERS} watchers, {CLIENTS} writers"),
+            Self::Get => write!(f, "gets"),
+            Self::Patch => write!(f, "merge patches"),
+            Self::Apply => write!(f, "server-side applies"),
+            Self::Watch => write!(f, "events to {WATCHERS} watchers"),
             Self::Create { clients: 1 } => write!(f, "creates, 1 client"),
             Self::Create { clients } => write!(f, "creates, {clients} clients"),
+            Self::CreateByProtobuf => write!(f, "creates in protobuf"),
+            Self::CreatePod => write!(f, "creates of pods"),
+            Self::CreateCustom => write!(f, "creates of custom objects"),
         }
     }
 }
@@ -62,83 +84,114 @@ impl Workload {
     pub(super) fn connections(self) -> usize {
         match self {
             Self::List { .. } => 1,
-            Self::Get | Self::Patch => CLIENTS,
             Self::Watch => CLIENTS + WATCHERS,
             Self::Create { clients } => clients,
+            _ => CLIENTS,
         }
     }
 
-    /// Returns the number of requests, listed objects or delivered events.
     pub(super) async fn run(
         self,
         mut connections: Vec<ApiConnection>,
         objects: usize,
         deadline: Instant,
-    ) -> Result<usize> {
+    ) -> Result<WorkloadOutcome> {
         let request = move |number| (Instant::now() < deadline).then(|| self.request(number, objects));
-        match self {
-            Self::List { .. } => Ok(objects * send_all(connections, request).await?),
-            Self::Watch => {
-                let watchers = WatcherGroup::open(connections.split_off(CLIENTS), WATCHED).await?;
-                watchers.wait_for(send_all(connections, request).await?).await
-            }
-            _ => send_all(connections, request).await,
-        }
+        let watchers = if matches!(self, Self::Watch) {
+            let collection = SampleKind::ConfigMap.collection(WATCHED);
+            Some(WatcherGroup::open(connections.split_off(CLIENTS), &collection).await?)
+        } else {
+            None
+        };
+        let latencies_ms = send_all(connections, request).await?;
+        let count = match (self, watchers) {
+            (_, Some(watchers)) => watchers.wait_for(latencies_ms.len()).await?,
+            (Self::List { .. }, None) => objects * latencies_ms.len(),
+            (_, None) => latencies_ms.len(),
+        };
+        Ok(WorkloadOutcome { count, latencies_ms })
     }
 
     fn request(self, number: usize, objects: usize) -> ApiRequest {
-        let get = || ApiRequest::get(format!("{FILLED}/c{}", number % objects));
+        let (config_map, filled) = (SampleKind::ConfigMap, || SampleKind::ConfigMap.collection(FILLED));
+        let patch = |query: &str, content_type, body: Value| ApiRequest {
+            method: Method::PATCH,
+            content_type,
+            ..post(format!("{}/c{}{query}", filled(), number % objects), &body)
+        };
         match self {
-            Self::List { accept } => ApiRequest { accept, ..ApiRequest::get(FILLED.into()) },
-            Self::Get => get(),
+            Self::List { accept } => ApiRequest { accept, ..ApiRequest::get(filled()) },
+            Self::Get => ApiRequest::get(format!("{}/c{}", filled(), number % objects)),
             Self::Patch => {
-                let body = json!({"data": {"patch": number.to_string()}}).to_string();
-                ApiRequest { method: Method::PATCH, body, ..get() }
+                patch("", "application/merge-patch+json", json!({"data": {"patch": number.to_string()}}))
             }
-            Self::Watch => create(WATCHED, &format!("c{number}")),
-            Self::Create { clients } => create(CREATED, &format!("c{clients}-{number}")),
+            Self::Apply => {
+                let (metadata, data) =
+                    (json!({"name": format!("c{}", number % objects)}), json!({"apply": number.to_string()}));
+                let body =
+                    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
+                patch("?fieldManager=applier", "application/apply-patch+yaml", body)
+            }
+            Self::Watch => create(config_map, WATCHED, &format!("c{number}")),
+            Self::Create { clients } => create(config_map, CREATED, &format!("c{clients}-{number}")),
+            Self::CreateByProtobuf => {
+                let object = config_map.object(&format!("p{number}"));
+                ApiRequest {
+                    method: Method::POST,
+                    accept: PROTOBUF_OR_JSON,
+                    content_type: protobuf::MEDIA_TYPE,
+                    body: object.as_object().and_then(protobuf::encode).expect("a built-in kind"),
+                    path: config_map.collection(CREATED),
+                }
+            }
+            Self::CreatePod => create(SampleKind::Pod, CREATED, &format!("c{number}")),
+            Self::CreateCustom => create(SampleKind::Custom, CREATED, &format!("c{number}")),
         }
     }
 }
 
-/// Creates the namespaces, and the objects that the workloads read and patch.
+/// Creates what the workloads need, and the objects that they read and patch.
 pub(super) async fn fill(endpoint: &ApiEndpoint, objects: usize) -> Result<()> {
     let mut connections = endpoint.connect_many(FILLING_CLIENTS).await?;
-    for name in ["filled", "created", "watched"] {
-        connections[0]
-            .call(post("/api/v1/namespaces", json!({"metadata": {"name": name}}).to_string()))
-            .await?;
+    let named = |name| json!({"metadata": {"name": name}});
+    let namespaces = [FILLED, CREATED, WATCHED].map(|name| post("/api/v1/namespaces".into(), &named(name)));
+    let account = post(format!("/api/v1/namespaces/{CREATED}/serviceaccounts"), &named(ACCOUNT));
+    let definition =
+        post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions".into(), &custom_definition());
+    for request in namespaces.into_iter().chain([account, definition]) {
+        connections[0].call(request).await?;
     }
-    let request = move |number| (number < objects).then(|| create(FILLED, &format!("c{number}")));
+    let request = move |number| {
+        (number < objects).then(|| create(SampleKind::ConfigMap, FILLED, &format!("c{number}")))
+    };
     send_all(connections, request).await.map(drop)
 }
 
-fn create(collection: &str, name: &str) -> ApiRequest {
-    post(
-        collection,
-        json!({"metadata": {"name": name}, "data": {"value": "x".repeat(VALUE_BYTES)}}).to_string(),
-    )
+fn create(kind: SampleKind, namespace: &str, name: &str) -> ApiRequest {
+    post(kind.collection(namespace), &kind.object(name))
 }
 
-fn post(path: &str, body: String) -> ApiRequest {
-    ApiRequest { method: Method::POST, body, ..ApiRequest::get(path.into()) }
+fn post(path: String, body: &Value) -> ApiRequest {
+    ApiRequest { method: Method::POST, body: body.to_string().into(), ..ApiRequest::get(path) }
 }
 
-/// Sends requests with distinct numbers on all connections until there are no more, and counts them.
+/// Sends requests with distinct numbers on all connections until there are no more. Returns the time of each, in
+/// milliseconds.
 async fn send_all(
     connections: Vec<ApiConnection>,
     request: impl Fn(usize) -> Option<ApiRequest> + Copy + Send + 'static,
-) -> Result<usize> {
+) -> Result<Vec<f64>> {
     let (mut clients, count) = (JoinSet::new(), connections.len());
     for (index, mut connection) in connections.into_iter().enumerate() {
         clients.spawn(async move {
-            let mut sent = 0;
-            while let Some(request) = request(sent * count + index) {
+            let mut latencies = Vec::new();
+            while let Some(request) = request(latencies.len() * count + index) {
+                let started = Instant::now();
                 connection.call(request).await?;
-                sent += 1;
+                latencies.push(as_millis(started.elapsed()));
             }
-            Ok(sent)
+            Ok(latencies)
         });
     }
-    clients.join_all().await.into_iter().sum()
+    Ok(clients.join_all().await.into_iter().collect::<Result<Vec<_>>>()?.concat())
 }
