@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 /// With its metadata, a ConfigMap then has 0.8 KB.
 const VALUE_BYTES: usize = 400;
-/// With this many variables or parts, a pod or a custom object has about 5 KB as it is stored.
+/// With this many variables or parts, a stored pod has 6 KB and a custom object 5 KB.
 const POD_VARIABLES: usize = 26;
 const SHIP_PARTS: usize = 60;
 /// kube-apiserver has no controller that creates the default one.
