@@ -120,6 +120,13 @@ impl Masters {
         for index in 0..self.masters.len() {
             self.add_master(index, if index == 0 { settings } else { "" });
         }
+        // Only then does a master heal from the others. The releases have no such record.
+        let healing =
+            self.masters.iter().filter(|it| self.masters.len() > 1 && it.program == programs::xebec());
+        for MasterProcess { name, .. } in healing {
+            let record = self.data_dir(name).join("replicated");
+            self.eventually(&format!("{name} to know that it is not alone"), || Ok(fs::metadata(&record)?));
+        }
         self
     }
 

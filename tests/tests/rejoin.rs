@@ -61,7 +61,6 @@ impl ClusterBaseline {
 
 fn master_with_a_damaged_log_heals_by_itself(masters: &mut Masters) {
     let (baseline, data) = (ClusterBaseline::capture(masters), masters.data_dir("m2"));
-    masters.eventually("m2 to know that it is not alone", || Ok(fs::metadata(data.join("replicated"))?));
     masters.kill("m2");
     damage_the_log(&data);
     write_marker(masters, "damaged-log");

@@ -134,6 +134,8 @@ mod tests {
             [WorkerThreads::Two, WorkerThreads::TwoOrMore, WorkerThreads::ByCores].map(threads),
             [[2, 2, 2, 2], [2, 2, 8, 16], [1, 2, 8, 16]]
         );
+        let single = WorkerThreads::ByCores.runtime(1).expect("a runtime");
+        assert_eq!(single.handle().runtime_flavor(), tokio::runtime::RuntimeFlavor::CurrentThread);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver as _;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 use tonic::{Code, Status};
 use xebec_rpc::raft::v1::{DiskPosition, HealthExchange, HealthReport};
 
@@ -125,7 +125,7 @@ impl RaftHandle {
 
     /// Measures the folder, and records the voters in it. A hanging disk delays nothing else.
     pub(crate) async fn monitor_folder(self) {
-        let mut recorded = None;
+        let (mut recorded, mut applied_membership) = (None, self.published.membership.subscribe());
         loop {
             let (dir, object_bytes) = (self.health.dir.clone(), self.published.state.load().object_bytes());
             // With a wrong `meta.json`, a single master would take its own Raft ID for that of another voter.
@@ -143,7 +143,8 @@ impl RaftHandle {
                 recorded = Some(has_other_voters);
             }
             self.peers.snapshot_receiver.drop_abandoned();
-            sleep(ROUND_INTERVAL).await;
+            // A new voter can heal only with its record.
+            let _ = timeout(ROUND_INTERVAL, applied_membership.changed()).await;
         }
     }
 
