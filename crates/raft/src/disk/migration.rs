@@ -17,7 +17,7 @@ use crate::log::segments;
 use crate::log::wal::WriteAheadLog;
 use crate::node::feature_level::FeatureLevel;
 use crate::node::start_error::StartError;
-use crate::node::stopped_state::apply_rest_of_log;
+use crate::node::stopped_state::state_after_log;
 use crate::node::stores::OpenStores;
 use crate::state::database::StateDatabase;
 use crate::types::LogId;
@@ -73,9 +73,7 @@ pub fn downgrade_folder(
     let [log_dir, _] = generation::folders(dir, cipher);
     if identity.format >= identity::WAL_FORMAT {
         let stores = OpenStores::open_whole(dir, name, cipher)?;
-        if FeatureLevel::from_state(&apply_rest_of_log(&stores, dir, name)?.state)
-            >= FeatureLevel::KEY_ROTATION
-        {
+        if FeatureLevel::from_state(&state_after_log(&stores, dir, name)?) >= FeatureLevel::KEY_ROTATION {
             return Err(StartError::UpgradeFinished);
         }
         let positions = without_applied(stores.log.positions(), stores.applied.last);

@@ -13,8 +13,6 @@ use crate::encryption::load_cipher;
 use crate::node::start_error::StartError;
 use crate::node::stores::OpenStores;
 use crate::state::database::StateDatabase;
-use crate::state::store::AppliedState;
-use crate::types::StoredMembership;
 
 /// The state after every entry of the log. Nobody can tell which of the last ones were committed. So it has them
 /// all: a client that got no answer to a write must expect that it took effect.
@@ -22,18 +20,14 @@ use crate::types::StoredMembership;
 /// # Errors
 /// [`StartError`], as for a start of master `name`.
 pub fn read_stopped_state(dir: &Path, name: &str, cipher: &RecordCipher) -> Result<State, StartError> {
-    Ok(apply_rest_of_log(&OpenStores::open_whole(dir, name, cipher)?, dir, name)?.state)
+    state_after_log(&OpenStores::open_whole(dir, name, cipher)?, dir, name)
 }
 
 /// The stored state with the rest of the log applied. `dir` and `name` are for errors.
-pub(crate) fn apply_rest_of_log(
-    stores: &OpenStores,
-    dir: &Path,
-    name: &str,
-) -> Result<AppliedState, StartError> {
+pub(crate) fn state_after_log(stores: &OpenStores, dir: &Path, name: &str) -> Result<State, StartError> {
     let OpenStores { log, applied, .. } = stores;
     let damaged = |cause| StartError::from_database_error(dir, name, cause);
-    let (mut newest, mut rest) = (applied.clone(), log.positions().indexes());
+    let (mut state, mut rest) = (applied.state.clone(), log.positions().indexes());
     // After an interrupted snapshot the log ends before the state, or has entries that the snapshot replaced.
     rest.start = if applied.last < log.positions().last {
         applied.last.map_or(0, |last| last.index + 1)
@@ -42,24 +36,19 @@ pub(crate) fn apply_rest_of_log(
     };
     while let entries @ [.., last] = &log.read(rest.clone()).map_err(damaged)?[..] {
         for entry in entries {
-            newest.last = Some(entry.log_id);
-            if let EntryPayload::Membership(membership) = &entry.payload {
-                newest.membership = StoredMembership::new(newest.last, membership.clone());
-            }
             let EntryPayload::Normal(command) = &entry.payload else { continue };
             let invalid = |why: String| {
                 damaged(DatabaseError::Missing { what: format!("entry {}: {why}", entry.log_id.index) })
             };
             let transaction =
                 Transaction::decode(command.0.clone()).map_err(|error| invalid(error.to_string()))?;
-            newest
-                .state
+            state
                 .apply(&transaction, entry.log_id.leader_id.term)
                 .map_err(|error| invalid(error.to_string()))?;
         }
         rest.start = last.log_id.index + 1;
     }
-    Ok(newest)
+    Ok(state)
 }
 
 /// The Raft id under which the state knows master `name`, and that state, for a folder that has lost its identity.
@@ -74,9 +63,7 @@ pub async fn reclaim_raft_id(
         return None;
     }
     let cipher = load_cipher(dir, encryption_config).await.ok()?;
-    let stores = OpenStores::open(dir, name, &cipher, true).ok()?;
-    // The stored state may be from before the master joined.
-    let applied = apply_rest_of_log(&stores, dir, name).ok()?;
+    let OpenStores { log: _lock, applied, .. } = OpenStores::open(dir, name, &cipher, true).ok()?;
     let (raft_id, _) = applied.membership.membership().nodes().find(|(_, member)| member.name == name)?;
     rebuild::begin(dir).ok()?;
     Some((*raft_id, applied.state))
