@@ -9,6 +9,7 @@
 //!                      │
 //!                      ├─ objects:  resource ► (namespace, name) ► ObjectEntry (JSON bytes)
 //!                      ├─ by node:  (node, namespace, name) of each bound pod
+//!                      ├─ by label: resource ► (label, namespace, name)
 //!                      ├─ rings:    resource ► the last events, bounded by bytes
 //!                      ├─ revision: +1 per mutation, the resourceVersion
 //!                      └─ hash:     of all objects, compared between replicas
@@ -20,6 +21,7 @@ mod event_ring;
 mod history_reset;
 pub mod json_scan;
 mod key;
+mod label_index;
 mod node_index;
 mod proposal_id;
 mod snapshot;

@@ -8,19 +8,21 @@ use imbl::OrdMap;
 
 use crate::Key;
 use crate::event_ring::{Compacted, Event, EventKind, EventRing};
+use crate::label_index::LabelIndex;
 use crate::node_index::NodeIndex;
 
 /// What an object takes beside its key and value, in bytes.
 const OBJECT_OVERHEAD_BYTES: usize = 64;
 
 /// Namespace and name, the order of lists.
-type NamespacedName = (Arc<str>, Arc<str>);
+pub(crate) type NamespacedName = (Arc<str>, Arc<str>);
 
 /// The replicated state. Clones share memory, and a clone never changes.
 #[derive(Clone, Debug, Default)]
 pub struct State {
     pub(crate) objects: OrdMap<Arc<str>, OrdMap<NamespacedName, ObjectEntry>>,
     pub(crate) by_node: NodeIndex,
+    pub(crate) by_label: LabelIndex,
     pub(crate) rings: OrdMap<Arc<str>, EventRing>,
     pub(crate) revision: u64,
     pub(crate) hash: u64,
@@ -58,6 +60,17 @@ impl State {
         self.objects.get(&key.resource)?.get(&(key.namespace.clone(), key.name.clone()))
     }
 
+    /// Returns the object with a namespace and name, in the form of a list's item.
+    #[must_use]
+    pub fn find(
+        &self,
+        resource: &str,
+        (namespace, name): (&str, &str),
+    ) -> Option<(&Arc<str>, &Arc<str>, &ObjectEntry)> {
+        let (key, entry) = self.objects.get(resource)?.get_key_value(&(namespace.into(), name.into()))?;
+        Some((&key.0, &key.1, entry))
+    }
+
     /// Lists the objects of a resource, ordered by namespace and name. With a namespace only the
     /// objects in it.
     pub fn list<'a>(
@@ -75,12 +88,7 @@ impl State {
         namespace: Option<&'a str>,
         after: Option<(&str, &str)>,
     ) -> impl Iterator<Item = (&'a Arc<str>, &'a Arc<str>, &'a ObjectEntry)> + use<'a> {
-        let from = match (after, namespace) {
-            (Some((namespace, name)), _) => Bound::Excluded((namespace.into(), name.into())),
-            (None, Some(namespace)) => Bound::Included((namespace.into(), "".into())),
-            (None, None) => Bound::Unbounded,
-        };
-        let objects = self.objects.get(resource);
+        let (from, objects) = (list_start(namespace, after), self.objects.get(resource));
         objects
             .into_iter()
             .flat_map(move |objects| objects.range::<_, NamespacedName>((from.clone(), Bound::Unbounded)))
@@ -187,21 +195,33 @@ impl State {
         let value = entry.value.clone();
         let objects = self.objects.entry(key.resource.clone()).or_default();
         let old = objects.insert((key.namespace.clone(), key.name.clone()), entry);
-        self.by_node.update(key, old.as_ref().map(|old| &*old.value), Some(&value));
+        self.update_indexes(key, old.as_ref().map(|old| &*old.value), Some(&value));
         self.object_bytes += Self::size_of(key, &value);
         self.object_bytes -= old.as_ref().map_or(0, |old| Self::size_of(key, &old.value));
         old
     }
 
-    /// Removes an object, also from the index.
+    /// Removes an object, also from the indexes.
     pub(crate) fn remove_entry(&mut self, key: &Key) -> Option<ObjectEntry> {
         let objects = self.objects.get_mut(&key.resource)?;
         let old = objects.remove(&(key.namespace.clone(), key.name.clone()))?;
         if objects.is_empty() {
             self.objects.remove(&key.resource);
         }
-        self.by_node.update(key, Some(&old.value), None);
+        self.update_indexes(key, Some(&old.value), None);
         self.object_bytes -= Self::size_of(key, &old.value);
         Some(old)
+    }
+
+    fn update_indexes(&mut self, key: &Key, old: Option<&[u8]>, new: Option<&[u8]>) {
+        self.by_node.update(key, old, new);
+        self.by_label.update(key, old, new);
+    }
+}
+
+pub(crate) fn list_start(namespace: Option<&str>, after: Option<(&str, &str)>) -> Bound<NamespacedName> {
+    match after {
+        Some((namespace, name)) => Bound::Excluded((namespace.into(), name.into())),
+        None => Bound::Included((namespace.unwrap_or_default().into(), "".into())),
     }
 }

@@ -316,7 +316,8 @@ mod wire {
         fn try_from(from: Operation) -> Result<Self, DecodeError> {
             let key = key(from.key)?;
             Ok(match from.value {
-                Some(value) => Self::Put(key, value),
+                // The state keeps the value. A slice would keep the whole buffer that it has arrived in.
+                Some(value) => Self::Put(key, Bytes::copy_from_slice(&value)),
                 None => Self::Delete(key),
             })
         }
