@@ -8,11 +8,12 @@ use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb, resource_slice};
 
 use crate::network::node_ipam::pod_cidrs;
+use crate::network::route_budget;
 use crate::nodes::node_health;
 use crate::owner::{controller_name, owner_selector};
 use crate::resources::{
-    DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
-    REPLICATION_CONTROLLERS, RESOURCE_SLICES, STATEFUL_SETS,
+    DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, ENDPOINT_SLICES, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
+    REPLICATION_CONTROLLERS, RESOURCE_SLICES, SERVICES, STATEFUL_SETS,
 };
 use crate::view::ClusterView;
 use crate::workloads::daemon_set::target_node;
@@ -41,6 +42,8 @@ pub enum ObjectLink {
     NodesWithPrefixLength(u8),
     /// The ResourceSlices of this driver and pool.
     SlicesOfPool(String, String),
+    /// The Services and EndpointSlices of this namespace whose routes round up to this power of two.
+    RoutesOfNamespace(String, u32),
 }
 
 impl ObjectLink {
@@ -52,6 +55,7 @@ impl ObjectLink {
             PODS => daemon_pod_link(object).into_iter().collect(),
             NODES => node_links(object),
             RESOURCE_SLICES => vec![pool_link(object)],
+            SERVICES | ENDPOINT_SLICES => route_budget::size_link(resource, object).into_iter().collect(),
             EVENTS if event::TYPE.get(object) != "Normal" => {
                 vec![Self::WarningsOfObject(event::involved_object::UID.get(object).into())]
             }

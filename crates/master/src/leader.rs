@@ -121,6 +121,7 @@ impl LeaderContext {
         let settings = ClusterSettings {
             pod_cidr: shared.config.cluster.pod_cidr().to_owned(),
             service_cidr: shared.config.cluster.service_cidr().to_owned(),
+            node_prefix: shared.config.cluster.node_cidr_mask_size(),
             node_timeout,
             eviction_timeout,
             ..ClusterSettings::default()

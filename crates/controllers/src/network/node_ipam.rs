@@ -1,20 +1,25 @@
 //! Node IPAM: assigns a pod CIDR to every node. A single key stands for all nodes, so that no two
-//! nodes get the same range.
+//! nodes get the same range. A node for which none is left has the condition `NetworkUnavailable`, and gets no pods.
 
 use std::collections::BTreeSet;
 
 use ipnet::Ipv4Net;
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_model::ConditionStatus::True;
 use xebec_model::node;
 
+use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
 use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::NODES;
-use crate::view::ClusterView;
+use crate::view::{ClusterSettings, ClusterView};
 
 const COMPONENT: &str = "node-ipam-controller";
+const ALL_NODES: &str = "*";
+const NETWORK_UNAVAILABLE: &str = "NetworkUnavailable";
+const NO_CIDR_LEFT: &str = "CIDRNotAvailable";
 
 /// The node IPAM controller.
 pub(crate) struct NodeIpam;
@@ -25,11 +30,26 @@ impl Controller for NodeIpam {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        if resource == NODES && pod_cidrs(object).is_empty() { self.initial_keys(view) } else { Vec::new() }
+        if resource != NODES {
+            return Vec::new();
+        }
+        // The deletion of any node may free a range.
+        let has_waiting_nodes = view.count_related(&ObjectLink::NodesWithoutPodCidr) > 0;
+        let names =
+            [has_waiting_nodes.then_some(ALL_NODES), has_stale_condition(object).then(|| object.name())];
+        names.into_iter().flatten().map(|name| ObjectKey::new(NODES, "", name)).collect()
     }
 
-    fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, _now: Timestamp) -> Plan {
+    fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
+        if key.name != ALL_NODES {
+            if let Some(node) = view.get(NODES, "", &key.name).filter(has_stale_condition) {
+                let mut new = node.clone();
+                conditions::remove(&mut new, NETWORK_UNAVAILABLE);
+                plan.update_status(&node, new);
+            }
+            return plan;
+        }
         let settings = view.settings();
         let Ok(network) = settings.pod_cidr.parse::<Ipv4Net>() else { return plan };
         let other_sizes = cidrs_of_other_sizes(view);
@@ -43,9 +63,7 @@ impl Controller for NodeIpam {
             view.related(&ObjectLink::NodesWithoutPodCidr).iter().filter(|node| !node.is_terminating())
         {
             let Some(cidr) = free.next() else {
-                let message =
-                    format!("No pod CIDR is left for node {} in {}", node.name(), settings.pod_cidr);
-                plan.record(COMPONENT, node, "CIDRNotAvailable", message);
+                report_exhaustion(view, node, now, &mut plan);
                 continue;
             };
             let mut new = node.clone();
@@ -56,9 +74,26 @@ impl Controller for NodeIpam {
         plan
     }
 
-    fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
-        vec![ObjectKey::new(NODES, "", "*")]
+    fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
+        [vec![ObjectKey::new(NODES, "", ALL_NODES)], view.object_keys(NODES)].concat()
     }
+}
+
+fn report_exhaustion(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
+    let ClusterSettings { pod_cidr, node_prefix, .. } = view.settings();
+    let message = format!(
+        "the pod network {pod_cidr} has no /{node_prefix} left for this node: delete a Node that is gone; a larger \
+         cluster needs a larger cluster.pod_cidr or cluster.node_cidr_mask_size"
+    );
+    plan.warn_once(view, COMPONENT, node, NO_CIDR_LEFT, message.clone());
+    let mut new = node.clone();
+    let condition = NewCondition { kind: NETWORK_UNAVAILABLE, status: True, reason: NO_CIDR_LEFT, message };
+    conditions::set(&mut new, &condition, now);
+    plan.update_status(node, new);
+}
+
+fn has_stale_condition(node: &Object) -> bool {
+    conditions::reason(node, NETWORK_UNAVAILABLE) == NO_CIDR_LEFT && !pod_cidrs(node).is_empty()
 }
 
 /// The CIDRs that an administrator assigned with another prefix length.

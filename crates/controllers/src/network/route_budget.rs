@@ -8,11 +8,14 @@ use xebec_dataplane::route_budget::{
 };
 
 use crate::controller::{Controller, ObjectKey};
+use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NAMESPACES, SERVICES};
 use crate::view::ClusterView;
 
 const COMPONENT: &str = "route-budget-controller";
+/// One object with this power of two of routes exceeds the budget.
+const LARGEST_SIZE: u32 = MAX_ROUTES_PER_NAMESPACE.ilog2() + 1;
 
 /// The controller of the event `TooManyRoutes`.
 pub(crate) struct RouteBudget;
@@ -23,13 +26,9 @@ impl Controller for RouteBudget {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let routes = match resource {
-            SERVICES => service_routes,
-            ENDPOINT_SLICES => slice_routes,
-            _ => return Vec::new(),
-        };
+        let Some(count) = routes(resource, object) else { return Vec::new() };
         let previous = view.previous(resource, object.namespace(), object.name());
-        if previous.is_some_and(|previous| routes(&previous) == routes(object)) {
+        if previous.is_some_and(|previous| routes(resource, &previous) == Some(count)) {
             return Vec::new();
         }
         vec![ObjectKey::new(NAMESPACES, "", object.namespace())]
@@ -37,6 +36,9 @@ impl Controller for RouteBudget {
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
+        if most_routes(view, &key.name) <= MAX_ROUTES_PER_NAMESPACE {
+            return plan;
+        }
         let [services, slices] =
             [SERVICES, ENDPOINT_SLICES].map(|resource| view.list(resource, Some(&key.name)));
         let left_out = services_over_budget(&services, &slices);
@@ -54,6 +56,25 @@ impl Controller for RouteBudget {
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         view.object_keys(NAMESPACES)
     }
+}
+
+fn routes(resource: &str, object: &Object) -> Option<usize> {
+    match resource {
+        SERVICES => Some(service_routes(object)),
+        ENDPOINT_SLICES => Some(slice_routes(object)),
+        _ => None,
+    }
+}
+
+pub(crate) fn size_link(resource: &str, object: &Object) -> Option<ObjectLink> {
+    let size = routes(resource, object)?.min(1 << LARGEST_SIZE).next_power_of_two().ilog2();
+    Some(ObjectLink::RoutesOfNamespace(object.namespace().into(), size))
+}
+
+/// A bound for the routes of a namespace that reads no object.
+fn most_routes(view: &dyn ClusterView, namespace: &str) -> usize {
+    let of_size = |size| view.count_related(&ObjectLink::RoutesOfNamespace(namespace.into(), size)) << size;
+    (0..=LARGEST_SIZE).map(of_size).sum()
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@
 mod attach;
 mod call;
 mod class_parameters;
-mod clone_source;
+pub mod clone_source;
 mod create;
 mod delete;
 mod expand;
@@ -51,6 +51,9 @@ pub trait CsiView {
 
     /// Whether a VolumeAttachment names this volume.
     fn has_attachment(&self, volume: &str) -> bool;
+
+    /// The claims that name this claim as their [source](clone_source::key), and perhaps others.
+    fn clones_of(&self, source: &ObjectKey) -> Vec<Object>;
 }
 
 /// What an object needs next.

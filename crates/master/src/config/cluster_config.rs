@@ -1,6 +1,7 @@
 //! The section `[cluster]`: settings of the whole cluster, their defaults and their rules.
 
 use std::net::Ipv4Addr;
+use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
@@ -11,6 +12,8 @@ const MEMORY_PER_QUOTA_BYTE: u64 = 8;
 /// Less would not hold a cluster's own objects for long.
 const MIN_QUOTA_BYTES: u64 = 16 << 20;
 const MAX_DEFAULT_QUOTA_BYTES: u64 = 8 << 30;
+/// A /28 has addresses for 13 pods.
+const NODE_MASK_SIZES: RangeInclusive<u8> = 16..=28;
 
 /// Settings of the whole cluster. `None` stands for the cluster's value, or else the default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
@@ -20,6 +23,8 @@ pub struct ClusterConfig {
     pub pod_cidr: Option<String>,
     /// The address range of Services, a /16. It is fixed when the cluster is created.
     pub service_cidr: Option<String>,
+    /// The prefix length of the pod range that each new node gets.
+    pub node_cidr_mask_size: Option<u8>,
     /// Seconds without a heartbeat until a node is not Ready.
     pub node_timeout_seconds: Option<u64>,
     /// Seconds without a heartbeat until a node's pods are replaced.
@@ -46,6 +51,11 @@ impl ClusterConfig {
         self.service_cidr.as_deref().unwrap_or("10.43.0.0/16")
     }
 
+    /// The prefix length of a node's pod range, or its default.
+    pub(crate) fn node_cidr_mask_size(&self) -> u8 {
+        self.node_cidr_mask_size.unwrap_or_else(|| ClusterSettings::default().node_prefix)
+    }
+
     /// Validates the settings.
     ///
     /// # Errors
@@ -55,6 +65,12 @@ impl ClusterConfig {
             levels.check().map_err(|why| format!("cluster.pod_security.{why}"))?;
         }
         self.store_quota()?;
+        if let Some(size) = self.node_cidr_mask_size.filter(|size| !NODE_MASK_SIZES.contains(size)) {
+            let (least, most) = NODE_MASK_SIZES.into_inner();
+            return Err(format!(
+                "cluster.node_cidr_mask_size = {size}: expected {least} to {most}, such as 24"
+            ));
+        }
         self.external_ip_ranges().map_err(|why| format!("cluster.external_ip_ranges: {why}"))?;
         let (pods, services) = (self.pod_cidr(), self.service_cidr());
         let Some([first, second]) = self.service_prefix() else {
@@ -77,7 +93,7 @@ impl ClusterConfig {
 
     /// Checks that the pod network of a new cluster has room for a node, since it cannot grow later.
     pub(crate) fn check_room_for_nodes(&self) -> Result<(), String> {
-        let (pods, node_prefix) = (self.pod_cidr(), ClusterSettings::default().node_prefix);
+        let (pods, node_prefix) = (self.pod_cidr(), self.node_cidr_mask_size());
         if parse_cidr(pods).is_some_and(|(_, length)| length <= node_prefix) {
             return Ok(());
         }

@@ -1,20 +1,25 @@
-//! Deletes Events one hour after they were last seen.
+//! Deletes Events one hour after they were last seen, or earlier if there are too many.
+//!
+//! As in Kubernetes, an expiry passes no admission and waits for no finalizer.
 
 use std::time::Duration;
 
 use jiff::Timestamp;
-use xebec_api::object::Object;
-use xebec_apiserver::store::decode_entry;
-use xebec_apiserver::{DeleteOptions, RequestContext, Target};
-use xebec_kinds::resource_table;
+use xebec_apiserver::RequestContext;
 use xebec_model::{event, object};
+use xebec_state::{Key, Operation, Precondition, State, Transaction, json_scan};
 
 use crate::leader::LeaderTerm;
 
+const EVENTS: &str = "events";
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
 const LIFETIME_SECONDS: i64 = 3600;
+/// A pod's start leaves four Events of 1 KB, which would soon take as much memory as the pods.
+const MAX_EVENTS: usize = 100_000;
+/// A batch is left for the next sweep if one of its Events has changed.
+const EVENTS_PER_TRANSACTION: usize = 128;
 
-/// Deletes expired Events until the term ends.
+/// Deletes Events until the term ends.
 pub(crate) async fn run(term: LeaderTerm) {
     loop {
         Box::pin(sweep(&term)).await;
@@ -24,36 +29,58 @@ pub(crate) async fn run(term: LeaderTerm) {
 
 async fn sweep(term: &LeaderTerm) {
     let api = &term.context.api;
-    let context = RequestContext::system("event-expiry", term.number);
-    if let Err(error) = api.move_separate_events(&context).await {
+    if let Err(error) = api.move_separate_events(&RequestContext::system("event-expiry", term.number)).await {
         tracing::debug!("failed to migrate events of an earlier version: {error}");
     }
-    let row = resource_table::stored_kind(event::KIND);
-    let now = term.context.clock.now();
-    let state = api.store().state();
-    let events = state.list("events", None).filter_map(|(_, _, entry)| decode_entry(entry));
-    let expired: Vec<Target> = events
-        .filter(|event| is_expired(event, now))
-        .map(|event| Target::object(row, event.namespace(), event.name()))
-        .collect();
-    for target in expired {
-        if let Err(error) = api.delete(&context, &target, &DeleteOptions::default()).await {
-            tracing::debug!(event = target.name, "failed to delete an expired event: {error}");
+    let surplus = find_surplus(&api.state(), term.context.clock.now(), MAX_EVENTS).await;
+    for batch in surplus.chunks(EVENTS_PER_TRANSACTION) {
+        let delete = |(key, revision): &(Key, u64)| {
+            (Precondition::AtRevision(key.clone(), *revision), Operation::Delete(key.clone()))
+        };
+        let (preconditions, operations) = batch.iter().map(delete).unzip();
+        let transaction =
+            Transaction { preconditions, operations, fence: Some(term.number), ..Transaction::default() };
+        if let Err(error) = api.store().propose(transaction).await {
+            return tracing::debug!("failed to delete expired events: {error}");
         }
     }
 }
 
-fn is_expired(event: &Object, now: Timestamp) -> bool {
-    let times = [
-        event::series::LAST_OBSERVED_TIME.find(event),
-        event::LAST_TIMESTAMP.find(event),
-        event::EVENT_TIME.find(event),
-        object::metadata::CREATION_TIMESTAMP.find(event),
+/// The Events to delete, with their revisions: those that have expired, and then the oldest beyond the limit.
+/// Warnings go last.
+async fn find_surplus(state: &State, now: Timestamp, limit: usize) -> Vec<(Key, u64)> {
+    let mut events = Vec::new();
+    for (namespace, name, entry) in state.list(EVENTS, None) {
+        let is_warning = text_at(&entry.value, event::TYPE.path()) == Some("Warning");
+        let is_alive = !is_expired(&entry.value, now);
+        events.push(((is_alive, is_warning, entry.revision), namespace, name));
+        tokio::task::coop::consume_budget().await;
+    }
+    events.sort_unstable_by_key(|(rank, ..)| *rank);
+    let expired = events.partition_point(|((is_alive, ..), ..)| !is_alive);
+    events.truncate(expired.max(events.len().saturating_sub(limit)));
+    events
+        .into_iter()
+        .map(|((.., revision), namespace, name)| (Key::new(EVENTS, namespace, name), revision))
+        .collect()
+}
+
+fn is_expired(event: &[u8], now: Timestamp) -> bool {
+    let paths = [
+        event::series::LAST_OBSERVED_TIME.path(),
+        event::LAST_TIMESTAMP.path(),
+        event::EVENT_TIME.path(),
+        object::metadata::CREATION_TIMESTAMP.path(),
     ];
+    let times = paths.into_iter().filter_map(|path| xebec_api::time::parse(text_at(event, path)?));
     // The reporter's clock may be wrong. An Event dated years ago still lives for an hour, and one
     // dated in the future does not live longer.
-    let last = times.into_iter().flatten().filter(|time| *time <= now).max();
+    let last = times.filter(|time| *time <= now).max();
     last.is_some_and(|last| now.as_second() - last.as_second() > LIFETIME_SECONDS)
+}
+
+fn text_at<'a>(json: &'a [u8], path: &[&str]) -> Option<&'a str> {
+    json_scan::plain_text(json, path.iter().copied())
 }
 
 #[cfg(test)]
@@ -63,7 +90,7 @@ mod tests {
     #[test]
     fn event_expires_an_hour_after_it_was_last_seen() {
         let now = xebec_api::time::parse("2026-11-24T12:00:00Z").expect("a time");
-        let event = |json: &str| Object::from_json(json.as_bytes()).expect("an object");
+        let stored = |json: &str| serde_json::from_str::<serde_json::Value>(json).expect("JSON").to_string();
         for (json, expired) in [
             (r#"{"lastTimestamp": "2026-11-24T10:59:59Z"}"#, true),
             (r#"{"lastTimestamp": "2026-11-24T11:00:00Z"}"#, false),
@@ -83,7 +110,24 @@ mod tests {
             ),
             ("{}", false),
         ] {
-            assert_eq!(is_expired(&event(json), now), expired, "{json}");
+            assert_eq!(is_expired(stored(json).as_bytes(), now), expired, "{json}");
+        }
+    }
+
+    #[tokio::test]
+    async fn oldest_normal_events_make_room_first() {
+        let put = |(name, json): (&str, &'static str)| {
+            Operation::Put(Key::new(EVENTS, "default", name), json.into())
+        };
+        let (normal, warning) = (r#"{"type":"Normal"}"#, r#"{"type":"Warning"}"#);
+        let expired = r#"{"lastTimestamp":"2020-01-01T00:00:00Z","type":"Warning"}"#;
+        let operations =
+            [("e", warning), ("d", normal), ("c", warning), ("b", normal), ("a", expired)].map(put).into();
+        let mut state = State::default();
+        state.apply(&Transaction { operations, ..Transaction::default() }, 1).expect("applies");
+        for (limit, expected) in [(5, "a"), (4, "a"), (3, "ad"), (1, "adbe")] {
+            let surplus = find_surplus(&state, Timestamp::now(), limit).await;
+            assert_eq!(surplus.iter().map(|(key, _)| &*key.name).collect::<String>(), expected);
         }
     }
 }

@@ -1,12 +1,10 @@
 //! An index of the state's objects, updated from changes, so that controllers need not scan the state.
-//! It finds the objects of an owner, the candidates of a selector, and the EndpointSlices and Services
-//! of a pod.
+//! It finds the objects of an owner, and the EndpointSlices and Services of a pod.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_api::selector::LabelSelector;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{ObjectLink, StorageLink};
 use xebec_model::pod::is_terminal;
@@ -28,8 +26,6 @@ pub(crate) enum IndexKey {
     Target(String),
     /// The namespace and name of the Service that an EndpointSlice belongs to.
     SliceOfService([String; 2]),
-    /// A label that selectors may match, see [`label_key`].
-    Label(String),
     /// The namespace of a Service, and the first label of its selector.
     SelectedBy([String; 3]),
     /// A reference to a claim, a volume or a class.
@@ -41,9 +37,9 @@ pub(crate) enum IndexKey {
 /// An index of the objects of a state.
 #[derive(Default)]
 pub(crate) struct ObjectIndex {
-    keys: BTreeMap<IndexKey, BTreeSet<Key>>,
-    /// The index keys of each object, to remove it again.
-    index_keys_by_object: BTreeMap<Key, Vec<IndexKey>>,
+    keys: BTreeMap<Arc<IndexKey>, BTreeSet<Arc<Key>>>,
+    /// The index keys of each object, to remove it again. Both maps share their keys.
+    index_keys_by_object: BTreeMap<Arc<Key>, Box<[Arc<IndexKey>]>>,
 }
 
 impl ObjectIndex {
@@ -76,26 +72,6 @@ impl ObjectIndex {
         labels.into_iter().flat_map(|label| self.lookup(&label))
     }
 
-    /// The keys of the objects that a selector may match. Includes all that match, and perhaps
-    /// others: the objects with the rarest of its labels. `None` if the selector requires no label
-    /// with an exact value, or the resource's labels are not indexed.
-    pub(crate) fn selected<'a>(
-        &'a self,
-        resource: &str,
-        namespace: &str,
-        selector: &LabelSelector,
-    ) -> Option<impl Iterator<Item = &'a Key> + use<'a>> {
-        if !INDEXED_BY_LABEL.contains(&resource) {
-            return None;
-        }
-        let found = selector.exact().map(|(label, value)| {
-            let keys = self.keys.get(&label_key(resource, namespace, label, value));
-            (keys.map_or(0, BTreeSet::len), keys)
-        });
-        let (_, rarest) = found.min_by_key(|(count, _)| *count)?;
-        Some(rarest.into_iter().flatten())
-    }
-
     /// The number of objects with this property.
     pub(crate) fn count(&self, index_key: &IndexKey) -> usize {
         self.keys.get(index_key).map_or(0, BTreeSet::len)
@@ -103,23 +79,28 @@ impl ObjectIndex {
 
     /// The keys of the objects with this property.
     pub(crate) fn lookup(&self, index_key: &IndexKey) -> impl Iterator<Item = &Key> + use<'_> {
-        self.keys.get(index_key).into_iter().flatten()
+        self.keys.get(index_key).into_iter().flatten().map(Arc::as_ref)
     }
 
     fn insert(&mut self, resource: &Arc<str>, object: &Object) {
         let key = key(resource, object);
         let index_keys =
             panics::contain("index", object, || index_keys(resource, object)).unwrap_or_default();
-        if self.index_keys_by_object.get(&key).map_or(&[][..], Vec::as_slice) == index_keys {
+        if self.index_keys_by_object.get(&key).into_iter().flatten().map(Arc::as_ref).eq(&index_keys) {
             return;
         }
         self.remove(&key);
         if index_keys.is_empty() {
             return;
         }
-        for index_key in &index_keys {
-            self.keys.entry(index_key.clone()).or_default().insert(key.clone());
-        }
+        let key = Arc::new(key);
+        let add = |index_key| {
+            let entry = self.keys.entry(Arc::new(index_key));
+            let shared = entry.key().clone();
+            entry.or_default().insert(key.clone());
+            shared
+        };
+        let index_keys = index_keys.into_iter().map(add).collect();
         self.index_keys_by_object.insert(key, index_keys);
     }
 
@@ -135,23 +116,11 @@ impl ObjectIndex {
     }
 }
 
-/// The resources whose labels are indexed: those that owners select.
-const INDEXED_BY_LABEL: [&str; 3] = ["pods", "apps/replicasets", "apps/controllerrevisions"];
-
-/// The index key of a label. None of the parts can contain a NUL.
-fn label_key(resource: &str, namespace: &str, label: &str, value: &str) -> IndexKey {
-    IndexKey::Label([resource, namespace, label, value].join("\0"))
-}
-
 /// The index keys of an object.
 fn index_keys(resource: &str, object: &Object) -> Vec<IndexKey> {
     let owners =
         object::metadata::OWNER_REFERENCES.get(object).filter_map(|owner| owner_reference::UID.find(owner));
     let mut index_keys: Vec<IndexKey> = owners.map(|uid| IndexKey::Owner(uid.to_owned())).collect();
-    if INDEXED_BY_LABEL.contains(&resource) {
-        let labels = object.labels();
-        index_keys.extend(labels.map(|(label, value)| label_key(resource, object.namespace(), label, value)));
-    }
     index_keys.extend(StorageLink::from_object(resource, object).into_iter().map(IndexKey::Storage));
     index_keys.extend(ObjectLink::from_object(resource, object).into_iter().map(IndexKey::Related));
     match resource {
@@ -204,27 +173,6 @@ mod tests {
         assert_eq!(summary(&index), r#"Owner("u2"): 1, Terminated: 1 of 1"#);
         index.apply_change(&pod("u2", "Failed", true));
         assert_eq!(summary(&index), " of 0");
-    }
-
-    #[test]
-    fn selector_candidates_come_from_the_rarest_label() {
-        let mut index = ObjectIndex::default();
-        for (name, namespace, hash) in [("a", "x", "1"), ("b", "x", "1"), ("c", "x", "2"), ("d", "y", "2")] {
-            let labels = json!({"app": "web", "hash": hash});
-            let pod = json!({"metadata": {"namespace": namespace, "name": name, "labels": labels}});
-            let object = Object::from_json(pod.to_string().as_bytes()).expect("an object");
-            index.apply_change(&ObjectChange { resource: "pods".into(), deleted: false, object });
-        }
-        let names = |selector: &str| {
-            let selector = LabelSelector::parse(selector).expect("a selector");
-            let selected = index.selected("pods", "x", &selector)?;
-            Some(selected.map(|key| key.name.to_string()).collect::<Vec<_>>().concat())
-        };
-        assert_eq!(names("app=web").as_deref(), Some("abc"));
-        assert_eq!(names("app=web,hash=2").as_deref(), Some("c"));
-        assert_eq!(names("app=web,hash=3").as_deref(), Some(""));
-        assert_eq!(names("app,hash in (1,2)"), None);
-        assert!(index.selected("services", "x", &LabelSelector::default()).is_none());
     }
 
     #[test]

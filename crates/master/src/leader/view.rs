@@ -1,7 +1,7 @@
 //! The applied state, as controllers see it.
 
 use std::cell::Cell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -10,7 +10,7 @@ use xebec_api::selector::LabelSelector;
 use xebec_controllers::{AutoscalerMemory, ClusterSettings, ClusterView, ObjectKey, ObjectLink, StorageLink};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
-use xebec_state::{Key, ObjectEntry, State};
+use xebec_state::{Key, ObjectEntry, State, json_scan};
 
 use crate::leader::object_index::{IndexKey, ObjectIndex};
 use crate::leader::{LeaderTerm, time_before};
@@ -129,20 +129,19 @@ impl ClusterView for StateView {
     ) -> Vec<Object> {
         let owned = self.index.lookup(&IndexKey::Owner(uid.to_owned()));
         let owned = owned.filter(|key| *key.resource == *resource && *key.namespace == *namespace);
-        let mut keys: BTreeSet<&Key> = owned.collect();
+        let mut by_name: BTreeMap<&str, &ObjectEntry> =
+            owned.filter_map(|key| Some((&*key.name, self.state.get(key)?))).collect();
         if let Some(selector) = selector {
-            match self.index.selected(resource, namespace, selector) {
-                Some(selected) => keys.extend(selected),
-                None => {
-                    let is_candidate = |object: &Object| {
-                        selector.matches(object)
-                            || keys.contains(&Key::new(resource, namespace, object.name()))
-                    };
-                    return self.scan(resource, Some(namespace)).filter(is_candidate).collect();
-                }
-            }
+            let labels: Vec<_> = selector.exact().collect();
+            let labeled = self.state.list_labeled(resource, Some(namespace), &labels, None);
+            // A selector without an exact label visits the whole namespace.
+            let visited =
+                labeled.inspect(|_| self.reads.set(self.reads.get() + usize::from(labels.is_empty())));
+            let selected =
+                visited.filter(|(.., entry)| selector.matches_labels(json_scan::labels(&entry.value)));
+            by_name.extend(selected.map(|(_, name, entry)| (&**name, entry)));
         }
-        keys.into_iter().filter_map(|key| self.read(key)).collect()
+        by_name.into_values().filter_map(|entry| self.decode(entry)).collect()
     }
 
     fn linked(&self, link: &StorageLink) -> Vec<Object> {

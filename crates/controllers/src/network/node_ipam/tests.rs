@@ -40,9 +40,21 @@ fn exhausted_network_is_reported() {
     cluster.reconcile(&NodeIpam, &key);
     expect![[r#"
         update Node n1
-          Normal Node/n2: CIDRNotAvailable
+          Warning Node/n2: CIDRNotAvailable
+        status Node n2
     "#]]
     .assert_eq(&cluster.take_log());
+    let condition = |cluster: &TestCluster| {
+        let node = cluster.get(NODES, "", "n2").expect("exists");
+        xebec_model::condition::get(&node, NETWORK_UNAVAILABLE).json()["message"].to_string()
+    };
+    expect![[r#""the pod network 10.42.0.0/24 has no /24 left for this node: delete a Node that is gone; a larger cluster needs a larger cluster.pod_cidr or cluster.node_cidr_mask_size""#]].assert_eq(&condition(&cluster));
+
+    let deleted = cluster.get(NODES, "", "n1").expect("exists");
+    cluster.delete(NODES, "", "n1", None);
+    assert_eq!(NodeIpam.keys(&cluster, NODES, &deleted), [key]);
+    cluster.reconcile_until_stable(&[&NodeIpam]);
+    assert_eq!([assigned_cidrs(&cluster), condition(&cluster)], ["n2 10.42.0.0/24\n", "null"]);
 }
 
 #[test]

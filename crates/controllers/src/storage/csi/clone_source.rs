@@ -13,7 +13,8 @@ use crate::resources::VOLUME_CLAIMS;
 const FINALIZER: &str = "provisioner.storage.kubernetes.io/cloning-protection";
 
 /// The key of the claim that `clone` names as its source.
-pub(super) fn key(clone: &Object) -> Option<ObjectKey> {
+#[must_use]
+pub fn key(clone: &Object) -> Option<ObjectKey> {
     (pvc::spec::data_source_ref::KIND.get(clone) == "PersistentVolumeClaim").then(|| {
         ObjectKey::new(VOLUME_CLAIMS, clone.namespace(), pvc::spec::data_source_ref::NAME.get(clone))
     })
@@ -32,10 +33,10 @@ pub(super) fn is_protected(source: &Object) -> bool {
 /// Ends the protection once every clone is bound or gone, as the driver's sidecars would.
 pub(super) fn find_work(view: &dyn CsiView, source: &Object) -> Option<CsiWork> {
     is_protected(source).then_some(())?;
-    let source_key = Some(ObjectKey::from_object(VOLUME_CLAIMS, source));
-    let neighbors = view.keys(VOLUME_CLAIMS, Some(source.namespace())).into_iter();
-    let has_waiting_clone = neighbors
-        .filter_map(|key| view.find(VOLUME_CLAIMS, &key.namespace, &key.name))
-        .any(|clone| key(&clone) == source_key && pvc::spec::VOLUME_NAME.get(&clone).is_empty());
+    let source_key = ObjectKey::from_object(VOLUME_CLAIMS, source);
+    let is_waiting = |clone: &Object| {
+        key(clone).as_ref() == Some(&source_key) && pvc::spec::VOLUME_NAME.get(clone).is_empty()
+    };
+    let has_waiting_clone = view.clones_of(&source_key).iter().any(is_waiting);
     update_work(source, with_finalizer(source, FINALIZER, has_waiting_clone))
 }

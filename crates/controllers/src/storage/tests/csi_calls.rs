@@ -32,6 +32,10 @@ impl CsiView for TestCluster {
     fn has_attachment(&self, volume: &str) -> bool {
         !self.linked(&StorageLink::AttachmentsOfVolume(volume.into())).is_empty()
     }
+
+    fn clones_of(&self, source: &ObjectKey) -> Vec<Object> {
+        self.list(&source.resource, Some(&source.namespace))
+    }
 }
 
 fn put_storage(cluster: &mut TestCluster, kind: &str, name: &str, fields: &Value) {
