@@ -3,7 +3,7 @@
 //! Each round starts both anew, fills them with the same ConfigMaps, and runs each workload on one and
 //! then on the other. Every client has its own HTTP/2 connection over TLS.
 
-mod connection;
+pub(crate) mod connection;
 mod kubernetes;
 mod samples;
 mod watchers;

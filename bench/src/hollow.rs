@@ -1,27 +1,37 @@
-//! Hollow nodes: real agents on the fake runtime, all in one process.
+//! Nodes that start no containers, all in one process.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use tempfile::TempDir;
 use xebec_api::object::Object;
 use xebec_client::{Client, ListParams};
 use xebec_kinds::resource_table;
-use xebec_model::condition;
 use xebec_model::taint::taints;
+use xebec_model::{condition, node};
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 
+use crate::BenchOptions;
 use crate::masters::{MasterGroup, client_address};
 use crate::node::IMAGE;
 use crate::process::ChildProcess;
 use crate::wait::retry_overload;
 
 const ZONES: usize = 3;
-const TIMEOUT: Duration = Duration::from_secs(300);
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1800);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// What stands in for a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum NodeKind {
+    /// A real agent on the fake runtime.
+    Hollow,
+    /// A task that makes the same requests.
+    Simulated,
+}
 
 /// The running nodes. Dropping this kills them.
 pub(crate) struct HollowNodes {
@@ -30,13 +40,20 @@ pub(crate) struct HollowNodes {
 }
 
 impl HollowNodes {
-    /// Joins nodes and waits until all take pods. `program` is `hollow_nodes`.
-    pub(crate) async fn join(program: &Path, masters: &MasterGroup, count: usize) -> Result<Self> {
+    /// Joins nodes and waits until all take pods.
+    pub(crate) async fn join(
+        options: &BenchOptions,
+        masters: &MasterGroup,
+        count: usize,
+        kind: NodeKind,
+    ) -> Result<Self> {
+        let program =
+            options.hollow_nodes.as_ref().context("--hollow-nodes is missing: use `cargo xtask bench`")?;
         // Real nodes do not share the master's disk.
         let dir = TempDir::with_prefix_in("xebec-bench-hollow-", "/dev/shm")?;
         fs::write(dir.path().join("token"), masters.create_token(TokenUse::Node).await?)?;
         let mut command = Command::new(program);
-        command.arg(IMAGE);
+        command.arg(if kind == NodeKind::Hollow { "hollow" } else { "simulated" }).arg(IMAGE);
         for index in 0..count {
             let path = dir.path().join(format!("{index}.toml"));
             fs::write(&path, node_config(dir.path(), index, masters.processes.len()))?;
@@ -50,7 +67,8 @@ impl HollowNodes {
     async fn wait_until_schedulable(&self, client: &Client, count: usize) -> Result<()> {
         let resource = resource_table::find("", "nodes").expect("the resource is built in");
         let takes_pods = |node: &&Object| condition::is_true(node, "Ready") && taints(node).is_empty();
-        let (params, deadline) = (ListParams::default(), Instant::now() + TIMEOUT);
+        let fields = vec![node::spec::TAINTS.to_string(), node::status::CONDITIONS.to_string()];
+        let (params, deadline) = (ListParams { fields, ..ListParams::default() }, Instant::now() + TIMEOUT);
         loop {
             let nodes = retry_overload(|| client.list(resource, "", &params)).await?.items;
             let ready = nodes.iter().filter(takes_pods).count();

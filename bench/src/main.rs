@@ -13,6 +13,7 @@ mod hosts;
 mod images;
 mod ingress;
 mod jobs;
+mod limit;
 mod masters;
 mod memory;
 mod node;
@@ -62,6 +63,11 @@ pub(crate) struct BenchOptions {
     #[command(flatten)]
     scale: scale::ScaleOptions,
     #[command(flatten)]
+    limit: limit::LimitOptions,
+    /// The program `hollow_nodes`, which is built with this one.
+    #[arg(long)]
+    hollow_nodes: Option<PathBuf>,
+    #[command(flatten)]
     kubernetes: api::KubernetesPrograms,
     /// Internal: the process already runs in the sandbox.
     #[arg(long, hide = true)]
@@ -84,6 +90,10 @@ enum Subject {
     Jobs,
     /// Pods scheduled per second on many hollow nodes.
     Scale,
+    /// The requests of simulated nodes, compared with those of real agents.
+    Fidelity,
+    /// 5,000 nodes, 150,000 pods and 10,000 Services.
+    Limit,
     /// Time from the leader's kill -9 to the next accepted write.
     Failover,
     /// TCP and UDP through a node's proxy, compared with haproxy, nginx and DNAT.
@@ -98,12 +108,14 @@ enum Subject {
     Images,
 }
 
-const ALL_SUBJECTS: [Subject; 13] = [
+const ALL_SUBJECTS: [Subject; 15] = [
     Subject::Start,
     Subject::Memory,
     Subject::Pods,
     Subject::Jobs,
     Subject::Scale,
+    Subject::Fidelity,
+    Subject::Limit,
     Subject::Failover,
     Subject::Writes,
     Subject::Api,
@@ -155,6 +167,8 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Pods => pods::measure(options, &mut report).await?,
             Subject::Jobs => jobs::measure(options, &mut report).await?,
             Subject::Scale => scale::measure(options, &mut report).await?,
+            Subject::Fidelity => limit::fidelity::measure(options, &mut report).await?,
+            Subject::Limit => limit::measure(options, &mut report).await?,
             Subject::Failover => failover::measure(options, &mut report).await?,
             Subject::Proxy => proxy::measure(options, &mut report).await?,
             Subject::Dns => dns::measure(options, &mut report).await?,

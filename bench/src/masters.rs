@@ -5,16 +5,20 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
+use http_body_util::BodyExt as _;
 use tempfile::TempDir;
 use xebec_client::{Client, Kubeconfig, Server};
 use xebec_rpc::v1::cluster_client::ClusterClient;
 use xebec_rpc::v1::create_token_request::Use as TokenUse;
 use xebec_rpc::v1::{ClusterStatusRequest, ClusterStatusResponse, CreateTokenRequest};
 
+use crate::api::connection::{ApiEndpoint, ApiRequest};
 use crate::process::ChildProcess;
 use crate::sandbox::HOST_ADDRESS;
 
+/// The size of all stored objects.
+pub(crate) const OBJECT_BYTES_METRIC: &str = "xebec_store_object_bytes";
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// The pause between checks while waiting for a condition.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -105,7 +109,7 @@ impl MasterGroup {
 
     /// Creates a join token.
     pub(crate) async fn create_token(&self, usage: TokenUse) -> Result<String> {
-        let request = CreateTokenRequest { ttl_seconds: 600, r#use: usage.into(), ..Default::default() };
+        let request = CreateTokenRequest { ttl_seconds: 3600, r#use: usage.into(), ..Default::default() };
         let channel = self.client(0)?.channel().await?;
         Ok(ClusterClient::new(channel).create_token(request).await?.into_inner().token)
     }
@@ -138,6 +142,27 @@ impl MasterGroup {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    pub(crate) fn cpu_time(&self) -> Duration {
+        self.processes.iter().map(ChildProcess::cpu_time).sum()
+    }
+
+    /// The labels and the value of each sample of one of the first master's metrics.
+    pub(crate) async fn samples(&self, metric: &str) -> Result<Vec<(String, f64)>> {
+        let endpoint =
+            ApiEndpoint::new(&client_address(0), &Kubeconfig::read(&self.kubeconfig_path())?.credentials)?;
+        let body = endpoint.connect().await?.open(ApiRequest::get("/metrics".to_owned())).await?;
+        let body = body.collect().await?.to_bytes();
+        let samples =
+            str::from_utf8(&body)?.lines().filter_map(|line| line.strip_prefix(metric)?.rsplit_once(' '));
+        samples
+            .map(|(labels, value)| Ok((labels.trim_matches(['{', '}']).to_owned(), value.parse()?)))
+            .collect()
+    }
+
+    pub(crate) async fn metric(&self, name: &str) -> Result<f64> {
+        Ok(self.samples(name).await?.first().with_context(|| format!("the master has no metric {name}"))?.1)
     }
 }
 

@@ -1,7 +1,5 @@
 //! Creates API objects in the cluster under test.
 
-use std::ops::Range;
-
 use anyhow::{Context, Result};
 use serde_json::Value;
 use tokio::task::JoinSet;
@@ -33,20 +31,11 @@ pub(crate) async fn create(client: &Client, object: &Value) -> Result<()> {
 
 /// Creates `object(number)` for each number below `count`.
 pub(crate) async fn create_many(client: &Client, count: usize, object: fn(usize) -> Value) -> Result<()> {
-    create_range(client, 0..count, object).await
-}
-
-/// Creates `object(number)` for each of these numbers.
-pub(crate) async fn create_range(
-    client: &Client,
-    numbers: Range<usize>,
-    object: fn(usize) -> Value,
-) -> Result<()> {
-    let (mut writers, end) = (JoinSet::new(), numbers.end);
-    for first in numbers.take(WRITERS) {
+    let mut writers = JoinSet::new();
+    for first in 0..count.min(WRITERS) {
         let client = client.clone();
         writers.spawn(async move {
-            for number in (first..end).step_by(WRITERS) {
+            for number in (first..count).step_by(WRITERS) {
                 create(&client, &object(number)).await?;
             }
             anyhow::Ok(())

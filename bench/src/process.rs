@@ -42,6 +42,11 @@ impl ChildProcess {
         self.status_mib("RssAnon:")
     }
 
+    /// The most resident memory that it has had.
+    pub(crate) fn peak_mib(&self) -> Result<f64> {
+        self.status_mib("VmHWM:")
+    }
+
     fn status_mib(&self, label: &str) -> Result<f64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
         let line = status.lines().find_map(|line| line.strip_prefix(label));

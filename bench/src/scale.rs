@@ -1,12 +1,11 @@
-//! How fast one master creates and schedules pods on many hollow nodes.
+//! How fast one master creates and schedules pods on many simulated nodes.
 //!
-//! The agents share the machine's cores with the master. They are therefore paused while the scheduler is
+//! The nodes share the machine's cores with the master. They are therefore paused while the scheduler is
 //! measured, as kube-scheduler's own benchmarks have no kubelets.
 
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::Args;
 use clap::builder::RangedU64ValueParser;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -19,10 +18,10 @@ use xebec_model::pod::{node_name, phase};
 use xebec_model::{PodPhase, condition};
 
 use crate::BenchOptions;
-use crate::hollow::{HollowNodes, node_name as hollow_name};
+use crate::hollow::{HollowNodes, NodeKind, node_name as hollow_name};
 use crate::masters::MasterGroup;
 use crate::node::pod_spec;
-use crate::objects::{create_many, create_range};
+use crate::objects::create_many;
 use crate::process::ChildProcess;
 use crate::report::{Report, goal_status};
 use crate::wait::retry_overload;
@@ -33,10 +32,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The pods select nodes with this label.
 const POOL_LABEL: &str = "example.com/pool";
 const CONCURRENT_PATCHES: usize = 128;
-/// With more pods starting at once, the agents in their one process miss each other's deadlines.
-const PODS_PER_WAVE: usize = 250;
-/// A wave takes about a second, unless the machine is overloaded for good.
-const WAVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A pod network with room for all nodes, and timeouts that outlast the pause of the agents.
 const CLUSTER_CONFIG: &str =
     "[cluster]\npod_cidr = \"10.128.0.0/9\"\nnode_timeout_seconds = 600\neviction_timeout_seconds = 1200\n";
@@ -44,10 +39,7 @@ const CLUSTER_CONFIG: &str =
 /// The options of `scale`.
 #[derive(Args)]
 pub(crate) struct ScaleOptions {
-    /// The program `hollow_nodes`, which is built with this one.
-    #[arg(long)]
-    hollow_nodes: Option<PathBuf>,
-    /// The number of hollow nodes for `scale`.
+    /// The number of simulated nodes for `scale`.
     #[arg(long, default_value_t = 1000, value_parser = RangedU64ValueParser::<usize>::new().range(1..=30_000))]
     nodes: usize,
     /// The number of pods for `scale`.
@@ -60,12 +52,9 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let ScaleOptions { nodes, pods, .. } = options.scale;
     ensure!(pods <= nodes * 100, "{nodes} nodes cannot hold {pods} pods: raise --nodes or lower --pods");
     let headers = ["pods", "seconds", "master CPU s", "master MiB", "pods/s", "goal", ""];
-    report.start_table(&format!("Scheduling {pods} pods on {nodes} paused hollow nodes"), &headers);
+    report.start_table(&format!("Scheduling {pods} pods on {nodes} paused simulated nodes"), &headers);
     report.add_row(measure_waiting_pods(options).await?);
     report.add_row(measure_new_pods(options).await?);
-    report.print_last();
-    report.start_table(&format!("Starting {pods} pods on {nodes} hollow nodes"), &headers[..5]);
-    report.add_row(measure_running_pods(options).await?);
     Ok(())
 }
 
@@ -79,7 +68,7 @@ async fn measure_waiting_pods(options: &BenchOptions) -> Result<[String; 7]> {
     let stopwatch = MasterStopwatch::start(&masters);
     label_nodes(&client, nodes).await?;
     wait_for_all(&client, pods, &SCHEDULED).await?;
-    stopwatch.row_with_goal("waiting", pods)
+    stopwatch.row("waiting", pods)
 }
 
 /// The time counts from the first create.
@@ -91,35 +80,13 @@ async fn measure_new_pods(options: &BenchOptions) -> Result<[String; 7]> {
     let stopwatch = MasterStopwatch::start(&masters);
     create_many(&client, pods, pod).await?;
     wait_for_all(&client, pods, &SCHEDULED).await?;
-    stopwatch.row_with_goal("with their creation", pods)
-}
-
-/// From the first create until all pods run, or until the machine cannot hold more.
-async fn measure_running_pods(options: &BenchOptions) -> Result<[String; 5]> {
-    let ScaleOptions { nodes, pods, .. } = options.scale;
-    let (masters, _agents, client) = boot(options).await?;
-    label_nodes(&client, nodes).await?;
-    let stopwatch = MasterStopwatch::start(&masters);
-    for first in (0..pods).step_by(PODS_PER_WAVE) {
-        let wave = async {
-            create_range(&client, first..pods.min(first + PODS_PER_WAVE), pod).await?;
-            wait_for_pod(&client, "default", &pod_name(first), &RUNNING).await
-        };
-        let Ok(outcome) = tokio::time::timeout(WAVE_TIMEOUT, Box::pin(wave)).await else {
-            return stopwatch.row(&format!("stalled after {first}"), first);
-        };
-        outcome?;
-    }
-    wait_for_all(&client, pods, &RUNNING).await?;
-    stopwatch.row("created to running", pods)
+    stopwatch.row("with their creation", pods)
 }
 
 async fn boot(options: &BenchOptions) -> Result<(MasterGroup, HollowNodes, Client)> {
-    let ScaleOptions { hollow_nodes, nodes, .. } = &options.scale;
-    let program =
-        hollow_nodes.as_ref().context("`scale` needs --hollow-nodes: run it through `cargo xtask bench`")?;
     let masters = MasterGroup::boot_with(&options.xebec, 1, CLUSTER_CONFIG).await?;
-    let (agents, client) = (HollowNodes::join(program, &masters, *nodes).await?, masters.client(0)?);
+    let agents = HollowNodes::join(options, &masters, options.scale.nodes, NodeKind::Simulated).await?;
+    let client = masters.client(0)?;
     wait_for_namespace(&client, "kube-system", &RUNNING).await?;
     Ok((masters, agents, client))
 }
@@ -137,18 +104,21 @@ impl<'a> MasterStopwatch<'a> {
         Self { master, started_at: Instant::now(), cpu_before: master.cpu_time() }
     }
 
-    fn row(&self, case: &str, pods: usize) -> Result<[String; 5]> {
+    fn row(&self, case: &str, pods: usize) -> Result<[String; 7]> {
         let (time, cpu_time) = (self.started_at.elapsed(), self.master.cpu_time() - self.cpu_before);
         let [seconds, cpu_seconds] = [time, cpu_time].map(|time| format!("{:.1}", time.as_secs_f64()));
         let [memory, rate] =
             [self.master.rss_mib()?, pods as f64 / time.as_secs_f64()].map(|it| format!("{it:.0}"));
-        Ok([case.to_owned(), seconds, cpu_seconds, memory, rate])
-    }
-
-    fn row_with_goal(&self, case: &str, pods: usize) -> Result<[String; 7]> {
-        let status = goal_status(self.started_at.elapsed().as_secs_f64(), pods as f64 / GOAL_PODS_PER_SECOND);
-        let [case, seconds, cpu_seconds, memory, rate] = self.row(case, pods)?;
-        Ok([case, seconds, cpu_seconds, memory, rate, format!("> {GOAL_PODS_PER_SECOND:.0}"), status])
+        let status = goal_status(time.as_secs_f64(), pods as f64 / GOAL_PODS_PER_SECOND);
+        Ok([
+            case.to_owned(),
+            seconds,
+            cpu_seconds,
+            memory,
+            rate,
+            format!("> {GOAL_PODS_PER_SECOND:.0}"),
+            status,
+        ])
     }
 }
 

@@ -17,14 +17,14 @@ pub(super) const JSON: &str = "application/json";
 
 /// A server and the credentials for it.
 #[derive(Clone)]
-pub(super) struct ApiEndpoint {
+pub(crate) struct ApiEndpoint {
     address: SocketAddr,
     tls: TlsConnector,
     identity: Identity,
 }
 
 impl ApiEndpoint {
-    pub(super) fn new(address: &str, credentials: &Credentials) -> Result<Self> {
+    pub(crate) fn new(address: &str, credentials: &Credentials) -> Result<Self> {
         Ok(Self {
             address: address.parse()?,
             tls: credentials.tls()?.into(),
@@ -32,7 +32,7 @@ impl ApiEndpoint {
         })
     }
 
-    pub(super) async fn connect(&self) -> Result<ApiConnection> {
+    pub(crate) async fn connect(&self) -> Result<ApiConnection> {
         let stream = TcpStream::connect(self.address).await?;
         stream.set_nodelay(true)?;
         let stream = self.tls.connect(self.address.ip().into(), stream).await?;
@@ -51,7 +51,7 @@ impl ApiEndpoint {
     }
 }
 
-pub(super) struct ApiRequest {
+pub(crate) struct ApiRequest {
     pub(super) method: Method,
     pub(super) path: String,
     pub(super) accept: &'static str,
@@ -60,19 +60,19 @@ pub(super) struct ApiRequest {
 }
 
 impl ApiRequest {
-    pub(super) fn get(path: String) -> Self {
+    pub(crate) fn get(path: String) -> Self {
         Self { method: Method::GET, path, accept: JSON, content_type: JSON, body: Vec::new() }
     }
 }
 
-pub(super) struct ApiConnection {
+pub(crate) struct ApiConnection {
     endpoint: ApiEndpoint,
     sender: SendRequest<Full<Bytes>>,
 }
 
 impl ApiConnection {
     /// Sends a request that must succeed, and returns the body of its response.
-    pub(super) async fn open(&mut self, request: ApiRequest) -> Result<Incoming> {
+    pub(crate) async fn open(&mut self, request: ApiRequest) -> Result<Incoming> {
         let ApiRequest { method, path, accept, content_type, body } = request;
         let url = format!("https://{}{path}", self.endpoint.address);
         let mut head = Request::builder()

@@ -1,15 +1,17 @@
 //! A hollow node: the agent on a runtime that runs nothing, so that one machine can hold a large cluster.
 //!
 //! It joins, keeps its session, reports itself and runs its pods as any agent does. It leaves out what belongs
-//! to a host: the pod network, the metrics port and the drain at shutdown.
+//! to a host: the pod network, plugins, the metrics port and the drain at shutdown.
 
 use std::sync::Arc;
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use xebec_client::Client;
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
+use crate::cluster_caches::{watch_nodes, watch_services};
 use crate::config::AgentConfig;
 use crate::error::AgentError;
 use crate::join;
@@ -17,36 +19,81 @@ use crate::join::masters::connect;
 use crate::join::pki::NodePki;
 use crate::metrics::NodeMetrics;
 use crate::node::host_resources::{HostMonitor, HostResources};
-use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks, until_stopped, watch_services};
+use crate::node::pressure::NodePressure;
+use crate::node::reporter::NodeHealth;
+use crate::node::required_lists::RequiredLists;
+use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
 
-/// Runs a hollow node until `stop` is canceled.
-///
-/// # Errors
-/// The node cannot use its data folder or join the cluster.
-pub async fn run_hollow(
+/// A hollow node that has joined. It runs until its process ends.
+pub struct HollowNode {
     config: AgentConfig,
     runtime: Arc<dyn Runtime>,
-    stop: CancellationToken,
-) -> Result<(), AgentError> {
-    let (clock, pki) = (Clock::wall(), NodePki::open(&config.data_dir)?);
-    Box::pin(join::join(&config, &pki, clock.now())).await?;
-    let (client, host) = (connect(&config, &pki)?, HostMonitor::new(HostResources::new));
-    let PodTasks { mut tasks, health, .. } =
-        spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
-    tasks.spawn(until_stopped(&stop, node_reporter(&config, &client, &clock, &host, health, None).run()));
-    let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
-    let node = node_service(&config, &runtime, &clock, &stop);
-    let tunnels =
-        TunnelServer { node, stats: StatsService { runtime, metrics }, csi: CsiRelayService(Arc::default()) };
-    let [cluster_cidr, ca_certificate] = [(); 2].map(|()| watch::Sender::default());
-    tasks.spawn(
-        MasterSession { node_name: config.name, client, pki, tunnels, cluster_cidr, ca_certificate, stop }
-            .run(),
-    );
-    while tasks.join_next().await.is_some() {}
-    Ok(())
+    pki: NodePki,
+    client: Client,
+    host: HostMonitor,
+}
+
+impl HollowNode {
+    /// Joins the cluster.
+    ///
+    /// # Errors
+    /// The node cannot use its data folder or join the cluster.
+    pub async fn join(config: AgentConfig, runtime: Arc<dyn Runtime>) -> Result<Self, AgentError> {
+        let pki = NodePki::open(&config.data_dir)?;
+        Box::pin(join::join(&config, &pki, Clock::wall().now())).await?;
+        let client = connect(&config, &pki)?;
+        Ok(Self { config, runtime, pki, client, host: HostMonitor::new(HostResources::new) })
+    }
+
+    /// The node's connection to the masters.
+    #[must_use]
+    pub fn client(&self) -> Client {
+        self.client.clone()
+    }
+
+    /// Runs the node and its pods.
+    pub async fn run(self) {
+        let Self { config, runtime, client, host, .. } = &self;
+        let (services, stop) = (watch_services(client), CancellationToken::new());
+        let PodTasks { mut tasks, mut health, volumes, .. } =
+            spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &services, &stop);
+        tasks.spawn(volumes.clone().report_to_node());
+        tasks.spawn(volumes.reclaim_local_paths());
+        health.lists.0.push(("Nodes", watch_nodes(client)));
+        self.report(health).await;
+    }
+
+    /// Only keeps the session and reports the node. The caller stands in for the rest.
+    pub async fn run_without_pods(self) {
+        let (pressure, drain_orders) = (watch::channel(NodePressure::default()).1, watch::channel(None).1);
+        self.report(NodeHealth { pressure, drain_orders, lists: RequiredLists(Vec::new()) }).await;
+    }
+
+    async fn report(self, health: NodeHealth) {
+        let Self { config, runtime, pki, client, host } = self;
+        let (clock, stop) = (Clock::wall(), CancellationToken::new());
+        let reporter = node_reporter(&config, &client, &clock, &host, health, None);
+        let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
+        let node = node_service(&config, &runtime, &clock, &stop);
+        let tunnels = TunnelServer {
+            node,
+            stats: StatsService { runtime, metrics },
+            csi: CsiRelayService(Arc::default()),
+        };
+        let [cluster_cidr, ca_certificate] = [(); 2].map(|()| watch::Sender::default());
+        let session = MasterSession {
+            node_name: config.name,
+            client,
+            pki,
+            tunnels,
+            cluster_cidr,
+            ca_certificate,
+            stop,
+        };
+        tokio::join!(Box::pin(session.run()), Box::pin(reporter.run()));
+    }
 }

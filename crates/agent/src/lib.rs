@@ -13,6 +13,7 @@
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
 mod clock;
+mod cluster_caches;
 mod config;
 mod data_dir;
 mod devices;
@@ -37,11 +38,12 @@ mod run;
 mod runtime;
 mod session;
 
+pub use cluster_caches::cluster_selections;
 pub use config::{AgentConfig, DEFAULT_POD_PIDS_LIMIT};
 pub use drain::socket::{DrainCommand, request_drain};
 pub use error::AgentError;
 pub use fencing::fencing_config::FencingConfig;
-pub use hollow::run_hollow;
+pub use hollow::HollowNode;
 pub use join::masters::client;
 pub use join::needs_token;
 pub use kubelet_port::port_config::{CertificateFiles, KubeletConfig};

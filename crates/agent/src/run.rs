@@ -11,10 +11,11 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client};
-use xebec_model::{node, object, pod, service};
+use xebec_model::{object, pod};
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
+use crate::cluster_caches::{watch_nodes, watch_services};
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
@@ -111,7 +112,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         ca_certificate: watch::Sender::default(),
         stop: stop.clone(),
     };
-    let (nodes, _) = Cache::start(client.clone(), CacheSelection::all(node::KIND));
+    let nodes = watch_nodes(&client);
     health.lists.0.push(("Nodes", nodes.clone()));
     let network = NetworkSync {
         node_name: config.name.clone(),
@@ -365,30 +366,6 @@ pub(crate) fn node_service(
         quota: Default::default(),
         stop: stop.clone(),
     }
-}
-
-/// Starts a cache of all Services of the cluster.
-pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
-    let (cache, _) = Cache::start_with(client.clone(), CacheSelection::all(service::KIND), service_summary);
-    cache
-}
-
-/// What pods need of a Service. Every node holds every Service, and annotations alone may take 256 KiB of each.
-fn service_summary(mut service: Object) -> Object {
-    let mut summary = Object::default();
-    let fields = [
-        object::metadata::NAMESPACE.untyped(),
-        object::metadata::NAME.untyped(),
-        service::spec::CLUSTER_IP.untyped(),
-        service::spec::PORTS.untyped(),
-        service::spec::SELECTOR.untyped(),
-    ];
-    for field in fields {
-        if let Some(value) = field.remove(&mut service) {
-            field.set(&mut summary, value);
-        }
-    }
-    summary
 }
 
 fn pods_on_node(node_name: &str) -> CacheSelection {

@@ -6,6 +6,7 @@ pub(crate) mod target;
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde_json::Value;
 use xebec_api::error::ApiError;
 use xebec_api::object::Object;
@@ -198,9 +199,15 @@ pub type WatchStream = futures::stream::BoxStream<'static, Result<WatchEvent, Ap
 pub(crate) struct StoredEvent {
     pub(crate) kind: WatchKind,
     pub(crate) entry: ObjectEntry,
+    /// The value before a modification, if it needs no conversion.
+    pub(crate) previous: Option<Bytes>,
 }
 
 impl StoredEvent {
+    pub(crate) fn new(kind: WatchKind, entry: ObjectEntry) -> Self {
+        Self { kind, entry, previous: None }
+    }
+
     pub(crate) fn decode(self) -> Result<WatchEvent, ApiError> {
         Ok(WatchEvent { kind: self.kind, object: codec::decode(&self.entry)?, revision: self.entry.revision })
     }

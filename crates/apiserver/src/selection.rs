@@ -2,6 +2,7 @@
 
 pub(crate) mod object_filter;
 pub(crate) mod object_scan;
+pub(crate) mod projection;
 
 /// The most objects or events that are processed in one step.
 const MAX_BATCH_ITEMS: usize = 256;

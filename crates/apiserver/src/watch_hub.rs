@@ -38,7 +38,7 @@ const PAUSE_PER_WATCHER: Duration = Duration::from_micros(100);
 const MIN_PAUSE: Duration = Duration::from_millis(2);
 const MAX_PAUSE: Duration = Duration::from_millis(10);
 /// How often old events are dropped.
-const EXPIRY_INTERVAL: Duration = Duration::from_secs(30);
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// What the watches of a master share.
 pub(crate) struct WatchHub {

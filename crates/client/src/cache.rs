@@ -24,6 +24,7 @@ use crate::verbs::watch::{WatchParams, WatchStream};
 pub use group::CacheGroup;
 use list_watch::{CacheEntry, CachedObjects, WatchAction, WatchMachine, WatchResult};
 use xebec_model::ResourceName;
+use xebec_model::field::{Field, Json};
 
 /// How many changes a subscriber may lag behind before it has to read the whole list again.
 const CHANGE_CAPACITY: usize = 1024;
@@ -43,13 +44,21 @@ pub struct CacheSelection {
     pub label_selector: String,
     /// A field selector, or `""` for all.
     pub field_selector: String,
+    /// Paths such as `spec.ports`. If there are any, the master may leave out other fields.
+    pub fields: Vec<String>,
 }
 
 impl CacheSelection {
     /// The whole collection, in all namespaces.
     pub fn all(resource: impl Into<ResourceName>) -> Self {
-        let (namespace, label_selector, field_selector) = Default::default();
-        Self { resource: resource.into(), namespace, label_selector, field_selector }
+        let (namespace, label_selector, field_selector, fields) = Default::default();
+        Self { resource: resource.into(), namespace, label_selector, field_selector, fields }
+    }
+
+    /// Asks only for these fields.
+    #[must_use]
+    pub fn with_fields(self, fields: &[Field<Object, Json>]) -> Self {
+        Self { fields: fields.iter().map(ToString::to_string).collect(), ..self }
     }
 }
 
@@ -274,19 +283,23 @@ impl<T: PartialEq + Send + Sync + 'static> CacheDriver<T> {
     }
 
     async fn list(&self) -> Result<crate::ObjectList<CacheEntry<T>>, ApiError> {
-        let CacheSelection { resource, namespace, label_selector, field_selector } = &self.selection;
-        let params =
-            ListParams { label_selector: label_selector.clone(), field_selector: field_selector.clone() };
+        let CacheSelection { resource, namespace, label_selector, field_selector, fields } = &self.selection;
+        let params = ListParams {
+            label_selector: label_selector.clone(),
+            field_selector: field_selector.clone(),
+            fields: fields.clone(),
+        };
         let extract = self.extract;
         let to_entry = |object| list_watch::cache_entry(object, extract);
         self.client.list_with(resource, namespace, &params, to_entry).await
     }
 
     async fn open(&self, revision: String) -> Result<WatchStream, ApiError> {
-        let CacheSelection { resource, namespace, label_selector, field_selector } = &self.selection;
+        let CacheSelection { resource, namespace, label_selector, field_selector, fields } = &self.selection;
         let params = WatchParams {
             label_selector: label_selector.clone(),
             field_selector: field_selector.clone(),
+            fields: fields.clone(),
             resource_version: revision,
             timeout_seconds: 0,
         };

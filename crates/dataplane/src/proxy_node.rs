@@ -6,7 +6,8 @@ use std::net::Ipv4Addr;
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
-use xebec_model::{node, node_address};
+use xebec_model::field::{Field, Json};
+use xebec_model::{node, node_address, object};
 
 use crate::host_port_routes::HostPortRoute;
 
@@ -47,6 +48,13 @@ pub struct NodeNetwork {
 }
 
 impl NodeNetwork {
+    /// The fields that [`Self::from_node`] reads.
+    pub const FIELDS: [Field<Object, Json>; 3] = [
+        object::metadata::ANNOTATIONS.untyped(),
+        node::spec::POD_CIDR.untyped(),
+        node::status::ADDRESSES.untyped(),
+    ];
+
     /// Extracts the parts.
     #[must_use]
     pub fn from_node(node: &Object) -> Self {

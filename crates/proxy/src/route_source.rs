@@ -17,11 +17,11 @@ pub(crate) struct RouteSource {
 impl RouteSource {
     pub(crate) fn start(client: &Client, mut group: CacheGroup) -> Self {
         let slices = CacheSelection::all(("discovery.k8s.io", "endpointslices"));
+        let nodes = CacheSelection::all(("", "nodes")).with_fields(&NodeNetwork::FIELDS);
         Self {
             services: group.start_with(client, CacheSelection::all(("", "services")), trim_service),
             slices: group.start_with(client, slices, trim_slice),
-            nodes: group
-                .start_with(client, CacheSelection::all(("", "nodes")), |node| NodeNetwork::from_node(&node)),
+            nodes: group.start_with(client, nodes, |node| NodeNetwork::from_node(&node)),
             group,
         }
     }

@@ -39,6 +39,7 @@ pub use self::firewall::remove_firewall_rules;
 use self::firewall::{HostFirewall, TableSettings};
 use self::host_state::HostState;
 pub use self::overlap::check_cluster_networks;
+pub use self::pod_range::count_pod_addresses;
 pub use self::removal::remove_host_network;
 use crate::{NodeNetwork, RuntimeError};
 

@@ -15,6 +15,8 @@ const FIRST_TRIM_DELAY: Duration = Duration::from_secs(10);
 /// Also releases what a rollout or a busy minute needed. Costs an idle component a few hundred minor
 /// faults, and less than a millisecond.
 const TRIM_INTERVAL: Duration = Duration::from_secs(60);
+/// How soon the memory of a burst goes back.
+const COLLECT_INTERVAL: Duration = Duration::from_secs(10);
 const PAGE_BYTES: usize = 4096;
 
 unsafe extern "C" {
@@ -27,11 +29,19 @@ unsafe extern "C" {
 
 /// Trims once after the start, and then periodically.
 pub(crate) async fn trim_periodically() {
-    let mut interval = interval_at(Instant::now() + FIRST_TRIM_DELAY, TRIM_INTERVAL);
+    let mut trims = interval_at(Instant::now() + FIRST_TRIM_DELAY, TRIM_INTERVAL);
+    let mut collections = interval_at(Instant::now() + FIRST_TRIM_DELAY, COLLECT_INTERVAL);
     loop {
-        interval.tick().await;
-        trim();
+        tokio::select! {
+            _ = trims.tick() => trim(),
+            _ = collections.tick() => collect_free_pages(),
+        }
     }
+}
+
+fn collect_free_pages() {
+    // SAFETY: any thread may call it at any time.
+    unsafe { mi_collect(true) }
 }
 
 /// Releases unused memory. Dropped pages of the binary are read again when they are accessed.
@@ -39,10 +49,9 @@ pub(crate) fn trim() {
     let start = &raw const __executable_start as usize;
     let end = (&raw const etext as usize) / PAGE_BYTES * PAGE_BYTES;
     // SAFETY: the range between the two symbols holds only read-only, private, file-backed
-    // segments, so dropped pages are read from the file again. mi_collect may
-    // be called by any thread at any time.
+    // segments, so dropped pages are read from the file again.
     unsafe {
         libc::madvise(ptr::without_provenance_mut::<c_void>(start), end - start, libc::MADV_DONTNEED);
-        mi_collect(true);
     }
+    collect_free_pages();
 }

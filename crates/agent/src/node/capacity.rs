@@ -17,7 +17,7 @@ use crate::config::AgentConfig;
 use crate::error::AgentError;
 
 /// The maximum number of pods on a node.
-const MAX_PODS: u32 = 110;
+pub(super) const MAX_PODS: u32 = 110;
 
 /// The resources of a host.
 #[derive(Clone, Copy, Debug)]

@@ -45,6 +45,8 @@ impl NetworkSync {
         let mut attempted = None;
         let (mut retry_at, mut backoff) = (None, Backoff::new(MIN_RETRY_DELAY, MAX_RETRY_DELAY));
         loop {
+            // One reading of the list covers all changes until now.
+            changes = changes.resubscribe();
             let range = self.cluster_cidr.borrow_and_update().clone();
             let desired = NodeNetwork {
                 manage_firewall: self.manage_firewall,

@@ -15,7 +15,7 @@ use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
 
-use super::capacity::CapacityReader;
+use super::capacity::{CapacityReader, MAX_PODS};
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::pressure::{NodeCondition, NodePressure};
@@ -150,7 +150,8 @@ impl NodeReporter {
     }
 
     fn status(&self, stored: &Object, now: Timestamp) -> Value {
-        let [capacity, allocatable] = self.resources.status_lists();
+        let [capacity, allocatable] =
+            self.resources.status_lists().map(|list| within_pod_range(list, stored));
         let missing_list = self.health.lists.describe_missing();
         let drain = self.health.drain_orders.borrow().map(DrainOrder::ready_condition);
         let not_ready = |cause| ("Ready", ConditionStatus::False, "KubeletNotReady", cause);
@@ -231,6 +232,14 @@ fn conditions(
     all
 }
 
+/// A node with a small pod range has room for fewer pods than usual.
+fn within_pod_range(mut resources: Value, stored: &Object) -> Value {
+    if let Some(addresses) = xebec_runtime::count_pod_addresses(node::spec::POD_CIDR.get(stored)) {
+        resources["pods"] = addresses.min(MAX_PODS as usize).to_string().into();
+    }
+    resources
+}
+
 /// Completes a merge patch of `allocatable`: it follows the extended resources that others put into the
 /// capacity, such as `example.com/dongle`.
 fn with_extended_resources(mut allocatable: Value, stored: &Object) -> Value {
@@ -253,6 +262,16 @@ fn is_current(stored: &Value, patch: &Value) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn small_pod_range_limits_the_pods() {
+        let pods =
+            ["", "10.0.0.0/24", "10.0.0.0/25", "10.0.0.0/26", "10.0.0.0/28", "fd00::/126"].map(|range| {
+                let node = Object::from_typed(&json!({"spec": {"podCIDR": range}}));
+                within_pod_range(json!({"pods": "110"}), &node)["pods"].take()
+            });
+        assert_eq!(pods, ["110", "110", "110", "61", "13", "110"]);
+    }
 
     #[test]
     fn labels_reserved_for_admins_are_left_out() {

@@ -8,3 +8,4 @@ pub(crate) mod expansion;
 mod last_values;
 mod service_links;
 pub(crate) mod source_reader;
+mod source_watch;

@@ -89,7 +89,7 @@ impl TestCluster {
         let measured = resources.clone();
         let mut host = HostMonitor::new(move || measured.lock().expect("lock is not poisoned").clone());
         host.sysfs = dir.path().join("sys").into();
-        let (services, stop) = (run::watch_services(&client), CancellationToken::new());
+        let (services, stop) = (crate::cluster_caches::watch_services(&client), CancellationToken::new());
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
         let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &services, &stop);
         Self { api, runtime, config, services, client, clock, host, resources, pod_tasks, stop, _dir: dir }
@@ -114,7 +114,7 @@ impl TestCluster {
         self.stop_tasks().await;
         self.config = configure(self);
         self.client = client_for(&[&self.api]);
-        self.services = run::watch_services(&self.client);
+        self.services = crate::cluster_caches::watch_services(&self.client);
         self.stop = CancellationToken::new();
         let runtime: Arc<dyn Runtime> = self.runtime.clone();
         let Self { config, client, clock, host, services, stop, .. } = &*self;

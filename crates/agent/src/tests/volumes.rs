@@ -127,7 +127,8 @@ async fn volumes_are_refreshed_until_the_pod_is_removed() {
     cluster.advance_seconds(60).await;
     let reads =
         cluster.api.take_calls().iter().filter(|call| *call == "get configmaps default/paint").count();
-    assert!((10..=13).contains(&reads), "once in five seconds, not {reads} times in sixty");
+    // This master sends no bookmarks, so each watch ends after 30 seconds.
+    assert!((1..=3).contains(&reads), "once for each watch, not {reads} times in sixty seconds");
     cluster.update_pod("a", |pod| pod.set(&["metadata", "deletionTimestamp"], "2026-01-01T00:00:30Z"));
     cluster.until("gone", |cluster| cluster.pod("a").is_none()).await;
     let _ = cluster.api.take_calls();

@@ -6,11 +6,12 @@
 
 mod storage;
 
+use memchr::memmem;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
-use xebec_state::{Key, State};
+use xebec_state::{Key, State, json_scan};
 
 pub(crate) use self::storage::bound_volume;
 use super::AccessRequest;
@@ -95,7 +96,8 @@ fn decide_storage(state: &State, node: &str, request: &AccessRequest<'_>) -> boo
 fn decide_devices(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     match (request.group, request.resource, request.verb) {
         ("resource.k8s.io", "resourceclaims", "get") => {
-            pods(state, node, request.namespace).any(|pod| uses_resource_claim(&pod, request.name))
+            pods_naming(state, node, request.namespace, request.name)
+                .any(|pod| uses_resource_claim(&pod, request.name))
         }
         ("resource.k8s.io", "resourceslices", verb) => verb == "create" || is_for_node(state, node, request),
         _ => false,
@@ -127,26 +129,35 @@ fn uses_resource_claim(pod: &Object, name: &str) -> bool {
 /// status gets `NotFound`.
 fn is_bound_to_node(state: &State, node: &str, namespace: &str, name: &str) -> bool {
     let entry = state.get(&Key::new("pods", namespace, name));
-    entry.is_none_or(|entry| codec::decode(entry).is_ok_and(|pod| pod::spec::NODE_NAME.get(&pod) == node))
+    let path = pod::spec::NODE_NAME.path().iter().copied();
+    entry.is_none_or(|entry| json_scan::plain_text(&entry.value, path) == Some(node))
 }
 
-/// The pods of a namespace that are bound to a node. Reads no others.
-fn pods<'a>(state: &'a State, node: &'a str, namespace: &'a str) -> impl Iterator<Item = Object> + 'a {
+/// The pods of a namespace that are bound to a node, and have a name somewhere in their JSON. Decodes no others.
+fn pods_naming<'a>(
+    state: &'a State,
+    node: &'a str,
+    namespace: &'a str,
+    name: &'a str,
+) -> impl Iterator<Item = Object> + 'a {
     let from_namespace = state.pods_on(node, Some((namespace, "")));
     let in_namespace = from_namespace.take_while(move |(found, ..)| ***found == *namespace);
-    in_namespace.filter_map(|(.., entry)| codec::decode(entry).ok())
+    let naming = in_namespace.filter(move |(.., pod)| memmem::find(&pod.value, name.as_bytes()).is_some());
+    naming.filter_map(|(.., entry)| codec::decode(entry).ok())
 }
 
 fn runs_as(state: &State, node: &str, namespace: &str, account: &str) -> bool {
-    pods(state, node, namespace).any(|pod| pod::spec::SERVICE_ACCOUNT_NAME.get(&pod) == account)
+    pods_naming(state, node, namespace, account)
+        .any(|pod| pod::spec::SERVICE_ACCOUNT_NAME.get(&pod) == account)
 }
 
 /// Whether a pod of this node refers to a Secret or ConfigMap. Every pod may read the CA.
 fn is_used_by_pods(state: &State, node: &str, namespace: &str, resource: &str, name: &str) -> bool {
-    pods(state, node, namespace).any(|pod| {
-        (resource, name) == ("configmaps", ROOT_CA_CONFIG_MAP)
-            || pod::SPEC.json(&pod).is_some_and(|spec| refers_to(spec, resource, name))
-    })
+    if (resource, name) == ("configmaps", ROOT_CA_CONFIG_MAP) {
+        return pods_naming(state, node, namespace, "").next().is_some();
+    }
+    pods_naming(state, node, namespace, name)
+        .any(|pod| pod::SPEC.json(&pod).is_some_and(|spec| refers_to(spec, resource, name)))
 }
 
 /// Searches a pod's spec for a reference, in all fields that can contain one.

@@ -16,11 +16,12 @@ use xebec_state::ObjectEntry;
 
 use crate::pipeline::ReceivedBody;
 use crate::pipeline::received_body::{LARGE_BYTES, MAX_BODY_BYTES, max_body_bytes};
-use crate::store::{codec, stored_json};
+use crate::selection::projection::Projection;
+use crate::store::stored_json;
 use crate::watch_hub::shared_results::SharedResults;
 use crate::{
     ApiServer, DeleteOptions, ListOptions, Page, Patch, Propagation, RequestContext, StoredEvent, Target,
-    WatchEvent, WatchKind, WatchOptions, long_work,
+    WatchKind, WatchOptions, long_work,
 };
 
 /// The maximum size of a list without a `limit`. Unlike a REST response, a message is built in memory. It is
@@ -138,12 +139,9 @@ pub(super) fn response(ctx: &RequestContext, object: &Object, encoding: v1::Enco
 pub(super) fn page(
     page: Page<ObjectEntry>,
     row: &Resource,
-    encoding: v1::Encoding,
+    form: &ObjectForm,
 ) -> Result<v1::ListResponse, ApiError> {
-    let item = |entry| match encoding {
-        v1::Encoding::Json => Ok(json_object(stored_json::to_bytes(entry))),
-        _ => codec::decode(entry).map(|item| object::encode(&item, encoding)),
-    };
+    let item = |entry| form.encode(form.to_json(entry));
     let bytes = page.bytes();
     if bytes > MAX_WHOLE_LIST_BYTES && page.items.len() > 1 {
         let message = format!(
@@ -151,7 +149,7 @@ pub(super) fn page(
         );
         return Err(bad_request(message));
     }
-    let builds_large_trees = encoding != v1::Encoding::Json && bytes > LARGE_BYTES;
+    let builds_large_trees = form.encoding != v1::Encoding::Json && bytes > LARGE_BYTES;
     Ok(v1::ListResponse {
         items: long_work::run(builds_large_trees, || page.items.iter().map(item).collect::<Result<_, _>>())?,
         resource_version: page.revision.to_string(),
@@ -162,17 +160,45 @@ pub(super) fn page(
     })
 }
 
-pub(super) fn struct_event(event: WatchEvent) -> v1::WatchEvent {
-    event_message(event.kind, object::encode(&event.object, v1::Encoding::Struct), event.revision)
+/// How a list or a watch sends its objects.
+pub(super) struct ObjectForm {
+    pub(super) projection: Projection,
+    pub(super) encoding: v1::Encoding,
 }
 
-pub(super) fn json_event(event: &StoredEvent, shared: &SharedResults) -> v1::WatchEvent {
-    let Ok(json) = shared.event(event, || Ok::<_, Infallible>(stored_json::to_bytes(&event.entry)));
-    event_message(event.kind, json_object(json), event.entry.revision)
+impl ObjectForm {
+    fn to_json(&self, ObjectEntry { value, revision }: &ObjectEntry) -> Bytes {
+        stored_json::to_bytes(&ObjectEntry { value: self.projection.apply(value), revision: *revision })
+    }
+
+    fn encode(&self, json: Bytes) -> Result<v1::Object, ApiError> {
+        let json = v1::Object { body: Some(v1::object::Body::Json(json)) };
+        match self.encoding {
+            v1::Encoding::Json => Ok(json),
+            other => Ok(object::encode(&object::decode(Some(json))?, other)),
+        }
+    }
 }
 
-fn json_object(json: Bytes) -> v1::Object {
-    v1::Object { body: Some(v1::object::Body::Json(json)) }
+/// `None` for a change that the projection hides.
+pub(super) fn event(
+    event: &StoredEvent,
+    form: &ObjectForm,
+    shared: &SharedResults,
+) -> Result<Option<v1::WatchEvent>, ApiError> {
+    let StoredEvent { kind, entry, previous } = event;
+    let Ok(json) = shared.event(event, || {
+        // A bookmark has an annotation of its own.
+        let json =
+            if *kind == WatchKind::Bookmark { stored_json::to_bytes(entry) } else { form.to_json(entry) };
+        let is_same = |value: &Bytes| form.to_json(&ObjectEntry { value: value.clone(), ..*entry }) == json;
+        let is_hidden = !form.projection.keeps_all() && previous.as_ref().is_some_and(is_same);
+        Ok::<_, Infallible>(if is_hidden { Bytes::new() } else { json })
+    });
+    if json.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(event_message(*kind, form.encode(json)?, entry.revision)))
 }
 
 fn event_message(kind: WatchKind, object: v1::Object, revision: u64) -> v1::WatchEvent {

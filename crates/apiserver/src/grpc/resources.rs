@@ -1,5 +1,6 @@
 //! The service `xebec.v1.Resources`: decodes the request, calls the verb and encodes the response.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use futures::stream::BoxStream;
@@ -10,8 +11,10 @@ use xebec_rpc::error::to_status;
 use xebec_rpc::v1;
 use xebec_rpc::v1::resources_server::Resources;
 
+use super::convert::ObjectForm;
 use super::identity::authenticate;
 use super::{convert, resource_info};
+use crate::selection::projection::Projection;
 use crate::{AccessRequest, ApiServer, RequestContext};
 
 type GrpcResult<T> = Result<Response<T>, Status>;
@@ -59,8 +62,10 @@ impl Resources for ResourcesService {
         let call = async {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
+            let form =
+                ObjectForm { projection: Projection::parse(&request.fields)?, encoding: request.encoding() };
             let page = self.server.list_stored(&ctx, &target, &convert::list_options(&request)).await?;
-            convert::page(page, &target.row, request.encoding())
+            convert::page(page, &target.row, &form)
         };
         to_grpc_result(call.await)
     }
@@ -69,15 +74,13 @@ impl Resources for ResourcesService {
         let call = async {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
-            let options = convert::watch_options(&request);
-            let events = if request.encoding() == v1::Encoding::Json {
-                let batches = self.server.watch_stored(&ctx, &target, &options).await?;
-                let shared = self.server.watch_hub().results.join(&target.row, "gRPC");
-                let events = batches.map_ok(|batch| stream::iter(batch).map(Ok::<_, ApiError>)).try_flatten();
-                events.map_ok(move |event| convert::json_event(&event, &shared)).boxed()
-            } else {
-                self.server.watch(&ctx, &target, &options).await?.map_ok(convert::struct_event).boxed()
-            };
+            let form =
+                ObjectForm { projection: Projection::parse(&request.fields)?, encoding: request.encoding() };
+            let batches = self.server.watch_stored(&ctx, &target, &convert::watch_options(&request)).await?;
+            let shared =
+                self.server.watch_hub().results.join(&target.row, &format!("gRPC {:?}", request.fields));
+            let events = batches.map_ok(|batch| stream::iter(batch).map(Ok::<_, ApiError>)).try_flatten();
+            let events = events.try_filter_map(move |event| ready(convert::event(&event, &form, &shared)));
             Ok(events.map_err(|error| to_status(&error)).boxed())
         };
         to_grpc_result(call.await)

@@ -51,6 +51,13 @@ impl ObjectFilter {
         self.fields.required("spec.nodeName").filter(|_| self.resource == "pods").and_then(non_empty)
     }
 
+    /// Labels that every matching object has in its stored form. A conversion webhook may change labels.
+    pub(crate) fn stored_labels(&self) -> Vec<(&str, &str)> {
+        let has_webhook =
+            self.target.row.custom.as_ref().is_some_and(|kind| kind.definition.webhook.is_some());
+        self.labels.exact().filter(|_| !has_webhook).collect()
+    }
+
     /// Whether an object with this key can match.
     pub(crate) fn matches_key(&self, namespace: &str, name: &str) -> bool {
         self.namespace().is_none_or(|only| only == namespace) && self.name().is_none_or(|only| only == name)

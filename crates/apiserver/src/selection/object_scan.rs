@@ -64,9 +64,15 @@ impl ObjectScan {
 
     fn next_candidates<'a>(&'a mut self, filter: &'a ObjectFilter) -> Vec<ScannedObject<'a>> {
         let after = self.after.as_ref().map(|(namespace, name)| (namespace.as_str(), name.as_str()));
-        let objects: Box<dyn Iterator<Item = _>> = match filter.node() {
-            Some(node) => Box::new(self.state.pods_on(node, after)),
-            None => Box::new(self.state.list_after(&filter.resource, filter.namespace(), after)),
+        let (state, resource) = (&self.state, &filter.resource);
+        let namespace = if filter.target.row.namespaced { filter.namespace() } else { Some("") };
+        let objects: Box<dyn Iterator<Item = _>> = match (namespace.zip(filter.name()), filter.node()) {
+            (Some(only), _) => {
+                let is_ahead = after.is_none_or(|after| after < only);
+                Box::new(state.find(resource, only).filter(|_| is_ahead).into_iter())
+            }
+            (None, Some(node)) => Box::new(state.pods_on(node, after)),
+            (None, None) => state.list_labeled(resource, filter.namespace(), &filter.stored_labels(), after),
         };
         let candidates = objects
             .filter(|(namespace, name, _)| filter.matches_key(namespace, name))

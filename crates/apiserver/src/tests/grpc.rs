@@ -5,6 +5,7 @@ use serde_json::json;
 use tokio::time::Instant;
 use tonic::{Code, Request};
 use xebec_api::error::Reason;
+use xebec_api::object::Object;
 use xebec_rpc::error::from_status;
 use xebec_rpc::object::{decode, encode};
 use xebec_rpc::v1;
@@ -176,4 +177,35 @@ async fn watches_without_a_timeout_end_within_an_hour() {
     assert_eq!(events.count().await, 0);
     let minutes = started_at.elapsed().as_secs() / 60;
     assert!((30..=60).contains(&minutes), "{minutes}");
+}
+
+#[tokio::test]
+async fn fields_limit_the_objects_and_their_changes() {
+    let api = api().await;
+    let service = ResourcesService::new(api.0.clone());
+    let (all, fields) = (target("configmaps", ""), vec!["data.wanted".to_owned()]);
+    let watch =
+        v1::WatchRequest { target: all.clone(), fields: fields.clone(), ..v1::WatchRequest::default() };
+    let events = service.watch(admin_request(watch)).await.expect("a watch").into_inner();
+    for (wanted, other) in [("1", "1"), ("1", "2"), ("2", "2")] {
+        let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"},
+            "data": {"wanted": wanted, "other": other}});
+        let apply = v1::ApplyRequest {
+            target: target("configmaps", "a"),
+            object: Some(encode(&Object::from_typed(&body), v1::Encoding::Json)),
+            field_manager: "test".into(),
+            ..v1::ApplyRequest::default()
+        };
+        service.apply(admin_request(apply)).await.expect("applied");
+    }
+    let events = events.take(2).map(|event| decode(event.expect("an event").object).expect("an object"));
+    let events: Vec<Object> = events.collect().await;
+    let data: Vec<_> = events.iter().map(|event| event.get(&["data"]).cloned()).collect();
+    assert_eq!(data, ["1", "2"].map(|wanted| Some(json!({"wanted": wanted}))));
+
+    let list = v1::ListRequest { target: all, fields, ..v1::ListRequest::default() };
+    let mut items = service.list(admin_request(list)).await.expect("a list").into_inner().items;
+    assert_eq!(decode(items.pop()).expect("an object"), events[1]);
+    let metadata = events[1].get(&["metadata"]).and_then(|it| it.as_object()).expect("metadata");
+    assert!(metadata.keys().eq(["name", "namespace", "resourceVersion", "uid"]));
 }

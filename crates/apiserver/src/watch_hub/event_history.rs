@@ -17,6 +17,9 @@ use super::subscribers::pod_nodes;
 const MAX_AGE: Duration = Duration::from_secs(300);
 /// The limit for all resources together. The resource that holds the most loses its oldest events.
 const MAX_BYTES: usize = 64 << 20;
+/// After a burst, the history shrinks to this size, except for events that are younger than this.
+const RESTING_BYTES: usize = 8 << 20;
+const BURST_AGE: Duration = Duration::from_secs(40);
 /// About the memory of an event and its key.
 const EVENT_OVERHEAD_BYTES: usize = 256;
 
@@ -60,6 +63,13 @@ impl EventHistory {
 
     /// Drops the events that are too old.
     pub(super) fn expire(&mut self, now: Instant) {
+        let has_old =
+            |log: &&mut EventLog| log.events.front().is_some_and(|it| now.duration_since(it.at) > BURST_AGE);
+        while self.bytes > RESTING_BYTES
+            && let Some(largest) = self.logs.values_mut().max_by_key(|log| log.bytes).filter(has_old)
+        {
+            self.bytes -= largest.drop_oldest();
+        }
         self.logs.retain(|_, log| {
             while log.events.front().is_some_and(|oldest| now.duration_since(oldest.at) > MAX_AGE) {
                 self.bytes -= log.drop_oldest();

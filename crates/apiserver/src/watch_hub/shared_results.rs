@@ -11,6 +11,8 @@ use crate::{StoredEvent, WatchKind};
 
 /// The size of the results of one kind and form, apart from the newest.
 const MAX_BYTES: usize = 256 << 10;
+/// What a result takes beside its bytes. It may have none.
+const RESULT_OVERHEAD_BYTES: usize = 64;
 
 /// The results that open watches use, by the address of their row and the name of their form. A changed
 /// definition of a kind is another row.
@@ -49,7 +51,7 @@ struct RecentResults {
 
 impl RecentResults {
     fn insert(&mut self, key: ResultKey, result: Bytes) {
-        while self.bytes > MAX_BYTES
+        while self.bytes + self.by_revision.len() * RESULT_OVERHEAD_BYTES > MAX_BYTES
             && let Some((_, oldest)) = self.by_revision.pop_first()
         {
             self.bytes -= oldest.len();
@@ -109,7 +111,7 @@ mod tests {
     use super::*;
 
     fn has_to_encode(results: &SharedResults, revision: u64, kind: WatchKind) -> bool {
-        let event = StoredEvent { kind, entry: ObjectEntry { value: Bytes::new(), revision } };
+        let event = StoredEvent::new(kind, ObjectEntry { value: Bytes::new(), revision });
         let mut has_encoded = false;
         let encode = || {
             has_encoded = true;

@@ -130,6 +130,17 @@ async fn a_burst_is_kept_for_five_minutes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_large_burst_shrinks_within_a_minute() {
+    let fixture = HubFixture::new();
+    fixture.put("secrets", "{}", 1).await;
+    fixture.burst("pods", 16).await;
+    for expected in [true, false] {
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert_eq!((fixture.reaches("pods", 0), fixture.reaches("secrets", 0)), (expected, true));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_memory_limit_expires_only_slow_watchers_of_the_busiest_resource() {
     let fixture = HubFixture::new();
     let (slow, unconcerned) = (fixture.idle_watch(["a", "", ""]), fixture.idle_watch(["b", "", ""]));

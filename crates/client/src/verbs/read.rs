@@ -21,6 +21,8 @@ pub struct ListParams {
     pub label_selector: String,
     /// A field selector such as `spec.nodeName=n1`, or `""` for all.
     pub field_selector: String,
+    /// Paths such as `spec.ports`. If there are any, the master may leave out other fields.
+    pub fields: Vec<String>,
 }
 
 /// A collection at one revision.
@@ -116,6 +118,7 @@ impl Client {
             encoding: Encoding::Json.into(),
             label_selector: params.label_selector.clone(),
             field_selector: params.field_selector.clone(),
+            fields: params.fields.clone(),
             limit: PAGE_SIZE,
             ..ListRequest::default()
         };

@@ -22,6 +22,8 @@ pub struct WatchParams {
     pub label_selector: String,
     /// A field selector such as `spec.nodeName=n1`.
     pub field_selector: String,
+    /// As for a list. The master may also leave out the changes of other fields.
+    pub fields: Vec<String>,
     /// Watches the changes after this revision. `""` sends all existing objects as `Added` first.
     pub resource_version: String,
     /// The duration of the watch; 0 for no limit.
@@ -65,6 +67,7 @@ impl Client {
             label_selector: params.label_selector.clone(),
             field_selector: params.field_selector.clone(),
             resource_version: params.resource_version.clone(),
+            fields: params.fields.clone(),
             allow_bookmarks: true,
             timeout_seconds: params.timeout_seconds,
         };

@@ -69,6 +69,7 @@ async fn evict_pods(session: &Session, args: &DrainArgs, name: &str, out: &mut O
     let params = ListParams {
         field_selector: format!("spec.nodeName={name}"),
         label_selector: args.pod_selector.clone(),
+        ..ListParams::default()
     };
     let pods = session.client.list(pod::KIND, "", &params).await?.items;
     let plan = plan::plan_drain(&pods, args);

@@ -157,8 +157,11 @@ async fn fetch_objects(
     missing: &mut Vec<String>,
 ) -> Result<Vec<Object>> {
     if arg.names.is_empty() {
-        let params =
-            ListParams { label_selector: args.selector.clone(), field_selector: args.field_selector.clone() };
+        let params = ListParams {
+            label_selector: args.selector.clone(),
+            field_selector: args.field_selector.clone(),
+            ..ListParams::default()
+        };
         let namespace = request_namespace(session, args, arg.resource);
         return Ok(session.client.list(arg.resource, namespace, &params).await?.items);
     }

@@ -139,6 +139,7 @@ async fn list_matching(
     let params = ListParams {
         label_selector: object_selector.selector.clone(),
         field_selector: object_selector.field_selector.clone(),
+        ..ListParams::default()
     };
     Ok(session.client.list(resource, namespace, &params).await?.items)
 }

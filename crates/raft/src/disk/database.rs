@@ -25,6 +25,8 @@ const CHUNK_PAYLOAD_BYTES: usize = CHUNK_BYTES - 16;
 const SEGMENT_BYTES: usize = 2 << 20;
 /// The size of sled's page cache, in bytes. Not a hard limit: sled keeps roughly the live data.
 const CACHE_BYTES: u64 = 8 << 20;
+/// A round frees up to 512 pages, and takes less than a microsecond if there are none.
+const COLLECTION_ROUNDS: usize = 4096;
 /// How long to wait for a locked database, and the interval between two attempts.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(10);
@@ -155,6 +157,13 @@ pub(crate) fn open(path: &Path) -> Result<sled::Db, DatabaseError> {
                 return outcome.map_err(|source| DatabaseError::Sled { what: what(), source });
             }
         }
+    }
+}
+
+/// Frees the pages that sled has replaced. By itself it frees a few of them whenever it is used.
+pub(crate) fn free_retired_pages() {
+    for _ in 0..COLLECTION_ROUNDS {
+        crossbeam_epoch::pin().flush();
     }
 }
 

@@ -68,6 +68,8 @@ pub(crate) struct StateDatabase {
     /// sled's file, and the length at which space was last reserved for it.
     file: File,
     reserved_at: Option<u64>,
+    /// The bytes of the objects that were read or written since the database was opened.
+    touched_bytes: u64,
     // sled closes the database only after every tree is dropped.
     _db: sled::Db,
 }
@@ -77,7 +79,7 @@ impl StateDatabase {
     pub(crate) fn open(path: &Path, cipher: RecordCipher) -> Result<(Self, LoadedState), DatabaseError> {
         let mut database = Self::open_unread(path, cipher, EventStore::default())?;
         let (loaded, events) = load(&database.tree, &database.cipher)?;
-        database.events = events;
+        (database.events, database.touched_bytes) = (events, loaded.applied.state.object_bytes());
         Ok((database, loaded))
     }
 
@@ -91,7 +93,16 @@ impl StateDatabase {
         // The log may be purged up to this state, so it must be durable.
         database::sync(&db, path)?;
         let file = OpenOptions::new().write(true).open(path.join("db")).map_err(io_error)?;
-        Ok(Self { path: path.to_owned(), cipher, tree, events, file, reserved_at: None, _db: db })
+        Ok(Self {
+            path: path.to_owned(),
+            cipher,
+            tree,
+            events,
+            file,
+            reserved_at: None,
+            touched_bytes: 0,
+            _db: db,
+        })
     }
 
     /// Stores a state in the place of whatever the folder holds. `previous` stays open until the new file is
@@ -124,13 +135,30 @@ impl StateDatabase {
     ) -> io::Result<()> {
         let mut batch = Batch::default();
         for key in dirty {
-            for old in self.tree.scan_prefix(object_key(key)).keys() {
-                batch.remove(old?);
+            for old in self.tree.scan_prefix(object_key(key)) {
+                let (chunk, record) = old?;
+                self.touched_bytes += record.len() as u64;
+                batch.remove(chunk);
             }
             let chunks = applied.state.get(key).map(|entry| object_chunks(&self.cipher, key, entry));
-            chunks.into_iter().flatten().for_each(|(chunk, record)| batch.insert(chunk, record));
+            for (chunk, record) in chunks.into_iter().flatten() {
+                self.touched_bytes += record.len() as u64;
+                batch.insert(chunk, record);
+            }
         }
         Ok(finish_batch(&self.tree, &self.cipher, &mut self.events, batch, applied, durable_position)?)
+    }
+
+    pub(super) fn touched_bytes(&self) -> u64 {
+        self.touched_bytes
+    }
+
+    /// Frees sled's pages. Whatever its settings, it keeps thousands of them for as long as it is open.
+    pub(super) fn reopen(self) -> Result<Self, DatabaseError> {
+        let Self { path, cipher, events, tree, _db: db, .. } = self;
+        drop((tree, db));
+        database::free_retired_pages();
+        Self::open_unread(&path, cipher, events)
     }
 
     /// The length of sled's file.

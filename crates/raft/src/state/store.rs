@@ -33,6 +33,12 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 500 } els
 const REWRITE_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 /// A database may exceed its expected size by this many bytes.
 const SLACK_BYTES: u64 = 32 << 20;
+/// sled's pages are freed once this many bytes of objects were touched, and this share of the state. The pages also
+/// hold the neighbors of these objects, and freeing them costs more for a larger state.
+const MIN_TOUCHED_BYTES: u64 = 2 << 20;
+const TOUCHED_SHARE: u64 = 64;
+/// They stay unless the disk has this much room, since opening the database writes an index.
+const ROOM_TO_REOPEN_BYTES: u64 = 256 << 20;
 
 /// A state, and its position in the log.
 #[derive(Clone, Default)]
@@ -287,9 +293,26 @@ impl StateWriter {
         if self.database.as_ref().is_none_or(is_bloated) && Instant::now() >= self.next_rewrite {
             self.rewrite(content_bytes)?;
         }
-        let Some(database) = &mut self.database else { return Ok(None) };
-        database.reserve_room();
+        if self.database.is_none() {
+            return Ok(None);
+        }
+        if !is_closing {
+            self.free_pages(content_bytes);
+        }
+        self.database.iter_mut().for_each(StateDatabase::reserve_room);
         Ok(self.applied.last)
+    }
+
+    fn free_pages(&mut self, content_bytes: u64) {
+        let is_due = |database: &mut StateDatabase| {
+            database.touched_bytes() > MIN_TOUCHED_BYTES + content_bytes / TOUCHED_SHARE
+                && space::free_bytes(&self.path).is_ok_and(|free| free > ROOM_TO_REOPEN_BYTES)
+        };
+        let Some(database) = self.database.take_if(is_due) else { return };
+        match database.reopen() {
+            Ok(database) => self.database = Some(database),
+            Err(error) => tracing::warn!(%error, "cannot open the state again: writing a new database"),
+        }
     }
 
     /// Does nothing on a disk that cannot hold the new database.

@@ -28,9 +28,15 @@ pub(super) fn common_supernet(one: Ipv4Net, other: Ipv4Net) -> Ipv4Net {
 
 /// The addresses for pods: all except the first, the last, and the second, which is reserved for
 /// the node.
-pub(super) fn pod_addresses(range: Ipv4Net) -> impl Iterator<Item = Ipv4Addr> {
+pub(super) fn pod_addresses(range: Ipv4Net) -> impl ExactSizeIterator<Item = Ipv4Addr> {
     let (first, last) = (u32::from(range.network()), u32::from(range.broadcast()));
     (first.saturating_add(2)..last).map(Ipv4Addr::from)
+}
+
+/// The number of addresses for pods in a node's range. `None` if the node cannot use the range.
+#[must_use]
+pub fn count_pod_addresses(range: &str) -> Option<usize> {
+    Some(pod_addresses(parse(range).ok()?).len())
 }
 
 #[cfg(test)]

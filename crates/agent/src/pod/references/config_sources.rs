@@ -1,18 +1,20 @@
-//! Reads ConfigMaps and Secrets for pods. A node may only get them one at a time, not watch them. Refreshes
-//! of running pods share a short-lived cache, and each read is kept as a [last value](super::last_values).
+//! Reads ConfigMaps and Secrets for pods. A node may only ask for them one at a time. Refreshes of running pods
+//! share a read until its [watch](super::source_watch) ends, and each read is kept as a
+//! [last value](super::last_values).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::OnceCell;
+use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::Instant;
 use xebec_api::object::Object;
 use xebec_client::{ApiError, Client, Reason};
 use xebec_model::{config_map, secret};
 
 use super::last_values::LastValues;
+use super::source_watch::SourceWatch;
 
 /// The entries of a ConfigMap or a Secret. Files and pods that use an entry share its bytes.
 pub(crate) type SourceEntries = BTreeMap<String, Bytes>;
@@ -62,26 +64,31 @@ pub(crate) enum SourceFreshness {
     Recent,
 }
 
-/// How long an entry is cached.
+/// How long a read without a watch is cached.
 const MAX_CACHE_AGE: Duration = Duration::from_secs(4);
+/// A quarter of the streams that a master allows on a connection. Further objects are read again and again.
+const MAX_WATCHES: usize = 1024;
 
 /// The outcome of a read. Refreshes also share one that is under way or has failed, or a slow master would get
 /// a request from every pod.
 struct SourceRead {
     ended_at: Instant,
     outcome: Result<SourceValue, SourceError>,
+    watch: Option<SourceWatch>,
 }
 
-/// Reads ConfigMaps and Secrets, and caches them briefly.
+/// Reads and caches ConfigMaps and Secrets.
 pub(crate) struct SourceCache {
     client: Client,
     cached: Mutex<BTreeMap<SourceKey, Arc<OnceCell<SourceRead>>>>,
     last_values: Mutex<LastValues>,
+    watch_slots: Arc<Semaphore>,
 }
 
 impl SourceCache {
     pub(crate) fn new(client: Client) -> Self {
-        Self { client, cached: Mutex::default(), last_values: Mutex::default() }
+        let watch_slots = Arc::new(Semaphore::new(MAX_WATCHES));
+        Self { client, cached: Mutex::default(), last_values: Mutex::default(), watch_slots }
     }
 
     /// Reads an object for the pod with this UID.
@@ -92,11 +99,9 @@ impl SourceCache {
         freshness: SourceFreshness,
     ) -> Result<SourceValue, SourceError> {
         let shared = self.shared_read(key.clone(), freshness);
-        let read = || async {
-            let outcome = self.fetch(key).await.map(|value| self.last_values().update(key, value));
-            SourceRead { ended_at: Instant::now(), outcome }
-        };
-        let value = shared.get_or_init(read).await.outcome.clone()?;
+        let read = shared.get_or_init(|| self.fetch(key, freshness)).await;
+        read.watch.iter().for_each(SourceWatch::record_use);
+        let value = read.outcome.clone()?;
         self.last_values().keep_for_pod(uid, key, &value);
         Ok(value)
     }
@@ -115,14 +120,27 @@ impl SourceCache {
         self.last_values.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn fetch(&self, (plural, namespace, name): &SourceKey) -> Result<SourceValue, SourceError> {
-        let found = self.client.find(("", *plural), namespace, name).await?;
-        found.map(|object| parse_entries(&object).map(Arc::new)).transpose()
+    async fn fetch(&self, key: &SourceKey, freshness: SourceFreshness) -> SourceRead {
+        let (plural, namespace, name) = key;
+        let found = self.client.find(("", *plural), namespace, name).await;
+        // What a start reads may never be needed again.
+        let watch = found.as_ref().ok().filter(|_| freshness == SourceFreshness::Recent).and_then(|object| {
+            let slot = self.watch_slots.clone().try_acquire_owned().ok()?;
+            let version = object.as_ref().map(|object| object.resource_version().to_owned());
+            Some(SourceWatch::start(self.client.clone(), key.clone(), version, slot))
+        });
+        let parse = |object: Option<Object>| object.map(|it| parse_entries(&it).map(Arc::new)).transpose();
+        let value = found.map_err(SourceError::from).and_then(parse);
+        let outcome = value.map(|value| self.last_values().update(key, value));
+        SourceRead { ended_at: Instant::now(), outcome, watch }
     }
 
     fn shared_read(&self, key: SourceKey, freshness: SourceFreshness) -> Arc<OnceCell<SourceRead>> {
         let is_recent = |shared: &Arc<OnceCell<SourceRead>>| match shared.get() {
-            Some(read) => read.ended_at.elapsed() < MAX_CACHE_AGE,
+            Some(read) => {
+                read.ended_at.elapsed() < MAX_CACHE_AGE
+                    || read.watch.as_ref().is_some_and(SourceWatch::is_current)
+            }
             None => Arc::strong_count(shared) > 1,
         };
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);

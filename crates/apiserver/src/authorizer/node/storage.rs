@@ -10,7 +10,7 @@ use xebec_model::{
 };
 use xebec_state::State;
 
-use super::{AccessRequest, pods};
+use super::{AccessRequest, pods_naming};
 use crate::store::{codec, lookup};
 
 const VOLUMES: &str = "persistentvolumes";
@@ -20,7 +20,8 @@ const NODE_SECRET_REFS: [Field<Object, SecretReference>; 3] =
 
 /// Whether a pod of this node uses a claim.
 pub(super) fn uses_claim(state: &State, node: &str, namespace: &str, name: &str) -> bool {
-    pods(state, node, namespace).any(|pod| claim_names(&pod).any(|claim| claim == name))
+    // The claim of an ephemeral volume is named nowhere in its pod.
+    pods_naming(state, node, namespace, "").any(|pod| claim_names(&pod).any(|claim| claim == name))
 }
 
 /// Decides a request for PersistentVolumes. A node deletes a volume to report that its folder is gone.

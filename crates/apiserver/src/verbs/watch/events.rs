@@ -8,6 +8,7 @@
 //! | yes | no  | DELETED, with the object as it last matched |
 //! | no  | no  | none |
 
+use bytes::Bytes;
 use serde_json::json;
 use xebec_api::error::ApiError;
 use xebec_model::object::metadata::ANNOTATIONS;
@@ -23,6 +24,8 @@ pub(super) struct ObjectChange {
     has_matched: bool,
     before: Option<ObjectEntry>,
     after: Option<ObjectEntry>,
+    /// See [`StoredEvent::previous`].
+    previous: Option<Bytes>,
 }
 
 impl ObjectChange {
@@ -36,6 +39,8 @@ impl ObjectChange {
             has_matched,
             before: (event.kind != EventKind::Added && !has_matched).then(before),
             after: (event.kind != EventKind::Deleted).then(after),
+            previous: (filter.target.row.serves_stored_bytes(&event.previous, event.previous_revision))
+                .then(|| event.previous.clone()),
         })
     }
 
@@ -55,7 +60,8 @@ impl ObjectChange {
             (Some(before), None) => (WatchKind::Deleted, before),
             (None, None) => return Ok(None),
         };
-        Ok(Some(StoredEvent { kind, entry: ObjectEntry { value, revision: self.revision } }))
+        let previous = self.previous.filter(|_| kind == WatchKind::Modified);
+        Ok(Some(StoredEvent { kind, entry: ObjectEntry { value, revision: self.revision }, previous }))
     }
 }
 
@@ -65,8 +71,5 @@ pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> StoredEve
     if first {
         ANNOTATIONS.in_json().insert(&mut object, "k8s.io/initial-events-end", "true");
     }
-    StoredEvent {
-        kind: WatchKind::Bookmark,
-        entry: ObjectEntry { value: object.to_string().into(), revision },
-    }
+    StoredEvent::new(WatchKind::Bookmark, ObjectEntry { value: object.to_string().into(), revision })
 }

@@ -87,8 +87,8 @@ impl Watcher {
         let Some(objects) = scan.next_batch(self.server.served_kinds(), &self.filter).await? else {
             return Ok(Vec::from_iter(self.bookmarks.then(|| bookmark(&self.filter.target, revision, true))));
         };
-        let kind = WatchKind::Added;
-        let events = objects.into_iter().map(|object| StoredEvent { kind, entry: object.entry }).collect();
+        let events =
+            objects.into_iter().map(|object| StoredEvent::new(WatchKind::Added, object.entry)).collect();
         self.initial = Some(scan);
         Ok(events)
     }

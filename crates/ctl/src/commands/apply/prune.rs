@@ -109,7 +109,7 @@ impl Pruner {
         dry_run: DryRunArgs,
     ) -> Result<Vec<(&'static Resource, Object)>> {
         let mut pruned = Vec::new();
-        let params = ListParams { label_selector: self.selector.clone(), field_selector: String::new() };
+        let params = ListParams { label_selector: self.selector.clone(), ..ListParams::default() };
         let (namespaced, cluster_scoped): (Vec<&'static Resource>, Vec<_>) =
             self.kinds.iter().copied().partition(|resource| resource.namespaced);
         let scopes = self

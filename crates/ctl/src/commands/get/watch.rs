@@ -27,14 +27,18 @@ pub(super) async fn run(session: &Session, args: &GetArgs, out: &mut Output) -> 
         [name] => format!("metadata.name={name}"),
         _ => bail!("-w can only watch one object, or all objects of a kind"),
     };
-    let params = ListParams { label_selector: args.selector.clone(), field_selector: field_selector.clone() };
+    let params = ListParams {
+        label_selector: args.selector.clone(),
+        field_selector: field_selector.clone(),
+        ..ListParams::default()
+    };
     // Report permanent errors now: the cache would retry them forever.
     session.client.list(arg.resource, &namespace, &params).await?;
     let selection = CacheSelection {
-        resource: arg.resource.into(),
         namespace,
         label_selector: args.selector.clone(),
         field_selector,
+        ..CacheSelection::all(arg.resource)
     };
     let (cache, _) = Cache::start(session.client.clone(), selection);
     cache.synced().await;

@@ -1,0 +1,80 @@
+//! What fills the cluster: Deployments of 15 pods with a Service each, and a namespace for every 100 nodes.
+
+use std::fmt;
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+use xebec_client::Client;
+
+use super::observer::ClusterObserver;
+use crate::node::pod_spec;
+use crate::objects::{create, create_many};
+
+const DEPLOYMENTS_PER_NODE: usize = 2;
+const DEPLOYMENTS_PER_NAMESPACE: usize = 200;
+const REPLICAS: usize = 15;
+const PODS_PER_SECOND: u32 = 500;
+/// A cluster that cannot keep up is given no more pods than these at a time.
+const MAX_STARTING_PODS: usize = 1000;
+
+pub(super) struct Workload {
+    deployments: usize,
+}
+
+impl Workload {
+    pub(super) fn for_nodes(nodes: usize) -> Self {
+        Self { deployments: nodes * DEPLOYMENTS_PER_NODE }
+    }
+
+    pub(super) fn pods(&self) -> usize {
+        self.deployments * REPLICAS
+    }
+
+    pub(super) async fn create_services(&self, client: &Client) -> Result<()> {
+        create_many(client, self.deployments.div_ceil(DEPLOYMENTS_PER_NAMESPACE), namespace).await?;
+        create_many(client, self.deployments, service).await
+    }
+
+    /// Returns when all pods run.
+    pub(super) async fn create_pods(&self, client: &Client, observer: &ClusterObserver) -> Result<()> {
+        let mut pace = tokio::time::interval(Duration::from_secs(REPLICAS as u64) / PODS_PER_SECOND);
+        for number in 0..self.deployments {
+            pace.tick().await;
+            observer.wait_for_started(((number + 1) * REPLICAS).saturating_sub(MAX_STARTING_PODS)).await?;
+            create(client, &deployment(number)).await?;
+        }
+        observer.wait_for_started(self.pods()).await
+    }
+}
+
+impl fmt::Display for Workload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} pods and {} Services", self.pods(), self.deployments)
+    }
+}
+
+fn namespace(number: usize) -> Value {
+    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": format!("team-{number}")}})
+}
+
+fn metadata(number: usize) -> Value {
+    json!({"name": format!("app-{number}"), "namespace": format!("team-{}", number / DEPLOYMENTS_PER_NAMESPACE)})
+}
+
+fn labels(number: usize) -> Value {
+    json!({"app": format!("app-{number}")})
+}
+
+fn service(number: usize) -> Value {
+    json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata(number),
+        "spec": {"selector": labels(number), "ports": [{"port": 80}]}})
+}
+
+fn deployment(number: usize) -> Value {
+    let mut spec = pod_spec();
+    spec["containers"][0]["resources"] = json!({"requests": {"cpu": "5m", "memory": "4Mi"}});
+    json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata(number),
+        "spec": {"replicas": REPLICAS, "selector": {"matchLabels": labels(number)},
+            "template": {"metadata": {"labels": labels(number)}, "spec": spec}}})
+}

@@ -1,0 +1,50 @@
+//! The collections that every node follows whole. A node asks for and keeps only the fields that it needs.
+
+use std::sync::Arc;
+
+use xebec_api::object::Object;
+use xebec_client::{Cache, CacheSelection, Client};
+use xebec_model::field::{Field, Json};
+use xebec_model::object::metadata;
+use xebec_model::{node, service};
+
+/// What the pod network needs of a Node.
+const NODE_FIELDS: [Field<Object, Json>; 4] = [
+    metadata::ANNOTATIONS.untyped(),
+    metadata::CREATION_TIMESTAMP.untyped(),
+    node::spec::POD_CIDRS.untyped(),
+    node::status::ADDRESSES.untyped(),
+];
+/// What pods need of a Service.
+const SERVICE_FIELDS: [Field<Object, Json>; 3] =
+    [service::spec::CLUSTER_IP.untyped(), service::spec::PORTS.untyped(), service::spec::SELECTOR.untyped()];
+
+/// The collections, with their fields.
+#[must_use]
+pub fn cluster_selections() -> [CacheSelection; 2] {
+    [
+        CacheSelection::all(node::KIND).with_fields(&NODE_FIELDS),
+        CacheSelection::all(service::KIND).with_fields(&SERVICE_FIELDS),
+    ]
+}
+
+pub(crate) fn watch_nodes(client: &Client) -> Arc<Cache> {
+    let [nodes, _] = cluster_selections();
+    Cache::start_with(client.clone(), nodes, |node| summary(node, &NODE_FIELDS)).0
+}
+
+pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
+    let [_, services] = cluster_selections();
+    Cache::start_with(client.clone(), services, |service| summary(service, &SERVICE_FIELDS)).0
+}
+
+/// Masters of earlier releases send whole objects.
+fn summary(mut object: Object, fields: &[Field<Object, Json>]) -> Object {
+    let mut summary = Object::default();
+    for field in [metadata::NAMESPACE.untyped(), metadata::NAME.untyped()].iter().chain(fields) {
+        if let Some(value) = field.remove(&mut object) {
+            field.set(&mut summary, value);
+        }
+    }
+    summary
+}
