@@ -18,6 +18,8 @@ use crate::error::AgentError;
 
 /// The maximum number of pods on a node.
 pub(super) const MAX_PODS: u32 = 110;
+/// Its key in a list of resources.
+pub(super) const POD_COUNT_RESOURCE: &str = "pods";
 
 /// The resources of a host.
 #[derive(Clone, Copy, Debug)]

@@ -15,7 +15,7 @@ use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
 
-use super::capacity::{CapacityReader, MAX_PODS};
+use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 use super::pressure::{NodeCondition, NodePressure};
@@ -235,7 +235,7 @@ fn conditions(
 /// A node with a small pod range has room for fewer pods than usual.
 fn within_pod_range(mut resources: Value, stored: &Object) -> Value {
     if let Some(addresses) = xebec_runtime::count_pod_addresses(node::spec::POD_CIDR.get(stored)) {
-        resources["pods"] = addresses.min(MAX_PODS as usize).to_string().into();
+        resources[POD_COUNT_RESOURCE] = addresses.min(MAX_PODS as usize).to_string().into();
     }
     resources
 }
