@@ -42,7 +42,7 @@ use crate::report::Report;
 /// Runs benchmarks and prints the results as tables.
 #[derive(Parser)]
 pub(crate) struct BenchOptions {
-    /// The benchmarks to run. By default, all of them.
+    /// The benchmarks to run. By default, all but `limit`.
     #[arg(value_enum)]
     subjects: Vec<Subject>,
     /// The release binary under test.
@@ -92,7 +92,7 @@ enum Subject {
     Scale,
     /// The requests of simulated nodes, compared with those of real agents.
     Fidelity,
-    /// 5,000 nodes, 150,000 pods and 10,000 Services.
+    /// 5,000 nodes, 150,000 pods and 10,000 Services. Runs only if it is named.
     Limit,
     /// Time from the leader's kill -9 to the next accepted write.
     Failover,
@@ -108,14 +108,13 @@ enum Subject {
     Images,
 }
 
-const ALL_SUBJECTS: [Subject; 15] = [
+const ALL_SUBJECTS: [Subject; 14] = [
     Subject::Start,
     Subject::Memory,
     Subject::Pods,
     Subject::Jobs,
     Subject::Scale,
     Subject::Fidelity,
-    Subject::Limit,
     Subject::Failover,
     Subject::Writes,
     Subject::Api,
