@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 use nix::fcntl::{Flock, FlockArg};
-use xebec_files::{AtomicFile, PRIVATE_MODE};
+use xebec_files::{AtomicFile, PRIVATE_MODE, write_without_sync};
 
 use super::folder_layer::folder_layer_id;
 use super::go_json::DocumentSource;
@@ -113,7 +113,9 @@ impl ImageStore {
             return Ok(false);
         }
         let bytes = serde_json::to_vec(&image.diff_ids).expect("digests are strings");
-        self.write(&self.root.join("leases").join(owner), &bytes)?;
+        // A lease protects a running container, so it need not survive the host.
+        let path = self.root.join("leases").join(owner);
+        write_without_sync(&path, &bytes).map_err(|error| RuntimeError::io_at("writing", &path, error))?;
         self.mark_used(&image.digest, Timestamp::now());
         Ok(true)
     }
@@ -136,7 +138,13 @@ impl ImageStore {
 
     /// The layers of each container.
     pub(super) fn leases(&self) -> Result<Vec<Vec<Digest>>, RuntimeError> {
-        self.files("leases")?.iter().filter_map(|path| read_json(path).transpose()).collect()
+        // A power failure may have left a file without its content.
+        let is_blank = |path: &Path| fs::read(path).is_ok_and(|bytes| bytes.iter().all(|byte| *byte == 0));
+        self.files("leases")?
+            .iter()
+            .filter(|path| !is_blank(path))
+            .filter_map(|path| read_json(path).transpose())
+            .collect()
     }
 
     pub(super) fn blob_path(&self, digest: &Digest) -> PathBuf {

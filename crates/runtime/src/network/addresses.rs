@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
-use xebec_files::write_durably;
+use xebec_files::write_without_sync;
 
 use super::pod_range::pod_addresses;
 use crate::RuntimeError;
@@ -97,7 +97,8 @@ impl PodAddresses {
 
     fn save(&self) -> Result<(), RuntimeError> {
         let bytes = serde_json::to_vec(&self.assigned).expect("the keys are strings");
-        write_durably(&self.path, &bytes).map_err(|error| RuntimeError::io_at("writing", &self.path, error))
+        write_without_sync(&self.path, &bytes)
+            .map_err(|error| RuntimeError::io_at("writing", &self.path, error))
     }
 }
 

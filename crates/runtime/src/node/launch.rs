@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
+use futures::future::OptionFuture;
 use xebec_files::write_without_sync;
 
 use super::client::shim_error;
@@ -46,10 +47,9 @@ impl NodeRuntime {
         self.spawn_shim(&config).await?;
         let identity =
             live_identity(&config.run_dir).ok_or_else(|| shim_error(&uid, "exited right after its start"))?;
-        self.move_shim(&uid, identity.pid).await;
-        if let Some(ip) = ip {
-            self.shared.network.attach(&uid, identity.pid, ip).await?;
-        }
+        let attach = OptionFuture::from(ip.map(|ip| self.shared.network.attach(&uid, identity.pid, ip)));
+        // The kernel makes a move between cgroups wait for all cores, which takes milliseconds.
+        tokio::join!(self.move_shim(&uid, identity.pid), attach).1.transpose()?;
         fs::write(config.run_dir.join(READY), "")
             .map_err(|error| RuntimeError::io("marking the sandbox as ready", error))?;
         self.add(&config, identity.pid as u32).await
