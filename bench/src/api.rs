@@ -5,21 +5,20 @@
 
 pub(crate) mod connection;
 mod kubernetes;
-mod samples;
+pub(crate) mod samples;
 mod watchers;
-mod workload;
+pub(crate) mod workload;
 
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use xebec_client::Kubeconfig;
 
 use self::connection::ApiEndpoint;
 pub(crate) use self::kubernetes::KubernetesPrograms;
 use self::kubernetes::KubernetesServer;
 use self::workload::{WORKLOADS, Workload};
 use crate::BenchOptions;
-use crate::masters::{MasterGroup, client_address};
+use crate::masters::MasterGroup;
 use crate::process::ChildProcess;
 use crate::report::Report;
 use crate::stats::{median_by, percentile};
@@ -82,9 +81,8 @@ async fn measure_members(options: &BenchOptions, report: &mut Report, members: u
 
 async fn run_round(options: &BenchOptions, members: usize) -> Result<RoundStats> {
     let master = MasterGroup::boot(&options.xebec, members).await?;
-    let credentials = Kubeconfig::read(&master.kubeconfig_path())?.credentials;
     let ours = MeasuredServer {
-        endpoint: ApiEndpoint::new(&client_address(master.leader(0).await?), &credentials)?,
+        endpoint: master.endpoint(master.leader(0).await?)?,
         processes: master.processes.iter().collect(),
     };
     let baseline = KubernetesServer::boot(&options.kubernetes, members).await?;

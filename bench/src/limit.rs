@@ -14,7 +14,7 @@ use xebec_client::{Client, ListParams};
 use xebec_model::{node, pod};
 
 use self::observer::{ClusterObserver, time_calls_during};
-use self::workload::Workload;
+use self::workload::LimitWorkload;
 use crate::BenchOptions;
 use crate::hollow::{HollowNodes, NodeKind};
 use crate::masters::{MasterGroup, OBJECT_BYTES_METRIC};
@@ -43,7 +43,7 @@ pub(crate) struct LimitOptions {
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     let LimitOptions { limit_nodes: nodes, limit_masters: master_count } = options.limit;
-    let workload = Workload::for_nodes(nodes);
+    let workload = LimitWorkload::for_nodes(nodes);
     report.start_table(
         &format!("{nodes} simulated nodes, {workload}; masters: {master_count}"),
         &["what", "measured", "goal", ""],

@@ -4,6 +4,8 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool")]
 
 mod api;
+mod bursts;
+mod cores;
 mod dns;
 mod endpoints;
 mod etcd;
@@ -48,6 +50,9 @@ pub(crate) struct BenchOptions {
     /// The release binary under test.
     #[arg(long)]
     xebec: PathBuf,
+    /// The binary of an earlier release, which `pods` measures in turns with it.
+    #[arg(long)]
+    earlier_xebec: Option<PathBuf>,
     /// The number of times that each measurement is repeated.
     #[arg(long, default_value_t = 3)]
     rounds: u32,
@@ -80,10 +85,14 @@ enum Subject {
     Writes,
     /// Creates, gets, patches, lists and watches over REST, compared with kube-apiserver.
     Api,
+    /// Creates on one core and on all, and the share of a write that only one core can do.
+    Cores,
     /// Startup time of a master and of `xebec up`.
     Start,
-    /// Memory of idle masters and agents.
+    /// Memory of idle masters and agents, and of a whole idle host.
     Memory,
+    /// Memory of a master a minute after bursts and deletions.
+    Bursts,
     /// Time from creation to Ready, for one pod and for 50 replicas.
     Pods,
     /// Time until many Jobs of one pod each are complete.
@@ -108,9 +117,10 @@ enum Subject {
     Images,
 }
 
-const ALL_SUBJECTS: [Subject; 14] = [
+const ALL_SUBJECTS: [Subject; 16] = [
     Subject::Start,
     Subject::Memory,
+    Subject::Bursts,
     Subject::Pods,
     Subject::Jobs,
     Subject::Scale,
@@ -118,6 +128,7 @@ const ALL_SUBJECTS: [Subject; 14] = [
     Subject::Failover,
     Subject::Writes,
     Subject::Api,
+    Subject::Cores,
     Subject::Proxy,
     Subject::Dns,
     Subject::Ingress,
@@ -161,6 +172,8 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
         match subject {
             Subject::Writes => writes::measure(options, &mut report).await?,
             Subject::Api => api::measure(options, &mut report).await?,
+            Subject::Cores => cores::measure(options, &mut report).await?,
+            Subject::Bursts => bursts::measure(options, &mut report).await?,
             Subject::Start => startup::measure(options, &mut report).await?,
             Subject::Memory => memory::measure(options, &mut report).await?,
             Subject::Pods => pods::measure(options, &mut report).await?,
@@ -176,6 +189,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Endpoints => endpoints::measure(options, &mut report).await?,
         }
         report.print_last();
+        sandbox::end_other_processes()?;
     }
     Ok(())
 }

@@ -148,11 +148,14 @@ impl MasterGroup {
         self.processes.iter().map(ChildProcess::cpu_time).sum()
     }
 
+    /// The REST API of one master, for the administrator.
+    pub(crate) fn endpoint(&self, index: usize) -> Result<ApiEndpoint> {
+        ApiEndpoint::new(&client_address(index), &Kubeconfig::read(&self.kubeconfig_path())?.credentials)
+    }
+
     /// The labels and the value of each sample of one of the first master's metrics.
     pub(crate) async fn samples(&self, metric: &str) -> Result<Vec<(String, f64)>> {
-        let endpoint =
-            ApiEndpoint::new(&client_address(0), &Kubeconfig::read(&self.kubeconfig_path())?.credentials)?;
-        let body = endpoint.connect().await?.open(ApiRequest::get("/metrics".to_owned())).await?;
+        let body = self.endpoint(0)?.connect().await?.open(ApiRequest::get("/metrics".to_owned())).await?;
         let body = body.collect().await?.to_bytes();
         let samples =
             str::from_utf8(&body)?.lines().filter_map(|line| line.strip_prefix(metric)?.rsplit_once(' '));

@@ -1,22 +1,29 @@
-//! The memory of idle masters and of an agent with ten pods, compared with etcd.
+//! The memory of idle masters and of an agent with ten pods, compared with etcd, and that of a whole idle host.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::json;
+use tempfile::TempDir;
 use xebec_api::object::Object;
+use xebec_client::Client;
 use xebec_kinds::resource_table;
-use xebec_model::condition;
+use xebec_model::{condition, pod};
 
 use crate::BenchOptions;
 use crate::masters::MasterGroup;
 use crate::node::{NodeAgent, pod_spec};
-use crate::process::ChildProcess;
+use crate::process::{ChildProcess, proportional_mib};
 use crate::report::{Report, goal_status};
+use crate::sandbox;
+use crate::startup::start_host;
 use crate::stats::median;
 
 const MASTER_GOAL_MIB: f64 = 60.0;
 const AGENT_GOAL_MIB: f64 = 30.0;
+const HOST_GOAL_MIB: f64 = 100.0;
+/// The proxy, and two each of DNS and the ingress.
+const SYSTEM_PODS: usize = 5;
 const PODS: usize = 10;
 /// How long the processes idle before they are measured.
 const IDLE_TIME: Duration = Duration::from_secs(15);
@@ -25,6 +32,15 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     report.start_table("Resident memory when idle", &["process", "MiB", "private MiB", "goal MiB", ""]);
+    let host = host_mib(options).await?;
+    let name = "a host of `xebec up` with its system pods, proportional".to_owned();
+    report.add_row([
+        name,
+        format!("{host:.1}"),
+        String::new(),
+        format!("< {HOST_GOAL_MIB:.0}"),
+        goal_status(host, HOST_GOAL_MIB),
+    ]);
     let masters = MasterGroup::boot(&options.xebec, 3).await?;
     let node = NodeAgent::join(&options.xebec, &masters).await?;
     let etcd = options.kubernetes.boot_etcd(3).await?;
@@ -39,6 +55,18 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     let name = format!("a member of {}, empty", options.kubernetes.etcd_version()?);
     add_row(report, &name, &etcd.processes.iter().collect::<Vec<_>>(), None)?;
     Ok(())
+}
+
+/// The memory of all processes of a host. A page that several share counts once.
+async fn host_mib(options: &BenchOptions) -> Result<f64> {
+    let dir = TempDir::with_prefix("xebec-bench-up-")?;
+    let (process, client) = start_host(&options.xebec, dir.path()).await?;
+    wait_for_pods(&client, "kube-system", SYSTEM_PODS).await?;
+    tokio::time::sleep(IDLE_TIME).await;
+    let mib = sandbox::other_processes()?.into_iter().filter_map(|id| proportional_mib(id).ok()).sum();
+    drop(process);
+    sandbox::end_other_processes()?;
+    Ok(mib)
 }
 
 fn add_row(report: &mut Report, name: &str, processes: &[&ChildProcess], goal: Option<f64>) -> Result<()> {
@@ -64,10 +92,14 @@ async fn run_pods(masters: &MasterGroup) -> Result<()> {
             "metadata": {"name": format!("idle-{index}"), "namespace": "default"}, "spec": pod_spec()});
         client.create(resource, &Object::from_json(pod.to_string().as_bytes())?).await?;
     }
+    wait_for_pods(&client, "default", PODS).await
+}
+
+async fn wait_for_pods(client: &Client, namespace: &str, count: usize) -> Result<()> {
     let ready = async {
         loop {
-            let pods = client.list(resource, "default", &Default::default()).await?;
-            if pods.items.iter().filter(|pod| condition::is_true(pod, "Ready")).count() == PODS {
+            let pods = client.list(pod::KIND, namespace, &Default::default()).await?;
+            if pods.items.iter().filter(|pod| condition::is_true(pod, "Ready")).count() == count {
                 return anyhow::Ok(());
             }
             tokio::time::sleep(Duration::from_millis(50)).await;

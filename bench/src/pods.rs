@@ -1,6 +1,7 @@
 //! The time from creation to Ready with one node and three masters, for single pods and for a
 //! Deployment with 50 replicas.
 
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
@@ -13,52 +14,60 @@ use xebec_model::condition;
 use crate::BenchOptions;
 use crate::masters::MasterGroup;
 use crate::node::{NodeAgent, pod_spec};
-use crate::process::machine_cpu_time;
 use crate::report::{Report, goal_status};
+use crate::sandbox;
 use crate::stats::{as_millis, median, percentile};
 
 const PODS: usize = 20;
 const REPLICAS: u64 = 50;
-const POD_GOAL_MS: f64 = 60.0;
-const REPLICAS_GOAL_MS: f64 = 1200.0;
+/// The two cases, with their goals in milliseconds.
+const CASES: [(&str, f64); 2] = [("one pod", 35.0), ("50 replicas", 800.0)];
+const DEPLOYMENTS: usize = 2;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the benchmark and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     report.start_table(
         "From created to Ready, one node",
-        &["case", "p50 ms", "p99 ms", "machine CPU s", "goal ms", ""],
+        &["case", "p50 ms", "p99 ms", "goal ms", "", "p50 ÷ the earlier release's"],
     );
-    let masters = MasterGroup::boot(&options.xebec, 3).await?;
-    let _node = NodeAgent::join(&options.xebec, &masters).await?;
-    let client = masters.client(1)?;
-    // Warm up the caches.
-    time_pod(&client, "warm-up").await?;
-    let cpu_before = machine_cpu_time();
-    let mut times = Vec::new();
-    for index in 0..PODS * options.rounds as usize {
-        times.push(as_millis(time_pod(&client, &format!("single-{index}")).await?));
+    let [mut ours, mut earlier]: [[Vec<f64>; 2]; 2] = Default::default();
+    for _ in 0..options.rounds {
+        for (xebec, times) in
+            std::iter::once(&options.xebec).chain(&options.earlier_xebec).zip([&mut ours, &mut earlier])
+        {
+            run_round(xebec, times).await?;
+            sandbox::end_other_processes()?;
+        }
     }
-    add_row(report, "one pod", &mut times, cpu_before, POD_GOAL_MS);
-    let (mut times, cpu_before) = (Vec::new(), machine_cpu_time());
-    for round in 0..options.rounds {
-        times.push(as_millis(time_deployment(&client, &format!("many-{round}")).await?));
+    for (((case, goal), times), earlier) in CASES.into_iter().zip(&mut ours).zip(&mut earlier) {
+        let p50 = median(times);
+        report.add_row([
+            case.to_owned(),
+            format!("{p50:.0}"),
+            format!("{:.0}", percentile(times, 99)),
+            format!("< {goal:.0}"),
+            goal_status(p50, goal),
+            if earlier.is_empty() { String::new() } else { format!("{:.2}", p50 / median(earlier)) },
+        ]);
     }
-    add_row(report, "50 replicas", &mut times, cpu_before, REPLICAS_GOAL_MS);
     Ok(())
 }
 
-fn add_row(report: &mut Report, case: &str, times: &mut [f64], cpu_before: Duration, goal: f64) {
-    let cpu_time = (machine_cpu_time() - cpu_before).as_secs_f64() / times.len() as f64;
-    let p50 = median(times);
-    report.add_row([
-        case.to_owned(),
-        format!("{p50:.0}"),
-        format!("{:.0}", percentile(times, 99)),
-        format!("{cpu_time:.3}"),
-        format!("< {goal:.0}"),
-        goal_status(p50, goal),
-    ]);
+/// Adds the times of both cases on a new cluster.
+async fn run_round(xebec: &Path, [single, many]: &mut [Vec<f64>; 2]) -> Result<()> {
+    let masters = MasterGroup::boot(xebec, 3).await?;
+    let _node = NodeAgent::join(xebec, &masters).await?;
+    let client = masters.client(1)?;
+    // Warm up the caches.
+    time_pod(&client, "warm-up").await?;
+    for index in 0..PODS {
+        single.push(as_millis(time_pod(&client, &format!("single-{index}")).await?));
+    }
+    for index in 0..DEPLOYMENTS {
+        many.push(as_millis(time_deployment(&client, &format!("many-{index}")).await?));
+    }
+    Ok(())
 }
 
 /// Creates a pod, waits until it is Ready, and deletes it.

@@ -28,7 +28,20 @@ impl ChildProcess {
 
     /// CPU time of the process so far, user and system.
     pub(crate) fn cpu_time(&self) -> Duration {
-        process_cpu_time(self.child.id())
+        task_cpu_time(Path::new(&format!("/proc/{}", self.child.id())))
+    }
+
+    /// The same for the threads with this name.
+    pub(crate) fn thread_cpu_time(&self, name: &str) -> Duration {
+        let tasks = fs::read_dir(format!("/proc/{}/task", self.child.id()))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|task| task.path());
+        tasks
+            .filter(|task| fs::read_to_string(task.join("comm")).is_ok_and(|found| found.trim() == name))
+            .map(|task| task_cpu_time(&task))
+            .sum()
     }
 
     /// Resident memory in MiB.
@@ -48,13 +61,7 @@ impl ChildProcess {
     }
 
     fn status_mib(&self, label: &str) -> Result<f64> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.child.id()))?;
-        let line = status.lines().find_map(|line| line.strip_prefix(label));
-        let kib: f64 = line
-            .and_then(|line| line.split_whitespace().next())
-            .context("the process has exited")?
-            .parse()?;
-        Ok(kib / 1024.0)
+        read_mib(&format!("/proc/{}/status", self.child.id()), label)
     }
 
     /// Sends a signal to the process.
@@ -76,6 +83,17 @@ impl Drop for ChildProcess {
     }
 }
 
+/// The resident memory of any process, with each shared page divided among those that share it.
+pub(crate) fn proportional_mib(id: i32) -> Result<f64> {
+    read_mib(&format!("/proc/{id}/smaps_rollup"), "Pss:")
+}
+
+fn read_mib(path: &str, label: &str) -> Result<f64> {
+    let text = fs::read_to_string(path)?;
+    let kib = text.lines().find_map(|line| line.strip_prefix(label)?.split_whitespace().next());
+    Ok(kib.context("the process has exited")?.parse::<f64>()? / 1024.0)
+}
+
 /// Runs a command that must succeed.
 pub(crate) fn run_to_completion(command: &mut Command) -> Result<()> {
     let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
@@ -89,8 +107,8 @@ pub(crate) fn exited_children_cpu_time() -> Duration {
     Duration::from_micros((usage.user_time() + usage.system_time()).num_microseconds().unsigned_abs())
 }
 
-fn process_cpu_time(pid: u32) -> Duration {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+fn task_cpu_time(task: &Path) -> Duration {
+    let stat = fs::read_to_string(task.join("stat")).unwrap_or_default();
     // The name in parentheses may hold spaces; utime and stime are fields 14 and 15.
     let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
     let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();

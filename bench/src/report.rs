@@ -18,9 +18,9 @@ impl Report {
     }
 
     /// Adds a row to the last table. Panics if there is none.
-    pub(crate) fn add_row<const N: usize>(&mut self, cells: [String; N]) {
+    pub(crate) fn add_row(&mut self, cells: impl IntoIterator<Item = String>) {
         let (_, table) = self.tables.last_mut().expect("a table was started");
-        table.add_row(cells);
+        table.add_row(Vec::from_iter(cells));
     }
 
     /// Prints the last table.

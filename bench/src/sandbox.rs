@@ -7,6 +7,11 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
+
+use crate::wait::eventually;
 
 /// The address that masters, nodes and baselines share.
 pub(crate) const HOST_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 98, 0, 1);
@@ -37,6 +42,26 @@ pub(crate) fn enter(more_flags: &[String]) -> Result<()> {
     }
     ensure!(status.success(), "the benchmark failed");
     Ok(())
+}
+
+/// The IDs of all processes that this one has started, directly or not.
+pub(crate) fn other_processes() -> Result<Vec<i32>> {
+    ensure!(std::process::id() == 1, "this is not the first process of a sandbox: leave out --inside");
+    let ids = fs::read_dir("/proc")?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
+    Ok(ids.filter(|id| *id != 1).collect())
+}
+
+/// Ends the pods that have outlived their agents, and whatever else still runs.
+pub(crate) fn end_other_processes() -> Result<()> {
+    eventually("the end of all pods", || {
+        // Each may have ended already.
+        for id in other_processes()?.into_iter().map(Pid::from_raw) {
+            let _ = kill(id, Signal::SIGKILL);
+            let _ = waitpid(id, Some(WaitPidFlag::WNOHANG));
+        }
+        ensure!(other_processes()?.is_empty(), "some still run");
+        Ok(())
+    })
 }
 
 /// The cgroups of node `n1` in all hierarchies.

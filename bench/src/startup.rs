@@ -87,15 +87,23 @@ async fn wait_for_read(client: &Client) -> Result<()> {
 /// Returns the elapsed time and the CPU time in milliseconds.
 async fn time_xebec_up(xebec: &Path) -> Result<(f64, f64)> {
     let dir = TempDir::with_prefix("xebec-bench-up-")?;
-    let kubeconfig = dir.path().join("data/admin.kubeconfig");
-    let mut command = Command::new(xebec);
-    command.arg("up").arg("--data-dir").arg(dir.path().join("data"));
     let start = Instant::now();
-    let process = ChildProcess::start(&mut command, &dir.path().join("log"))?;
+    let (process, _) = start_host(xebec, dir.path()).await?;
+    Ok((as_millis(start.elapsed()), as_millis(process.cpu_time())))
+}
+
+/// Runs `xebec up` in an empty directory, and waits until its node is Ready.
+pub(crate) async fn start_host(xebec: &Path, dir: &Path) -> Result<(ChildProcess, Client)> {
+    let (kubeconfig, start) = (dir.join("data/admin.kubeconfig"), Instant::now());
+    let process = ChildProcess::start(
+        Command::new(xebec).arg("up").arg("--data-dir").arg(dir.join("data")),
+        &dir.join("log"),
+    )?;
     while !kubeconfig.exists() {
         anyhow::ensure!(start.elapsed() < TIMEOUT, "timed out waiting for the kubeconfig");
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    wait_until_ready(&Client::from_kubeconfig(&kubeconfig)?, TIMEOUT).await?;
-    Ok((as_millis(start.elapsed()), as_millis(process.cpu_time())))
+    let client = Client::from_kubeconfig(&kubeconfig)?;
+    wait_until_ready(&client, TIMEOUT).await?;
+    Ok((process, client))
 }

@@ -27,6 +27,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     std::fs::write(Path::new(&out).join("client_streaming.rs"), paths)?;
     tonic_prost_build::configure()
         .bytes(".")
+        .codec_path("crate::codec::SmallBufferCodec")
         .extern_path(".google.protobuf.Struct", "crate::encoded_struct::EncodedStruct")
         .compile_fds(descriptors)?;
     // No master serves these, so reflection does not know them.

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use xebec_client::{Credentials, Identity};
 
-pub(super) const JSON: &str = "application/json";
+pub(crate) const JSON: &str = "application/json";
 
 /// A server and the credentials for it.
 #[derive(Clone)]
@@ -42,7 +42,7 @@ impl ApiEndpoint {
         Ok(ApiConnection { endpoint: self.clone(), sender })
     }
 
-    pub(super) async fn connect_many(&self, count: usize) -> Result<Vec<ApiConnection>> {
+    pub(crate) async fn connect_many(&self, count: usize) -> Result<Vec<ApiConnection>> {
         let mut connections = Vec::new();
         for _ in 0..count {
             connections.push(self.connect().await?);
@@ -52,11 +52,11 @@ impl ApiEndpoint {
 }
 
 pub(crate) struct ApiRequest {
-    pub(super) method: Method,
-    pub(super) path: String,
-    pub(super) accept: &'static str,
-    pub(super) content_type: &'static str,
-    pub(super) body: Vec<u8>,
+    pub(crate) method: Method,
+    pub(crate) path: String,
+    pub(crate) accept: &'static str,
+    pub(crate) content_type: &'static str,
+    pub(crate) body: Vec<u8>,
 }
 
 impl ApiRequest {
@@ -92,7 +92,7 @@ impl ApiConnection {
     }
 
     /// Sends a request that must succeed, and reads its response to the end.
-    pub(super) async fn call(&mut self, request: ApiRequest) -> Result<()> {
+    pub(crate) async fn call(&mut self, request: ApiRequest) -> Result<()> {
         let mut body = self.open(request).await?;
         while body.frame().await.transpose()?.is_some() {}
         Ok(())

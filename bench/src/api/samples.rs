@@ -8,17 +8,17 @@ const VALUE_BYTES: usize = 400;
 const POD_VARIABLES: usize = 26;
 const SHIP_PARTS: usize = 60;
 /// kube-apiserver has no controller that creates the default one.
-pub(super) const ACCOUNT: &str = "bench";
+pub(crate) const ACCOUNT: &str = "bench";
 
 #[derive(Clone, Copy)]
-pub(super) enum SampleKind {
+pub(crate) enum SampleKind {
     ConfigMap,
     Pod,
     Custom,
 }
 
 impl SampleKind {
-    pub(super) fn collection(self, namespace: &str) -> String {
+    pub(crate) fn collection(self, namespace: &str) -> String {
         match self {
             Self::ConfigMap => format!("/api/v1/namespaces/{namespace}/configmaps"),
             Self::Pod => format!("/api/v1/namespaces/{namespace}/pods"),
@@ -26,7 +26,7 @@ impl SampleKind {
         }
     }
 
-    pub(super) fn object(self, name: &str) -> Value {
+    pub(crate) fn object(self, name: &str) -> Value {
         let metadata = json!({"name": name});
         match self {
             Self::ConfigMap => {
@@ -57,7 +57,7 @@ fn named_values(count: usize) -> Value {
 }
 
 /// The definition of [`SampleKind::Custom`].
-pub(super) fn custom_definition() -> Value {
+pub(crate) fn custom_definition() -> Value {
     let object = |properties: Value| json!({"type": "object", "properties": properties});
     let part = object(json!({"name": {"type": "string"}, "value": {"type": "string", "maxLength": 64}}));
     let schema = object(json!({"spec": object(json!({"parts": {"type": "array", "items": part}}))}));

@@ -22,11 +22,11 @@ const PROTOBUF_OR_JSON: &str = "application/vnd.kubernetes.protobuf, application
 
 /// The namespaces.
 const FILLED: &str = "filled";
-const CREATED: &str = "created";
+pub(crate) const CREATED: &str = "created";
 const WATCHED: &str = "watched";
 
 /// Reads come first, while both servers hold the same objects.
-pub(super) const WORKLOADS: [Workload; 12] = [
+pub(crate) const WORKLOADS: [Workload; 12] = [
     Workload::List { accept: JSON },
     Workload::List { accept: PROTOBUF_OR_JSON },
     Workload::Get,
@@ -42,7 +42,7 @@ pub(super) const WORKLOADS: [Workload; 12] = [
 ];
 
 #[derive(Clone, Copy)]
-pub(super) enum Workload {
+pub(crate) enum Workload {
     List { accept: &'static str },
     Get,
     Patch,
@@ -55,11 +55,11 @@ pub(super) enum Workload {
 }
 
 /// What the clients of a workload got.
-pub(super) struct WorkloadOutcome {
+pub(crate) struct WorkloadOutcome {
     /// The number of requests, listed objects or delivered events.
-    pub(super) count: usize,
+    pub(crate) count: usize,
     /// The time of each request.
-    pub(super) latencies_ms: Vec<f64>,
+    pub(crate) latencies_ms: Vec<f64>,
 }
 
 impl fmt::Display for Workload {
@@ -81,7 +81,7 @@ impl fmt::Display for Workload {
 }
 
 impl Workload {
-    pub(super) fn connections(self) -> usize {
+    pub(crate) fn connections(self) -> usize {
         match self {
             Self::List { .. } => 1,
             Self::Watch => CLIENTS + WATCHERS,
@@ -90,7 +90,7 @@ impl Workload {
         }
     }
 
-    pub(super) async fn run(
+    pub(crate) async fn run(
         self,
         mut connections: Vec<ApiConnection>,
         objects: usize,
@@ -151,7 +151,7 @@ impl Workload {
 }
 
 /// Creates what the workloads need, and the objects that they read and patch.
-pub(super) async fn fill(endpoint: &ApiEndpoint, objects: usize) -> Result<()> {
+pub(crate) async fn fill(endpoint: &ApiEndpoint, objects: usize) -> Result<()> {
     let mut connections = endpoint.connect_many(FILLING_CLIENTS).await?;
     let named = |name| json!({"metadata": {"name": name}});
     let namespaces = [FILLED, CREATED, WATCHED].map(|name| post("/api/v1/namespaces".into(), &named(name)));
@@ -167,17 +167,17 @@ pub(super) async fn fill(endpoint: &ApiEndpoint, objects: usize) -> Result<()> {
     send_all(connections, request).await.map(drop)
 }
 
-fn create(kind: SampleKind, namespace: &str, name: &str) -> ApiRequest {
+pub(crate) fn create(kind: SampleKind, namespace: &str, name: &str) -> ApiRequest {
     post(kind.collection(namespace), &kind.object(name))
 }
 
-fn post(path: String, body: &Value) -> ApiRequest {
+pub(crate) fn post(path: String, body: &Value) -> ApiRequest {
     ApiRequest { method: Method::POST, body: body.to_string().into(), ..ApiRequest::get(path) }
 }
 
 /// Sends requests with distinct numbers on all connections until there are no more. Returns the time of each, in
 /// milliseconds.
-async fn send_all(
+pub(crate) async fn send_all(
     connections: Vec<ApiConnection>,
     request: impl Fn(usize) -> Option<ApiRequest> + Copy + Send + 'static,
 ) -> Result<Vec<f64>> {

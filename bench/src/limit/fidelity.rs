@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::CLUSTER_CONFIG;
 use super::observer::ClusterObserver;
-use super::workload::Workload;
+use super::workload::LimitWorkload;
 use crate::BenchOptions;
 use crate::hollow::{HollowNodes, NodeKind};
 use crate::masters::{MasterGroup, OBJECT_BYTES_METRIC};
@@ -21,7 +21,8 @@ const MIN_REQUESTS: u64 = 50;
 
 /// Runs the check and adds its table to the report.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
-    let title = format!("The requests of all clients with {NODES} nodes, {}", Workload::for_nodes(NODES));
+    let title =
+        format!("The requests of all clients with {NODES} nodes, {}", LimitWorkload::for_nodes(NODES));
     report.start_table(&title, &["what", "real agents", "simulated nodes"]);
     let sides = [count(options, NodeKind::Hollow).await?, count(options, NodeKind::Simulated).await?];
     for what in sides.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
@@ -35,7 +36,7 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
 
 async fn count(options: &BenchOptions, kind: NodeKind) -> Result<BTreeMap<String, u64>> {
     let masters = MasterGroup::boot_with(&options.xebec, 1, CLUSTER_CONFIG).await?;
-    let (client, workload) = (masters.client(0)?, Workload::for_nodes(NODES));
+    let (client, workload) = (masters.client(0)?, LimitWorkload::for_nodes(NODES));
     workload.create_services(&client).await?;
     let nodes = HollowNodes::join(options, &masters, NODES, kind).await?;
     workload.create_pods(&client, &ClusterObserver::start(&client).await?).await?;

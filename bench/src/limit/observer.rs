@@ -21,7 +21,7 @@ const CALL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
-struct Observations {
+struct ClusterObservations {
     /// When each pod that does not run yet was first seen, by uid.
     pending_since: HashMap<String, Instant>,
     start_seconds: Vec<f64>,
@@ -31,7 +31,7 @@ struct Observations {
     gap: Option<String>,
 }
 
-impl Observations {
+impl ClusterObservations {
     fn record_pod(&mut self, pod: &Object, is_deleted: bool) {
         if pod.namespace() == "kube-system" {
             return;
@@ -54,7 +54,7 @@ impl Observations {
 
 /// Dropping it ends its watches.
 pub(super) struct ClusterObserver {
-    seen: Arc<watch::Sender<Observations>>,
+    seen: Arc<watch::Sender<ClusterObservations>>,
     _watches: JoinSet<()>,
 }
 
@@ -67,8 +67,14 @@ impl ClusterObserver {
             |fields| WatchParams { fields, resource_version: revision.clone(), ..WatchParams::default() };
         let pods = from_now(vec![pod::status::PHASE.to_string(), DELETION_TIMESTAMP.to_string()]);
         let nodes = from_now(vec![node::status::CONDITIONS.to_string()]);
-        watches.spawn(follow(client.clone(), pod::KIND, pods, seen.clone(), Observations::record_pod));
-        watches.spawn(follow(client.clone(), node::KIND, nodes, seen.clone(), Observations::record_node));
+        watches.spawn(follow(client.clone(), pod::KIND, pods, seen.clone(), ClusterObservations::record_pod));
+        watches.spawn(follow(
+            client.clone(),
+            node::KIND,
+            nodes,
+            seen.clone(),
+            ClusterObservations::record_node,
+        ));
         Ok(Self { seen, _watches: watches })
     }
 
@@ -102,7 +108,7 @@ impl ClusterObserver {
         count
     }
 
-    fn read<T>(&self, read: impl FnOnce(&Observations) -> T) -> Result<T> {
+    fn read<T>(&self, read: impl FnOnce(&ClusterObservations) -> T) -> Result<T> {
         let seen = self.seen.borrow();
         seen.gap.as_ref().map_or_else(|| Ok(read(&seen)), |why| anyhow::bail!("missed changes: {why}"))
     }
@@ -112,8 +118,8 @@ async fn follow(
     client: Client,
     kind: BuiltInKind,
     mut params: WatchParams,
-    seen: Arc<watch::Sender<Observations>>,
-    record: fn(&mut Observations, &Object, bool),
+    seen: Arc<watch::Sender<ClusterObservations>>,
+    record: fn(&mut ClusterObservations, &Object, bool),
 ) {
     loop {
         let read = async {

@@ -18,11 +18,11 @@ const PODS_PER_SECOND: u32 = 500;
 /// A cluster that cannot keep up is given no more pods than these at a time.
 const MAX_STARTING_PODS: usize = 1000;
 
-pub(super) struct Workload {
+pub(super) struct LimitWorkload {
     deployments: usize,
 }
 
-impl Workload {
+impl LimitWorkload {
     pub(super) fn for_nodes(nodes: usize) -> Self {
         Self { deployments: nodes * DEPLOYMENTS_PER_NODE }
     }
@@ -48,7 +48,7 @@ impl Workload {
     }
 }
 
-impl fmt::Display for Workload {
+impl fmt::Display for LimitWorkload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} pods and {} Services", self.pods(), self.deployments)
     }

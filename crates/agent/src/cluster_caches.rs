@@ -1,4 +1,4 @@
-//! The collections that every node follows whole. A node asks for and keeps only the fields that it needs.
+//! The Nodes and Services that every node follows. Of all but its own Node, it gets only the fields that it needs.
 
 use std::sync::Arc;
 
@@ -36,6 +36,12 @@ pub(crate) fn watch_nodes(client: &Client) -> Arc<Cache> {
 pub(crate) fn watch_services(client: &Client) -> Arc<Cache> {
     let [_, services] = cluster_selections();
     Cache::start_with(client.clone(), services, |service| summary(service, &SERVICE_FIELDS)).0
+}
+
+/// The node's own Node, whole.
+pub(crate) fn watch_own_node(client: &Client, name: &str) -> Arc<Cache> {
+    let field_selector = format!("{}={name}", metadata::NAME);
+    Cache::start(client.clone(), CacheSelection { field_selector, ..CacheSelection::all(node::KIND) }).0
 }
 
 /// Masters of earlier releases send whole objects.

@@ -4,6 +4,7 @@
 //! to a host: the pod network, plugins, the metrics port and the drain at shutdown.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -11,7 +12,7 @@ use xebec_client::Client;
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
-use crate::cluster_caches::{watch_nodes, watch_services};
+use crate::cluster_caches::{watch_nodes, watch_own_node, watch_services};
 use crate::config::AgentConfig;
 use crate::error::AgentError;
 use crate::join;
@@ -20,13 +21,16 @@ use crate::join::pki::NodePki;
 use crate::metrics::NodeMetrics;
 use crate::node::host_resources::{HostMonitor, HostResources};
 use crate::node::pressure::NodePressure;
-use crate::node::reporter::NodeHealth;
+use crate::node::reporter::{NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
 use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
 use crate::session::stats_service::StatsService;
 use crate::session::tunnel::TunnelServer;
+
+/// All hollow nodes measure the same host, and a check that finds no change makes no request.
+const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// A hollow node that has joined. It runs until its process ends.
 pub struct HollowNode {
@@ -61,7 +65,7 @@ impl HollowNode {
         let (services, stop) = (watch_services(client), CancellationToken::new());
         let PodTasks { mut tasks, mut health, volumes, .. } =
             spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &services, &stop);
-        tasks.spawn(volumes.clone().report_to_node());
+        tasks.spawn(volumes.clone().report_to_node(health.own_node.clone()));
         tasks.spawn(volumes.reclaim_local_paths());
         health.lists.0.push(("Nodes", watch_nodes(client)));
         self.report(health).await;
@@ -70,13 +74,17 @@ impl HollowNode {
     /// Only keeps the session and reports the node. The caller stands in for the rest.
     pub async fn run_without_pods(self) {
         let (pressure, drain_orders) = (watch::channel(NodePressure::default()).1, watch::channel(None).1);
-        self.report(NodeHealth { pressure, drain_orders, lists: RequiredLists(Vec::new()) }).await;
+        let own_node = watch_own_node(&self.client, &self.config.name);
+        self.report(NodeHealth { own_node, pressure, drain_orders, lists: RequiredLists(Vec::new()) }).await;
     }
 
     async fn report(self, health: NodeHealth) {
         let Self { config, runtime, pki, client, host } = self;
         let (clock, stop) = (Clock::wall(), CancellationToken::new());
-        let reporter = node_reporter(&config, &client, &clock, &host, health, None);
+        let reporter = NodeReporter {
+            check_interval: CHECK_INTERVAL,
+            ..node_reporter(&config, &client, &clock, &host, health, None)
+        };
         let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
         let node = node_service(&config, &runtime, &clock, &stop);
         let tunnels = TunnelServer {

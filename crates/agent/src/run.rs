@@ -15,7 +15,7 @@ use xebec_model::{object, pod};
 use xebec_runtime::Runtime;
 
 use crate::clock::Clock;
-use crate::cluster_caches::{watch_nodes, watch_services};
+use crate::cluster_caches::{watch_nodes, watch_own_node, watch_services};
 use crate::config::AgentConfig;
 use crate::data_dir::DataDir;
 use crate::data_dir::lock::DataDirLock;
@@ -37,7 +37,7 @@ use crate::metrics::NodeMetrics;
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
-use crate::node::reporter::{NodeHealth, NodeReporter};
+use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
 use crate::node::system_pods;
 use crate::plugins::PluginWatcher;
@@ -89,7 +89,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
 
     let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing } =
         spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
-    spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &stop);
+    spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health.own_node, &stop);
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
     if let Some(listener) = listener {
@@ -246,7 +246,7 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(drain_loop.run(stop.clone()));
     PodTasks {
         tasks,
-        health: NodeHealth { pressure, drain_orders, lists },
+        health: NodeHealth { pressure, drain_orders, lists, own_node: watch_own_node(client, &config.name) },
         drains,
         volumes,
         devices,
@@ -260,12 +260,13 @@ pub(crate) fn spawn_storage_tasks(
     config: &AgentConfig,
     volumes: &Arc<ExternalVolumes>,
     devices: &DeviceClaims,
+    own_node: &Arc<Cache>,
     stop: &CancellationToken,
 ) {
     let kubelet_dir = DataDir::new(&config.data_dir).kubelet_dir();
     let plugins = PluginWatcher::new(kubelet_dir, vec![volumes.csi_drivers(), devices.handler()]);
     tasks.spawn(until_stopped(stop, plugins.run()));
-    tasks.spawn(until_stopped(stop, volumes.clone().report_to_node()));
+    tasks.spawn(until_stopped(stop, volumes.clone().report_to_node(own_node.clone())));
     tasks.spawn(until_stopped(stop, volumes.clone().reclaim_local_paths()));
 }
 
@@ -350,6 +351,7 @@ pub(crate) fn node_reporter(
         clock: clock.clone(),
         resources: CapacityReader::new(config, host),
         health,
+        check_interval: CHECK_INTERVAL,
     }
 }
 

@@ -40,7 +40,8 @@ pub struct RandomIds;
 impl IdGenerator for RandomIds {
     #[allow(clippy::disallowed_methods)]
     fn uid(&self) -> String {
-        uuid::Uuid::new_v4().to_string()
+        // `new_v4` would ask the kernel for each request.
+        uuid::Builder::from_random_bytes(rand::rng().random()).into_uuid().to_string()
     }
 
     #[allow(clippy::disallowed_methods)]

@@ -1,4 +1,4 @@
-//! Keeps long computations off the runtime's workers, which also serve Raft, node sessions and `/livez`.
+//! Keeps long computations off the runtime's workers, which also serve all other requests and `/livez`.
 //!
 //! The worker hands its other tasks to another thread first. That costs a few tens of microseconds, so
 //! the caller says whether the work may be long.

@@ -157,7 +157,7 @@ pub struct WatchOptions {
 }
 
 /// The types of watch events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum WatchKind {
     /// The object was created, or matches the selectors now.
     Added,

@@ -65,7 +65,7 @@ impl ApiServer {
             authorizer: Authorizer::default(),
             user_slots: UserSlots::new(settings.max_in_flight),
             priority_levels: PriorityLevels::new(store.clone(), settings.seats),
-            history: RevisionHistory::default(),
+            history: RevisionHistory::start(),
             watch_hub: WatchHub::start(store.clone()),
             prometheus_metrics: PrometheusMetrics::default(),
             aggregator: ApiAggregator::new(store.clone(), outbound.clone()),

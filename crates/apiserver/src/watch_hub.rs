@@ -13,6 +13,7 @@ mod event_history;
 pub(crate) mod shared_results;
 mod subscribers;
 mod unread_events;
+mod wakeups;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -31,12 +32,6 @@ use crate::Store;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::take_batch;
 
-/// A write to a socket costs far more than one more event in it. So after it has woken many watchers,
-/// the dispatcher lets events gather for this long per watcher. An event after a quiet time never waits.
-const PAUSE_PER_WATCHER: Duration = Duration::from_micros(100);
-/// Shorter pauses are skipped.
-const MIN_PAUSE: Duration = Duration::from_millis(2);
-const MAX_PAUSE: Duration = Duration::from_millis(10);
 /// How often old events are dropped.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -201,28 +196,18 @@ impl SharedFeed {
 async fn dispatch(store: Weak<dyn Store>, mut revisions: watch::Receiver<u64>, feed: SharedFeed) {
     let mut expiry = tokio::time::interval(EXPIRY_INTERVAL);
     let mut pause = std::pin::pin!(tokio::time::sleep(Duration::ZERO));
-    let mut is_paused = false;
     while let Some(state) = store.upgrade().map(|store| store.state()) {
-        drop(feed.at_least(state));
-        if !is_paused {
-            let wakeups = feed.lock().subscribers.take_wakeups();
-            wakeups.iter().for_each(|wakeup| wakeup.notify_one());
-            if let Some(duration) = pause_after(wakeups.len()) {
-                pause.as_mut().reset(Instant::now() + duration);
-                is_paused = true;
-            }
+        let (wakeups, next_due) = feed.at_least(state).subscribers.wakeups.take_due(Instant::now());
+        wakeups.iter().for_each(|wakeup| wakeup.notify_one());
+        if let Some(due) = next_due.filter(|due| *due != pause.deadline()) {
+            pause.as_mut().reset(due);
         }
         tokio::select! {
-            () = &mut pause, if is_paused => is_paused = false,
+            () = &mut pause, if next_due.is_some() => {}
             now = expiry.tick() => feed.lock().history.expire(now),
             changed = revisions.changed() => if changed.is_err() { return },
         }
     }
-}
-
-fn pause_after(woken: usize) -> Option<Duration> {
-    let pause = PAUSE_PER_WATCHER.saturating_mul(u32::try_from(woken).unwrap_or(u32::MAX));
-    (pause >= MIN_PAUSE).then(|| pause.min(MAX_PAUSE))
 }
 
 #[cfg(test)]

@@ -4,25 +4,38 @@
 use ipnet::Ipv4Net;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
+use xebec_model::host_port::host_ports;
+use xebec_model::pod::{device_claims, node_name};
 use xebec_model::taint::{UNREACHABLE, taints};
 use xebec_model::{LabelSelectorSpec, event, pod_disruption_budget as pdb, resource_slice};
 
+use crate::network::load_balancer::is_edge_service;
 use crate::network::node_ipam::pod_cidrs;
 use crate::network::route_budget;
-use crate::nodes::node_health;
+use crate::nodes::{node_health, node_lifecycle};
 use crate::owner::{controller_name, owner_selector};
 use crate::resources::{
     DAEMON_SETS, DEPLOYMENTS, DISRUPTION_BUDGETS, ENDPOINT_SLICES, EVENTS, JOBS, NODES, PODS, REPLICA_SETS,
     REPLICATION_CONTROLLERS, RESOURCE_SLICES, SERVICES, STATEFUL_SETS,
 };
+use crate::storage::has_claim_templates;
 use crate::view::ClusterView;
 use crate::workloads::daemon_set::target_node;
+use crate::workloads::job::tracking::is_tracked;
 
 /// A set of objects that have something in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ObjectLink {
     /// The pods of the DaemonSet with this uid that run on this node or wait for it.
     DaemonPodsOfNode(String, String),
+    /// The pods on this node that have a host port.
+    HostPortPodsOfNode(String),
+    /// The pods that bring claims for volumes, or use claims for devices.
+    PodsWithOwnClaims,
+    /// The pods that a finalizer holds until their Job has counted them.
+    TrackedPods,
+    /// The Services that have or want a port or an address of the nodes.
+    EdgeServices,
     /// The objects of this resource and namespace whose selector first requires this `key=value`. With
     /// `""`, those whose selector requires no certain label.
     Selectors(String, String, String),
@@ -30,6 +43,8 @@ pub enum ObjectLink {
     BudgetsOfNamespace(String),
     /// The warning Events about the object with this uid.
     WarningsOfObject(String),
+    /// The node with this name, if it is ready, evicts no pod, and has the taints and labels that it should.
+    SettledNode(String),
     /// The nodes that are not ready.
     UnreadyNodes,
     /// The nodes with the taint `node.kubernetes.io/unreachable`.
@@ -52,10 +67,14 @@ impl ObjectLink {
     pub fn from_object(resource: &str, object: &Object) -> Vec<Self> {
         let by_selector = |selector: LabelSelector| selectors_link(resource, object, selector.exact().next());
         match resource {
-            PODS => daemon_pod_link(object).into_iter().collect(),
+            PODS => pod_links(object),
             NODES => node_links(object),
             RESOURCE_SLICES => vec![pool_link(object)],
-            SERVICES | ENDPOINT_SLICES => route_budget::size_link(resource, object).into_iter().collect(),
+            SERVICES => {
+                let edge = is_edge_service(object).then_some(Self::EdgeServices);
+                route_budget::size_link(resource, object).into_iter().chain(edge).collect()
+            }
+            ENDPOINT_SLICES => route_budget::size_link(resource, object).into_iter().collect(),
             EVENTS if event::TYPE.get(object) != "Normal" => {
                 vec![Self::WarningsOfObject(event::involved_object::UID.get(object).into())]
             }
@@ -78,6 +97,11 @@ pub(crate) fn candidate_selectors(view: &dyn ClusterView, resource: &str, object
     labels.flat_map(|label| view.related(&selectors_link(resource, object, label))).collect()
 }
 
+/// Whether a node is a [`ObjectLink::SettledNode`]. Heartbeats and pods ask that far more often than nodes change.
+pub(crate) fn is_settled_node(view: &dyn ClusterView, name: &str) -> bool {
+    view.count_related(&ObjectLink::SettledNode(name.into())) > 0
+}
+
 /// The set of the slices in the same pool as this one.
 pub(crate) fn pool_link(slice: &Object) -> ObjectLink {
     let (driver, pool) =
@@ -90,6 +114,19 @@ fn selectors_link(resource: &str, object: &Object, label: Option<(&str, &str)>) 
     ObjectLink::Selectors(resource.into(), object.namespace().into(), label)
 }
 
+fn pod_links(pod: &Object) -> Vec<ObjectLink> {
+    let has_own_claims = has_claim_templates(pod) || device_claims(pod).next().is_some();
+    let links = [
+        daemon_pod_link(pod),
+        node_name(pod)
+            .filter(|_| !host_ports(pod).is_empty())
+            .map(|node| ObjectLink::HostPortPodsOfNode(node.into())),
+        has_own_claims.then_some(ObjectLink::PodsWithOwnClaims),
+        is_tracked(pod).then_some(ObjectLink::TrackedPods),
+    ];
+    links.into_iter().flatten().collect()
+}
+
 fn daemon_pod_link(pod: &Object) -> Option<ObjectLink> {
     controller_name(pod, "DaemonSet")?;
     Some(ObjectLink::DaemonPodsOfNode(pod.controller_uid()?.into(), target_node(pod)?))
@@ -99,6 +136,7 @@ fn node_links(node: &Object) -> Vec<ObjectLink> {
     let (cidrs, mut links) = (pod_cidrs(node), Vec::new());
     let is_unreachable = taints(node).iter().any(|taint| taint.key == UNREACHABLE);
     links.extend((!node_health::is_ready(node)).then_some(ObjectLink::UnreadyNodes));
+    links.extend(node_lifecycle::is_settled(node).then(|| ObjectLink::SettledNode(node.name().into())));
     links.extend(is_unreachable.then_some(ObjectLink::UnreachableNodes));
     links.extend(cidrs.is_empty().then_some(ObjectLink::NodesWithoutPodCidr));
     for cidr in cidrs.iter().filter_map(|cidr| cidr.parse::<Ipv4Net>().ok()) {

@@ -29,7 +29,7 @@ use xebec_model::{persistent_volume as pv, persistent_volume_claim as pvc, volum
 pub(crate) use attach_detach::AttachDetach;
 pub(crate) use attached_volumes::AttachedVolumes;
 pub(crate) use claim_binder::ClaimBinder;
-pub(crate) use ephemeral_claims::EphemeralClaims;
+pub(crate) use ephemeral_claims::{EphemeralClaims, has_claim_templates};
 pub(crate) use local_path::LocalPathClass;
 pub(crate) use protection::StorageProtection;
 pub(crate) use volume_phase::VolumePhases;

@@ -13,12 +13,12 @@ use xebec_model::well_known::{SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG};
 
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
-use crate::resources::PODS;
 use crate::storage::storage_link::StorageLink;
 use crate::workloads::autoscaler::AutoscalerMemory;
 
 /// Read access to the cluster for controllers. `resource` is a storage name such as `pods` or
-/// `apps/deployments`. Returned objects have `metadata.resourceVersion` set.
+/// `apps/deployments`. Returned objects have `metadata.resourceVersion` set. Only an Ingress is sure to have its
+/// `managedFields`; a write without them keeps them.
 pub trait ClusterView {
     /// Returns one object.
     fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object>;
@@ -62,6 +62,9 @@ pub trait ClusterView {
     /// All pods that are bound to a node, whether or not the node exists.
     fn pods_on(&self, node: &str) -> Vec<Object>;
 
+    /// The names of the nodes that pods are bound to, whether or not they exist. Decodes nothing.
+    fn nodes_with_pods(&self) -> Vec<String>;
+
     /// The number of terminated pods.
     fn count_terminated_pods(&self) -> usize;
 
@@ -88,11 +91,13 @@ pub trait ClusterView {
         selector: Option<&LabelSelector>,
     ) -> Vec<Object>;
 
-    /// Pods in a namespace, including at least all that match the selector. Uses an index if
-    /// possible.
-    fn candidate_pods(&self, namespace: &str, selector: &LabelSelector) -> Vec<Object> {
-        self.candidate_dependents(PODS, namespace, "", Some(selector))
-    }
+    /// The pods of a namespace that a selector matches, in key order. Decodes one at a time, as
+    /// [`ClusterView::scan`] does.
+    fn selected_pods<'a>(
+        &'a self,
+        namespace: &'a str,
+        selector: &'a LabelSelector,
+    ) -> Box<dyn Iterator<Item = Object> + 'a>;
 
     /// All objects with this link, in key order.
     fn linked(&self, link: &StorageLink) -> Vec<Object>;

@@ -251,17 +251,14 @@ fn is_retryable(code: tonic::Code) -> bool {
     matches!(code, tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Aborted)
 }
 
-/// Starts the Raft node of a member.
-///
-/// # Errors
-/// [`MasterError`].
-pub(crate) async fn start_node(
+/// The options of this master's member of the store.
+pub(crate) fn node_options(
     config: &MasterConfig,
     membership: &BootstrappedMaster,
     cipher: RecordCipher,
     peer_tls: Connector,
-) -> Result<RaftNode, MasterError> {
-    let options = RaftNodeOptions {
+) -> RaftNodeOptions {
+    RaftNodeOptions {
         dir: config.data_dir.clone(),
         cipher,
         cluster_id: membership.identity.cluster_id.clone(),
@@ -270,8 +267,7 @@ pub(crate) async fn start_node(
         peer_tls: Some(peer_tls),
         timings: RaftTimings::default(),
         expect_log: matches!(membership.origin, MembershipOrigin::Member),
-    };
-    Ok(RaftNode::start(options).await?)
+    }
 }
 
 /// The name and addresses of this master.

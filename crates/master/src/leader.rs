@@ -20,7 +20,6 @@ mod lease_expiry;
 mod metric_fetches;
 mod object_cache;
 mod object_index;
-mod own_threads;
 mod panics;
 mod queue_metrics;
 mod running_plans;
@@ -51,8 +50,11 @@ use crate::leader::object_cache::ObjectCache;
 use crate::leader::queue_metrics::QueueMetrics;
 use crate::leader::scheduler_metrics::SchedulerMetrics;
 use crate::master::{MasterContext, until_stopped};
+use crate::own_threads::{OwnThreads, run_on};
 use crate::pki::ClusterKeys;
 
+/// The controllers and the scheduler can work at the same time.
+pub(crate) const THREADS: usize = 2;
 /// The delay before the loops restart after a failure.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
 
@@ -104,11 +106,11 @@ pub(crate) struct LeaderTerm {
 }
 
 /// Runs the loops whenever this master leads, until the master stops.
-pub(crate) async fn run(shared: Arc<MasterContext>) {
+pub(crate) async fn run(shared: Arc<MasterContext>, threads: OwnThreads) {
     let (leadership, stop) = (shared.node.leadership(), shared.stop.clone());
     let (sender, revisions) = watch::channel(0);
     let context = Arc::new(LeaderContext::from_master(&shared, revisions));
-    let mut loops = pin!(own_threads::run(lead(context, leadership, stop)));
+    let mut loops = pin!(run_on(&threads.handle, lead(context, leadership, stop)));
     tokio::select! {
         () = &mut loops => {}
         () = wakeups::relay(&**shared.api.store(), sender) => loops.await,
@@ -225,6 +227,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
     loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
     loops.spawn(until_stopped(stop, event_expiry::run(term.clone())));
+    loops.spawn(until_stopped(stop, term.objects.clone().expire()));
     loops
 }
 

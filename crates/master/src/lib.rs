@@ -18,6 +18,7 @@ mod events;
 mod json_record;
 mod leader;
 mod master;
+mod own_threads;
 mod pki;
 mod ports;
 mod services;

@@ -22,6 +22,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -43,6 +44,7 @@ use crate::leader;
 use crate::master::key_upkeep::{SavedKeys, unless_disk_is_full};
 use crate::master::replica::{RunningReplica, start_replica};
 use crate::master::store_adapter::RaftStore;
+use crate::own_threads::OwnThreads;
 use crate::pki::{ClusterKeys, MasterPort, PkiFiles, PortTls, issue_front_proxy};
 use crate::ports::listen;
 use crate::ports::serve;
@@ -82,6 +84,8 @@ pub(crate) struct MasterContext {
     pub sessions: NodeSessions,
     /// When each node was last heard from.
     pub liveness: NodeLiveness,
+    /// The threads that hear the nodes.
+    pub node_threads: Handle,
     /// Stops all tasks.
     pub stop: CancellationToken,
 }
@@ -116,15 +120,27 @@ impl MasterContext {
 pub fn run(config: MasterConfig, shutdown: CancellationToken) -> BoxFuture<'static, Result<(), MasterError>> {
     // A future is compiled in the crate that polls it. The box keeps that work in this crate, which
     // has already instantiated the generic code that it needs.
-    Box::pin(run_master(config, shutdown))
+    Box::pin(async move {
+        let raft_threads = OwnThreads::start_preferred("xebec-raft")?;
+        let node_threads = OwnThreads::start_preferred("xebec-nodes")?;
+        let outcome = run_master(config, shutdown, &raft_threads.handle, &node_threads.handle).await;
+        node_threads.stop().await;
+        raft_threads.stop().await;
+        outcome
+    })
 }
 
-async fn run_master(config: MasterConfig, shutdown: CancellationToken) -> Result<(), MasterError> {
+async fn run_master(
+    config: MasterConfig,
+    shutdown: CancellationToken,
+    raft_threads: &Handle,
+    node_threads: &Handle,
+) -> Result<(), MasterError> {
     // Canceled after the leadership transfer, and whenever this function returns.
     let stop = CancellationToken::new();
     let _stopped = stop.clone().drop_guard();
     let started = tokio::select! {
-        started = Box::pin(start(config, stop.clone())) => started?,
+        started = Box::pin(start(config, stop.clone(), raft_threads, node_threads)) => started?,
         () = shutdown.cancelled() => return Ok(()),
     };
     let (shared, tasks) = started;
@@ -154,6 +170,8 @@ fn stop_error(node: &RaftNode, why: String) -> MasterError {
 async fn start(
     mut config: MasterConfig,
     stop: CancellationToken,
+    raft_threads: &Handle,
+    node_threads: &Handle,
 ) -> Result<(Arc<MasterContext>, JoinSet<()>), MasterError> {
     let access = access_setup::load_settings(&config).map_err(MasterError::Refused)?;
     // Bind both ports first, so that a port conflict leaves no half-created cluster behind.
@@ -168,7 +186,8 @@ async fn start(
         encryption_setup::prepare_folder(&config, membership, &encryption, &peers, &stop).await?;
     let mut tasks = JoinSet::new();
     let RunningReplica { node, keys, sealing_key, peer_port, is_saved, gate } =
-        start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks).await?;
+        start_replica(&config, &membership, encryption.cipher(), peers, &stop, &mut tasks, raft_threads)
+            .await?;
     if encryption.is_encrypted() {
         // A new folder is encrypted from its first byte. It gets no vote and no clients without the level.
         encryption_setup::require_feature_level(&node).await?;
@@ -196,6 +215,7 @@ async fn start(
         sealing_key,
         sessions: NodeSessions::default(),
         liveness: NodeLiveness::default(),
+        node_threads: node_threads.clone(),
         stop: stop.clone(),
         config: Arc::new(config),
     });
@@ -220,8 +240,8 @@ async fn start(
     tasks.spawn(until_stopped(&stop, address_publisher::warn_if_unrecorded(shared.clone())));
     tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
     tasks.spawn(until_stopped(&stop, webhook_failures::record(shared.api.clone())));
-    tasks.spawn(heartbeat_reports::run(shared.clone()));
-    tasks.spawn(leader::run(shared.clone()));
+    tasks.spawn_on(heartbeat_reports::run(shared.clone()), node_threads);
+    tasks.spawn(leader::run(shared.clone(), OwnThreads::start("xebec-leader", leader::THREADS)?));
     tracing::info!(name = shared.config.name, address = shared.config.client_address, "ready");
     Ok((shared, tasks))
 }

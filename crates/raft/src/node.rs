@@ -7,6 +7,7 @@ pub(crate) mod leadership;
 mod log_retention;
 pub(crate) mod membership;
 pub(crate) mod options;
+mod proposal_queue;
 pub(crate) mod raft_handle;
 mod read_barrier;
 pub(crate) mod removal;
@@ -103,6 +104,7 @@ impl RaftNode {
         let (sender, leadership) = watch::channel(Leadership::default());
         let handle = RaftHandle {
             raft,
+            proposals: Arc::default(),
             peers,
             own_member: Arc::new(options.member.clone()),
             log: observer,
@@ -121,6 +123,7 @@ impl RaftNode {
         };
         let tasks = vec![
             spawn(barrier_task.boxed()),
+            spawn(handle.proposals.clone().run(handle.raft.clone()).boxed()),
             spawn(handle.clone().complete_joint_changes().boxed()),
             spawn(log_retention::run(handle.clone()).boxed()),
             spawn(handle.clone().monitor_health().boxed()),
@@ -180,6 +183,9 @@ impl RaftNode {
     /// # Errors
     /// [`ProposeError::NoLeader`] if no quorum confirmed the read in time.
     pub async fn barrier(&self) -> Result<(), ProposeError> {
+        if self.handle.leads_alone() {
+            return Ok(());
+        }
         self.barrier.wait().await
     }
 

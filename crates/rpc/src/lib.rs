@@ -47,6 +47,7 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 pub const CLIENT_STREAMING: &[&str] = include!(concat!(env!("OUT_DIR"), "/client_streaming.rs"));
 
 pub mod bundle_verifier;
+pub mod codec;
 pub mod encoded_struct;
 pub mod error;
 pub mod handshake_failure;

@@ -1,7 +1,5 @@
 //! A pod as the scheduler sees it.
 
-use std::collections::BTreeMap;
-
 use xebec_api::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
 use xebec_model::node_affinity::NodeAffinity;
@@ -34,7 +32,8 @@ pub struct PodInfo {
     pub(crate) created: String,
     /// `spec.nodeName`, if the pod's manifest sets it.
     pub(crate) node_name: String,
-    pub(crate) labels: BTreeMap<String, String>,
+    /// Ordered by key. A map would take half a kilobyte more for each pod.
+    pub(crate) labels: Box<[(String, String)]>,
     pub(crate) affinity: NodeAffinity,
     /// Required pod affinity terms.
     pub(crate) required_affinity: Vec<PodAffinityTerm>,
@@ -107,6 +106,16 @@ impl PodInfo {
             nominated_node: status::NOMINATED_NODE_NAME.get(pod).to_owned(),
             is_placeholder: false,
         }
+    }
+
+    /// Drops what matters only for the choice of a node.
+    pub(crate) fn into_bound(self) -> Self {
+        Self { tolerations: Vec::new(), ..self }
+    }
+
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        let index = self.labels.binary_search_by(|(found, _)| found.as_str().cmp(key)).ok()?;
+        Some(&self.labels[index].1)
     }
 
     pub(crate) fn key(&self) -> NamespacedName {

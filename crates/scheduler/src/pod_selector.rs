@@ -43,8 +43,7 @@ impl PodSelector {
     }
 
     pub(crate) fn matches(&self, pod: &PodInfo) -> bool {
-        let tested = self.keys.iter().filter_map(|key| pod.labels.get_key_value(key));
-        self.selector.matches_labels(tested.map(|(key, value)| (key.as_str(), value.as_str())))
+        self.selector.matches_labels(self.keys.iter().filter_map(|key| Some((key.as_str(), pod.label(key)?))))
     }
 
     /// A label that every matching pod has.

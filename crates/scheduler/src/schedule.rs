@@ -138,7 +138,7 @@ fn summarize_failures(cache: &SchedulingCache, failures: &[FilterFailure]) -> St
 fn assume(pod: &Arc<PodInfo>, outcome: &SchedulingOutcome, cache: &mut SchedulingCache) {
     if let SchedulingOutcome::Bind { node } = outcome {
         cache.report_placed(pod);
-        return cache.place(node, pod.clone());
+        return cache.place(node, Arc::new(PodInfo::clone(pod).into_bound()));
     }
     // Devices count as free only once that is stored.
     let Some(node) = outcome.node() else { return };

@@ -37,6 +37,18 @@ pub fn find<'p>(json: &[u8], path: impl IntoIterator<Item = &'p str>) -> Option<
     })
 }
 
+/// A copy of an object without the member at a path. `None` if there is none.
+#[must_use]
+pub fn without_member(json: &[u8], path: &[&str]) -> Option<Vec<u8>> {
+    let value = find(json, path.iter().copied())?;
+    // The key has two quotes and a colon.
+    let (before, after) = (&json[..json.len() - value.len() - path.last()?.len() - 3], skip_value(value));
+    Some(match before.strip_suffix(b",") {
+        Some(before) => [before, after].concat(),
+        None => [before, after.strip_prefix(b",").unwrap_or(after)].concat(),
+    })
+}
+
 /// Splits `{"key":…` or `,"key":…` into the key and what follows the colon.
 #[must_use]
 pub fn split_key(json: &[u8]) -> Option<(&[u8], &[u8])> {

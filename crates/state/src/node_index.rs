@@ -43,6 +43,12 @@ fn node_name(pod: &[u8]) -> Option<&str> {
 }
 
 impl State {
+    /// The names of the nodes that pods are bound to, in order.
+    pub fn nodes_with_pods(&self) -> impl Iterator<Item = &str> {
+        let mut last = None;
+        self.by_node.0.iter().map(|[node, ..]| &**node).filter(move |node| last.replace(*node) != Some(node))
+    }
+
     /// The pods that are bound to a node, ordered by namespace and name. Begins after the pod `after`.
     pub fn pods_on<'a>(
         &'a self,

@@ -74,7 +74,7 @@ fn object(key: &Key, entry: &ObjectEntry, value: Option<Bytes>) -> wire::Object 
 pub struct StateBuilder(State);
 
 impl StateBuilder {
-    /// Adds an encoded object.
+    /// Adds an encoded object, or replaces its earlier version.
     ///
     /// # Errors
     /// If the record is invalid.
@@ -84,6 +84,12 @@ impl StateBuilder {
         let key = Key::new(&record.resource, &record.namespace, &record.name);
         self.0.restore(key, ObjectEntry { value, revision: record.revision });
         Ok(())
+    }
+
+    /// Removes an object, if it was added.
+    pub fn remove(&mut self, key: &Key) {
+        let old = self.0.remove_entry(key);
+        self.0.hash = self.0.hash.wrapping_sub(old.map_or(0, |old| fingerprint(key, &old)));
     }
 
     /// Returns the state at a revision. Watches from earlier revisions must list again.
@@ -111,7 +117,8 @@ impl State {
 
     pub(crate) fn restore(&mut self, key: Key, entry: ObjectEntry) {
         self.hash = self.hash.wrapping_add(fingerprint(&key, &entry));
-        self.insert_entry(&key, entry);
+        let old = self.insert_entry(&key, entry);
+        self.hash = self.hash.wrapping_sub(old.map_or(0, |old| fingerprint(&key, &old)));
     }
 
     fn with_verified_hash(self, expected: u64) -> Result<Self, SnapshotError> {

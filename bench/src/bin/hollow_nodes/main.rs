@@ -17,7 +17,7 @@ use xebec_runtime::fake::{Behavior, FakeRuntime};
 
 const USAGE: &str = "usage: hollow_nodes hollow|simulated IMAGE CONFIG...";
 /// With more, they would time out behind each other.
-const CONCURRENT_JOINS: usize = 4;
+const CONCURRENT_JOINS: usize = 24;
 
 /// The allocator of real agents.
 #[global_allocator]

@@ -1,11 +1,11 @@
-//! Lists and watches what an agent does, apart from its pods, and throws the objects away without decoding them.
+//! Lists and watches what an agent does, apart from its pods and its Node, and throws the objects away without decoding them.
 
 use std::time::Duration;
 
 use tonic::Status;
 use xebec_client::{CacheSelection, Client, Reason};
 use xebec_model::storage::LOCAL_PATH_NODE;
-use xebec_model::{csi_driver, node, persistent_volume};
+use xebec_model::{csi_driver, persistent_volume};
 use xebec_rpc::error::from_status;
 use xebec_rpc::v1::resources_client::ResourcesClient;
 use xebec_rpc::v1::{Encoding, ListRequest, Target, WatchRequest};
@@ -16,10 +16,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns after the first lists, as an agent turns ready only then.
 pub(crate) async fn start(client: &Client, node_name: &str) {
-    let (own_name, own_label) =
-        (format!("metadata.name={node_name}"), format!("{LOCAL_PATH_NODE}={node_name}"));
+    let own_label = format!("{LOCAL_PATH_NODE}={node_name}");
     let own = [
-        CacheSelection { field_selector: own_name, ..CacheSelection::all(node::KIND) },
         CacheSelection { label_selector: own_label, ..CacheSelection::all(persistent_volume::KIND) },
         CacheSelection::all(csi_driver::KIND),
     ];

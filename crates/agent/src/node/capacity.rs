@@ -36,7 +36,7 @@ impl NodeResources {
         let always = [
             ("cpu", Quantity::from_millis(signed(self.cpu_millis)).to_string()),
             ("memory", kibibytes(self.memory_bytes)),
-            ("pods", MAX_PODS.to_string()),
+            (POD_COUNT_RESOURCE, MAX_PODS.to_string()),
         ];
         let disk = self.disk_bytes.map(|bytes| ("ephemeral-storage", kibibytes(bytes)));
         always.into_iter().chain(disk).collect()

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
-use xebec_client::{Client, Patch, Reason};
+use xebec_client::{Cache, Client, Patch, Reason};
 use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
@@ -24,7 +25,7 @@ use super::{RUNTIME_HANDLER, boot_id};
 use crate::clock::Clock;
 
 /// How often the status is checked without a change.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The pause between two attempts while no master accepts the status.
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -41,6 +42,7 @@ pub(crate) struct NodeReporter {
     pub(crate) clock: Clock,
     pub(crate) resources: CapacityReader,
     pub(crate) health: NodeHealth,
+    pub(crate) check_interval: Duration,
 }
 
 /// What the node's conditions follow.
@@ -50,11 +52,12 @@ pub(crate) struct NodeHealth {
     pub(crate) pressure: watch::Receiver<NodePressure>,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) lists: RequiredLists,
+    pub(crate) own_node: Arc<Cache>,
 }
 
 impl NodeReporter {
     /// Registers the node and updates its status. Never returns.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(self) {
         for (key, value) in split_labels(&self.configured_labels).1 {
             let (node, command) = (&self.name, format!("xctl label node {} {key}={value}", self.name));
             tracing::warn!(
@@ -63,21 +66,42 @@ impl NodeReporter {
                 "a node may not set this configured label on itself; an administrator can run `{command}`"
             );
         }
+        let (mut pressure, mut drain_orders) =
+            (self.health.pressure.clone(), self.health.drain_orders.clone());
         loop {
-            self.health.pressure.mark_unchanged();
-            self.health.drain_orders.mark_unchanged();
-            let wait = match self.report().await {
-                Ok(()) => CHECK_INTERVAL,
-                Err(error) => {
-                    tracing::warn!(%error, "failed to update node status");
-                    RETRY_INTERVAL
+            pressure.mark_unchanged();
+            drain_orders.mark_unchanged();
+            let reported = self
+                .report()
+                .await
+                .inspect_err(|error| tracing::warn!(%error, "failed to update node status"));
+            let due = async {
+                if reported.is_ok() {
+                    self.wait_until_outdated().await
+                } else {
+                    tokio::time::sleep(RETRY_INTERVAL).await
                 }
             };
             tokio::select! {
-                () = tokio::time::sleep(wait) => {}
+                () = due => {}
                 // Pressure is reported at once: the scheduler may be about to send more pods.
-                Ok(()) = self.health.pressure.changed() => {}
-                Ok(()) = self.health.drain_orders.changed() => {}
+                Ok(()) = pressure.changed() => {}
+                Ok(()) = drain_orders.changed() => {}
+            }
+        }
+    }
+
+    /// Compares the watched Node from time to time, so that an idle node makes no request.
+    async fn wait_until_outdated(&self) {
+        let is_up_to_date = |stored: Arc<Object>| {
+            outdated_labels(&stored, self.labels()).is_empty()
+                && is_current(object::metadata::ANNOTATIONS.untyped().get(&stored), &self.annotations())
+                && is_current(node::STATUS.get(&stored).json(), &self.status(&stored, self.clock.now()))
+        };
+        loop {
+            tokio::time::sleep(self.check_interval).await;
+            if !self.health.own_node.get("", &self.name).is_some_and(is_up_to_date) {
+                return;
             }
         }
     }

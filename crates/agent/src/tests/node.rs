@@ -32,7 +32,15 @@ async fn labels_follow_the_configuration_and_others_stay() {
     let _ = cluster.api.take_calls();
     cluster.advance_seconds(60).await;
     let calls = cluster.api.take_calls();
-    assert!(!calls.iter().any(|call| call.starts_with("patch nodes /n1")), "{calls:?}");
+    assert!(
+        !calls.iter().any(|call| call.contains("nodes /n1")),
+        "an idle node neither reads nor writes: {calls:?}"
+    );
+    let mut changed = node(&cluster);
+    changed.set(&["metadata", "labels", "tier"], "back");
+    cluster.put(changed.into_value());
+    cluster.advance_seconds(11).await;
+    cluster.until("the corrected label", |cluster| node_labels(cluster) == expected).await;
     cluster.stop().await;
     reporter.await.expect("it ends with the agent");
 }

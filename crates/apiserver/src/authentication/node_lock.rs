@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use xebec_state::{Key, ObjectEntry, State};
 
-const RESOURCE: &str = "xebec/node-locks";
+pub(super) const RESOURCE: &str = "xebec/node-locks";
 
 /// The lock on one node's name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

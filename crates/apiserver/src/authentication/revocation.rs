@@ -12,7 +12,8 @@ use xebec_api::error::ApiError;
 use xebec_model::object::metadata::{DELETION_TIMESTAMP, UID};
 use xebec_state::{Key, State, json_scan};
 
-use super::node_lock::NodeLock;
+use super::certificate_revocation::{REPLACED_CAS, REVOCATIONS};
+use super::node_lock::{self, NodeLock};
 use super::{
     NODE_NAME, POD_NAME, POD_UID, SECRET_NAME, SECRET_UID, account_name, certificate_revocation, extra_key,
     node_key, unauthorized,
@@ -24,6 +25,8 @@ use crate::{Authentication, RequestContext, User};
 const DELETION_LEEWAY: SignedDuration = SignedDuration::from_secs(60);
 /// The interval between two checks of an open stream's credentials.
 pub(crate) const REVOCATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// All that can end the credentials of anybody but a ServiceAccount.
+const CERTIFICATE_RECORDS: [&str; 4] = ["nodes", node_lock::RESOURCE, REPLACED_CAS, REVOCATIONS];
 
 /// Refuses a user whose token or certificate is revoked.
 pub(crate) fn check(user: &User, state: &State, now: Timestamp) -> Result<(), ApiError> {
@@ -59,26 +62,42 @@ pub(crate) fn check(user: &User, state: &State, now: Timestamp) -> Result<(), Ap
 
 /// The credentials on which an open stream depends.
 pub(crate) struct StreamCredentials {
-    /// Its user, and whoever impersonates them.
-    users: Vec<User>,
+    pub(crate) user: User,
+    impersonator: Option<Box<User>>,
     /// The certificate of the sender.
-    certificate: Option<(Arc<[u8]>, User)>,
+    certificate: Option<Arc<[u8]>>,
+    /// The last change of [`CERTIFICATE_RECORDS`] that they have passed.
+    valid_at: Option<u64>,
 }
 
 impl StreamCredentials {
     pub(crate) fn new(ctx: &RequestContext) -> Self {
-        let users = std::iter::once(&ctx.user).chain(ctx.impersonator.as_deref());
-        let is_revocable = |user: &&User| user.node().is_some() || account_name(&user.name).is_some();
-        let sender = ctx.impersonator.as_deref().unwrap_or(&ctx.user);
-        let certificate = ctx.certificate.clone().map(|der| (der, sender.clone()));
-        Self { users: users.filter(is_revocable).cloned().collect(), certificate }
+        let impersonator = ctx.impersonator.as_deref().cloned().map(Box::new);
+        Self { user: ctx.user.clone(), impersonator, certificate: ctx.certificate.clone(), valid_at: None }
     }
 
-    pub(crate) fn check(&self, state: &State, now: Timestamp) -> Result<(), ApiError> {
-        self.certificate
-            .iter()
-            .try_for_each(|(der, user)| certificate_revocation::check(der, user, state))?;
-        self.users.iter().try_for_each(|user| check(user, state, now))
+    fn users(&self) -> impl Iterator<Item = &User> {
+        std::iter::once(&self.user).chain(self.impersonator.as_deref())
+    }
+
+    fn has_account(&self) -> bool {
+        self.users().any(|user| account_name(&user.name).is_some())
+    }
+
+    fn is_revocable(&self) -> bool {
+        self.certificate.is_some() || self.has_account() || self.users().any(|user| user.node().is_some())
+    }
+
+    pub(crate) fn check(&mut self, state: &State, now: Timestamp) -> Result<(), ApiError> {
+        let changed_at = CERTIFICATE_RECORDS.into_iter().map(|resource| state.changed_at(resource)).max();
+        if self.valid_at == changed_at && !self.has_account() {
+            return Ok(());
+        }
+        let sender = self.impersonator.as_deref().unwrap_or(&self.user);
+        self.certificate.iter().try_for_each(|der| certificate_revocation::check(der, sender, state))?;
+        self.users().try_for_each(|user| check(user, state, now))?;
+        self.valid_at = changed_at;
+        Ok(())
     }
 }
 
@@ -86,8 +105,8 @@ impl Authentication<'_> {
     /// Completes with the refusal once the credentials of a request are revoked, by this master's own state.
     #[must_use]
     pub fn credentials_revoked(&self, ctx: &RequestContext) -> BoxFuture<'static, ApiError> {
-        let credentials = StreamCredentials::new(ctx);
-        if credentials.users.is_empty() && credentials.certificate.is_none() {
+        let mut credentials = StreamCredentials::new(ctx);
+        if !credentials.is_revocable() {
             return Box::pin(std::future::pending());
         }
         // A stream must not keep the store of a stopped master open.

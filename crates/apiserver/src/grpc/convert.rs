@@ -1,5 +1,6 @@
 //! Converts between the messages of `xebec.v1.Resources` and the types of this crate.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use xebec_state::ObjectEntry;
 
 use crate::pipeline::ReceivedBody;
 use crate::pipeline::received_body::{LARGE_BYTES, MAX_BODY_BYTES, max_body_bytes};
-use crate::selection::projection::Projection;
+use crate::selection::projection::FieldProjection;
 use crate::store::stored_json;
 use crate::watch_hub::shared_results::SharedResults;
 use crate::{
@@ -141,7 +142,7 @@ pub(super) fn page(
     row: &Resource,
     form: &ObjectForm,
 ) -> Result<v1::ListResponse, ApiError> {
-    let item = |entry| form.encode(form.to_json(entry));
+    let item = |entry| form.encode(form.list_item(entry));
     let bytes = page.bytes();
     if bytes > MAX_WHOLE_LIST_BYTES && page.items.len() > 1 {
         let message = format!(
@@ -162,11 +163,35 @@ pub(super) fn page(
 
 /// How a list or a watch sends its objects.
 pub(super) struct ObjectForm {
-    pub(super) projection: Projection,
-    pub(super) encoding: v1::Encoding,
+    projection: FieldProjection,
+    encoding: v1::Encoding,
+    shared: SharedResults,
 }
 
 impl ObjectForm {
+    pub(super) fn new(
+        server: &ApiServer,
+        target: &Target,
+        fields: &[String],
+        encoding: v1::Encoding,
+    ) -> Result<Self, ApiError> {
+        let projection = FieldProjection::parse(fields)?;
+        let shared =
+            server.watch_hub().results.join(&target.row, &format!("gRPC {:?}", BTreeSet::from_iter(fields)));
+        Ok(Self { projection, encoding, shared })
+    }
+
+    fn list_item(&self, entry: &ObjectEntry) -> Bytes {
+        if self.projection.keeps_all() {
+            return self.to_json(entry);
+        }
+        self.shared.object(entry.revision).unwrap_or_else(|| {
+            let json = self.to_json(entry);
+            self.shared.offer_object(entry.revision, &json);
+            json
+        })
+    }
+
     fn to_json(&self, ObjectEntry { value, revision }: &ObjectEntry) -> Bytes {
         stored_json::to_bytes(&ObjectEntry { value: self.projection.apply(value), revision: *revision })
     }
@@ -181,13 +206,9 @@ impl ObjectForm {
 }
 
 /// `None` for a change that the projection hides.
-pub(super) fn event(
-    event: &StoredEvent,
-    form: &ObjectForm,
-    shared: &SharedResults,
-) -> Result<Option<v1::WatchEvent>, ApiError> {
+pub(super) fn event(event: &StoredEvent, form: &ObjectForm) -> Result<Option<v1::WatchEvent>, ApiError> {
     let StoredEvent { kind, entry, previous } = event;
-    let Ok(json) = shared.event(event, || {
+    let Ok(json) = form.shared.event(event, || {
         // A bookmark has an annotation of its own.
         let json =
             if *kind == WatchKind::Bookmark { stored_json::to_bytes(entry) } else { form.to_json(entry) };

@@ -14,7 +14,6 @@ use xebec_rpc::v1::resources_server::Resources;
 use super::convert::ObjectForm;
 use super::identity::authenticate;
 use super::{convert, resource_info};
-use crate::selection::projection::Projection;
 use crate::{AccessRequest, ApiServer, RequestContext};
 
 type GrpcResult<T> = Result<Response<T>, Status>;
@@ -62,8 +61,7 @@ impl Resources for ResourcesService {
         let call = async {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
-            let form =
-                ObjectForm { projection: Projection::parse(&request.fields)?, encoding: request.encoding() };
+            let form = ObjectForm::new(&self.server, &target, &request.fields, request.encoding())?;
             let page = self.server.list_stored(&ctx, &target, &convert::list_options(&request)).await?;
             convert::page(page, &target.row, &form)
         };
@@ -74,13 +72,10 @@ impl Resources for ResourcesService {
         let call = async {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
-            let form =
-                ObjectForm { projection: Projection::parse(&request.fields)?, encoding: request.encoding() };
+            let form = ObjectForm::new(&self.server, &target, &request.fields, request.encoding())?;
             let batches = self.server.watch_stored(&ctx, &target, &convert::watch_options(&request)).await?;
-            let shared =
-                self.server.watch_hub().results.join(&target.row, &format!("gRPC {:?}", request.fields));
             let events = batches.map_ok(|batch| stream::iter(batch).map(Ok::<_, ApiError>)).try_flatten();
-            let events = events.try_filter_map(move |event| ready(convert::event(&event, &form, &shared)));
+            let events = events.try_filter_map(move |event| ready(convert::event(&event, &form)));
             Ok(events.map_err(|error| to_status(&error)).boxed())
         };
         to_grpc_result(call.await)

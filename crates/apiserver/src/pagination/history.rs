@@ -1,40 +1,104 @@
 //! Recent states, kept so that all pages of a list show the same revision.
 //!
-//! A state is a root pointer and costs only what changed since. The history is limited in number
-//! and age. For an older revision, or one from another master, the list undoes events instead.
+//! A state costs what has changed since, which is much after a deletion. So it goes soon after its last page, and
+//! the history is limited in number and age. Without the state, a list undoes events instead.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use jiff::Timestamp;
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 use xebec_state::State;
 
 use super::continue_token::LIFETIME;
 
 /// The maximum number of revisions that are kept.
 const MAX_REVISIONS: usize = 64;
+/// How often states expire. It is also the time in which a client can ask for its last page again.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The states that a `continue` token can refer to, oldest first.
-#[derive(Default)]
+struct KeptState {
+    /// A state that was made by undoing events is right only for this resource.
+    resource: String,
+    state: Arc<State>,
+    read_at: Instant,
+    /// The lists that have not read their last page.
+    open_lists: usize,
+}
+
+impl KeptState {
+    fn shows(&self, resource: &str, revision: u64) -> bool {
+        self.resource == resource && self.state.revision() == revision
+    }
+}
+
+/// The states that a `continue` token can refer to, the last one read at the end.
 pub(crate) struct RevisionHistory {
-    states: Mutex<VecDeque<(Timestamp, Arc<State>)>>,
+    states: Arc<Mutex<VecDeque<KeptState>>>,
+    _expiry: AbortOnDropHandle<()>,
 }
 
 impl RevisionHistory {
-    /// Keeps a state for the next pages of a list.
-    pub(crate) fn keep(&self, now: Timestamp, state: &Arc<State>) {
-        let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
-        states.retain(|(at, kept)| now.duration_since(*at) < LIFETIME && kept.revision() != state.revision());
+    pub(crate) fn start() -> Self {
+        let states = Arc::default();
+        Self { _expiry: AbortOnDropHandle::new(tokio::spawn(expire(Arc::clone(&states)))), states }
+    }
+
+    /// Keeps the state from which a page was read, unless that is the whole list.
+    pub(crate) fn record_page(&self, resource: &str, state: Arc<State>, is_first: bool, is_last: bool) {
+        if is_first && is_last {
+            return;
+        }
+        let mut states = lock(&self.states);
+        let position = states.iter().position(|kept| kept.shows(resource, state.revision()));
+        let known = position.and_then(|position| states.remove(position)).map_or(0, |kept| kept.open_lists);
+        // A list may have begun on another master.
+        let open_lists = (known + usize::from(is_first)).max(1) - usize::from(is_last);
         if states.len() == MAX_REVISIONS {
             states.pop_front();
         }
-        states.push_back((now, state.clone()));
+        states.push_back(KeptState {
+            resource: resource.to_owned(),
+            state,
+            read_at: Instant::now(),
+            open_lists,
+        });
     }
 
     /// The state at a revision, if it is still kept.
-    pub(crate) fn at(&self, now: Timestamp, revision: u64) -> Option<Arc<State>> {
-        let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
-        states.retain(|(at, _)| now.duration_since(*at) < LIFETIME);
-        states.iter().find(|(_, state)| state.revision() == revision).map(|(_, state)| state.clone())
+    pub(crate) fn at(&self, resource: &str, revision: u64) -> Option<Arc<State>> {
+        lock(&self.states).iter().find(|kept| kept.shows(resource, revision)).map(|kept| kept.state.clone())
+    }
+}
+
+async fn expire(states: Arc<Mutex<VecDeque<KeptState>>>) {
+    let lifetime =
+        |kept: &KeptState| if kept.open_lists > 0 { LIFETIME.unsigned_abs() } else { EXPIRY_INTERVAL };
+    loop {
+        tokio::time::sleep(EXPIRY_INTERVAL).await;
+        lock(&states).retain(|kept| kept.read_at.elapsed() < lifetime(kept));
+    }
+}
+
+fn lock(states: &Mutex<VecDeque<KeptState>>) -> MutexGuard<'_, VecDeque<KeptState>> {
+    states.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn state_goes_after_the_last_page_of_its_last_list() {
+        for (finished_lists, kept_seconds) in [(2, 10), (1, 300)] {
+            let (history, state) = (RevisionHistory::start(), Arc::new(State::default()));
+            (0..2).for_each(|_| history.record_page("pods", state.clone(), true, false));
+            (0..finished_lists).for_each(|_| history.record_page("pods", state.clone(), false, true));
+            tokio::time::sleep(Duration::from_secs(kept_seconds - 1)).await;
+            assert!(history.at("pods", 0).is_some() && history.at("nodes", 0).is_none());
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            assert_eq!(Arc::strong_count(&state), 1);
+        }
     }
 }

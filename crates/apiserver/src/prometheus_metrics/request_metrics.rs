@@ -89,6 +89,9 @@ impl RequestMetrics {
     }
 
     fn bounded(&self, labels: RequestLabels) -> RequestLabels {
+        if self.durations.get(&labels).is_some() {
+            return labels;
+        }
         let mut known = self.label_sets.lock().unwrap_or_else(PoisonError::into_inner);
         if known.contains(&labels) || (known.len() < MAX_LABEL_SETS && known.insert(labels.clone())) {
             return labels;

@@ -103,7 +103,8 @@ pub(crate) async fn convert_entries(
         return Ok(());
     }
     let stored = entries.iter().map(|entry| codec::decode(entry)).collect::<Result<_, _>>()?;
-    let converted = kinds.convert(row, stored).await?;
+    // Every open watch would hold the room for a webhook's call.
+    let converted = Box::pin(kinds.convert(row, stored)).await?;
     for (entry, object) in entries.iter_mut().zip(converted) {
         entry.value = codec::encode(&object);
     }

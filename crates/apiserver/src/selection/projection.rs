@@ -14,9 +14,9 @@ const MAX_PATH_BYTES: usize = 1024;
 
 /// The members of a JSON object to keep. Without any, the whole value is kept.
 #[derive(Debug, Default)]
-pub(crate) struct Projection(BTreeMap<Vec<u8>, Projection>);
+pub(crate) struct FieldProjection(BTreeMap<Vec<u8>, FieldProjection>);
 
-impl Projection {
+impl FieldProjection {
     /// Keeps what identifies an object, and the fields at paths such as `spec.ports`. Without paths, keeps all.
     pub(crate) fn parse(paths: &[String]) -> Result<Self, ApiError> {
         let (mut projection, bytes) = (Self::default(), paths.iter().map(String::len).sum::<usize>());
@@ -92,7 +92,7 @@ mod tests {
     fn project(paths: &[&str]) -> String {
         let json = r#"{"kind":"A","metadata":{"labels":{},"name":"a"},"spec":{"a":{"b":1,"c":"}"},"d":[{"e":2}]},"z":{}}"#;
         let paths: Vec<String> = paths.iter().copied().map(str::to_owned).collect();
-        match Projection::parse(&paths) {
+        match FieldProjection::parse(&paths) {
             Ok(projection) => {
                 format!("{}\n", projection.apply(&json.into()).escape_ascii()).replace("\\\"", "")
             }

@@ -71,7 +71,7 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::{Value, json};
     use xebec_api::object::Object;
-    use xebec_state::json_scan::{labels, plain_text};
+    use xebec_state::json_scan::{labels, plain_text, without_member};
 
     use super::*;
     use crate::store::codec;
@@ -96,6 +96,15 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn removing_a_member_agrees_with_the_tree(
+            members in btree_map("[a-c]", btree_map("[a-c]", value(), 0..4), 0..4),
+        ) {
+            let mut object = Object::from_typed(&members);
+            let found = without_member(&object.to_json(), &["b", "b"]);
+            prop_assert_eq!(found, object.remove(&["b", "b"]).map(|_| object.to_json()));
+        }
+
         #[test]
         fn scanning_agrees_with_the_tree(
             fields in btree_map(KEY, value(), 0..5),

@@ -186,6 +186,9 @@ async fn fields_limit_the_objects_and_their_changes() {
     let (all, fields) = (target("configmaps", ""), vec!["data.wanted".to_owned()]);
     let watch =
         v1::WatchRequest { target: all.clone(), fields: fields.clone(), ..v1::WatchRequest::default() };
+    // While it is open, lists share what they have cut down.
+    let _other = service.watch(admin_request(watch.clone())).await.expect("a watch");
+    let list = v1::ListRequest { target: all, fields, ..v1::ListRequest::default() };
     let events = service.watch(admin_request(watch)).await.expect("a watch").into_inner();
     for (wanted, other) in [("1", "1"), ("1", "2"), ("2", "2")] {
         let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"},
@@ -197,13 +200,13 @@ async fn fields_limit_the_objects_and_their_changes() {
             ..v1::ApplyRequest::default()
         };
         service.apply(admin_request(apply)).await.expect("applied");
+        service.list(admin_request(list.clone())).await.expect("a list");
     }
     let events = events.take(2).map(|event| decode(event.expect("an event").object).expect("an object"));
     let events: Vec<Object> = events.collect().await;
     let data: Vec<_> = events.iter().map(|event| event.get(&["data"]).cloned()).collect();
     assert_eq!(data, ["1", "2"].map(|wanted| Some(json!({"wanted": wanted}))));
 
-    let list = v1::ListRequest { target: all, fields, ..v1::ListRequest::default() };
     let mut items = service.list(admin_request(list)).await.expect("a list").into_inner().items;
     assert_eq!(decode(items.pop()).expect("an object"), events[1]);
     let metadata = events[1].get(&["metadata"]).and_then(|it| it.as_object()).expect("metadata");

@@ -60,6 +60,24 @@ async fn selectors_do_not_shorten_pages() {
     assert_eq!(error.reason, Reason::BadRequest);
 }
 
+#[tokio::test]
+async fn earlier_state_of_one_kind_does_not_serve_another() {
+    let api = api().await;
+    let account = |name| xebec_api::object::Object::from_typed(&json!({"metadata": {"name": name}}));
+    for name in ["a", "b"] {
+        api.create("configmaps", config_map(name, "1")).await;
+    }
+    let resource_version = api.0.state().revision().to_string();
+    api.create("serviceaccounts", account("later")).await;
+    let then = ListOptions { resource_version, exact: true, ..ListOptions::default() };
+    api.0
+        .list(&admin(), &target("configmaps", ""), &ListOptions { limit: 1, ..then.clone() })
+        .await
+        .expect("a page");
+    let accounts = api.0.list(&admin(), &target("serviceaccounts", ""), &then).await.expect("a page");
+    assert!(accounts.items.iter().all(|account| account.name() != "later"));
+}
+
 fn same_clock(fixture: &FakeApiServer) -> ApiServerSettings {
     ApiServerSettings { clock: fixture.clock.clone(), ..ApiServerSettings::default() }
 }

@@ -68,9 +68,12 @@ impl ApiServer {
             let filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
             let (state, after) = self.start_position(target, options).await?;
             let page = self.read_page(&state, &filter, after.as_ref(), PageLimit::new(options.limit)).await?;
-            if !page.continue_token.is_empty() {
-                self.history().keep(self.settings().clock.now(), &state);
-            }
+            self.history().record_page(
+                &filter.resource,
+                state,
+                after.is_none(),
+                page.continue_token.is_empty(),
+            );
             Ok(page)
         };
         self.run(ctx, Verb::List, target, selectors, handler).await
@@ -165,10 +168,11 @@ impl ApiServer {
         if state.revision() == revision {
             return Ok(Some(state));
         }
-        if let Some(kept) = self.history().at(self.settings().clock.now(), revision) {
+        let resource = target.stored().row.storage_name();
+        if let Some(kept) = self.history().at(&resource, revision) {
             return Ok(Some(kept));
         }
-        Ok(self.watch_hub().state_at(state, &target.stored().row.storage_name(), revision).map(Arc::new))
+        Ok(self.watch_hub().state_at(state, &resource, revision).map(Arc::new))
     }
 
     /// The state for a `resourceVersion`: `""` is linearizable, `"0"` is this master's own state, any

@@ -12,12 +12,11 @@ use xebec_kinds::resource_table;
 use xebec_model::field::Field;
 use xebec_model::token_request::spec::{self, bound_object_ref};
 use xebec_model::{object, pod};
-use xebec_state::State;
+use xebec_state::{State, json_scan};
 
 use super::read;
 use crate::authentication::account_user_name;
 use crate::authentication::service_account::{self, ObjectClaim, TokenClaims, TokenKeys, TokenObjects};
-use crate::store::lookup;
 use crate::{ApiServer, RequestContext, Target};
 
 /// The minimum lifetime in seconds, as in Kubernetes.
@@ -90,8 +89,10 @@ impl ApiServer {
 /// The node of a pod. The uid is empty if there is no such Node.
 fn node_claim(state: &State, pod: &Object) -> Option<ObjectClaim> {
     let name = pod::node_name(pod)?;
-    let uid = lookup::find(state, "nodes", "", name).map(|node| node.uid().to_owned());
-    Some(ObjectClaim { name: name.to_owned(), uid: uid.unwrap_or_default() })
+    let uid = state.find("nodes", ("", name)).and_then(|(.., node)| {
+        json_scan::plain_text(&node.value, object::metadata::UID.path().iter().copied())
+    });
+    Some(ObjectClaim { name: name.to_owned(), uid: uid.unwrap_or_default().to_owned() })
 }
 
 fn invalid<T>(target: &Target, field: Field<Object, T>, detail: String) -> ApiError {

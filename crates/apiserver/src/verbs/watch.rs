@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 
 use self::permission::WatchPermission;
-use self::watcher::{Watcher, next_confirmation};
+use self::watcher::{Watcher, first_confirmation, next_confirmation};
 use super::list::parse_revision;
 use super::method_not_allowed;
 use crate::pipeline::Selectors;
@@ -81,6 +81,7 @@ impl ApiServer {
         let subscription = self.watch_hub().subscribe(state.clone(), filter.clone(), after);
         let now = Instant::now();
         let end = now + options.timeout.unwrap_or_else(|| self.default_watch_duration()).min(MAX_DURATION);
+        let first_confirmation = first_confirmation(self.started_at(), &ctx.user);
         Ok(Watcher {
             server: self.clone(),
             filter,
@@ -91,7 +92,8 @@ impl ApiServer {
             bookmarks: options.bookmarks,
             is_bookmark_due: false,
             end,
-            timer: Box::pin(tokio::time::sleep_until(next_confirmation(self.started_at(), now).min(end))),
+            first_confirmation,
+            timer: Box::pin(tokio::time::sleep_until(next_confirmation(first_confirmation, now).min(end))),
         })
     }
 

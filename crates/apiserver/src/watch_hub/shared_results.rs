@@ -1,18 +1,22 @@
 //! Lets the watchers of one kind and form share their work: the first one converts or encodes an event,
-//! and the others take its bytes. Only the newest results are kept, and none for a single watcher.
+//! and the others take its bytes. Lists in that form use them too, so the thousandth node that joins cuts
+//! no Service down again. Only the results that were used last are kept, and none for a single watcher.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use bytes::Bytes;
+use lru::LruCache;
 use xebec_kinds::resource::Resource;
 
 use crate::{StoredEvent, WatchKind};
 
-/// The size of the results of one kind and form, apart from the newest.
-const MAX_BYTES: usize = 256 << 10;
+/// The size of the results of one kind and form, apart from the newest. It grows with the watchers that share them.
+const BYTES_PER_WATCHER: usize = 16 << 10;
+const MIN_BYTES: usize = 256 << 10;
+const MAX_BYTES: usize = 16 << 20;
 /// What a result takes beside its bytes. It may have none.
-const RESULT_OVERHEAD_BYTES: usize = 64;
+const RESULT_OVERHEAD_BYTES: usize = 128;
 
 /// The results that open watches use, by the address of their row and the name of their form. A changed
 /// definition of a kind is another row.
@@ -25,7 +29,8 @@ impl ResultRegistry {
         let mut caches = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (Arc::as_ptr(row).addr(), form.to_owned());
         SharedResults(caches.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| {
-            let cache = Arc::new(FormCache { _row: row.clone(), results: Mutex::default() });
+            let results = Mutex::new(RecentResults { by_revision: LruCache::unbounded(), bytes: 0 });
+            let cache = Arc::new(FormCache { _row: row.clone(), results });
             caches.retain(|_, cache| cache.strong_count() > 0);
             caches.insert(key, Arc::downgrade(&cache));
             cache
@@ -43,21 +48,21 @@ struct FormCache {
 /// by itself has no type.
 type ResultKey = (u64, Option<WatchKind>);
 
-#[derive(Default)]
 struct RecentResults {
-    by_revision: BTreeMap<ResultKey, Bytes>,
+    by_revision: LruCache<ResultKey, Bytes>,
     bytes: usize,
 }
 
 impl RecentResults {
-    fn insert(&mut self, key: ResultKey, result: Bytes) {
-        while self.bytes + self.by_revision.len() * RESULT_OVERHEAD_BYTES > MAX_BYTES
-            && let Some((_, oldest)) = self.by_revision.pop_first()
+    fn insert(&mut self, key: ResultKey, result: Bytes, watchers: usize) {
+        let limit = (watchers * BYTES_PER_WATCHER).clamp(MIN_BYTES, MAX_BYTES);
+        while self.bytes + self.by_revision.len() * RESULT_OVERHEAD_BYTES > limit
+            && let Some((_, oldest)) = self.by_revision.pop_lru()
         {
             self.bytes -= oldest.len();
         }
         self.bytes += result.len();
-        self.bytes -= self.by_revision.insert(key, result).map_or(0, |replaced| replaced.len());
+        self.bytes -= self.by_revision.put(key, result).map_or(0, |replaced| replaced.len());
     }
 }
 
@@ -79,7 +84,7 @@ impl SharedResults {
         if let Some(result) = results.by_revision.get(&key) {
             return Ok(result.clone());
         }
-        encode().inspect(|result| results.insert(key, result.clone()))
+        encode().inspect(|result| results.insert(key, result.clone(), self.watchers()))
     }
 
     /// The object that was written at a revision, if a watcher has offered it.
@@ -90,12 +95,16 @@ impl SharedResults {
     /// Offers an object to the other watchers.
     pub(crate) fn offer_object(&self, written_at: u64, value: &Bytes) {
         if self.has_other_watchers() {
-            self.lock().insert((written_at, None), value.clone());
+            self.lock().insert((written_at, None), value.clone(), self.watchers());
         }
     }
 
     fn has_other_watchers(&self) -> bool {
-        Arc::strong_count(&self.0) > 1
+        self.watchers() > 1
+    }
+
+    fn watchers(&self) -> usize {
+        Arc::strong_count(&self.0)
     }
 
     fn lock(&self) -> MutexGuard<'_, RecentResults> {
@@ -115,7 +124,7 @@ mod tests {
         let mut has_encoded = false;
         let encode = || {
             has_encoded = true;
-            Ok::<Bytes, ()>(vec![0; MAX_BYTES / 4].into())
+            Ok::<Bytes, ()>(vec![0; MIN_BYTES / 4].into())
         };
         results.event(&event, encode).expect("encoded");
         has_encoded

@@ -11,6 +11,7 @@ use xebec_model::pod::spec::NODE_NAME;
 use xebec_state::{Event, EventKind, json_scan};
 
 use super::unread_events::UnreadEvents;
+use super::wakeups::PendingWakeups;
 use crate::selection::object_filter::ObjectFilter;
 
 pub(super) type SubscriberId = usize;
@@ -38,7 +39,7 @@ pub(super) struct Subscribers {
     /// needless comparison.
     index: BTreeSet<(u64, SubscriberId)>,
     hasher: RandomState,
-    wakeups: Vec<Arc<Notify>>,
+    pub(super) wakeups: PendingWakeups,
 }
 
 impl Subscribers {
@@ -78,7 +79,7 @@ impl Subscribers {
                     continue;
                 }
                 if unread.position().is_none() {
-                    self.wakeups.push(wakeup.clone());
+                    self.wakeups.add(hash, wakeup.clone());
                 }
                 if is_narrow { unread.add(event.revision) } else { unread.add_all_after(event.revision - 1) }
             }
@@ -87,17 +88,16 @@ impl Subscribers {
 
     /// Makes the watchers with a matching filter read all events after a revision.
     pub(super) fn wake_matching(&mut self, after: u64, matches: impl Fn(&ObjectFilter) -> bool) {
-        for (_, subscriber) in self.all.iter_mut().filter(|(_, subscriber)| matches(&subscriber.filter)) {
+        for (scope, id) in &self.index {
+            let subscriber = &mut self.all[*id];
+            if !matches(&subscriber.filter) {
+                continue;
+            }
             if subscriber.unread.position().is_none() {
-                self.wakeups.push(subscriber.wakeup.clone());
+                self.wakeups.add(*scope, subscriber.wakeup.clone());
             }
             subscriber.unread.add_all_after(after);
         }
-    }
-
-    /// The watchers that got something to read since the last call.
-    pub(super) fn take_wakeups(&mut self) -> Vec<Arc<Notify>> {
-        std::mem::take(&mut self.wakeups)
     }
 
     fn scope_hash(&self, resource: &str, scope: WatchScope<'_>) -> u64 {

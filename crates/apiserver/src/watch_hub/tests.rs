@@ -111,10 +111,11 @@ async fn events_for_many_watchers_gather_after_the_first() {
     let watches: Vec<_> = (0..200).map(|_| fixture.idle_watch([""; 3])).collect();
     fixture.put("pods", "{}", 1).await;
     assert!(watches.iter().all(|watch| is_woken(watch) && unread(watch) == Some(1)));
-    let start = Instant::now();
+    let (start, of_other_scope) = (Instant::now(), fixture.idle_watch(["a", "", ""]));
     fixture.put("pods", "{}", 600).await;
+    assert!(is_woken(&of_other_scope) && !is_woken(&watches[0]));
     watches[0].changed().await;
-    assert_eq!((start.elapsed(), unread(&watches[0])), (MAX_PAUSE, Some(600)));
+    assert_eq!((start.elapsed(), unread(&watches[0])), (Duration::from_millis(40), Some(600)));
 }
 
 #[tokio::test(start_paused = true)]

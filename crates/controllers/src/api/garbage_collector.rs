@@ -38,13 +38,13 @@ impl Controller for GarbageCollector {
         "garbage-collector"
     }
 
-    /// An object with owners is checked itself. If an object is gone or terminating, its dependents
+    /// An object whose owner is missing is checked itself. If an object is gone or terminating, its dependents
     /// and the owners that wait for it are checked.
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let stored = view.get(resource, object.namespace(), object.name());
         let gone = stored.is_none_or(|stored| stored.uid() != object.uid());
         let mut keys = Vec::new();
-        if !gone && (object.is_terminating() || !owner_references(object).is_empty()) {
+        if !gone && needs_check(view, object) {
             keys.push(ObjectKey::from_object(resource, object));
         }
         if gone || object.is_terminating() {
@@ -75,13 +75,17 @@ impl Controller for GarbageCollector {
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
         let mut keys = Vec::new();
         for resource in view.kinds().stored().map(|row| row.storage_name()) {
-            let is_concerned =
-                |object: &Object| object.is_terminating() || !owner_references(object).is_empty();
-            let objects = view.scan(&resource, None).filter(is_concerned);
+            let objects = view.scan(&resource, None).filter(|object| needs_check(view, object));
             keys.extend(objects.map(|object| ObjectKey::from_object(&resource, &object)));
         }
         keys
     }
+}
+
+/// An owner that goes later has its dependents checked then.
+fn needs_check(view: &dyn ClusterView, object: &Object) -> bool {
+    let exists = |reference| owners::owner_state(view, object, reference) == OwnerState::Exists;
+    object.is_terminating() || !owner_references(object).all(exists)
 }
 
 fn object_key(view: &dyn ClusterView, object: &Object) -> Option<ObjectKey> {

@@ -30,7 +30,7 @@ impl<'a> EdgeNode<'a> {
         let external: Vec<&Object> =
             services.iter().filter(|service| !service::spec::EXTERNAL_IPS.get(service).is_empty()).collect();
         let mut nodes: Vec<Self> =
-            view.list(NODES, None).iter().filter_map(|node| Self::from_node(node, &external)).collect();
+            view.scan(NODES, None).filter_map(|node| Self::from_node(&node, &external)).collect();
         nodes.sort_by_key(|node| node.address);
         nodes.dedup_by_key(|node| node.address);
         nodes

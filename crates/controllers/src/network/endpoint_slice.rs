@@ -92,13 +92,12 @@ pub(crate) fn selector(service: &Object) -> Option<LabelSelector> {
 }
 
 fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan: &mut Plan) {
-    let pods = view.candidate_pods(service.namespace(), selector);
     let headless = service::spec::CLUSTER_IP.get(service) == "None";
     let slices = SliceSet { manager: MANAGER, owner: service, service: service.name(), headless };
     let mut contents = SliceContents::new();
     for family in ip_families(service) {
-        let selected = pods.iter().filter(|pod| selector.matches(pod));
-        let members = selected.filter_map(|pod| Some((pod, endpoint_for_pod(service, pod, family)?)));
+        let pods = view.selected_pods(service.namespace(), selector);
+        let members = pods.filter_map(|pod| Some((endpoint_for_pod(service, &pod, family)?, pod)));
         let PortGroups { by_ports, is_truncated } = PortGroups::new(service, members);
         if is_truncated {
             slices.warn_of_omissions(view, plan);

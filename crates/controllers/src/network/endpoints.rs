@@ -85,10 +85,9 @@ fn build_endpoints(view: &dyn ClusterView, service: &Object, mut endpoints: Obje
 /// The subsets, grouped by port numbers, and whether addresses were left out.
 fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<EndpointSubset>, bool) {
     let Some(selector) = selector(service) else { return (Vec::new(), false) };
-    let mut pods = view.candidate_pods(service.namespace(), &selector);
-    pods.retain(|pod| selector.matches(pod));
-    let members = pods.iter().filter_map(|pod| Some((pod, endpoint_for_pod(service, pod, IpFamily::V4)?)));
-    let mut listed = members.filter(|(_, endpoint)| is_listed(endpoint));
+    let pods = view.selected_pods(service.namespace(), &selector);
+    let members = pods.filter_map(|pod| Some((endpoint_for_pod(service, &pod, IpFamily::V4)?, pod)));
+    let mut listed = members.filter(|(endpoint, _)| is_listed(endpoint));
     let PortGroups { by_ports, is_truncated } = PortGroups::new(service, listed.by_ref().take(MAX_ADDRESSES));
     (by_ports.values().map(to_subset).collect(), is_truncated || listed.next().is_some())
 }

@@ -8,6 +8,7 @@ use xebec_model::object::metadata;
 use xebec_model::pod;
 
 use crate::controller::{Controller, ObjectKey};
+use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
 use crate::view::ClusterView;
@@ -36,7 +37,8 @@ impl Controller for HostPorts {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let Some(node) = view.get(NODES, "", &key.name) else { return plan };
-        let mut routes = routes_by_precedence(view.pods_on(node.name()));
+        let mut routes =
+            routes_by_precedence(view.related(&ObjectLink::HostPortPodsOfNode(key.name.clone())));
         if routes.len() > MAX_ROUTES {
             routes.truncate(MAX_ROUTES);
             let message = format!(

@@ -23,6 +23,7 @@ use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::is_edge_change;
 use crate::network::load_balancer::PORT_CONFLICT;
 use crate::network::system_components::ingress_service;
+use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
 use crate::view::ClusterView;
@@ -57,8 +58,10 @@ impl Controller for Ingress {
         if ingresses.is_empty() {
             return plan;
         }
-        let services = view.list(SERVICES, None);
-        let entry_points = EntryPoints::new(view, &services);
+        let entry_points = EntryPoints::new(view, &view.related(&ObjectLink::EdgeServices));
+        let namespaces: BTreeSet<&str> = served.iter().map(|ingress| ingress.namespace()).collect();
+        let services: Vec<_> =
+            namespaces.into_iter().flat_map(|namespace| view.scan(SERVICES, Some(namespace))).collect();
         for ingress in served {
             let mut new = ingress.clone();
             ingress::status::LOAD_BALANCER.set(&mut new, entry_points.status());

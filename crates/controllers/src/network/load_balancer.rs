@@ -11,13 +11,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::is_ingress_service;
-use xebec_dataplane::load_balancer::{claim_order, wants_node_addresses};
+use xebec_dataplane::load_balancer::{claim_order, declared_ports, wants_node_addresses};
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{TrafficPolicy, service};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::{EdgeNode, is_edge_change};
+use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
 use crate::view::ClusterView;
@@ -40,11 +41,7 @@ impl Controller for LoadBalancer {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         let is_relevant = match resource {
             NODES => is_edge_change(view, object),
-            SERVICES => {
-                wants_node_addresses(object)
-                    || service_status::is_written(object)
-                    || is_ingress_service(object)
-            }
+            SERVICES => concerns_balancers(object),
             ENDPOINT_SLICES => view
                 .get(SERVICES, object.namespace(), metadata::LABELS.get(object).text(SERVICE_NAME))
                 .is_some_and(|service| has_local_policy(&service)),
@@ -55,7 +52,7 @@ impl Controller for LoadBalancer {
 
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        let services = view.list(SERVICES, None);
+        let services = view.related(&ObjectLink::EdgeServices);
         let (mut balanced, others): (Vec<&Object>, Vec<&Object>) =
             services.iter().partition(|service| wants_node_addresses(service));
         for service in others.into_iter().filter(|service| service_status::is_written(service)) {
@@ -81,6 +78,17 @@ impl Controller for LoadBalancer {
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
         vec![ObjectKey::new(SERVICES, "", "*")]
     }
+}
+
+/// Whether a Service has or wants a port or an address of the nodes.
+pub(crate) fn is_edge_service(service: &Object) -> bool {
+    concerns_balancers(service)
+        || !service::spec::EXTERNAL_IPS.get(service).is_empty()
+        || declared_ports(service).any(|(_, node_port)| node_port.is_some())
+}
+
+fn concerns_balancers(service: &Object) -> bool {
+    wants_node_addresses(service) || service_status::is_written(service) || is_ingress_service(service)
 }
 
 fn has_local_policy(service: &Object) -> bool {

@@ -83,7 +83,7 @@ fn report_exhaustion(view: &dyn ClusterView, node: &Object, now: Timestamp, plan
     let ClusterSettings { pod_cidr, node_prefix, .. } = view.settings();
     let message = format!(
         "the pod network {pod_cidr} has no /{node_prefix} left for this node: delete a Node that is gone; a larger \
-         cluster needs a larger cluster.pod_cidr or cluster.node_cidr_mask_size"
+         cluster needs a larger cluster.node_cidr_mask_size, or a larger cluster.pod_cidr from its creation"
     );
     plan.warn_once(view, COMPONENT, node, NO_CIDR_LEFT, message.clone());
     let mut new = node.clone();

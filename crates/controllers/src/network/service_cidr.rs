@@ -116,9 +116,7 @@ fn find_obstacle(view: &dyn ClusterView, cidr: &Object) -> Option<(&'static str,
         |other: &&str| other.parse::<Ipv4Net>().is_ok_and(|it| it.contains(&range) || range.contains(&it));
     let taken = SPECIAL_RANGES.into_iter().chain([view.settings().pod_cidr.as_str()]).find(overlaps);
     let taken = taken.map(|other| format!("the reserved network {other}")).or_else(|| {
-        let nodes = view.list(NODES, None);
-        nodes
-            .iter()
+        view.scan(NODES, None)
             .find(|node| has_address_in(node, range))
             .map(|node| format!("an address of node {}", node.name()))
     });

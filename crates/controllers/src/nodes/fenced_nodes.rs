@@ -50,7 +50,7 @@ impl Controller for FencedNodes {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        view.list(NODES, None).iter().filter_map(marked_key).collect()
+        view.scan(NODES, None).filter_map(|node| marked_key(&node)).collect()
     }
 }
 

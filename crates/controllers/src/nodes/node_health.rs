@@ -32,6 +32,12 @@ pub(crate) fn time_since_heartbeat(view: &dyn ClusterView, node: &Object, now: T
     time_since(latest, now)
 }
 
+/// How much longer a node may stay silent, unless its time is up. It does not count the node's age.
+pub(crate) fn time_until_timeout(view: &dyn ClusterView, node: &str, now: Timestamp) -> Option<Duration> {
+    let latest = view.last_seen(node)?.max(view.listening_since());
+    view.settings().node_timeout.checked_sub(time_since(latest, now)).filter(|left| !left.is_zero())
+}
+
 fn time_since(time: Timestamp, now: Timestamp) -> Duration {
     Duration::try_from(now.duration_since(time)).unwrap_or_default()
 }

@@ -18,6 +18,7 @@ use xebec_model::{TaintEffect, condition, node, pod};
 use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::node_health;
+use crate::object_link::is_settled_node;
 use crate::plan::Plan;
 use crate::resources::NODES;
 use crate::view::ClusterView;
@@ -25,6 +26,7 @@ use crate::view::ClusterView;
 const COMPONENT: &str = "node-controller";
 /// The reason of a `Ready` condition that this controller wrote.
 const HEARTBEAT_LOST: &str = "NodeStatusUnknown";
+const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 
 /// Conditions other than `Ready`, with the taint that each causes while it is true.
@@ -53,7 +55,11 @@ impl Controller for NodeLifecycle {
 
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
-        if let Some(node) = view.get(NODES, "", &key.name) {
+        if is_settled_node(view, &key.name)
+            && let Some(left) = node_health::time_until_timeout(view, &key.name, now)
+        {
+            plan.requeue(left.max(MIN_CHECK_INTERVAL));
+        } else if let Some(node) = view.get(NODES, "", &key.name) {
             sync(view, &node, now, &mut plan);
         }
         plan
@@ -64,13 +70,20 @@ impl Controller for NodeLifecycle {
     }
 }
 
+/// Whether a node needs nothing for as long as its heartbeats arrive.
+pub(crate) fn is_settled(node: &Object) -> bool {
+    node_health::is_ready(node)
+        && taints(node).iter().all(|taint| taint.effect != TaintEffect::NoExecute)
+        && with_taints_and_labels(node, Timestamp::UNIX_EPOCH) == *node
+}
+
 /// Writes the node once, since each write needs the current resourceVersion: the status first, and
 /// taints and labels once the status is unchanged.
 fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) {
     let elapsed = node_health::time_since_heartbeat(view, node, now);
     let timeout = view.settings().node_timeout;
     if elapsed < timeout {
-        plan.requeue(timeout.saturating_sub(elapsed).max(Duration::from_millis(100)));
+        plan.requeue(timeout.saturating_sub(elapsed).max(MIN_CHECK_INTERVAL));
     }
     let mut updated = node.clone();
     update_ready_condition(view, &mut updated, elapsed >= timeout, now);
@@ -81,7 +94,7 @@ fn sync(view: &dyn ClusterView, node: &Object, now: Timestamp, plan: &mut Plan) 
         let message = format!("Node {} status is now: {reason}", node.name());
         plan.record(COMPONENT, node, reason, message);
     } else {
-        update_taints_and_labels(node, now, plan);
+        plan.update(node, with_taints_and_labels(node, now));
     }
     if condition::STATUS.is(condition::get(node, "Ready"), Unknown) && elapsed >= timeout {
         mark_pods_not_ready(view, node, now, plan);
@@ -116,7 +129,7 @@ fn copy_legacy_labels(node: &mut Object) {
 
 /// Updates the taints that follow from conditions and `spec.unschedulable`, and the legacy labels.
 /// Other taints are unchanged.
-fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
+fn with_taints_and_labels(node: &Object, now: Timestamp) -> Object {
     let desired = expected_taints(node);
     let is_managed = |taint: &Taint| {
         let keys = CONDITION_TAINTS.iter().map(|(_, key)| *key);
@@ -136,7 +149,7 @@ fn update_taints_and_labels(node: &Object, now: Timestamp, plan: &mut Plan) {
     let mut new = node.clone();
     copy_legacy_labels(&mut new);
     node::spec::TAINTS.set_or_omit(&mut new, list);
-    plan.update(node, new);
+    new
 }
 
 /// The taints that follow from the node's status. A node that has not reported its status gets no

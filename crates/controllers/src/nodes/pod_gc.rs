@@ -6,7 +6,6 @@
 //! Pods that no Job will count lose their tracking finalizer.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
@@ -15,6 +14,7 @@ use xebec_model::pod;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::node_health;
+use crate::object_link::{ObjectLink, is_settled_node};
 use crate::plan::Plan;
 use crate::pods;
 use crate::resources::{NODES, PODS};
@@ -65,12 +65,9 @@ impl Controller for PodGc {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let (mut nodes, mut abandoned) = (BTreeSet::new(), Vec::new());
-        for pod in view.scan(PODS, None) {
-            nodes.insert(pod::spec::NODE_NAME.get(&pod).to_owned());
-            abandoned.extend(tracking::abandoned_keys(view, PODS, &pod));
-        }
-        nodes.retain(|node: &String| !node.is_empty() && node_presence(view, node) != NodePresence::Present);
+        let (mut nodes, tracked) = (view.nodes_with_pods(), view.related(&ObjectLink::TrackedPods));
+        let abandoned = tracked.iter().flat_map(|pod| tracking::abandoned_keys(view, PODS, pod));
+        nodes.retain(|node| node_presence(view, node) != NodePresence::Present);
         let gone = nodes.into_iter().map(|node| ObjectKey::new(NODES, "", node));
         gone.chain(abandoned).chain(has_too_many_terminated(view).then(terminated_pods_key)).collect()
     }
@@ -117,6 +114,9 @@ enum NodePresence {
 }
 
 fn node_presence(view: &dyn ClusterView, node: &str) -> NodePresence {
+    if is_settled_node(view, node) {
+        return NodePresence::Present;
+    }
     let Some(node) = view.get(NODES, "", node) else { return NodePresence::Deleted };
     if node_health::is_out_of_service(&node) { NodePresence::OutOfService } else { NodePresence::Present }
 }

@@ -16,6 +16,7 @@ use xebec_model::{
 pub(crate) use self::generated_claims::generated_name;
 use crate::controller::{Controller, ObjectKey};
 use crate::finalizers::{has_finalizer, without_finalizer};
+use crate::object_link::ObjectLink;
 use crate::owner::controller_name;
 use crate::plan::Plan;
 use crate::resources::{PODS, RESOURCE_CLAIMS};
@@ -57,8 +58,9 @@ impl Controller for ResourceClaim {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let keys_of = |resource| view.scan(resource, None).flat_map(move |it| self.keys(view, resource, &it));
-        keys_of(RESOURCE_CLAIMS).chain(keys_of(PODS)).collect()
+        let pods = view.related(&ObjectLink::PodsWithOwnClaims).into_iter().map(|pod| (PODS, pod));
+        let objects = view.scan(RESOURCE_CLAIMS, None).map(|claim| (RESOURCE_CLAIMS, claim)).chain(pods);
+        objects.flat_map(|(resource, object)| self.keys(view, resource, &object)).collect()
     }
 }
 

@@ -26,7 +26,7 @@ use self::destinations::DestinationNodes;
 use crate::controller::{Controller, ObjectKey};
 use crate::nodes::eviction::{EvictionTime, Evictor, stamp_taint, toleration_start};
 use crate::nodes::node_health::{self, DisruptionState, time_since_heartbeat};
-use crate::object_link::ObjectLink;
+use crate::object_link::{ObjectLink, is_settled_node};
 use crate::owner::find_controller;
 use crate::plan::Plan;
 use crate::resources::{NODES, PODS};
@@ -57,6 +57,9 @@ impl Controller for TaintEviction {
             PODS => pod::spec::NODE_NAME.get(object),
             _ => return Vec::new(),
         };
+        if is_settled_node(view, node) {
+            return Vec::new();
+        }
         let node = view.get(NODES, "", node).filter(|node| !evicting_taints(node).is_empty());
         node.map(|node| ObjectKey::from_object(NODES, &node)).into_iter().collect()
     }
@@ -70,9 +73,8 @@ impl Controller for TaintEviction {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        let mut nodes = view.list(NODES, None);
-        nodes.retain(|node| !evicting_taints(node).is_empty());
-        nodes.iter().map(|node| ObjectKey::from_object(NODES, node)).collect()
+        let tainted = view.scan(NODES, None).filter(|node| !evicting_taints(node).is_empty());
+        tainted.map(|node| ObjectKey::from_object(NODES, &node)).collect()
     }
 }
 

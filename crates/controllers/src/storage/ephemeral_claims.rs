@@ -13,6 +13,7 @@ use xebec_model::{
 
 use super::pods_of_claim;
 use crate::controller::{Controller, ObjectKey};
+use crate::object_link::ObjectLink;
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
 use crate::resources::{PODS, VOLUME_CLAIMS};
@@ -30,7 +31,7 @@ impl Controller for EphemeralClaims {
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
-            PODS if has_templates(object) => vec![ObjectKey::from_object(PODS, object)],
+            PODS if has_claim_templates(object) => vec![ObjectKey::from_object(PODS, object)],
             VOLUME_CLAIMS => pod_keys(pods_of_claim(view, object)),
             _ => Vec::new(),
         }
@@ -60,15 +61,15 @@ impl Controller for EphemeralClaims {
     }
 
     fn initial_keys(&self, view: &dyn ClusterView) -> Vec<ObjectKey> {
-        pod_keys(view.scan(PODS, None))
+        pod_keys(view.related(&ObjectLink::PodsWithOwnClaims))
     }
 }
 
 fn pod_keys(pods: impl IntoIterator<Item = Object>) -> Vec<ObjectKey> {
-    pods.into_iter().filter(has_templates).map(|pod| ObjectKey::from_object(PODS, &pod)).collect()
+    pods.into_iter().filter(has_claim_templates).map(|pod| ObjectKey::from_object(PODS, &pod)).collect()
 }
 
-fn has_templates(pod: &Object) -> bool {
+pub(crate) fn has_claim_templates(pod: &Object) -> bool {
     templates(pod).next().is_some()
 }
 

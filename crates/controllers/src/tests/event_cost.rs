@@ -127,7 +127,7 @@ fn replica_that_becomes_unready() {
         cluster.run_by_events(&all());
         cluster.edit_unchecked(PODS, "default", "n0", |pod| pod.set(&["status", "conditions"], json!([])));
     });
-    assert_eq!(controllers, ["endpoints", "endpointslice", "garbage-collector", "replicaset"]);
+    assert_eq!(controllers, ["endpoints", "endpointslice", "replicaset"]);
 }
 
 #[test]

@@ -151,7 +151,7 @@ fn group_by_node(
         let pods = pods_by_node.remove(node.name()).unwrap_or_default();
         (node.name().to_owned(), NodePods::new(rules.for_node(&node), pods))
     };
-    let nodes_by_name = view.list(NODES, None).into_iter().map(with_pods).collect();
+    let nodes_by_name = view.scan(NODES, None).map(with_pods).collect();
     (nodes_by_name, pods_by_node.into_values().flatten().collect())
 }
 

@@ -74,9 +74,8 @@ fn affected_budgets(view: &dyn ClusterView, resource: &str, object: &Object) -> 
 /// The budget with an up-to-date status.
 fn with_current_status(view: &dyn ClusterView, budget: &Object, now: Timestamp) -> Object {
     let selector = pdb::spec::SELECTOR.find(budget).map(LabelSelectorSpec::parse);
-    let mut pods =
-        selector.map(|selector| view.candidate_pods(budget.namespace(), &selector)).unwrap_or_default();
-    pods.retain(|pod| disruption::covers(budget, pod));
+    let selected = selector.iter().flat_map(|selector| view.selected_pods(budget.namespace(), selector));
+    let pods: Vec<_> = selected.filter(|pod| disruption::covers(budget, pod)).collect();
     let find = |resource: &str, name: &str| view.get(resource, budget.namespace(), name);
     let counts = disruption::compute_status(budget, &pods, find);
     let (status, reason, message) = match &counts {

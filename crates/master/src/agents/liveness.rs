@@ -13,6 +13,9 @@ use tokio::time::Instant;
 use super::reception::{HeartbeatReception, MAX_SILENCE};
 use super::returned_nodes::ReturnedNodes;
 
+/// A node that was silent for this long counts as never heard, so that the names of deleted nodes go.
+const MEMORY: Duration = Duration::from_secs(24 * 3600);
+
 /// When each node was last heard from.
 #[derive(Default)]
 pub(crate) struct NodeLiveness {
@@ -31,6 +34,7 @@ impl NodeLiveness {
         let previous = nodes.get(node).copied();
         if previous.is_none_or(|previous| received_at.saturating_duration_since(previous) > MAX_SILENCE) {
             self.returned_nodes.add(node);
+            self.reception().record_return(Instant::now());
         }
         nodes.insert(node.to_owned(), previous.map_or(received_at, |previous| received_at.max(previous)));
     }
@@ -49,6 +53,7 @@ impl NodeLiveness {
 
     /// Records that this master runs. Must be called every second.
     pub(crate) fn record_tick(&self) {
+        self.nodes().retain(|_, heard_at| heard_at.elapsed() < MEMORY);
         let Some(stall) = self.reception().record_tick(Instant::now()) else { return };
         tracing::warn!(?stall, "this master was stalled: check the host's CPU, memory and disk");
     }
@@ -91,5 +96,8 @@ mod tests {
         assert_eq!((silence("n1"), silence("n2")), (Some(7), None));
         liveness.record_heartbeat("n1", Duration::MAX);
         assert_eq!(silence("n1"), Some(7), "an impossible age is ignored");
+        tokio::time::advance(MEMORY).await;
+        liveness.record_tick();
+        assert_eq!(silence("n1"), None);
     }
 }

@@ -1,5 +1,6 @@
 //! Since when this master could hear heartbeats without a break. A master that was stopped or starved, or
-//! that heard no node at all, must not blame a node for that silence.
+//! that heard no node at all, must not blame a node for that silence. Nor while many nodes return: after the loss of a
+//! master, thousands of them take longer to connect again than one may stay silent.
 
 use std::time::Duration;
 
@@ -10,18 +11,32 @@ const MAX_TICK_GAP: Duration = Duration::from_secs(2);
 /// A longer silence is a break: three times the report interval.
 pub(super) const MAX_SILENCE: Duration = Duration::from_secs(3);
 
+/// With this many returning nodes between two ticks, others are probably still waiting for their turn.
+const RUSH_NODES: usize = 10;
+/// Nodes that return again and again must not hide a lost one. So a rush counts only for this long, once in a period.
+const MAX_RUSH_TIME: Duration = Duration::from_secs(120);
+const RUSH_PERIOD: Duration = Duration::from_secs(600);
+
 /// The breaks in this master's reception of heartbeats.
 pub(super) struct HeartbeatReception {
     last_tick: Instant,
     /// The latest heartbeat of any node.
     last_heartbeat: Instant,
     last_break_end: Instant,
+    returned_since_tick: usize,
+    rush_start: Option<Instant>,
 }
 
 impl Default for HeartbeatReception {
     fn default() -> Self {
         let now = Instant::now();
-        Self { last_tick: now, last_heartbeat: now, last_break_end: now }
+        Self {
+            last_tick: now,
+            last_heartbeat: now,
+            last_break_end: now,
+            returned_since_tick: 0,
+            rush_start: None,
+        }
     }
 }
 
@@ -29,6 +44,7 @@ impl HeartbeatReception {
     /// Records that the master runs. Returns the length of the stall that this ends, if any.
     pub(super) fn record_tick(&mut self, now: Instant) -> Option<Duration> {
         let stall = self.stall(now);
+        self.returned_since_tick = 0;
         (self.last_break_end, self.last_tick) = (self.unbroken_since(now), now);
         stall
     }
@@ -39,6 +55,18 @@ impl HeartbeatReception {
             self.last_break_end = self.last_break_end.max(received_at);
         }
         self.last_heartbeat = self.last_heartbeat.max(received_at);
+    }
+
+    /// Records that a node was heard for the first time, or after a silence.
+    pub(super) fn record_return(&mut self, now: Instant) {
+        self.returned_since_tick += 1;
+        if self.returned_since_tick < RUSH_NODES {
+            return;
+        }
+        self.rush_start.take_if(|start| now >= *start + RUSH_PERIOD);
+        if now < *self.rush_start.get_or_insert(now) + MAX_RUSH_TIME {
+            self.last_break_end = now;
+        }
     }
 
     /// After a stall, a controller may ask before the next tick.
@@ -56,6 +84,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn rush_of_returning_nodes_is_a_break_and_a_trickle_is_not() {
+        for (nodes_per_tick, break_end) in [(RUSH_NODES - 1, 0), (RUSH_NODES, 20)] {
+            let mut reception = HeartbeatReception::default();
+            let start = reception.last_tick;
+            let at = |second| start + Duration::from_secs(second);
+            for second in 1..=30 {
+                reception.record_tick(at(second));
+                (0..nodes_per_tick)
+                    .filter(|_| second <= 20)
+                    .for_each(|_| reception.record_return(at(second)));
+            }
+            assert_eq!(reception.unbroken_since(at(30)), at(break_end));
+        }
+    }
+
+    #[test]
     fn stall_is_a_break_before_and_after_the_next_tick() {
         let mut reception = HeartbeatReception::default();
         let start = reception.last_tick;
@@ -65,6 +109,18 @@ mod tests {
         assert_eq!(reception.unbroken_since(at(20)), at(20));
         assert_eq!(reception.record_tick(at(21)), Some(Duration::from_secs(20)));
         assert_eq!(reception.unbroken_since(at(22)), at(21));
+    }
+
+    #[test]
+    fn nodes_that_return_for_ever_stop_being_a_break() {
+        let mut reception = HeartbeatReception::default();
+        let start = reception.last_tick;
+        let at = |seconds| start + Duration::from_secs(seconds);
+        for second in 1..=600 {
+            reception.record_tick(at(second));
+            (0..RUSH_NODES).for_each(|_| reception.record_return(at(second)));
+            assert_eq!(reception.unbroken_since(at(second)), at(second.min(120)));
+        }
     }
 
     #[test]

@@ -35,7 +35,7 @@ const MAX_TIME_PER_TURN: Duration = Duration::from_millis(10);
 /// rests: it waits before it is reconciled again.
 const FREE_READS: usize = 200;
 /// How long the key rests for each further object. This is about ten times as long as decoding one takes.
-const REST_PER_READ: Duration = Duration::from_micros(250);
+const REST_PER_READ: Duration = Duration::from_millis(1);
 const MAX_REST: Duration = Duration::from_secs(10);
 
 /// A controller's index, and one of its keys.
@@ -147,6 +147,7 @@ impl ControllerDriver {
     }
 
     fn add(&mut self, resource: &str, object: &Object) {
+        self.view.reads.set(0);
         for (index, controller) in self.controllers.iter().enumerate() {
             for key in self.keys(controller.as_ref(), resource, object) {
                 self.queue.add((index, key));
@@ -327,7 +328,7 @@ mod tests {
     #[test]
     fn only_reads_without_writes_cause_a_rest() {
         assert_eq!(rest_after(150, 0), None);
-        assert_eq!(rest_after(2200, 0), Some(Duration::from_millis(500)));
+        assert_eq!(rest_after(2200, 0), Some(Duration::from_secs(2)));
         assert_eq!(rest_after(30_000, 500), None);
         assert_eq!(rest_after(1_000_000, 1), Some(MAX_REST));
     }

@@ -15,6 +15,7 @@ use xebec_controllers::{Action, EventRecord, EventType};
 use xebec_model::fencing::{FENCED, fence_delay};
 use xebec_model::node;
 use xebec_model::taint::{UNREACHABLE, taints};
+use xebec_state::json_scan;
 
 use crate::leader::execute::execute;
 use crate::leader::{LeaderTerm, time_before};
@@ -36,14 +37,17 @@ pub(crate) async fn run(term: LeaderTerm) {
     }
 }
 
-/// The nodes without a recent heartbeat. The others are not decoded.
+/// The tainted nodes without a recent heartbeat. The others are not decoded: a new leader has heard none yet.
 fn silent_nodes(term: &LeaderTerm) -> Vec<Object> {
     let context = &term.context;
     let limit = time_before(context.clock.now(), context.settings.node_timeout);
     let state = context.api.store().state();
     let nodes = state.list("nodes", None);
     let silent = nodes.filter(|(_, name, _)| (context.last_seen)(name).is_none_or(|seen| seen < limit));
-    silent.filter_map(|(_, _, entry)| decode_entry(entry)).collect()
+    let tainted = silent.filter(|(.., entry)| {
+        json_scan::find(&entry.value, node::spec::TAINTS.path().iter().copied()).is_some()
+    });
+    tainted.filter_map(|(_, _, entry)| decode_entry(entry)).collect()
 }
 
 /// When this leader first saw each loss. A loss is a node's UID and the time on its taint, so a node that

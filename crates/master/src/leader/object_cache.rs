@@ -3,23 +3,34 @@
 //! The controllers and the scheduler read a changed object several times within moments, and this decodes it
 //! once. A tree takes about ten times the memory of its JSON, so the state itself keeps only bytes.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use lru::LruCache;
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
-use xebec_state::{Event, ObjectEntry};
+use xebec_model::object::metadata::MANAGED_FIELDS;
+use xebec_model::{ingress, object};
+use xebec_state::{Event, ObjectEntry, json_scan};
 
 /// The limit for the JSON of all cached objects, which is about a thousand pods.
 const MAX_JSON_BYTES: usize = 2 << 20;
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A cache that the loops of one term share.
 pub(crate) struct ObjectCache(Mutex<CachedObjects>);
 
 struct CachedObjects {
-    /// Each object with the size of its JSON. A revision belongs to one change of one object.
-    by_revision: LruCache<u64, (Object, usize)>,
+    /// A revision belongs to one change of one object.
+    by_revision: LruCache<u64, CachedObject>,
     json_bytes: usize,
+}
+
+struct CachedObject {
+    object: Object,
+    json_bytes: usize,
+    /// Whether it was read since the last expiry.
+    is_used: bool,
 }
 
 impl Default for ObjectCache {
@@ -31,12 +42,19 @@ impl Default for ObjectCache {
 impl ObjectCache {
     /// The API object of a store entry, with its resourceVersion.
     pub(crate) fn read(&self, entry: &ObjectEntry) -> Option<Object> {
-        if let Some((object, _)) = self.lock().by_revision.get(&entry.revision) {
-            return Some(object.clone());
+        if let Some(cached) = self.lock().by_revision.get_mut(&entry.revision) {
+            cached.is_used = true;
+            return Some(cached.object.clone());
         }
-        let object = decode_entry(entry)?;
+        let object = decode_for_loops(entry)?;
         self.lock().insert(entry, object.clone());
         Some(object)
+    }
+
+    /// Like [`ObjectCache::read`], but leaves the cache as it is.
+    pub(crate) fn read_in_passing(&self, entry: &ObjectEntry) -> Option<Object> {
+        let cached = self.lock().by_revision.peek(&entry.revision).map(|cached| cached.object.clone());
+        cached.or_else(|| decode_for_loops(entry))
     }
 
     /// The object of an event. Drops the version that it replaces.
@@ -45,25 +63,51 @@ impl ObjectCache {
         self.read(&ObjectEntry { value: event.value.clone(), revision: event.revision })
     }
 
+    /// Drops the objects that nobody reads any more. Never returns.
+    pub(crate) async fn expire(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(EXPIRY_INTERVAL).await;
+            let mut objects = self.lock();
+            while let Some((&revision, _)) =
+                objects.by_revision.peek_lru().filter(|(_, oldest)| !oldest.is_used)
+            {
+                objects.remove(revision);
+            }
+            objects.by_revision.iter_mut().for_each(|(_, cached)| cached.is_used = false);
+        }
+    }
+
     fn lock(&self) -> MutexGuard<'_, CachedObjects> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Leaves out the field owners, which are up to half of an object's tree. Only those of an Ingress are read.
+pub(crate) fn decode_for_loops(entry: &ObjectEntry) -> Option<Object> {
+    let kind = json_scan::plain_text(&entry.value, [object::KIND.name()]);
+    match json_scan::without_member(&entry.value, MANAGED_FIELDS.path())
+        .filter(|_| kind != Some(ingress::KIND.name))
+    {
+        Some(value) => decode_entry(&ObjectEntry { value: value.into(), revision: entry.revision }),
+        None => decode_entry(entry),
     }
 }
 
 impl CachedObjects {
     fn insert(&mut self, entry: &ObjectEntry, object: Object) {
         self.remove(entry.revision);
-        self.by_revision.put(entry.revision, (object, entry.value.len()));
+        self.by_revision
+            .put(entry.revision, CachedObject { object, json_bytes: entry.value.len(), is_used: true });
         self.json_bytes += entry.value.len();
         while self.json_bytes > MAX_JSON_BYTES
-            && let Some((_, (_, bytes))) = self.by_revision.pop_lru()
+            && let Some((_, oldest)) = self.by_revision.pop_lru()
         {
-            self.json_bytes -= bytes;
+            self.json_bytes -= oldest.json_bytes;
         }
     }
 
     fn remove(&mut self, revision: u64) {
-        self.json_bytes -= self.by_revision.pop(&revision).map_or(0, |(_, bytes)| bytes);
+        self.json_bytes -= self.by_revision.pop(&revision).map_or(0, |cached| cached.json_bytes);
     }
 }
 
@@ -88,6 +132,32 @@ mod tests {
         assert!(is_shared(&first, &read(1)));
         read(3);
         assert!(is_shared(&first, &read(1)) && !is_shared(&second, &read(2)));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_object_goes_once_nobody_reads_it() {
+        let cache = Arc::new(ObjectCache::default());
+        let read = |revision| cache.read(&entry(revision, 1)).expect("JSON");
+        let (used, unused) = (read(1), read(2));
+        for _ in 0..2 {
+            tokio::time::timeout(EXPIRY_INTERVAL * 3 / 2, cache.clone().expire())
+                .await
+                .expect_err("never ends");
+            assert!(is_shared(&used, &read(1)));
+        }
+        assert!(!is_shared(&unused, &read(2)));
+    }
+
+    #[test]
+    fn only_an_ingress_keeps_its_field_owners() {
+        let has_owners = |kind| {
+            let value =
+                format!(r#"{{"kind":"{kind}","metadata":{{"managedFields":[{{}}],"name":"a"}}}}"#).into();
+            let object = decode_for_loops(&ObjectEntry { value, revision: 1 }).expect("JSON");
+            assert_eq!(object.name(), "a");
+            MANAGED_FIELDS.is_set(&object)
+        };
+        assert_eq!(["Ingress", "Pod"].map(has_owners), [true, false]);
     }
 
     #[test]

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use xebec_api::object::Object;
-use xebec_apiserver::store::decode_entry;
 use xebec_controllers::{ObjectLink, StorageLink};
 use xebec_model::pod::is_terminal;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{endpoint, endpoint_slice, object, owner_reference, service};
 use xebec_state::{Key, State};
 
+use crate::leader::object_cache::decode_for_loops;
 use crate::leader::panics;
 use crate::leader::state_changes::{self, ObjectChange};
 
@@ -48,7 +48,7 @@ impl ObjectIndex {
         let mut index = Self::default();
         for resource in state_changes::resources(state) {
             for (_, _, entry) in state.list(resource, None) {
-                if let Some(object) = decode_entry(entry) {
+                if let Some(object) = decode_for_loops(entry) {
                     index.insert(resource, &object);
                 }
             }

@@ -17,6 +17,8 @@ use crate::leader::{LeaderTerm, time_before};
 
 /// The JSON that counts as one read: more than a usual pod has.
 const BYTES_PER_READ: usize = 16 << 10;
+/// A longer pass would only push out of the cache what the others need.
+const MAX_CACHED_READS: usize = 500;
 
 /// A state together with its index.
 pub(crate) struct StateView {
@@ -46,9 +48,27 @@ impl StateView {
         self.index.lookup(index_key).filter_map(|key| self.read(key)).collect()
     }
 
+    /// The names and entries of the objects that a selector matches.
+    fn selected<'a>(
+        &'a self,
+        resource: &str,
+        namespace: &'a str,
+        selector: &'a LabelSelector,
+    ) -> impl Iterator<Item = (&'a str, &'a ObjectEntry)> + use<'a> {
+        let labels: Vec<_> = selector.exact().collect();
+        // A selector without an exact label visits the whole namespace.
+        let reads_per_visit = usize::from(labels.is_empty());
+        self.state
+            .list_labeled(resource, Some(namespace), &labels, None)
+            .inspect(move |_| self.reads.set(self.reads.get() + reads_per_visit))
+            .filter(|(.., entry)| selector.matches_labels(json_scan::labels(&entry.value)))
+            .map(|(_, name, entry)| (&**name, entry))
+    }
+
     fn decode(&self, entry: &ObjectEntry) -> Option<Object> {
         self.reads.set(self.reads.get() + entry.value.len().div_ceil(BYTES_PER_READ));
-        self.term.objects.read(entry)
+        let objects = &self.term.objects;
+        if self.reads.get() > MAX_CACHED_READS { objects.read_in_passing(entry) } else { objects.read(entry) }
     }
 }
 
@@ -100,6 +120,10 @@ impl ClusterView for StateView {
         self.state.pods_on(node, None).filter_map(|(_, _, entry)| self.decode(entry)).collect()
     }
 
+    fn nodes_with_pods(&self) -> Vec<String> {
+        self.state.nodes_with_pods().map(str::to_owned).collect()
+    }
+
     fn count_terminated_pods(&self) -> usize {
         self.index.count(&IndexKey::Terminated)
     }
@@ -132,16 +156,17 @@ impl ClusterView for StateView {
         let mut by_name: BTreeMap<&str, &ObjectEntry> =
             owned.filter_map(|key| Some((&*key.name, self.state.get(key)?))).collect();
         if let Some(selector) = selector {
-            let labels: Vec<_> = selector.exact().collect();
-            let labeled = self.state.list_labeled(resource, Some(namespace), &labels, None);
-            // A selector without an exact label visits the whole namespace.
-            let visited =
-                labeled.inspect(|_| self.reads.set(self.reads.get() + usize::from(labels.is_empty())));
-            let selected =
-                visited.filter(|(.., entry)| selector.matches_labels(json_scan::labels(&entry.value)));
-            by_name.extend(selected.map(|(_, name, entry)| (&**name, entry)));
+            by_name.extend(self.selected(resource, namespace, selector));
         }
         by_name.into_values().filter_map(|entry| self.decode(entry)).collect()
+    }
+
+    fn selected_pods<'a>(
+        &'a self,
+        namespace: &'a str,
+        selector: &'a LabelSelector,
+    ) -> Box<dyn Iterator<Item = Object> + 'a> {
+        Box::new(self.selected("pods", namespace, selector).filter_map(|(_, entry)| self.decode(entry)))
     }
 
     fn linked(&self, link: &StorageLink) -> Vec<Object> {

@@ -8,6 +8,7 @@ use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
+use tokio::runtime::Handle;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio_util::sync::CancellationToken;
 use xebec_raft::{EncryptionPlan, FeatureLevel, RaftNode, RecordCipher};
@@ -65,7 +66,16 @@ async fn run_agreement(
     stop: &CancellationToken,
 ) -> Result<(), MasterError> {
     let (peers, mut tasks) = (TcpListener::from_std(peers).map_err(system_error)?, JoinSet::new());
-    let replica = start_replica(config, membership, RecordCipher::default(), peers, stop, &mut tasks).await?;
+    let replica = start_replica(
+        config,
+        membership,
+        RecordCipher::default(),
+        peers,
+        stop,
+        &mut tasks,
+        &Handle::current(),
+    )
+    .await?;
     let agreed = require_feature_level(&replica.node).await;
     transfer_leadership(&replica.node).await;
     replica.node.stop().await;

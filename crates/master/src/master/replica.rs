@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tokio::net::TcpListener;
+use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -16,6 +17,7 @@ use crate::bootstrap::{self, BootstrappedMaster, MembershipOrigin, file_repair};
 use crate::cluster_settings;
 use crate::config::MasterConfig;
 use crate::error::MasterError;
+use crate::own_threads::run_on;
 use crate::pki::{ClusterKeys, MasterPort, PortTls, SealingKey};
 use crate::ports::ready_gate::ReadyGate;
 use crate::ports::{listen, serve};
@@ -39,6 +41,7 @@ pub(super) async fn start_replica(
     peers: TcpListener,
     stop: &CancellationToken,
     tasks: &mut JoinSet<()>,
+    threads: &Handle,
 ) -> Result<RunningReplica, MasterError> {
     // Only a master that joins or rebuilds cannot do without these files.
     let peer_port = PortTls::load_peer(&membership.files).unwrap_or_else(|error| {
@@ -46,14 +49,24 @@ pub(super) async fn start_replica(
         PortTls::new(MasterPort::Peer)
     });
     let connector = listen::peer_connector(&peer_port)?;
-    let node = Arc::new(bootstrap::start_node(config, membership, cipher, connector).await?);
+    let options = bootstrap::node_options(config, membership, cipher, connector);
+    let node = Arc::new(run_on(threads, RaftNode::start(options)).await?);
     check_raft_id(config, &membership.identity, &node).await?;
 
     // Serve Raft at once: a joining master receives the cluster's keys through it.
+    let peers = run_on(threads, async { TcpListener::from_std(peers.into_std()?) }).await;
+    let peers = peers.map_err(|source| MasterError::Listen {
+        field: "peer_address",
+        address: config.peer_address.clone(),
+        source,
+    })?;
     let (peer_incoming, accepting) = listen::accept(peers, listen::server_config(&peer_port)?, stop.clone());
-    tasks.spawn(accepting);
+    tasks.spawn_on(accepting, threads);
     let gate = ReadyGate::default();
-    tasks.spawn(serve::serve_peers(peer_incoming, Arc::downgrade(&node), gate.clone(), stop.clone()));
+    tasks.spawn_on(
+        serve::serve_peers(peer_incoming, Arc::downgrade(&node), gate.clone(), stop.clone()),
+        threads,
+    );
 
     wait_for_state(config, membership, &node).await?;
     check_against_store(config, membership, &node)?;

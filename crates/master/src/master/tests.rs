@@ -3,6 +3,7 @@
 mod data_folder;
 mod encryption;
 mod node_joins;
+mod own_threads;
 mod signed_requests;
 
 use expect_test::expect;
@@ -37,7 +38,9 @@ impl TestMaster {
     async fn start() -> Self {
         let dir = tempfile::tempdir().expect("temporary folder");
         xebec_rpc::tls::install_provider();
-        let started = Box::pin(start(config(&dir), CancellationToken::new())).await;
+        let started =
+            Box::pin(start(config(&dir), CancellationToken::new(), &Handle::current(), &Handle::current()))
+                .await;
         let (shared, tasks) = started.expect("master starts");
         Self { shared, tasks, dir }
     }
@@ -183,7 +186,9 @@ async fn sole_master_updates_its_address() {
     let [client_address, peer_address] = ["127.0.0.2:0", "127.0.0.3:0"].map(str::to_owned);
     let moved = MasterConfig { client_address, peer_address, ..config(&dir) };
     let (shared, tasks) =
-        Box::pin(start(moved.clone(), CancellationToken::new())).await.expect("master starts");
+        Box::pin(start(moved.clone(), CancellationToken::new(), &Handle::current(), &Handle::current()))
+            .await
+            .expect("master starts");
     let members = shared.node.members();
     assert_eq!((members.len(), &members[0].member), (1, &bootstrap::member_from_config(&moved)));
     assert!(members[0].voter);

@@ -8,6 +8,7 @@
 mod connection_limiter;
 mod permit_stream;
 mod request_activity;
+mod thread_choice;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,11 +20,12 @@ use axum::response::Response;
 use http::Request;
 use http::header::CONTENT_TYPE;
 use hyper::body::Incoming as IncomingBody;
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use nix::sys::resource::{Resource, getrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio::runtime::Handle;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::StreamExt as _;
 use tokio_util::sync::CancellationToken;
@@ -36,6 +38,7 @@ use crate::ports::listen;
 use connection_limiter::{ConnectionLimiter, ConnectionPermit};
 use permit_stream::PermitStream;
 use request_activity::RequestActivity;
+use thread_choice::{RequestExecutor, assign_threads};
 
 /// The number of concurrent streams on a connection. Informers open many.
 pub(crate) const MAX_STREAMS: u32 = 4096;
@@ -71,7 +74,12 @@ pub(crate) struct ClientRoutes {
 }
 
 /// Serves connections until `stop`. Then waits a limited time for active requests.
-pub(crate) async fn serve(mut incoming: listen::Incoming, routes: ClientRoutes, stop: CancellationToken) {
+pub(crate) async fn serve(
+    mut incoming: listen::Incoming,
+    routes: ClientRoutes,
+    node_threads: &Handle,
+    stop: CancellationToken,
+) {
     let (files, _) = getrlimit(Resource::RLIMIT_NOFILE).unwrap_or((1024, 1024));
     let limiter = ConnectionLimiter::new(max_connections(files));
     let (server, connections) = (Arc::new(server()), TaskTracker::new());
@@ -81,11 +89,12 @@ pub(crate) async fn serve(mut incoming: listen::Incoming, routes: ClientRoutes, 
             () = stop.cancelled() => break,
         };
         match stream {
-            Some(Ok(stream)) => {
+            Some(Ok(mut stream)) => {
                 let (server, routes, stop) = (server.clone(), routes.clone(), stop.clone());
                 let Some(permit) = acquire_permit(&limiter, &stream) else { continue };
-                connections
-                    .spawn(async move { serve_connection(&server, stream, permit, routes, stop).await });
+                let threads = assign_threads(&mut stream, node_threads);
+                let serving = async move { serve_connection(&server, stream, permit, routes, stop).await };
+                connections.spawn_on(serving, &threads);
             }
             Some(Err(error)) => tracing::debug!(%error, "failed to accept a connection"),
             None => break,
@@ -119,8 +128,8 @@ fn max_connections(files: u64) -> usize {
         .clamp(16, MAX_CONNECTIONS)
 }
 
-fn server() -> auto::Builder<TokioExecutor> {
-    let mut server = auto::Builder::new(TokioExecutor::new());
+fn server() -> auto::Builder<RequestExecutor> {
+    let mut server = auto::Builder::new(RequestExecutor(Handle::current()));
     server
         .http1()
         .timer(TokioTimer::new())
@@ -136,7 +145,7 @@ fn server() -> auto::Builder<TokioExecutor> {
 }
 
 async fn serve_connection(
-    server: &auto::Builder<TokioExecutor>,
+    server: &auto::Builder<RequestExecutor>,
     stream: TlsStream<TcpStream>,
     permit: Arc<ConnectionPermit>,
     routes: ClientRoutes,
@@ -182,7 +191,7 @@ async fn serve_connection(
 
 /// Serves requests until the client disconnects, is idle for too long, or the master stops.
 async fn serve_http<F>(
-    server: &auto::Builder<TokioExecutor>,
+    server: &auto::Builder<RequestExecutor>,
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     activity: &Arc<RequestActivity>,
     handler: impl Fn(Request<Body>) -> F,
@@ -279,7 +288,9 @@ mod tests {
         let stop = CancellationToken::new();
         let (stream, served) = connect(true, &stop);
         let (mut client, connection) =
-            http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await.expect("a handshake");
+            http2::handshake(RequestExecutor(Handle::current()), TokioIo::new(stream))
+                .await
+                .expect("a handshake");
         // Answers pings.
         let client_task = tokio::spawn(connection);
         let mut get = async |path: &str| {

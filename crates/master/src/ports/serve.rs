@@ -57,9 +57,9 @@ pub(crate) async fn serve_clients(incoming: listen::Incoming, shared: Arc<Master
         .add_service(v1::pods_server::PodsServer::new(PodsService::new(shared.api.clone())));
     let rest = rest::router(shared.api.clone());
     let grpc = guard(grpc.prepare().into_axum_router(), shared.api.clone());
-    let stop = shared.stop.clone();
+    let (stop, node_threads) = (shared.stop.clone(), shared.node_threads.clone());
     drop(shared);
-    connections::serve(incoming, ClientRoutes { grpc, rest }, stop).await;
+    connections::serve(incoming, ClientRoutes { grpc, rest }, &node_threads, stop).await;
 }
 
 /// Serves the peer port until `stop`. Its TLS handshake admits only masters.

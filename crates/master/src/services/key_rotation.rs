@@ -15,7 +15,6 @@ use xebec_rpc::raft::v1::RotationStatus;
 use xebec_state::{Operation, State, TransactionReply, json_scan};
 
 use super::cluster::api_error;
-use crate::error::MasterError;
 use crate::master::MasterContext;
 use crate::pki::{ClusterKeys, KeyGeneration, KeyRotation, RotationStep, SealingKey};
 use crate::tokens;
@@ -47,7 +46,7 @@ impl MasterContext {
             };
             let why =
                 "these nodes run an earlier release, and their pods would lose access for up to an hour";
-            refuse_if_any(&state, "nodes", is_earlier, why, "upgrade them")?;
+            refuse_if_any(&state, "nodes", is_earlier, why, "upgrade them").await?;
         }
         self.finish_upgrade().await?;
         let (name, now) = (uuid::Uuid::new_v4().to_string(), self.now());
@@ -92,9 +91,10 @@ impl MasterContext {
         let rotated_at = rotated_at.ok_or_else(|| conflict("the masters already use the newest CA"))?;
         if !force {
             let why = "these nodes are not ready, and may not know the new CA";
-            refuse_if_any(&state, "nodes", |node| !is_node_ready(node), why, "start them")?;
+            refuse_if_any(&state, "nodes", |node| !is_node_ready(node), why, "start them").await?;
             let why = "these pods run since before the rotation, and may trust only the old CA";
-            refuse_if_any(&state, "pods", |pod| may_have_old_ca(pod, rotated_at), why, "restart them")?;
+            refuse_if_any(&state, "pods", move |pod| may_have_old_ca(pod, rotated_at), why, "restart them")
+                .await?;
         }
         let mut transaction = KeyRotation::retire_server_ca();
         // A join token names the CA of the servers.
@@ -119,18 +119,23 @@ fn may_have_old_ca(pod: &Object, rotated_at: Timestamp) -> bool {
         && starts.any(|started_at| started_at.as_second() < rotated_at.as_second())
 }
 
-fn refuse_if_any(
+async fn refuse_if_any(
     state: &State,
-    resource: &str,
-    is_affected: impl Fn(&Object) -> bool,
+    resource: &'static str,
+    is_affected: impl Fn(&Object) -> bool + Send + 'static,
     why: &str,
     cure: &str,
 ) -> Result<(), ApiError> {
-    let objects = state.list(resource, None);
-    let affected = objects.filter(|(_, _, entry)| decode_entry(entry).is_some_and(|it| is_affected(&it)));
-    let mut names: Vec<String> = affected
-        .map(|(namespace, name, _)| format!("{namespace}/{name}").trim_start_matches('/').into())
-        .collect();
+    let state = state.clone();
+    // Decoding every pod would delay Raft, whose thread serves this call.
+    let search = tokio::task::spawn_blocking(move || {
+        let objects = state.list(resource, None);
+        let affected = objects.filter(|(_, _, entry)| decode_entry(entry).is_some_and(|it| is_affected(&it)));
+        affected
+            .map(|(namespace, name, _)| format!("{namespace}/{name}").trim_start_matches('/').into())
+            .collect()
+    });
+    let mut names: Vec<String> = search.await.map_err(internal_error)?;
     if names.is_empty() {
         return Ok(());
     }
@@ -162,6 +167,6 @@ fn conflict(why: impl ToString) -> ApiError {
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "an argument of map_err")]
-fn internal_error(error: MasterError) -> ApiError {
+fn internal_error(error: impl std::error::Error) -> ApiError {
     ApiError::new(Reason::InternalError, error.to_string())
 }

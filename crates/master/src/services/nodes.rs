@@ -88,7 +88,7 @@ impl v1::nodes_server::Nodes for NodesService {
         let outbound = self.0.sessions.open(&node, id);
         tracing::info!(node, version = hello.version, "a node opened its session");
         let shared = self.0.clone();
-        tokio::spawn(async move {
+        self.0.node_threads.spawn(async move {
             // Ends when the agent disconnects or the master stops.
             let receive_heartbeats = async {
                 while let Ok(Some(_)) = inbound.message().await {
@@ -97,7 +97,8 @@ impl v1::nodes_server::Nodes for NodesService {
             };
             let bind = async {
                 if let Some(key) = key {
-                    shared.bind_registered(&node, &key).await;
+                    // The session must not keep the room for a whole write.
+                    Box::pin(shared.bind_registered(&node, &key)).await;
                 }
                 std::future::pending::<()>().await;
             };

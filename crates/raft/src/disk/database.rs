@@ -19,7 +19,7 @@ use crate::disk::record_cipher::RecordCipher;
 /// The largest value, in bytes; encryption adds 40. 16 of them are smaller than a quarter of a segment.
 pub(crate) const CHUNK_BYTES: usize = 24 << 10;
 /// The payload of a chunk, in bytes.
-const CHUNK_PAYLOAD_BYTES: usize = CHUNK_BYTES - 16;
+pub(crate) const CHUNK_PAYLOAD_BYTES: usize = CHUNK_BYTES - 16;
 /// The size of sled's segments. sled holds several buffers of this size: 4 MiB segments cost a
 /// master 10 MiB more memory.
 const SEGMENT_BYTES: usize = 2 << 20;
@@ -242,7 +242,7 @@ pub(crate) fn seal_chunks(cipher: &RecordCipher, key: &[u8], value: &[u8]) -> Ve
 }
 
 /// Seals one of the `count` chunks of a value.
-fn seal_chunk(cipher: &RecordCipher, key: &[u8], count: u32, part: &[u8]) -> IVec {
+pub(crate) fn seal_chunk(cipher: &RecordCipher, key: &[u8], count: u32, part: &[u8]) -> IVec {
     seal(&[count.to_be_bytes().as_slice(), &cipher.encrypt(key, part)].concat())
 }
 

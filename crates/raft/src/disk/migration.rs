@@ -70,7 +70,7 @@ pub fn downgrade_folder(
     cipher: &RecordCipher,
     identity: &mut Identity,
 ) -> Result<(), StartError> {
-    let [log_dir, _] = generation::folders(dir, cipher);
+    let [log_dir, state_dir] = generation::folders(dir, cipher);
     if identity.format >= identity::WAL_FORMAT {
         let stores = OpenStores::open_whole(dir, name, cipher)?;
         if FeatureLevel::from_state(&state_after_log(&stores, dir, name)?) >= FeatureLevel::KEY_ROTATION {
@@ -81,6 +81,10 @@ pub fn downgrade_folder(
             sled_log::write(&log_dir, cipher, positions, |indexes| stores.log.read(indexes))?;
             check_copy(SledLog::open(&log_dir, cipher.clone())?.positions, positions)
         })?;
+        // This release reads both layouts, so the state can change before the format.
+        drop(stores.store);
+        StateDatabase::create_keyed(&state_dir, cipher, &stores.applied, positions.durable_position())
+            .map_err(|source| folder_error(&state_dir, source))?;
         let is_plain = cipher.fingerprint().is_none();
         identity
             .store_format(dir, if is_plain { identity::PLAIN_FORMAT } else { identity::ENCRYPTED_FORMAT })?;
@@ -103,10 +107,13 @@ fn write_log(
 ) -> Result<(), DataDirError> {
     generation::remove_files(folder, is_new)?;
     let Err(source) = write() else { return Ok(()) };
-    let error = DataDirError::from_error(folder, &source)
-        .unwrap_or(DataDirError::Io { path: folder.to_owned(), source });
+    let error = folder_error(folder, source);
     generation::remove_files(folder, is_new)?;
     Err(error)
+}
+
+fn folder_error(folder: &Path, source: io::Error) -> DataDirError {
+    DataDirError::from_error(folder, &source).unwrap_or(DataDirError::Io { path: folder.to_owned(), source })
 }
 
 fn check_copy(found: LogPositions, expected: LogPositions) -> io::Result<()> {

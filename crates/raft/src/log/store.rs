@@ -165,7 +165,12 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {
-        Ok(self.read(start..end)?)
+        if start >= self.cache().first() {
+            return Ok(self.read(start..end)?);
+        }
+        // Reading for a follower that lags must not delay the heartbeats to the others.
+        let log = self.clone();
+        Ok(crate::worker::run_blocking(move || log.read(start..end)).await??)
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {

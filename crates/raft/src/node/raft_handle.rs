@@ -11,7 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
-use openraft::raft::ClientWriteResponse;
+use openraft::raft::WriteResponse;
 use openraft::{Raft, ReadPolicy};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -23,6 +23,7 @@ use xebec_state::TransactionReply;
 use crate::health::monitor::HealthMonitor;
 use crate::log::store::LogObserver;
 use crate::node::leadership::{Leadership, has_lost_quorum};
+use crate::node::proposal_queue::ProposalQueue;
 use crate::state::machine::{PublishedState, StateMachine};
 use crate::state::store::StateObserver;
 use crate::transport::channels::{Channel, TrafficClass};
@@ -86,6 +87,7 @@ impl From<LocalProposeError> for ProposeError {
 #[derive(Clone)]
 pub(crate) struct RaftHandle {
     pub(crate) raft: RaftInstance,
+    pub(super) proposals: Arc<ProposalQueue>,
     pub(crate) peers: PeerNetwork,
     /// The name and addresses that this master runs with.
     pub(crate) own_member: Arc<Member>,
@@ -153,19 +155,17 @@ impl RaftHandle {
                 self.own_member.name
             )));
         }
-        let outcome = timeout(PROPOSE_TIMEOUT, self.raft.client_write(Command(bytes))).await;
+        let outcome = timeout(PROPOSE_TIMEOUT, self.proposals.propose(Command(bytes))).await;
         match outcome {
             Err(_) => failed(ProposeError::Unknown(format!("not committed within {PROPOSE_TIMEOUT:?}"))),
-            Ok(Ok(ClientWriteResponse { log_id, data: Some(reply), .. })) => Ok((reply.0, log_id.index)),
-            Ok(Ok(_)) => failed(ProposeError::Unknown("the reply is missing".to_owned())),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
+            Ok(Some(Ok(WriteResponse { log_id, response: Some(reply) }))) => Ok((reply.0, log_id.index)),
+            Ok(Some(Ok(_))) => failed(ProposeError::Unknown("the reply is missing".to_owned())),
+            Ok(Some(Err(ClientWriteError::ForwardToLeader(forward)))) => {
                 Err(local_error_from_forward(forward, self.peers.own_id))
             }
-            Ok(Err(RaftError::APIError(error))) => failed(ProposeError::Unknown(error.to_string())),
+            Ok(Some(Err(error))) => failed(ProposeError::Unknown(error.to_string())),
             // The entry may be in the log already, and other masters may still commit it.
-            Ok(Err(RaftError::Fatal(error))) => {
-                failed(ProposeError::Unknown(format!("this master stopped during the proposal: {error}")))
-            }
+            Ok(None) => failed(ProposeError::Unknown("this master stopped during the proposal".to_owned())),
         }
     }
 
@@ -233,6 +233,13 @@ impl RaftHandle {
             Ok(Err(RaftError::APIError(error))) => Err(ProposeError::NoLeader(error.to_string())),
             Err(_) => Err(ProposeError::NoLeader("no quorum answered".to_owned())),
         }
+    }
+
+    /// Whether this master leads and has no other member, not even a learner. Nobody else can have acknowledged a
+    /// write then, and its own state has each one before the answer.
+    pub(crate) fn leads_alone(&self) -> bool {
+        let is_leading = self.leadership.borrow().leading.is_some() && self.stopped_error().is_none();
+        is_leading && self.published.membership.borrow().nodes().map(|(id, _)| *id).eq([self.peers.own_id])
     }
 
     /// The current leader, as far as this master knows.

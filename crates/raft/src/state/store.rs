@@ -33,12 +33,8 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 500 } els
 const REWRITE_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 /// A database may exceed its expected size by this many bytes.
 const SLACK_BYTES: u64 = 32 << 20;
-/// sled's pages are freed once this many bytes of objects were touched, and this share of the state. The pages also
-/// hold the neighbors of these objects, and freeing them costs more for a larger state.
-const MIN_TOUCHED_BYTES: u64 = 2 << 20;
-const TOUCHED_SHARE: u64 = 64;
-/// They stay unless the disk has this much room, since opening the database writes an index.
-const ROOM_TO_REOPEN_BYTES: u64 = 256 << 20;
+/// The checkpoints may be this much longer than twice their content. That bounds the time of a start.
+const REPLAY_SLACK_BYTES: u64 = if cfg!(test) { 8 << 20 } else { 128 << 20 };
 
 /// A state, and its position in the log.
 #[derive(Clone, Default)]
@@ -288,7 +284,9 @@ impl StateWriter {
         }
         let content_bytes = self.applied.state.object_bytes() + self.applied.state.event_bytes() / 2;
         let is_bloated = |database: &StateDatabase| {
-            !is_closing && database.file_bytes() > expected_file_bytes(content_bytes) + self.slack_bytes
+            !is_closing
+                && (database.file_bytes() > expected_file_bytes(content_bytes) + self.slack_bytes
+                    || database.checkpoint_bytes() > 2 * content_bytes + REPLAY_SLACK_BYTES)
         };
         if self.database.as_ref().is_none_or(is_bloated) && Instant::now() >= self.next_rewrite {
             self.rewrite(content_bytes)?;
@@ -296,23 +294,12 @@ impl StateWriter {
         if self.database.is_none() {
             return Ok(None);
         }
-        if !is_closing {
-            self.free_pages(content_bytes);
+        if !is_closing && let Some(Err(error)) = self.database.as_mut().map(StateDatabase::free_pages) {
+            tracing::warn!(%error, "cannot open the state again: writing a new database");
+            self.database = None;
         }
         self.database.iter_mut().for_each(StateDatabase::reserve_room);
         Ok(self.applied.last)
-    }
-
-    fn free_pages(&mut self, content_bytes: u64) {
-        let is_due = |database: &mut StateDatabase| {
-            database.touched_bytes() > MIN_TOUCHED_BYTES + content_bytes / TOUCHED_SHARE
-                && space::free_bytes(&self.path).is_ok_and(|free| free > ROOM_TO_REOPEN_BYTES)
-        };
-        let Some(database) = self.database.take_if(is_due) else { return };
-        match database.reopen() {
-            Ok(database) => self.database = Some(database),
-            Err(error) => tracing::warn!(%error, "cannot open the state again: writing a new database"),
-        }
     }
 
     /// Does nothing on a disk that cannot hold the new database.
@@ -337,7 +324,7 @@ impl StateWriter {
     }
 }
 
-/// sled's file holds old versions of its pages too, also when it is new.
+/// For content that does not compress. sled's file holds old versions of its pages too, also when it is new.
 fn expected_file_bytes(content_bytes: u64) -> u64 {
     content_bytes * 5 / 2
 }

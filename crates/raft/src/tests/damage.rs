@@ -27,6 +27,13 @@ pub(crate) fn vote(term: u64) -> Vote {
     vote_from_wire(Some(&wire)).expect("valid")
 }
 
+/// A value that takes its whole size in the state's file.
+pub(crate) fn incompressible(bytes: usize) -> bytes::Bytes {
+    let mut value = vec![0; bytes];
+    ring::rand::SecureRandom::fill(&ring::rand::SystemRandom::new(), &mut value).expect("filled");
+    value.into()
+}
+
 fn put(index: u64, bytes: usize) -> Transaction {
     let key = Key::new("pods", "default", &format!("pod-{index}"));
     Transaction { operations: vec![Operation::Put(key, vec![b'x'; bytes].into())], ..Transaction::default() }

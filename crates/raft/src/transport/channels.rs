@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use tokio::runtime::Handle;
 #[cfg(not(test))]
 pub(crate) use tonic::transport::Channel;
 use tonic::transport::{Endpoint, Error};
@@ -42,6 +43,8 @@ impl TrafficClass {
 pub(crate) struct PeerChannels {
     /// `None` only in tests, on loopback.
     tls: Option<Connector>,
+    /// Raft's threads. They drive every connection, whoever asks for it first.
+    threads: Handle,
     channels: Arc<Mutex<BTreeMap<(String, TrafficClass), tonic::transport::Channel>>>,
     #[cfg(test)]
     simulated_host: Option<Arc<crate::tests::simulation::host::Host>>,
@@ -51,6 +54,7 @@ impl PeerChannels {
     pub(crate) fn new(tls: Option<Connector>) -> Self {
         Self {
             tls,
+            threads: Handle::current(),
             channels: Arc::default(),
             #[cfg(test)]
             simulated_host: crate::tests::simulation::host::current(),
@@ -94,6 +98,7 @@ impl PeerChannels {
     }
 
     fn connect(&self, address: &str, traffic: TrafficClass) -> Result<tonic::transport::Channel, Error> {
+        let _on_raft_threads = self.threads.enter();
         let endpoint = Endpoint::from_shared(format!("http://{address}"))?
             .connect_timeout(Duration::from_millis(500))
             .tcp_nodelay(true)

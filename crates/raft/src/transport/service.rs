@@ -153,6 +153,7 @@ impl v1::raft_server::Raft for RaftRpc {
             };
             receiver.add(&header.snapshot_id, parts, &data)?;
             parts += 1;
+            tokio::task::yield_now().await;
             #[cfg(test)]
             crate::tests::cluster::partition::count_snapshot_part(header.envelope.as_ref())?;
         }

@@ -23,6 +23,6 @@ pub(super) fn spares_user_pods(pod: &PodInfo, nodes: &[NodeInfo]) -> bool {
 }
 
 /// The app and the template hash of a system Deployment's pod.
-fn system_template(pod: &PodInfo) -> Option<(&String, &String)> {
-    pod.labels.get("k8s-app").zip(pod.labels.get("pod-template-hash")).filter(|_| is_system_pod(pod))
+fn system_template(pod: &PodInfo) -> Option<(&str, &str)> {
+    pod.label("k8s-app").zip(pod.label("pod-template-hash")).filter(|_| is_system_pod(pod))
 }

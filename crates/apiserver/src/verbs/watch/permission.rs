@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::authentication::revocation::{REVOCATION_CHECK_INTERVAL, StreamCredentials};
 use crate::clock::Clock;
 use crate::pipeline::{AccessControl, Selectors, attributes};
-use crate::{RequestContext, Target, User, Verb, WatchOptions};
+use crate::{RequestContext, Target, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -17,7 +17,6 @@ pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// The permission of one watch.
 pub(super) struct WatchPermission {
     credentials: StreamCredentials,
-    user: User,
     target: Target,
     field_selector: String,
     label_selector: String,
@@ -30,7 +29,6 @@ impl WatchPermission {
     pub(super) fn new(ctx: &RequestContext, target: &Target, options: &WatchOptions) -> Self {
         Self {
             credentials: StreamCredentials::new(ctx),
-            user: ctx.user.clone(),
             target: target.clone(),
             field_selector: options.field_selector.clone(),
             label_selector: options.label_selector.clone(),
@@ -54,6 +52,6 @@ impl WatchPermission {
         let resource = self.target.resource();
         let selectors = Selectors { field: &self.field_selector, label: &self.label_selector };
         let attributes = attributes(Verb::Watch.as_str(), &self.target, &resource, selectors);
-        !access.authorizer.allows(&access.store.state(), &self.user, &attributes)
+        !access.authorizer.allows(&access.store.state(), &self.credentials.user, &attributes)
     }
 }

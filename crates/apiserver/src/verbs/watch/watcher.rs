@@ -3,6 +3,7 @@
 //! A master that lost the quorum receives no events. A quiet watch therefore requests a read point
 //! from time to time and ends if there is none, so that the client reconnects to another master.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,11 +19,12 @@ use crate::selection::object_filter::ObjectFilter;
 use crate::selection::object_scan::{ObjectScan, convert_entries, needing_conversion};
 use crate::watch_hub::shared_results::SharedResults;
 use crate::watch_hub::{FeedItem, Subscription};
-use crate::{ApiServer, StoredEvent, WatchKind};
+use crate::{ApiServer, StoredEvent, User, WatchKind};
 
 /// The maximum time without an event. The master then checks that it is up to date and sends a bookmark
 /// if the client accepts them. Clients treat a much longer silence as a dead connection.
 const CONFIRM_INTERVAL: Duration = Duration::from_secs(10);
+const NODE_TURNS: u32 = 50;
 
 /// Events to send, or `None` at the end of the watch.
 type WatchStep = Result<Option<Vec<StoredEvent>>, ApiError>;
@@ -38,6 +40,8 @@ pub(super) struct Watcher {
     pub(super) bookmarks: bool,
     pub(super) is_bookmark_due: bool,
     pub(super) end: Instant,
+    /// See [`first_confirmation`].
+    pub(super) first_confirmation: Instant,
     /// Expires at the next confirmation or at the end.
     pub(super) timer: Pin<Box<Sleep>>,
 }
@@ -132,15 +136,22 @@ impl Watcher {
         })?;
         self.subscription.include(server.state());
         self.is_bookmark_due = self.bookmarks;
-        self.timer.as_mut().reset(next_confirmation(server.started_at(), Instant::now()).min(self.end));
+        self.timer.as_mut().reset(next_confirmation(self.first_confirmation, Instant::now()).min(self.end));
         Ok(())
     }
 }
 
-/// All watches check at the same moments and so share one read point.
-pub(super) fn next_confirmation(started_at: Instant, now: Instant) -> Instant {
-    let rounds = now.saturating_duration_since(started_at).as_secs() / CONFIRM_INTERVAL.as_secs();
-    started_at + CONFIRM_INTERVAL * u32::try_from(rounds + 1).unwrap_or(u32::MAX)
+/// Watches check at the same moments, and so share a read point and a write to their socket. Nodes take turns, or
+/// thousands of them would hold up all requests.
+pub(super) fn first_confirmation(started_at: Instant, user: &User) -> Instant {
+    let hash = user.node().map_or(0, |node| BuildHasherDefault::<DefaultHasher>::default().hash_one(node));
+    started_at + CONFIRM_INTERVAL / NODE_TURNS * (hash as u32 % NODE_TURNS)
+}
+
+pub(super) fn next_confirmation(first: Instant, now: Instant) -> Instant {
+    let Some(elapsed) = now.checked_duration_since(first) else { return first };
+    let rounds = elapsed.as_secs() / CONFIRM_INTERVAL.as_secs();
+    first + CONFIRM_INTERVAL * u32::try_from(rounds + 1).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

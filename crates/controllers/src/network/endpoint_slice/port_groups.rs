@@ -3,7 +3,7 @@
 //! The ports are resolved once for each group and not for each pod, and the groups are bounded: each repeats
 //! all ports of the Service.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use xebec_api::json_size::tree_bytes;
@@ -33,14 +33,20 @@ pub(crate) struct PortGroups {
 }
 
 impl PortGroups {
-    /// Takes pods, each with its endpoint.
-    pub(crate) fn new<'a>(service: &Object, members: impl Iterator<Item = (&'a Object, Endpoint)>) -> Self {
-        let targets: BTreeSet<_> = service::spec::PORTS.get(service).filter_map(named_target).collect();
+    /// Takes endpoints, each with its pod.
+    pub(crate) fn new(service: &Object, members: impl Iterator<Item = (Endpoint, Object)>) -> Self {
+        let mut targets: Vec<_> = service::spec::PORTS.get(service).filter_map(named_target).collect();
+        targets.sort_unstable();
         let (mut groups, mut bytes, mut is_truncated) =
-            (BTreeMap::<NamedPorts<'a>, PortGroup>::new(), 0, false);
-        for (pod, endpoint) in members {
-            let mut numbers = named_ports(pod);
-            numbers.retain(|target, _| targets.contains(target));
+            (BTreeMap::<NamedPorts<'_>, PortGroup>::new(), 0, false);
+        for (endpoint, pod) in members {
+            // The keys borrow from the Service, so that the pod can be dropped.
+            let mut numbers = NamedPorts::new();
+            for (port, number) in named_ports(&pod) {
+                if let Ok(index) = targets.binary_search_by(|target| (target.0, target.1).cmp(&port)) {
+                    numbers.insert(targets[index], number);
+                }
+            }
             if let Some(group) = groups.get_mut(&numbers) {
                 group.endpoints.push(endpoint);
             } else if bytes < MAX_PORTS_BYTES {

@@ -48,7 +48,7 @@ fn exhausted_network_is_reported() {
         let node = cluster.get(NODES, "", "n2").expect("exists");
         xebec_model::condition::get(&node, NETWORK_UNAVAILABLE).json()["message"].to_string()
     };
-    expect![[r#""the pod network 10.42.0.0/24 has no /24 left for this node: delete a Node that is gone; a larger cluster needs a larger cluster.pod_cidr or cluster.node_cidr_mask_size""#]].assert_eq(&condition(&cluster));
+    expect![[r#""the pod network 10.42.0.0/24 has no /24 left for this node: delete a Node that is gone; a larger cluster needs a larger cluster.node_cidr_mask_size, or a larger cluster.pod_cidr from its creation""#]].assert_eq(&condition(&cluster));
 
     let deleted = cluster.get(NODES, "", "n1").expect("exists");
     cluster.delete(NODES, "", "n1", None);

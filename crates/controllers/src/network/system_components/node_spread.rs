@@ -49,8 +49,7 @@ pub(super) fn separate_pods(
 
 fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32) -> Option<Object> {
     let selector = LabelSelector::from_pairs([(APP_LABEL, app)]);
-    let mut app_pods = view.candidate_pods(KUBE_SYSTEM, &selector);
-    app_pods.retain(|pod| selector.matches(pod) && pod::is_active(pod));
+    let app_pods: Vec<_> = view.selected_pods(KUBE_SYSTEM, &selector).filter(pod::is_active).collect();
     let is_stable = |pod: &Object| pods::time_until_available(pod, STABLE_AFTER, now) == Some(Duration::ZERO);
     let node_name = |pod: &Object| pod::spec::NODE_NAME.get(pod).to_owned();
     let node = node_name(app_pods.first()?);
@@ -66,8 +65,5 @@ fn pod_to_move(view: &dyn ClusterView, now: Timestamp, app: &str, replicas: u32)
     let is_alternative = |other: &Object| {
         other.name() != node && node_health::is_ready(other) && node::spec::TAINTS.get(other).is_empty()
     };
-    view.list(NODES, None)
-        .iter()
-        .any(|other| is_alternative(other) && became_ready_later(other))
-        .then_some(pod)
+    view.scan(NODES, None).any(|other| is_alternative(&other) && became_ready_later(&other)).then_some(pod)
 }

@@ -96,6 +96,13 @@ impl ClusterView for TestCluster {
         self.read_from(PODS, |pod| pod.text(&["spec", "nodeName"]) == node)
     }
 
+    fn nodes_with_pods(&self) -> Vec<String> {
+        let pods = self.objects.iter().filter(|(id, _)| id.0 == PODS);
+        let nodes: std::collections::BTreeSet<_> =
+            pods.filter_map(|(_, object)| pod::node_name(object)).collect();
+        nodes.into_iter().map(str::to_owned).collect()
+    }
+
     fn count_terminated_pods(&self) -> usize {
         self.objects.iter().filter(|(id, object)| id.0 == PODS && pod::is_terminal(object)).count()
     }
@@ -134,6 +141,16 @@ impl ClusterView for TestCluster {
             object.namespace() == namespace
                 && (is_owned_by(object, uid) || selector.is_some_and(|selector| selector.matches(object)))
         })
+    }
+
+    fn selected_pods<'a>(
+        &'a self,
+        namespace: &'a str,
+        selector: &'a LabelSelector,
+    ) -> Box<dyn Iterator<Item = Object> + 'a> {
+        Box::new(
+            self.read_from(PODS, |pod| pod.namespace() == namespace && selector.matches(pod)).into_iter(),
+        )
     }
 
     fn linked(&self, link: &StorageLink) -> Vec<Object> {

@@ -140,9 +140,9 @@ impl ScalingRound<'_> {
     /// The target's pods. Two autoscalers for the same pods would undo each other's work, so neither acts.
     fn selected_pods(&self) -> Result<Vec<Object>, InactiveReason> {
         let selector = self.target.selector().map_err(|error| ("InvalidSelector".to_owned(), error))?;
-        let mut pods = self.view.candidate_pods(&self.key.namespace, &selector);
         // A pod that has ended, such as that of a Job with the same labels, takes no load.
-        pods.retain(|pod| selector.matches(pod) && !is_terminal(pod));
+        let pods: Vec<_> =
+            self.view.selected_pods(&self.key.namespace, &selector).filter(|pod| !is_terminal(pod)).collect();
         let first = ObjectKey { name: String::new(), ..self.key.clone() };
         let neighbors =
             self.view.autoscalers().range(first..).take_while(|(key, _)| key.namespace == self.key.namespace);

@@ -14,7 +14,7 @@ use crate::view::ClusterView;
 
 const FINALIZER: &str = "batch.kubernetes.io/job-tracking";
 
-pub(super) fn is_tracked(pod: &Object) -> bool {
+pub(crate) fn is_tracked(pod: &Object) -> bool {
     finalizers::has_finalizer(pod, FINALIZER)
 }
 

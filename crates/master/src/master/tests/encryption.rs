@@ -29,7 +29,12 @@ impl IsolatedMaster {
     pub(super) fn try_start(config: &MasterConfig) -> Result<Self, MasterError> {
         xebec_rpc::tls::install_provider();
         let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().expect("a runtime");
-        let started = runtime.block_on(Box::pin(start(config.clone(), CancellationToken::new())));
+        let started = runtime.block_on(Box::pin(start(
+            config.clone(),
+            CancellationToken::new(),
+            runtime.handle(),
+            runtime.handle(),
+        )));
         let (shared, mut tasks) = started?;
         tasks.detach_all();
         Ok(Self { shared, runtime })

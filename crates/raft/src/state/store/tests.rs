@@ -1,5 +1,6 @@
 //! The stored state after background writes, snapshots and restarts.
 
+mod checkpoints;
 mod events;
 
 use xebec_state::{Operation, Transaction};

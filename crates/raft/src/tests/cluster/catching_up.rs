@@ -4,6 +4,7 @@ use super::partition::SnapshotInterruptions;
 use super::slow_disk::HangingDisk;
 use super::*;
 use crate::disk::space::used_bytes;
+use crate::tests::damage::incompressible;
 
 const MIB: u64 = 1 << 20;
 
@@ -21,7 +22,8 @@ async fn folder_gives_its_space_back() {
     let single = start_single(dir.path(), 1).await;
     let names = || (0..150).map(|number| number.to_string());
     for name in names() {
-        single.node.propose(&create(&name, 500_000)).await.expect("accepted");
+        let operations = vec![Operation::Put(key(&name), incompressible(500_000))];
+        single.node.propose(&Transaction { operations, ..Transaction::default() }).await.expect("accepted");
     }
     let state_file = || std::fs::metadata(dir.path().join("m1/state/db")).map_or(u64::MAX, |file| file.len());
     eventually("the state is written", || state_file() > 70 * MIB).await;
@@ -35,6 +37,25 @@ async fn folder_gives_its_space_back() {
     again.node.barrier().await.expect("a leader");
     assert_eq!(again.node.state().hash(), hash);
     again.stop().await;
+}
+
+#[tokio::test]
+async fn concurrent_proposals_share_their_syncs_and_get_their_own_replies() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let single = start_single(dir.path(), 1).await;
+    single.node.propose(&create("taken", 1)).await.expect("accepted");
+    let syncs = || single.node.handle.log.status.syncs.load(std::sync::atomic::Ordering::Relaxed);
+    let (before, transactions) =
+        (syncs(), ["a", "taken", "b", "a", "c", "d", "e", "f"].map(|name| create(name, 1)));
+    let replies = futures::future::try_join_all(transactions.iter().map(|it| single.node.propose(it)))
+        .await
+        .expect("answered");
+    let refused = replies
+        .iter()
+        .enumerate()
+        .filter(|(_, reply)| matches!(reply, xebec_state::TransactionReply::Refused(_)));
+    assert_eq!((refused.map(|(index, _)| index).collect::<Vec<_>>(), syncs() - before), (vec![1, 3], 1));
+    single.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -83,9 +83,20 @@ async fn exhausted_disk_delays_writes_until_there_is_room() {
     })
     .await;
     disk.fill(0);
+    // Values that compress would never fill the disk.
+    let incompressible = |number: usize| {
+        let mut value = vec![0; 500_000];
+        std::io::Read::read_exact(&mut fs::File::open("/dev/urandom").expect("opens"), &mut value)
+            .expect("reads");
+        Transaction {
+            operations: vec![Operation::Put(key(&number.to_string()), value.into())],
+            ..Transaction::default()
+        }
+    };
     // Unlike `propose`, this refuses no growth.
-    while handle.propose_as_leader(create(&written.to_string(), 500_000).encode()).await.is_ok() {
+    while handle.propose_as_leader(incompressible(written).encode()).await.is_ok() {
         written += 1;
+        assert!(written < 1000, "more was written than the disk holds");
     }
     assert_eq!(handle.log.status.congestion(), Some("the disk of its log is full"));
     member.node.barrier().await.expect("reads go on");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheSelection, Patch};
+use xebec_client::{Cache, Patch};
 use xebec_model::{node, object};
 
 use super::ExternalVolumes;
@@ -19,17 +19,15 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 impl ExternalVolumes {
     /// Never returns.
-    pub(crate) async fn report_to_node(self: Arc<Self>) {
-        let field_selector = format!("{}={}", object::metadata::NAME, self.node_name);
-        let selection = CacheSelection { field_selector, ..CacheSelection::all(node::KIND) };
-        let (cache, mut node_changes) = Cache::start(self.client.clone(), selection);
+    pub(crate) async fn report_to_node(self: Arc<Self>, own_node: Arc<Cache>) {
+        let mut node_changes = own_node.changes();
         let (mut drivers, mut records) = (self.csi.drivers.subscribe(), self.records.subscribe());
         let report = async {
             let mut written = None;
             loop {
                 records.mark_unchanged();
                 let table = drivers.borrow_and_update().clone();
-                if let Some(node) = cache.get("", &self.node_name)
+                if let Some(node) = own_node.get("", &self.node_name)
                     && let Err(error) = self.report(&node, table, &mut written).await
                 {
                     tracing::warn!(%error, "failed to report the node's storage; retrying");
