@@ -26,16 +26,16 @@ pub(crate) fn locked_node_stays_out_until_it_joins_with_a_new_key(demo: &Demo) {
     wait_for_readiness(demo, true);
     demo.xctl(&["node", "lock", "n2"]).expect("the lock succeeds");
     wait_for_readiness(demo, false);
+    let refusal = "the masters refuse this node: Unauthorized: this key of node \"n2\" is locked out";
     eventually("the agent to log the refusal", TIMEOUT, || {
-        let refusal = "the masters refuse this node: Unauthorized: this key of node \"n2\" is locked out";
         ensure!(count_in_log(refusal) > 0);
         Ok(())
     });
 
     demo.xctl(&["delete", "node", "n2"]).expect("the delete succeeds");
-    let attempts = count_in_log("failed to update node status");
-    eventually("two attempts to register", TIMEOUT, || {
-        ensure!(count_in_log("failed to update node status") >= attempts + 2);
+    let attempts = count_in_log(refusal);
+    eventually("two more refusals", TIMEOUT, || {
+        ensure!(count_in_log(refusal) >= attempts + 2);
         Ok(())
     });
     demo.xctl(&["get", "node", "n2"]).expect_err("the Node stays deleted");
