@@ -15,7 +15,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, BufReader, Write as _};
+use std::io::{self, BufReader, Write};
 use std::path::Path;
 
 use prost::Message;
@@ -76,6 +76,8 @@ pub(crate) struct StateDatabase {
     /// sled's file, and the length at which space was last reserved for it.
     file: File,
     reserved_at: Option<u64>,
+    /// Each start would find them again, and discard all events.
+    pub(super) has_damaged_events: bool,
 }
 
 impl StateDatabase {
@@ -101,7 +103,7 @@ impl StateDatabase {
         let record = read_record(&store)?;
         store.length = record.chunks;
         let file = OpenOptions::new().write(true).open(path.join("db")).map_err(io_error)?;
-        Ok(Self { store, record, file, reserved_at: None })
+        Ok(Self { store, record, file, reserved_at: None, has_damaged_events: false })
     }
 
     /// Stores a state in the place of whatever the folder holds. `previous` stays open until the new file is
@@ -114,10 +116,7 @@ impl StateDatabase {
         previous: &mut Option<Self>,
     ) -> io::Result<Self> {
         Self::replace(path, cipher, previous, |new| {
-            new.add_checkpoint(
-                &applied.state,
-                applied.state.objects().map(|(key, entry)| (key, Some(entry))),
-            )?;
+            new.add_checkpoint(&applied.state, all_objects(&applied.state))?;
             new.commit(applied, durable_position)
         })
     }
@@ -131,7 +130,9 @@ impl StateDatabase {
     ) -> io::Result<()> {
         let write = |new: &mut Self| {
             keyed_objects::write(&new.store, &applied.state)?;
-            new.commit(applied, durable_position)
+            new.commit(applied, durable_position)?;
+            // The log cannot rebuild this copy, so its hash is checked before it replaces the original.
+            Ok(new.load().map(drop)?)
         };
         Self::replace(path, cipher, &mut None, write).map(drop)
     }
@@ -177,11 +178,8 @@ impl StateDatabase {
         objects: impl Iterator<Item = (Key, Option<&'a ObjectEntry>)>,
     ) -> io::Result<()> {
         let after = self.record.revision;
-        self.record.checkpoint_bytes += if self.is_compressed() {
-            let mut encoder = zstd::Encoder::new(&mut self.store, COMPRESSION_LEVEL)?;
-            let bytes = checkpoint::write(&mut encoder, state, after, objects)?;
-            encoder.finish()?;
-            bytes
+        self.record.checkpoint_bytes += if is_compressed(&self.store.cipher) {
+            write_compressed(&mut self.store, state, after, objects)?
         } else {
             checkpoint::write(&mut self.store, state, after, objects)?
         };
@@ -209,7 +207,8 @@ impl StateDatabase {
         let incomplete =
             |why: String| DatabaseError::Missing { what: format!("the state in this folder: {why}") };
         let mut replay = keyed_objects::read(&mut self.store)?;
-        let read = if self.is_compressed() && self.store.length > 0 {
+        self.has_damaged_events = replay.has_lost_events;
+        let read = if is_compressed(&self.store.cipher) && self.store.length > 0 {
             zstd::Decoder::new(self.store.reader()).and_then(|stream| replay.read(BufReader::new(stream)))
         } else {
             replay.read(BufReader::new(self.store.reader()))
@@ -226,10 +225,6 @@ impl StateDatabase {
         let applied =
             AppliedState { state, last: record.last.as_ref().map(types::log_id_from_wire), membership };
         Ok(LoadedState { applied, durable_position: record.durable_position.unwrap_or_default() })
-    }
-
-    fn is_compressed(&self) -> bool {
-        self.store.cipher.fingerprint().is_none()
     }
 
     /// How much a start has to replay.
@@ -257,6 +252,45 @@ impl StateDatabase {
         let for_growth = space::allocate_ahead(&self.file, GROWTH_BYTES);
         self.reserved_at = reserved.and(for_growth).is_ok().then_some(length);
     }
+}
+
+/// Whether a new database would compress this state into so many bytes. Writes nothing.
+pub(super) fn fits_compressed(cipher: &RecordCipher, state: &State, bytes: u64) -> bool {
+    is_compressed(cipher) && write_compressed(&mut BoundedSink(bytes), state, 0, all_objects(state)).is_ok()
+}
+
+/// Discards this many bytes, and refuses more.
+struct BoundedSink(u64);
+
+impl Write for BoundedSink {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0 = self.0.checked_sub(bytes.len() as u64).ok_or(io::ErrorKind::StorageFull)?;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn is_compressed(cipher: &RecordCipher) -> bool {
+    cipher.fingerprint().is_none()
+}
+
+fn all_objects(state: &State) -> impl Iterator<Item = (Key, Option<&ObjectEntry>)> {
+    state.objects().map(|(key, entry)| (key, Some(entry)))
+}
+
+fn write_compressed<'a>(
+    out: &mut impl Write,
+    state: &State,
+    after: u64,
+    objects: impl Iterator<Item = (Key, Option<&'a ObjectEntry>)>,
+) -> io::Result<u64> {
+    let mut encoder = zstd::Encoder::new(out, COMPRESSION_LEVEL)?;
+    let bytes = checkpoint::write(&mut encoder, state, after, objects)?;
+    encoder.finish()?;
+    Ok(bytes)
 }
 
 /// The default for a database without a state.

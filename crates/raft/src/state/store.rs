@@ -21,7 +21,7 @@ use crate::disk::database::{DatabaseError, panic_message};
 use crate::disk::record_cipher::RecordCipher;
 use crate::disk::space;
 use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
-use crate::state::database::StateDatabase;
+use crate::state::database::{StateDatabase, fits_compressed};
 use crate::state::reserve;
 use crate::types::{LogId, StoredMembership};
 use crate::worker::{DiskWorker, WorkerThread};
@@ -283,12 +283,13 @@ impl StateWriter {
             }
         }
         let content_bytes = self.applied.state.object_bytes() + self.applied.state.event_bytes() / 2;
-        let is_bloated = |database: &StateDatabase| {
+        let needs_rewrite = |database: &StateDatabase| {
             !is_closing
-                && (database.file_bytes() > expected_file_bytes(content_bytes) + self.slack_bytes
+                && (database.has_damaged_events
+                    || database.file_bytes() > expected_file_bytes(content_bytes) + self.slack_bytes
                     || database.checkpoint_bytes() > 2 * content_bytes + REPLAY_SLACK_BYTES)
         };
-        if self.database.as_ref().is_none_or(is_bloated) && Instant::now() >= self.next_rewrite {
+        if self.database.as_ref().is_none_or(needs_rewrite) && Instant::now() >= self.next_rewrite {
             self.rewrite(content_bytes)?;
         }
         if self.database.is_none() {
@@ -304,11 +305,14 @@ impl StateWriter {
 
     /// Does nothing on a disk that cannot hold the new database.
     fn rewrite(&mut self, content_bytes: u64) -> io::Result<()> {
-        if space::free_bytes(&self.path)?.saturating_add(reserve::REWRITE_BYTES) < content_bytes {
+        let started = Instant::now();
+        let room = space::free_bytes(&self.path)?.saturating_add(reserve::REWRITE_BYTES);
+        if room < content_bytes && !fits_compressed(&self.cipher, &self.applied.state, room) {
+            // Finding that out must not keep a core busy.
+            self.next_rewrite = started + 10 * started.elapsed();
             return Ok(());
         }
         reserve::free_for_rewrite(&self.path)?;
-        let started = Instant::now();
         self.next_rewrite = started + REWRITE_INTERVAL;
         let position = self.durable_position.get();
         let database =

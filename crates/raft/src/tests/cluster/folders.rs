@@ -48,6 +48,13 @@ async fn run_again(dir: &Path, writes: usize) {
     member.stop().await;
 }
 
+/// Values that compress would never fill a disk.
+fn incompressible(name: &str) -> Transaction {
+    let mut value = vec![0_u8; 500_000];
+    rand::fill(&mut value[..]);
+    Transaction { operations: vec![Operation::Put(key(name), value.into())], ..Transaction::default() }
+}
+
 fn files_named(database: &Path, prefix: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(database).expect("a database").map(|entry| entry.expect("readable"));
     let named = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(prefix));
@@ -71,6 +78,29 @@ async fn master_starts_and_overwrites_on_a_full_disk() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn full_disk_takes_overwrites_while_the_compressed_state_fits_its_reserve() {
+    if !root_or_skip("mounting a tmpfs") {
+        return;
+    }
+    let disk = SmallDisk::mount(320);
+    let member = start_single(disk.path(), 1).await;
+    for name in NAMES {
+        member.node.propose(&create(name, 8 << 20)).await.expect("accepted");
+    }
+    member.node.propose(&incompressible("busy")).await.expect("accepted");
+    disk.fill(0);
+    // These checkpoints are larger than the room for sled's growth.
+    for _ in 0..80 {
+        member.node.propose(&incompressible("busy")).await.expect("accepted");
+        let written =
+            tokio::time::timeout(Duration::from_secs(60), member.node.handle.state_writer.wait_written());
+        written.await.expect("a new database makes room").expect("written");
+    }
+    member.stop().await;
+    assert_intact(disk.path()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn exhausted_disk_delays_writes_until_there_is_room() {
     if !root_or_skip("mounting a tmpfs") {
         return;
@@ -83,18 +113,8 @@ async fn exhausted_disk_delays_writes_until_there_is_room() {
     })
     .await;
     disk.fill(0);
-    // Values that compress would never fill the disk.
-    let incompressible = |number: usize| {
-        let mut value = vec![0; 500_000];
-        std::io::Read::read_exact(&mut fs::File::open("/dev/urandom").expect("opens"), &mut value)
-            .expect("reads");
-        Transaction {
-            operations: vec![Operation::Put(key(&number.to_string()), value.into())],
-            ..Transaction::default()
-        }
-    };
     // Unlike `propose`, this refuses no growth.
-    while handle.propose_as_leader(incompressible(written).encode()).await.is_ok() {
+    while handle.propose_as_leader(incompressible(&written.to_string()).encode()).await.is_ok() {
         written += 1;
         assert!(written < 1000, "more was written than the disk holds");
     }
