@@ -2,6 +2,7 @@
 //! every request, and forwards to the leader what only the leader can do.
 
 mod announcement;
+mod batch_queue;
 pub(crate) mod feature_level;
 pub(crate) mod leadership;
 mod log_retention;
@@ -102,9 +103,10 @@ impl RaftNode {
         let raft = RaftInstance::new(options.raft_id, config, peers.clone(), log, machine).await;
         let raft = raft.map_err(|error| raft_error(error.to_string()))?;
         let (sender, leadership) = watch::channel(Leadership::default());
+        let (proposals, proposal_batches) = proposal_queue::ProposalQueue::new();
         let handle = RaftHandle {
             raft,
-            proposals: Arc::default(),
+            proposals,
             peers,
             own_member: Arc::new(options.member.clone()),
             log: observer,
@@ -123,7 +125,7 @@ impl RaftNode {
         };
         let tasks = vec![
             spawn(barrier_task.boxed()),
-            spawn(handle.proposals.clone().run(handle.raft.clone()).boxed()),
+            spawn(proposal_queue::run(proposal_batches, handle.raft.clone()).boxed()),
             spawn(handle.clone().complete_joint_changes().boxed()),
             spawn(log_retention::run(handle.clone()).boxed()),
             spawn(handle.clone().monitor_health().boxed()),

@@ -142,7 +142,7 @@ impl RaftHandle {
             if is_recorded {
                 recorded = Some(has_other_voters);
             }
-            self.peers.snapshot_receiver.drop_abandoned();
+            self.peers.snapshot_receiver.drop_abandoned().await;
             // A new voter can heal only with its record.
             let _ = timeout(ROUND_INTERVAL, applied_membership.changed()).await;
         }

@@ -156,7 +156,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         let mut next = from;
         // The caller needs the whole range, whatever its size.
         while next < to {
-            let batch = self.read(next..to)?;
+            let batch = self.limited_get_log_entries(next, to).await?;
             let Some(last) = batch.last() else { break };
             next = last.log_id.index + 1;
             entries.extend(batch);
@@ -168,7 +168,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         if start >= self.cache().first() {
             return Ok(self.read(start..end)?);
         }
-        // Reading for a follower that lags must not delay the heartbeats to the others.
+        // Reading the disk must not delay the heartbeats.
         let log = self.clone();
         Ok(crate::worker::run_blocking(move || log.read(start..end)).await??)
     }

@@ -155,7 +155,7 @@ impl RaftHandle {
                 self.own_member.name
             )));
         }
-        let outcome = timeout(PROPOSE_TIMEOUT, self.proposals.propose(Command(bytes))).await;
+        let outcome = timeout(PROPOSE_TIMEOUT, self.proposals.call(Command(bytes))).await;
         match outcome {
             Err(_) => failed(ProposeError::Unknown(format!("not committed within {PROPOSE_TIMEOUT:?}"))),
             Ok(Some(Ok(WriteResponse { log_id, response: Some(reply) }))) => Ok((reply.0, log_id.index)),

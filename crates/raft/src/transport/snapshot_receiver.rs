@@ -56,8 +56,12 @@ impl SnapshotReceiver {
     }
 
     /// Frees a snapshot whose sender has given up.
-    pub(crate) fn drop_abandoned(&self) {
-        self.lock().take_if(|partial| partial.last_part_at.elapsed() > RESUME_TIMEOUT);
+    pub(crate) async fn drop_abandoned(&self) {
+        let abandoned = self.lock().take_if(|partial| partial.last_part_at.elapsed() > RESUME_TIMEOUT);
+        if abandoned.is_some() {
+            // Freeing a large state takes longer than a heartbeat may wait. This fails only at a shutdown.
+            let _ = crate::worker::run_blocking(|| drop(abandoned)).await;
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<PartialSnapshot>> {
