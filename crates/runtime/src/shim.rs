@@ -26,7 +26,7 @@ mod pod_init;
 pub(crate) mod protocol;
 mod reap;
 mod sandbox;
-mod seal;
+pub(crate) mod seal;
 mod server;
 mod session;
 mod staging;
@@ -61,14 +61,7 @@ const READY: &str = "ready\n";
 pub fn shim_main(args: impl Iterator<Item = OsString>, on_idle: fn()) -> i32 {
     let args: Vec<OsString> = args.collect();
     let launched = match args.as_slice() {
-        [flag, dir] if flag == "--dir" => {
-            let Err(error) = seal::run_sealed(dir);
-            let warning = format!("this executable is not sealed against its containers: {error}");
-            launch(Path::new(dir), vec![warning], on_idle)
-        }
-        [flag, dir, sealed] if flag == "--dir" && sealed == seal::FLAG => {
-            launch(Path::new(dir), Vec::new(), on_idle)
-        }
+        [flag, dir] if flag == "--dir" => launch(Path::new(dir), on_idle),
         [flag] if flag == pod_init::FLAG => Err(pod_init::run()),
         _ => Err(io::Error::other("usage: shim --dir FOLDER (started by the node agent only)")),
     };
@@ -83,7 +76,7 @@ pub fn shim_main(args: impl Iterator<Item = OsString>, on_idle: fn()) -> i32 {
 
 /// Forks the shim and waits until it serves requests. Returns its warnings, one per line.
 #[allow(unsafe_code, reason = "fork, in a process with one thread")]
-fn launch(dir: &Path, warnings: Vec<String>, on_idle: fn()) -> io::Result<String> {
+fn launch(dir: &Path, on_idle: fn()) -> io::Result<String> {
     let dir = fs::canonicalize(dir)?;
     let (read, write) = io::pipe()?;
     // SAFETY: this process has one thread.
@@ -99,17 +92,16 @@ fn launch(dir: &Path, warnings: Vec<String>, on_idle: fn()) -> io::Result<String
         }
         ForkResult::Child => {
             drop(read);
-            let code = i32::from(serve(&dir, write, warnings, on_idle).is_err());
+            let code = i32::from(serve(&dir, write, on_idle).is_err());
             std::process::exit(code)
         }
     }
 }
 
 /// Creates the sandbox, reports the result through `ready`, and serves requests until the shutdown.
-fn serve(dir: &Path, mut ready: PipeWriter, mut warnings: Vec<String>, on_idle: fn()) -> io::Result<()> {
+fn serve(dir: &Path, mut ready: PipeWriter, on_idle: fn()) -> io::Result<()> {
     match prepare(dir, on_idle) {
-        Ok((server, more)) => {
-            warnings.extend(more);
+        Ok((server, warnings)) => {
             let lines: String = warnings.iter().map(|warning| format!("{warning}\n")).collect();
             // If the agent has exited, the next one finds the shim by its directory.
             let _ = ready.write_all(format!("{READY}{lines}").as_bytes());

@@ -5,6 +5,7 @@
 //! which takes their limits away.
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -37,6 +38,17 @@ impl CgroupHierarchies {
                 })
             });
         CgroupHierarchies::Legacy(mounted.collect())
+    }
+
+    /// Moves this process to where it is. The kernel makes the first move after a pause wait for all cores, some
+    /// 10 ms, so a move that follows this one is quick.
+    pub(crate) fn prepare_move(&self) -> io::Result<()> {
+        let (own, pid, tracking) =
+            (fs::read_to_string("/proc/self/cgroup")?, std::process::id(), self.tracking());
+        let paths: BTreeSet<_> = own.lines().filter_map(|line| line.splitn(3, ':').nth(2)).collect();
+        let mut folders = paths.into_iter().flat_map(|path| tracking.folders(path));
+        let present = folders.find(|folder| processes_in(folder).contains(&pid.cast_signed()));
+        present.map_or(Ok(()), |folder| fs::write(folder.join("cgroup.procs"), pid.to_string()))
     }
 
     /// Moves a shim into its cgroup, unless it is there already.

@@ -138,13 +138,13 @@ impl ImageStore {
 
     /// The layers of each container.
     pub(super) fn leases(&self) -> Result<Vec<Vec<Digest>>, RuntimeError> {
-        // A power failure may have left a file without its content.
-        let is_blank = |path: &Path| fs::read(path).is_ok_and(|bytes| bytes.iter().all(|byte| *byte == 0));
-        self.files("leases")?
-            .iter()
-            .filter(|path| !is_blank(path))
-            .filter_map(|path| read_json(path).transpose())
-            .collect()
+        let mut leases = Vec::new();
+        for path in self.files("leases")? {
+            // Only a power failure leaves a lease incomplete, and it has ended the container too.
+            let bytes = if_found("reading", &path, fs::read(&path))?.unwrap_or_default();
+            leases.extend(serde_json::from_slice::<Vec<Digest>>(&bytes).ok());
+        }
+        Ok(leases)
     }
 
     pub(super) fn blob_path(&self, digest: &Digest) -> PathBuf {

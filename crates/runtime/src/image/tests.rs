@@ -94,6 +94,9 @@ fn packed_image_can_be_imported_listed_and_removed() {
     assert_eq!(names, [["docker.io/library/tool:1", "docker.io/other/name:latest"]]);
 
     assert!(store.lease("pod.c", &image).expect("leases"));
+    for (name, after_power_loss) in [("empty", ""), ("zeroed", "\0\0"), ("torn", "[\"sha256:")] {
+        fs::write(store.root.join("leases").join(name), after_power_loss).expect("writes");
+    }
     assert!(store.rm("tool:1").expect("removes") && store.rm("other/name").expect("removes"));
     assert!(!store.reclaim().expect("reclaim succeeds"), "nothing can be reclaimed");
     assert!(image.layers[0].exists(), "a lease keeps the layer");

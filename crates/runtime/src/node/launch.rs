@@ -18,6 +18,7 @@ use crate::id_range::IdRange;
 use crate::image::private_dir;
 use crate::selinux::level::pick_level;
 use crate::shim::protocol::{CONFIG, Request, ShimConfig};
+use crate::shim::seal::sealed_executable;
 use crate::{ContainerSpec, Runtime as _, RuntimeError, Sandbox, SandboxSpec};
 
 /// The timeout for the creation of a sandbox.
@@ -44,11 +45,12 @@ impl NodeRuntime {
         prepare(&config).map_err(|error| RuntimeError::io("creating the sandbox's folders", error))?;
         // The limits may have been postponed, or removed with the empty cgroup.
         self.apply_node_limits().await;
+        self.prepare_shim_move();
         self.spawn_shim(&config).await?;
         let identity =
             live_identity(&config.run_dir).ok_or_else(|| shim_error(&uid, "exited right after its start"))?;
         let attach = OptionFuture::from(ip.map(|ip| self.shared.network.attach(&uid, identity.pid, ip)));
-        // The kernel makes a move between cgroups wait for all cores, which takes milliseconds.
+
         tokio::join!(self.move_shim(&uid, identity.pid), attach).1.transpose()?;
         fs::write(config.run_dir.join(READY), "")
             .map_err(|error| RuntimeError::io("marking the sandbox as ready", error))?;
@@ -83,7 +85,11 @@ impl NodeRuntime {
     /// background.
     async fn spawn_shim(&self, config: &ShimConfig) -> Result<(), RuntimeError> {
         let fail = |message: String| RuntimeError::Shim { pod_uid: config.spec.pod_uid.clone(), message };
-        let mut command = tokio::process::Command::new("/proc/self/exe");
+        let executable = sealed_executable().unwrap_or_else(|error| {
+            self.warn(vec![format!("this executable is not sealed against its containers: {error}")]);
+            "/proc/self/exe".into()
+        });
+        let mut command = tokio::process::Command::new(executable);
         command.arg0("xebec").arg("shim").arg("--dir").arg(&config.run_dir);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true);
         let ended = tokio::time::timeout(LAUNCH_TIMEOUT, command.output()).await;

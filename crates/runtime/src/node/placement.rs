@@ -12,6 +12,13 @@ impl NodeRuntime {
         self.warn(warnings.unwrap_or_default());
     }
 
+    /// Lets the kernel's wait for the next [`NodeRuntime::move_shim`] pass in the background.
+    pub(super) fn prepare_shim_move(&self) {
+        let hierarchies = self.shared.hierarchies.clone();
+        // After a failure, that move waits itself.
+        drop(tokio::task::spawn_blocking(move || hierarchies.prepare_move()));
+    }
+
     /// Takes a shim out of the agent's service. The agent does this, so that it also works for the shims
     /// of earlier versions.
     pub(super) async fn move_shim(&self, uid: &str, pid: i32) {

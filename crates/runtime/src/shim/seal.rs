@@ -5,22 +5,22 @@
 //! file on the host (CVE-2019-5736). The shim and its child processes therefore run from a detached
 //! read-only mount of the executable.
 
-use std::convert::Infallible;
-use std::ffi::{CString, OsStr};
+use std::fs::File;
 use std::io;
+use std::path::PathBuf;
+use std::sync::OnceLock;
 
-use crate::image::c_string;
 use crate::mount_api::read_only_clone;
 use crate::tree_walk::descriptor_path;
 
-/// The argument that marks the sealed process.
-pub(super) const FLAG: &str = "--sealed";
-
-/// Replaces this process by the sealed executable. Returns only if that fails.
-pub(super) fn run_sealed(dir: &OsStr) -> io::Result<Infallible> {
-    let sealed = read_only_clone(c"/proc/self/exe")?;
-    let path = c_string(descriptor_path(&sealed).as_os_str())?;
-    let words = ["xebec".as_ref(), "shim".as_ref(), "--dir".as_ref(), dir, FLAG.as_ref()];
-    let words = words.into_iter().map(c_string).collect::<io::Result<Vec<CString>>>()?;
-    Ok(nix::unistd::execv(&path, &words)?)
+/// The path by which a child of this process runs the sealed executable.
+pub(crate) fn sealed_executable() -> io::Result<PathBuf> {
+    static SEALED: OnceLock<File> = OnceLock::new();
+    if let Some(file) = SEALED.get() {
+        return Ok(descriptor_path(file));
+    }
+    // Once the mount's own descriptor is closed, nobody can make it writable again.
+    let mount = read_only_clone(c"/proc/self/exe")?;
+    let file = File::open(descriptor_path(&mount))?;
+    Ok(descriptor_path(SEALED.get_or_init(|| file)))
 }
