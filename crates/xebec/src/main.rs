@@ -8,6 +8,7 @@ use clap::{CommandFactory as _, Parser};
 use tokio_util::sync::CancellationToken;
 
 mod address_change;
+mod allocator;
 mod config_file;
 mod down;
 mod drain;
@@ -33,7 +34,7 @@ use config_file::ConfigFile;
 use process::{WorkerThreads, environment_variable};
 
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: allocator::SplitAllocator = allocator::SplitAllocator;
 
 /// Disables transparent huge pages for this process. On hosts that enable them everywhere, 60 MiB
 /// of data would occupy 130 MiB. Containers get the default back.
@@ -103,6 +104,7 @@ enum XebecCommand {
 
 fn main() -> ExitCode {
     disable_huge_pages();
+    allocator::configure();
     name_services::use_builtin_services();
     let program = std::env::args_os().next().map(PathBuf::from).unwrap_or_default();
     if program.file_name().is_some_and(|name| name == "xctl") {

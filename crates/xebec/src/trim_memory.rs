@@ -1,7 +1,7 @@
 //! Returns unused memory to the kernel: pages of the binary that no longer run, and free pages that the
 //! allocator holds. Without it, a component or a pod's shim that idles for weeks keeps both.
 
-#![allow(unsafe_code, reason = "calls madvise and the allocator's C API")]
+#![allow(unsafe_code, reason = "calls madvise")]
 
 use std::ffi::c_void;
 use std::ptr;
@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use nix::libc;
 use tokio::time::{Instant, interval_at};
+
+use crate::allocator::release_free_memory;
 
 /// By then a component has started and listed its objects.
 const FIRST_TRIM_DELAY: Duration = Duration::from_secs(10);
@@ -20,8 +22,7 @@ const COLLECT_INTERVAL: Duration = Duration::from_secs(10);
 const PAGE_BYTES: usize = 4096;
 
 unsafe extern "C" {
-    /// From mimalloc, the allocator of the whole binary.
-    fn mi_collect(force: bool);
+
     /// The start and the end of the binary's constants and code in memory, defined by the linker.
     static __executable_start: u8;
     static etext: u8;
@@ -34,14 +35,9 @@ pub(crate) async fn trim_periodically() {
     loop {
         tokio::select! {
             _ = trims.tick() => trim(),
-            _ = collections.tick() => collect_free_pages(),
+            _ = collections.tick() => release_free_memory(),
         }
     }
-}
-
-fn collect_free_pages() {
-    // SAFETY: any thread may call it at any time.
-    unsafe { mi_collect(true) }
 }
 
 /// Releases unused memory. Dropped pages of the binary are read again when they are accessed.
@@ -53,5 +49,5 @@ pub(crate) fn trim() {
     unsafe {
         libc::madvise(ptr::without_provenance_mut::<c_void>(start), end - start, libc::MADV_DONTNEED);
     }
-    collect_free_pages();
+    release_free_memory();
 }
