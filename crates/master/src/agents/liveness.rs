@@ -53,8 +53,9 @@ impl NodeLiveness {
 
     /// Records that this master runs. Must be called every second.
     pub(crate) fn record_tick(&self) {
-        self.nodes().retain(|_, heard_at| heard_at.elapsed() < MEMORY);
-        let Some(stall) = self.reception().record_tick(Instant::now()) else { return };
+        let now = Instant::now();
+        self.nodes().retain(|_, heard_at| now.duration_since(*heard_at) < MEMORY);
+        let Some(stall) = self.reception().record_tick(now) else { return };
         tracing::warn!(?stall, "this master was stalled: check the host's CPU, memory and disk");
     }
 

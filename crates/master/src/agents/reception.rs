@@ -13,8 +13,8 @@ pub(super) const MAX_SILENCE: Duration = Duration::from_secs(3);
 
 /// With this many returning nodes between two ticks, others are probably still waiting for their turn.
 const RUSH_NODES: usize = 10;
-/// Nodes that return again and again must not hide a lost one. So a rush counts only for this long, once in a period.
-const MAX_RUSH_TIME: Duration = Duration::from_secs(120);
+/// Nodes that return again and again must not hide a lost one. So only this many ticks of a period count.
+const MAX_RUSH_TICKS: u32 = 120;
 const RUSH_PERIOD: Duration = Duration::from_secs(600);
 
 /// The breaks in this master's reception of heartbeats.
@@ -24,7 +24,8 @@ pub(super) struct HeartbeatReception {
     last_heartbeat: Instant,
     last_break_end: Instant,
     returned_since_tick: usize,
-    rush_start: Option<Instant>,
+    /// The start of the period, and its ticks with a rush.
+    rushes: Option<(Instant, u32)>,
 }
 
 impl Default for HeartbeatReception {
@@ -35,7 +36,7 @@ impl Default for HeartbeatReception {
             last_heartbeat: now,
             last_break_end: now,
             returned_since_tick: 0,
-            rush_start: None,
+            rushes: None,
         }
     }
 }
@@ -60,11 +61,13 @@ impl HeartbeatReception {
     /// Records that a node was heard for the first time, or after a silence.
     pub(super) fn record_return(&mut self, now: Instant) {
         self.returned_since_tick += 1;
-        if self.returned_since_tick < RUSH_NODES {
+        if self.returned_since_tick != RUSH_NODES {
             return;
         }
-        self.rush_start.take_if(|start| now >= *start + RUSH_PERIOD);
-        if now < *self.rush_start.get_or_insert(now) + MAX_RUSH_TIME {
+        self.rushes.take_if(|(start, _)| now >= *start + RUSH_PERIOD);
+        let (_, ticks) = self.rushes.get_or_insert((now, 0));
+        *ticks += 1;
+        if *ticks <= MAX_RUSH_TICKS {
             self.last_break_end = now;
         }
     }
@@ -121,6 +124,18 @@ mod tests {
             (0..RUSH_NODES).for_each(|_| reception.record_return(at(second)));
             assert_eq!(reception.unbroken_since(at(second)), at(second.min(120)));
         }
+    }
+
+    #[test]
+    fn short_rush_leaves_time_for_the_next() {
+        let mut reception = HeartbeatReception::default();
+        let start = reception.last_tick;
+        let at = |seconds| start + Duration::from_secs(seconds);
+        for second in 1..=310 {
+            reception.record_tick(at(second));
+            (0..RUSH_NODES).filter(|_| second % 300 == 1).for_each(|_| reception.record_return(at(second)));
+        }
+        assert_eq!(reception.unbroken_since(at(310)), at(301));
     }
 
     #[test]
