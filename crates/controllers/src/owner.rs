@@ -70,23 +70,34 @@ pub(crate) fn candidates(view: &dyn ClusterView, resource: &str, owner: &Object)
 /// A terminating owner neither adopts nor releases.
 pub(crate) fn claim(owner: &Object, candidates: Vec<Object>, plan: &mut Plan) -> Vec<Object> {
     let selector = owner_selector(owner);
-    let selects = |object: &Object| selector.as_ref().is_some_and(|selector| selector.matches(object));
-    let mut claimed = Vec::new();
-    for candidate in candidates {
-        let selected = selects(&candidate);
-        match candidate.controller_uid() {
-            Some(uid) if uid != owner.uid() => {}
-            Some(_) if selected || owner.is_terminating() => claimed.push(candidate),
-            Some(_) => plan.update(&candidate, without_owner(candidate.clone(), owner.uid())),
-            None if selected && !owner.is_terminating() && !candidate.is_terminating() => {
-                let adopted = with_owner(candidate.clone(), owner);
-                plan.update(&candidate, adopted.clone());
-                claimed.push(adopted);
-            }
-            None => {}
+    candidates
+        .into_iter()
+        .filter_map(|candidate| claim_one(owner, selector.as_ref(), candidate, plan))
+        .collect()
+}
+
+/// Like [`claim`], for one candidate and with the owner's selector.
+pub(crate) fn claim_one(
+    owner: &Object,
+    selector: Option<&LabelSelector>,
+    candidate: Object,
+    plan: &mut Plan,
+) -> Option<Object> {
+    let selected = selector.is_some_and(|selector| selector.matches(&candidate));
+    match candidate.controller_uid() {
+        Some(uid) if uid != owner.uid() => None,
+        Some(_) if selected || owner.is_terminating() => Some(candidate),
+        Some(_) => {
+            plan.update(&candidate, without_owner(candidate.clone(), owner.uid()));
+            None
         }
+        None if selected && !owner.is_terminating() && !candidate.is_terminating() => {
+            let adopted = with_owner(candidate.clone(), owner);
+            plan.update(&candidate, adopted.clone());
+            Some(adopted)
+        }
+        None => None,
     }
-    claimed
 }
 
 /// The object with `owner` as its controller.

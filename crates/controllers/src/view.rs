@@ -89,7 +89,18 @@ pub trait ClusterView {
         namespace: &str,
         uid: &str,
         selector: Option<&LabelSelector>,
-    ) -> Vec<Object>;
+    ) -> Vec<Object> {
+        self.scan_dependents(resource, namespace, uid, selector).collect()
+    }
+
+    /// Like [`ClusterView::candidate_dependents`], but decodes one at a time.
+    fn scan_dependents<'a>(
+        &'a self,
+        resource: &str,
+        namespace: &'a str,
+        uid: &str,
+        selector: Option<&'a LabelSelector>,
+    ) -> Box<dyn Iterator<Item = Object> + 'a>;
 
     /// The pods of a namespace that a selector matches, in key order. Decodes one at a time, as
     /// [`ClusterView::scan`] does.

@@ -18,12 +18,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_model::daemon_set::status;
+use xebec_model::object::metadata;
 use xebec_model::pod;
 use xebec_model::pod::spec::affinity::node_affinity::REQUIRED_DURING_SCHEDULING_IGNORED_DURING_EXECUTION as REQUIRED_AFFINITY;
 
 use crate::controller::{Controller, ObjectKey};
 use crate::object_update::ObjectUpdate;
-use crate::owner::{candidates, claim, controller_name};
+use crate::owner::{claim_one, controller_name, owner_selector};
 use crate::plan::Plan;
 use crate::resources::{CONTROLLER_REVISIONS, DAEMON_SETS, NODES, PODS};
 use crate::view::ClusterView;
@@ -108,7 +109,9 @@ fn keys_for_node(view: &dyn ClusterView, node: &Object) -> Vec<ObjectKey> {
 }
 
 fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, plan: &mut Plan) {
-    let claimed = claim(set, candidates(view, PODS, set), plan);
+    let selector = owner_selector(set);
+    let candidates = view.scan_dependents(PODS, set.namespace(), set.uid(), selector.as_ref());
+    let claimed = candidates.filter_map(|pod| claim_one(set, selector.as_ref(), pod, plan));
     let (mut nodes_by_name, pods_of_deleted_nodes) = group_by_node(view, set, claimed);
     let mut new = set.clone();
     if set.is_terminating() {
@@ -140,10 +143,10 @@ fn sync(view: &dyn ClusterView, key: &ObjectKey, set: &Object, now: Timestamp, p
 fn group_by_node(
     view: &dyn ClusterView,
     set: &Object,
-    pods: Vec<Object>,
+    pods: impl Iterator<Item = Object>,
 ) -> (BTreeMap<String, NodePods>, Vec<Object>) {
     let mut pods_by_node: BTreeMap<String, Vec<Object>> = BTreeMap::new();
-    for (node, pod) in pods.into_iter().filter_map(|pod| Some((target_node(&pod)?, pod))) {
+    for (node, pod) in pods.filter_map(|pod| Some((target_node(&pod)?, outline(&pod)))) {
         pods_by_node.entry(node).or_default().push(pod);
     }
     let rules = PlacementRules::new(set);
@@ -153,6 +156,25 @@ fn group_by_node(
     };
     let nodes_by_name = view.scan(NODES, None).map(with_pods).collect();
     (nodes_by_name, pods_by_node.into_values().flatten().collect())
+}
+
+/// What the set's own key needs of a pod. The whole pods of 5,000 nodes would take 200 MiB.
+fn outline(whole: &Object) -> Object {
+    let mut outline = Object::default();
+    for field in [
+        metadata::NAMESPACE.untyped(),
+        metadata::NAME.untyped(),
+        metadata::UID.untyped(),
+        metadata::LABELS.untyped(),
+        metadata::CREATION_TIMESTAMP.untyped(),
+        metadata::DELETION_TIMESTAMP.untyped(),
+        pod::spec::NODE_NAME.untyped(),
+        pod::status::PHASE.untyped(),
+        pod::status::CONDITIONS.untyped(),
+    ] {
+        field.copy(whole, &mut outline);
+    }
+    outline
 }
 
 /// The context of one reconcile.

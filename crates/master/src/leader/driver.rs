@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::{Instrument as _, Span};
 use xebec_api::error::{ApiError, Reason};
+use xebec_api::json_size::object_tree_bytes;
 use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::message::shorten;
@@ -23,7 +24,7 @@ use crate::leader::metric_fetches::MetricFetches;
 use crate::leader::object_index::ObjectIndex;
 use crate::leader::queue_metrics::QueueRecorder;
 use crate::leader::running_plans::{PlanOutcome, RunningPlans};
-use crate::leader::state_changes::{self, StateChanges};
+use crate::leader::state_changes;
 use crate::leader::view::StateView;
 use crate::leader::work_queue::{NamespacedKey, WorkOutcome, WorkQueue};
 use crate::leader::{LeaderTerm, panics};
@@ -34,9 +35,11 @@ const MAX_TIME_PER_TURN: Duration = Duration::from_millis(10);
 /// A reconcile may read this many objects, and as many more for each of its writes. If it reads more, its key
 /// rests: it waits before it is reconciled again.
 const FREE_READS: usize = 200;
-/// How long the key rests for each further object. This is about ten times as long as decoding one takes.
-const REST_PER_READ: Duration = Duration::from_millis(1);
+/// How long the key rests for each further object. This is about ten times as long as decoding a pod takes.
+const REST_PER_READ: Duration = Duration::from_micros(500);
 const MAX_REST: Duration = Duration::from_secs(10);
+/// The index gets all changes before the controllers do. Those beyond these bytes are decoded a second time.
+const MAX_HELD_BYTES: usize = if cfg!(test) { 32 << 10 } else { 16 << 20 };
 
 /// A controller's index, and one of its keys.
 pub(super) type WorkItem = (usize, ObjectKey);
@@ -163,23 +166,26 @@ impl ControllerDriver {
             return;
         }
         self.view.kinds = self.view.term.context.api.kinds(&state);
-        match state_changes::changes_since(&self.view.state, &state, &self.view.term.objects) {
-            StateChanges::Changes(changes) => {
-                for change in &changes {
-                    self.view.index.apply_change(change);
-                }
-                self.view.earlier = Some(std::mem::replace(&mut self.view.state, state));
-                for change in &changes {
-                    self.add(&change.resource, &change.object);
-                }
-                self.view.earlier = None;
-            }
-            StateChanges::Resync => {
-                self.view.index = ObjectIndex::from_state(&state);
-                self.view.state = state;
-                self.add_all();
-            }
+        let (earlier, objects) =
+            (std::mem::replace(&mut self.view.state, state.clone()), self.view.term.objects.clone());
+        let read_changes = || state_changes::changes_since(&earlier, &state, &objects);
+        let Some(changes) = read_changes() else {
+            self.view.index = ObjectIndex::from_state(&state);
+            return self.add_all();
+        };
+        let (mut held, mut bytes) = (Vec::new(), 0);
+        for change in changes {
+            self.view.index.apply_change(&change);
+            bytes += object_tree_bytes(&change.object);
+            held.extend((bytes <= MAX_HELD_BYTES).then_some(change));
         }
+        let rest =
+            (bytes > MAX_HELD_BYTES).then(read_changes).flatten().into_iter().flatten().skip(held.len());
+        self.view.earlier = Some(earlier.clone());
+        for change in held.into_iter().chain(rest) {
+            self.add(&change.resource, &change.object);
+        }
+        self.view.earlier = None;
     }
 
     /// Reconciles ready keys, up to the limits per turn. Returns true if there may be more.
@@ -328,7 +334,7 @@ mod tests {
     #[test]
     fn only_reads_without_writes_cause_a_rest() {
         assert_eq!(rest_after(150, 0), None);
-        assert_eq!(rest_after(2200, 0), Some(Duration::from_secs(2)));
+        assert_eq!(rest_after(2200, 0), Some(Duration::from_secs(1)));
         assert_eq!(rest_after(30_000, 500), None);
         assert_eq!(rest_after(1_000_000, 1), Some(MAX_REST));
     }

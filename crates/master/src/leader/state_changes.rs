@@ -18,30 +18,31 @@ pub(crate) struct ObjectChange {
     pub(crate) object: Object,
 }
 
-/// The changes since a revision.
-pub(crate) enum StateChanges {
-    /// The changes, in order for each object.
-    Changes(Vec<ObjectChange>),
-    /// The changes are no longer known: read the whole state again.
-    Resync,
-}
-
-/// The changes between two states. Skips values that are not API objects.
+/// The changes between two states, in order for each object and decoded one at a time. Skips values that are not API
+/// objects. `None` if they are no longer known.
 ///
 /// If the events of a resource are gone, only the last change of each of its objects appears. A loop that lags
 /// behind a burst thus catches up without reading everything again.
-pub(crate) fn changes_since(earlier: &State, state: &State, cache: &ObjectCache) -> StateChanges {
-    let Ok(resources) = state.changed_resources(earlier.revision()) else { return StateChanges::Resync };
-    let (mut events, mut changes) = (Vec::new(), Vec::new());
+pub(crate) fn changes_since<'a>(
+    earlier: &'a State,
+    state: &'a State,
+    cache: &'a ObjectCache,
+) -> Option<impl Iterator<Item = ObjectChange>> {
+    let resources = state.changed_resources(earlier.revision()).ok()?;
+    let (mut events, mut compared) = (Vec::new(), Vec::new());
     for resource in resources.filter(|resource| !resource.starts_with(INTERNAL_PREFIX)) {
         match state.events(resource, earlier.revision()) {
             Ok(more) => events.extend(more),
-            Err(_) => changes.extend(compare_states(earlier, state, resource, cache)),
+            Err(_) => compared.push(compare_states(earlier, state, resource, cache)),
         }
     }
     events.sort_by_key(|event| event.revision);
-    changes.extend(events.into_iter().filter_map(|event| object_change(event, cache)));
-    StateChanges::Changes(changes)
+    Some(
+        compared
+            .into_iter()
+            .flatten()
+            .chain(events.into_iter().filter_map(|event| object_change(event, cache))),
+    )
 }
 
 /// The newest version of each object of a resource that differs between two states. An object that was

@@ -65,8 +65,12 @@ impl StateView {
             .map(|(_, name, entry)| (&**name, entry))
     }
 
-    fn decode(&self, entry: &ObjectEntry) -> Option<Object> {
+    fn count_read(&self, entry: &ObjectEntry) {
         self.reads.set(self.reads.get() + entry.value.len().div_ceil(BYTES_PER_READ));
+    }
+
+    fn decode(&self, entry: &ObjectEntry) -> Option<Object> {
+        self.count_read(entry);
         let objects = &self.term.objects;
         if self.reads.get() > MAX_CACHED_READS { objects.read_in_passing(entry) } else { objects.read(entry) }
     }
@@ -74,7 +78,10 @@ impl StateView {
 
 impl ClusterView for StateView {
     fn get(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
-        self.read(&Key::new(resource, namespace, name))
+        // The objects of a long pass often ask for the same owner, so this always goes through the cache.
+        let entry = self.state.get(&Key::new(resource, namespace, name))?;
+        self.count_read(entry);
+        self.term.objects.read(entry)
     }
 
     fn previous(&self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
@@ -144,13 +151,13 @@ impl ClusterView for StateView {
         self.index.candidate_services(pod).filter_map(|key| self.read(key)).collect()
     }
 
-    fn candidate_dependents(
-        &self,
+    fn scan_dependents<'a>(
+        &'a self,
         resource: &str,
-        namespace: &str,
+        namespace: &'a str,
         uid: &str,
-        selector: Option<&LabelSelector>,
-    ) -> Vec<Object> {
+        selector: Option<&'a LabelSelector>,
+    ) -> Box<dyn Iterator<Item = Object> + 'a> {
         let owned = self.index.lookup(&IndexKey::Owner(uid.to_owned()));
         let owned = owned.filter(|key| *key.resource == *resource && *key.namespace == *namespace);
         let mut by_name: BTreeMap<&str, &ObjectEntry> =
@@ -158,7 +165,7 @@ impl ClusterView for StateView {
         if let Some(selector) = selector {
             by_name.extend(self.selected(resource, namespace, selector));
         }
-        by_name.into_values().filter_map(|entry| self.decode(entry)).collect()
+        Box::new(by_name.into_values().filter_map(|entry| self.decode(entry)))
     }
 
     fn selected_pods<'a>(

@@ -130,17 +130,18 @@ impl ClusterView for TestCluster {
         })
     }
 
-    fn candidate_dependents(
-        &self,
+    fn scan_dependents<'a>(
+        &'a self,
         resource: &str,
-        namespace: &str,
+        namespace: &'a str,
         uid: &str,
-        selector: Option<&LabelSelector>,
-    ) -> Vec<Object> {
-        self.read_from(resource, |object| {
+        selector: Option<&'a LabelSelector>,
+    ) -> Box<dyn Iterator<Item = Object> + 'a> {
+        let found = self.read_from(resource, |object| {
             object.namespace() == namespace
                 && (is_owned_by(object, uid) || selector.is_some_and(|selector| selector.matches(object)))
-        })
+        });
+        Box::new(found.into_iter())
     }
 
     fn selected_pods<'a>(

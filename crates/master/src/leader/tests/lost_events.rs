@@ -5,7 +5,7 @@ use xebec_apiserver::{DeleteOptions, RequestContext, Target};
 
 use super::{TestCluster, config_map};
 use crate::leader::object_cache::ObjectCache;
-use crate::leader::state_changes::{StateChanges, changes_since};
+use crate::leader::state_changes::changes_since;
 
 #[tokio::test(start_paused = true)]
 async fn a_lagging_loop_gets_only_the_objects_that_differ() {
@@ -30,11 +30,9 @@ async fn a_lagging_loop_gets_only_the_objects_that_differ() {
     let state = cluster.api.state();
     assert!(state.events("configmaps", earlier.revision()).is_err(), "the events are gone");
 
-    let StateChanges::Changes(changes) = changes_since(&earlier, &state, &ObjectCache::default()) else {
-        panic!("a resync")
-    };
-    let changes =
-        changes.iter().map(|it| format!("{}{}", if it.deleted { '-' } else { '+' }, it.object.name()));
+    let cache = ObjectCache::default();
+    let changes = changes_since(&earlier, &state, &cache).expect("no resync");
+    let changes = changes.map(|it| format!("{}{}", if it.deleted { '-' } else { '+' }, it.object.name()));
     assert_eq!(changes.collect::<Vec<_>>().join(" "), "+changed -gone +new -replaced +replaced -very-last");
     cluster.shutdown().await;
 }
