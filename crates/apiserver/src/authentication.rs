@@ -16,6 +16,7 @@ mod verified_tokens;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
+use std::sync::{Arc, OnceLock};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -39,11 +40,17 @@ const NODE_NAME: &str = "node-name";
 const SECRET_NAME: &str = "secret-name";
 const SECRET_UID: &str = "secret-uid";
 
+/// The user in the certificate of one connection, as an extension of its requests. Each still checks for revocations.
+#[derive(Clone, Debug, Default)]
+pub struct CertificateUser(Arc<OnceLock<Result<User, ApiError>>>);
+
 /// The credentials of a connection and a request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Credentials<'a> {
     /// The client certificate (DER), already verified by TLS.
     pub certificate: Option<&'a [u8]>,
+    /// Keeps the user of that certificate for the connection's later requests.
+    pub certificate_user: Option<&'a CertificateUser>,
     /// The `authorization` header.
     pub authorization: Option<&'a str>,
     /// The address of the client, for the log.
@@ -60,7 +67,10 @@ impl Authentication<'_> {
         match (credentials.authorization, credentials.certificate) {
             (Some(header), _) => self.authenticate_header(header, state),
             (None, Some(der)) => {
-                let user = certificate(der)?;
+                let user = match credentials.certificate_user {
+                    Some(CertificateUser(known)) => known.get_or_init(|| certificate(der)).clone()?,
+                    None => certificate(der)?,
+                };
                 certificate_revocation::check(der, &user, state)?;
                 revocation::check(&user, state, self.settings.clock.now())?;
                 Ok(user)

@@ -33,6 +33,7 @@ use tokio_util::task::TaskTracker;
 use tonic::transport::server::Connected as _;
 use tower::ServiceExt as _;
 use xebec_apiserver::IdentityObserver;
+use xebec_apiserver::authentication::CertificateUser;
 
 use crate::ports::listen;
 use connection_limiter::{ConnectionLimiter, ConnectionPermit};
@@ -168,9 +169,11 @@ async fn serve_connection(
             }
         })
     };
+    let certificate_user = CertificateUser::default();
     let handler = move |mut request: Request<Body>| {
         request.extensions_mut().insert(info.clone());
         request.extensions_mut().insert(observer.clone());
+        request.extensions_mut().insert(certificate_user.clone());
         let router = if is_grpc(&request) { routes.grpc.clone() } else { routes.rest.clone() };
         let (permit, requests) = (permit.clone(), requests.clone());
         async move {
