@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -163,7 +164,7 @@ pub(super) fn page(
 
 /// How a list or a watch sends its objects.
 pub(super) struct ObjectForm {
-    projection: FieldProjection,
+    projection: Arc<FieldProjection>,
     encoding: v1::Encoding,
     shared: SharedResults,
 }
@@ -175,10 +176,14 @@ impl ObjectForm {
         fields: &[String],
         encoding: v1::Encoding,
     ) -> Result<Self, ApiError> {
-        let projection = FieldProjection::parse(fields)?;
+        let projection = Arc::new(FieldProjection::parse(fields)?);
         let shared =
             server.watch_hub().results.join(&target.row, &format!("gRPC {:?}", BTreeSet::from_iter(fields)));
         Ok(Self { projection, encoding, shared })
+    }
+
+    pub(super) fn narrowing_projection(&self) -> Option<Arc<FieldProjection>> {
+        (!self.projection.keeps_all()).then(|| self.projection.clone())
     }
 
     fn list_item(&self, entry: &ObjectEntry) -> Bytes {
@@ -212,8 +217,8 @@ pub(super) fn event(event: &StoredEvent, form: &ObjectForm) -> Result<Option<v1:
         // A bookmark has an annotation of its own.
         let json =
             if *kind == WatchKind::Bookmark { stored_json::to_bytes(entry) } else { form.to_json(entry) };
-        let is_same = |value: &Bytes| form.to_json(&ObjectEntry { value: value.clone(), ..*entry }) == json;
-        let is_hidden = !form.projection.keeps_all() && previous.as_ref().is_some_and(is_same);
+        let is_hidden =
+            previous.as_ref().is_some_and(|before| form.projection.hides_change(before, &entry.value));
         Ok::<_, Infallible>(if is_hidden { Bytes::new() } else { json })
     });
     if json.is_empty() {

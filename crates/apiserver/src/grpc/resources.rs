@@ -73,7 +73,9 @@ impl Resources for ResourcesService {
             let (ctx, request) = self.open(request)?;
             let target = convert::target(&self.server, request.target.clone()).await?;
             let form = ObjectForm::new(&self.server, &target, &request.fields, request.encoding())?;
-            let batches = self.server.watch_stored(&ctx, &target, &convert::watch_options(&request)).await?;
+            let options = convert::watch_options(&request);
+            let batches =
+                self.server.watch_stored(&ctx, &target, &options, form.narrowing_projection()).await?;
             let events = batches.map_ok(|batch| stream::iter(batch).map(Ok::<_, ApiError>)).try_flatten();
             let events = events.try_filter_map(move |event| ready(convert::event(&event, &form)));
             Ok(events.map_err(|error| to_status(&error)).boxed())

@@ -154,7 +154,7 @@ impl ResourceRequest {
 
     async fn watch(self) -> Result<Response, ApiError> {
         let options = options::watch(&self.query)?;
-        let opened = self.server.watch_stored(&self.ctx, &self.target, &options).await;
+        let opened = self.server.watch_stored(&self.ctx, &self.target, &options, None).await;
         EventEncoder::new(self.server, self.target, self.representation, self.reply.is_protobuf())
             .respond(opened)
     }

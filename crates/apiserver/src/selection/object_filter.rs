@@ -1,10 +1,13 @@
 //! The target and selectors of a list or watch, evaluated on stored JSON.
 
+use std::sync::Arc;
+
 use xebec_api::error::{ApiError, bad_request};
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::{ObjectEntry, json_scan};
 
+use super::projection::FieldProjection;
 use crate::Target;
 use crate::store::codec;
 
@@ -18,6 +21,8 @@ pub(crate) struct ObjectFilter {
     pub(crate) target: Target,
     /// The storage name of the objects.
     pub(crate) resource: String,
+    /// The fields that a watcher gets, if not all.
+    pub(crate) projection: Option<Arc<FieldProjection>>,
     labels: LabelSelector,
     fields: FieldSelector,
 }
@@ -29,7 +34,13 @@ impl ObjectFilter {
         let fields = FieldSelector::parse(fields)?;
         check_limit("requirements", labels.len() + fields.len(), MAX_REQUIREMENTS)?;
         fields.check(&target.row)?;
-        Ok(Self { target: target.clone(), resource: target.stored().row.storage_name(), labels, fields })
+        Ok(Self {
+            target: target.clone(),
+            resource: target.stored().row.storage_name(),
+            projection: None,
+            labels,
+            fields,
+        })
     }
 
     pub(crate) fn has_selectors(&self) -> bool {

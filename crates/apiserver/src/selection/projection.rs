@@ -13,7 +13,7 @@ use xebec_state::json_scan::{skip_value, split_key};
 const MAX_PATH_BYTES: usize = 1024;
 
 /// The members of a JSON object to keep. Without any, the whole value is kept.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct FieldProjection(BTreeMap<Vec<u8>, FieldProjection>);
 
 impl FieldProjection {
@@ -48,6 +48,11 @@ impl FieldProjection {
 
     pub(crate) fn keeps_all(&self) -> bool {
         self.0.is_empty()
+    }
+
+    /// Whether two versions of an object differ only in fields that are left out.
+    pub(crate) fn hides_change(&self, before: &Bytes, after: &Bytes) -> bool {
+        !self.keeps_all() && self.apply(before) == self.apply(after)
     }
 
     pub(crate) fn apply(&self, json: &Bytes) -> Bytes {

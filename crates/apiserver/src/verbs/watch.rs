@@ -20,6 +20,7 @@ use super::method_not_allowed;
 use crate::pipeline::Selectors;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::object_scan::ObjectScan;
+use crate::selection::projection::FieldProjection;
 use crate::{ApiServer, EventBatches, RequestContext, StoredEvent, Target, Verb, WatchOptions, WatchStream};
 
 /// The maximum duration of a watch. The client then resumes with another one.
@@ -40,23 +41,26 @@ impl ApiServer {
         target: &Target,
         options: &WatchOptions,
     ) -> Result<WatchStream, ApiError> {
-        let batches = self.watch_stored(ctx, target, options).await?;
+        let batches = self.watch_stored(ctx, target, options, None).await?;
         Ok(batches.map_ok(|batch| stream::iter(batch).map(StoredEvent::decode)).try_flatten().boxed())
     }
 
-    /// Like [`ApiServer::watch`], but the objects stay bytes.
+    /// Like [`ApiServer::watch`], but the objects stay bytes. Changes that the projection hides may be left out.
     pub(crate) async fn watch_stored(
         self: &Arc<Self>,
         ctx: &RequestContext,
         target: &Target,
         options: &WatchOptions,
+        projection: Option<Arc<FieldProjection>>,
     ) -> Result<EventBatches, ApiError> {
         let handler = async {
             target.check_scope(false)?;
             if !target.subresource.is_empty() {
                 return Err(method_not_allowed(target, "watch"));
             }
-            let watcher = Box::new(self.open_watcher(ctx, target, options).await?);
+            let mut filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
+            filter.projection = projection;
+            let watcher = Box::new(self.open_watcher(ctx, target, options, Arc::new(filter)).await?);
             let batches = stream::try_unfold(watcher, |mut watcher| async move {
                 Ok(watcher.next_batch().await?.map(|batch| (batch, watcher)))
             });
@@ -71,8 +75,8 @@ impl ApiServer {
         ctx: &RequestContext,
         target: &Target,
         options: &WatchOptions,
+        filter: Arc<ObjectFilter>,
     ) -> Result<Watcher, ApiError> {
-        let filter = Arc::new(ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?);
         let version = options.resource_version.as_str();
         let state = self.state_for(version).await?;
         let is_any_revision = matches!(version, "" | "0");

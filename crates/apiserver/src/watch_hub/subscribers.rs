@@ -1,7 +1,7 @@
-//! The open watches, indexed by name, node or namespace. An event is compared only with the watches
+//! The open watches, indexed by name, node, label, fields or namespace. An event is compared only with the watches
 //! of its own scopes, so a pod's change costs the same with ten nodes as with a thousand.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ use xebec_state::{Event, EventKind, json_scan};
 use super::unread_events::UnreadEvents;
 use super::wakeups::PendingWakeups;
 use crate::selection::object_filter::ObjectFilter;
+use crate::selection::projection::FieldProjection;
 
 pub(super) type SubscriberId = usize;
 
@@ -28,6 +29,9 @@ pub(super) struct Subscriber {
 enum WatchScope<'a> {
     Name(Option<&'a str>, &'a str),
     Node(&'a str),
+    Label((&'a str, &'a str)),
+    /// Some fields of all objects.
+    Fields(&'a FieldProjection),
     Namespace(Option<&'a str>),
 }
 
@@ -39,6 +43,8 @@ pub(super) struct Subscribers {
     /// needless comparison.
     index: BTreeSet<(u64, SubscriberId)>,
     hasher: RandomState,
+    /// For each watched resource, the number of subscribers with each projection, and with none.
+    projections: HashMap<String, HashMap<Option<Arc<FieldProjection>>, usize>>,
     pub(super) wakeups: PendingWakeups,
 }
 
@@ -50,6 +56,8 @@ impl Subscribers {
         after: u64,
     ) -> SubscriberId {
         let hash = self.scope_hash(&filter.resource, narrowest_scope(&filter));
+        let counts = self.projections.entry(filter.resource.clone()).or_default();
+        *counts.entry(indexed_projection(&filter).cloned()).or_default() += 1;
         let id = self.all.insert(Subscriber { filter, unread: UnreadEvents::After(after), wakeup });
         self.index.insert((hash, id));
         id
@@ -58,6 +66,13 @@ impl Subscribers {
     pub(super) fn remove(&mut self, id: SubscriberId) {
         let filter = self.all.remove(id).filter;
         self.index.remove(&(self.scope_hash(&filter.resource, narrowest_scope(&filter)), id));
+        let counts = self.projections.get_mut(&filter.resource).expect("it was inserted");
+        let projection = indexed_projection(&filter).cloned();
+        let count = counts.remove(&projection).expect("it was inserted");
+        counts.extend((count > 1).then_some((projection, count - 1)));
+        if counts.is_empty() {
+            self.projections.remove(&filter.resource);
+        }
     }
 
     pub(super) fn get_mut(&mut self, id: SubscriberId) -> &mut Subscriber {
@@ -70,7 +85,12 @@ impl Subscribers {
 
     /// Gives an event to the watchers that it may concern, and wakes the idle ones.
     pub(super) fn wake_concerned(&mut self, event: &Event) {
-        for scope in scopes(event) {
+        let Some(projections) = self.projections.get(&*event.key.resource) else { return };
+        let is_visible = |it: &&FieldProjection| {
+            event.kind != EventKind::Modified || !it.hides_change(&event.previous, &event.value)
+        };
+        let changed_fields = projections.keys().filter_map(Option::as_deref).filter(is_visible);
+        for scope in scopes(event).chain(changed_fields.map(WatchScope::Fields)) {
             let is_narrow = !matches!(scope, WatchScope::Namespace(_));
             let hash = self.scope_hash(&event.key.resource, scope);
             for (_, id) in self.index.range((hash, 0)..=(hash, SubscriberId::MAX)) {
@@ -109,8 +129,19 @@ fn narrowest_scope(filter: &ObjectFilter) -> WatchScope<'_> {
     match (filter.name(), filter.node()) {
         (Some(name), _) => WatchScope::Name(filter.namespace(), name),
         (None, Some(node)) => WatchScope::Node(node),
-        (None, None) => WatchScope::Namespace(filter.namespace()),
+        (None, None) => match (filter.namespace(), filter.stored_labels().pop()) {
+            (None, Some(label)) => WatchScope::Label(label),
+            (namespace, _) => indexed_projection(filter)
+                .map_or(WatchScope::Namespace(namespace), |it| WatchScope::Fields(it)),
+        },
     }
+}
+
+/// The projection of a watch, if the stored bytes alone tell whether it shows a change.
+fn indexed_projection(filter: &ObjectFilter) -> Option<&Arc<FieldProjection>> {
+    let row = &filter.target.row;
+    let takes_all = !filter.has_selectors() && filter.namespace().is_none();
+    filter.projection.as_ref().filter(|_| takes_all && row.custom.is_none() && row.stored_as.is_none())
 }
 
 /// The scopes that contain an object before or after its change.
@@ -121,6 +152,9 @@ fn scopes(event: &Event) -> impl Iterator<Item = WatchScope<'_>> {
             [WatchScope::Namespace(namespace), WatchScope::Name(namespace, &event.key.name)]
         })
         .chain(pod_nodes(event).into_iter().flatten().map(WatchScope::Node))
+        .chain(
+            json_scan::labels(&event.value).chain(json_scan::labels(&event.previous)).map(WatchScope::Label),
+        )
 }
 
 /// The node of a pod after and before its change.

@@ -9,6 +9,7 @@ use xebec_state::{Key, Operation, Transaction};
 use super::*;
 use crate::Target;
 use crate::fake::MemoryStore;
+use crate::selection::projection::FieldProjection;
 
 struct HubFixture {
     store: Arc<MemoryStore>,
@@ -24,9 +25,12 @@ impl HubFixture {
     /// A watch of pods that has read everything.
     fn idle_watch(&self, [namespace, labels, fields]: [&str; 3]) -> Subscription {
         let target = Target::collection(resource_table::find("", "pods").expect("a kind"), namespace);
-        let filter = Arc::new(ObjectFilter::parse(&target, labels, fields).expect("selectors"));
+        self.subscribe(ObjectFilter::parse(&target, labels, fields).expect("selectors"))
+    }
+
+    fn subscribe(&self, filter: ObjectFilter) -> Subscription {
         let state = self.store.state();
-        let watch = self.hub.subscribe(state.clone(), filter, state.revision()).expect("current");
+        let watch = self.hub.subscribe(state.clone(), Arc::new(filter), state.revision()).expect("current");
         assert_eq!(unread(&watch), Some(0));
         watch
     }
@@ -90,6 +94,22 @@ async fn a_write_wakes_only_the_watchers_that_it_concerns() {
         assert_eq!((is_woken(&watch), unread(&watch)), (expected, Some(expected.into())), "{selectors:?}");
     }
     assert_eq!(fixture.hub.filters().len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_change_of_other_fields_wakes_no_watcher_with_a_projection() {
+    let fixture = HubFixture::new();
+    let target = Target::collection(resource_table::find("", "pods").expect("a kind"), "");
+    let [of_spec, ended, of_status] = ["spec", "spec", "status"].map(|field| {
+        let mut filter = ObjectFilter::parse(&target, "", "").expect("no selectors");
+        filter.projection = Some(Arc::new(FieldProjection::parse(&[field.into()]).expect("a path")));
+        fixture.subscribe(filter)
+    });
+    drop(ended);
+    for (spec, status, expected) in [(1, 1, [1, 1]), (1, 2, [0, 1]), (2, 2, [1, 0])] {
+        fixture.put("pods", json!({"spec": spec, "status": status}).to_string(), 1).await;
+        assert_eq!([&of_spec, &of_status].map(unread), expected.map(Some));
+    }
 }
 
 #[tokio::test(start_paused = true)]
