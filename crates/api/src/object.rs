@@ -34,7 +34,9 @@ impl Object {
     /// # Errors
     /// The input is not a JSON object.
     pub fn from_json(json: &[u8]) -> Result<Self, ObjectError> {
-        serde_json::from_slice(json).map(Self::from_map).map_err(ObjectError)
+        // One check of the whole text is faster than one of each string.
+        let map = str::from_utf8(json).map_or_else(|_| serde_json::from_slice(json), serde_json::from_str);
+        map.map(Self::from_map).map_err(ObjectError)
     }
 
     /// Converts a value that serializes to a map, such as a `json!` literal.

@@ -14,7 +14,7 @@ pub(crate) mod schema_rules;
 use std::sync::Arc;
 
 use xebec_api::error::{ApiError, Reason};
-use xebec_kinds::custom::{CustomKind, DEFINITIONS};
+use xebec_kinds::custom::{CustomKind, DEFINITIONS, SchemaSource};
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
 use xebec_state::State;
@@ -83,7 +83,10 @@ fn compile(state: &State, previous: Option<&KindRegistry>) -> KindRegistry {
     let kinds = state.list(DEFINITIONS, None).filter_map(|(_, name, entry)| {
         match previous.and_then(|previous| previous.by_definition(name)) {
             Some(kind) if kind.definition().revision == entry.revision => Some(kind.clone()),
-            _ => CustomKind::from_definition(&codec::decode(entry).ok()?, Some(schema_rules::compile)),
+            _ => CustomKind::from_definition(
+                &codec::decode(entry).ok()?,
+                Some(SchemaSource { stored: &entry.value, compiler: schema_rules::compile }),
+            ),
         }
     });
     kinds.collect()

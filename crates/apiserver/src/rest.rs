@@ -13,6 +13,7 @@
 
 mod aggregated_api;
 mod body;
+mod cache_expiry;
 mod caller;
 mod cell_type;
 mod compression;
@@ -67,6 +68,7 @@ pub(crate) struct RestApi {
 pub fn router(server: Arc<ApiServer>) -> Router {
     let api =
         Arc::new(RestApi { server, proxy_pools: proxy::ProxyPools::default(), openapi: Arc::default() });
+    tokio::spawn(cache_expiry::run(Arc::downgrade(&api)));
     Router::new()
         .route("/version", get(version::serve))
         .route("/version/", get(version::serve))

@@ -31,7 +31,7 @@ pub use self::printer_column::PrinterColumn;
 pub use self::scale_paths::ScalePaths;
 pub(crate) use self::scale_paths::{MAX_PATH_FIELDS, split_path};
 pub use self::version_priority::VersionPriority;
-pub use self::version_schema::{SchemaCompiler, SchemaRules, VersionSchema};
+pub use self::version_schema::{SchemaCompiler, SchemaRules, SchemaSource, VersionSchema};
 use crate::resource::{Resource, ResourceNames};
 
 /// The storage name of CustomResourceDefinitions.
@@ -65,11 +65,11 @@ pub struct CustomVersion {
 }
 
 impl CustomKind {
-    /// The kind of an established definition. Without a `compiler`, its rows have names and columns,
+    /// The kind of an established definition. Without a `source`, its rows have names and columns,
     /// but accept any content.
     #[must_use]
-    pub fn from_definition(object: &Object, compiler: Option<SchemaCompiler>) -> Option<Self> {
-        let definition = Arc::new(KindDefinition::from_object(object, compiler)?);
+    pub fn from_definition(object: &Object, source: Option<SchemaSource<'_>>) -> Option<Self> {
+        let definition = Arc::new(KindDefinition::from_object(object, source)?);
         let mut versions: Vec<_> = crd::spec::VERSIONS.get(object).collect();
         versions.sort_by_key(|&version| VersionPriority::from_name(version::NAME.get(version)));
         let current =

@@ -15,6 +15,7 @@ mod v2_document;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 use xebec_api::release;
 
@@ -41,26 +42,56 @@ fn group_path(row: &Resource) -> String {
 pub fn v3(rows: &[Arc<Resource>]) -> Value {
     let mut paths = Map::new();
     rows.iter().for_each(|row| paths::add(&mut paths, row));
-    let info = json!({"title": "Kubernetes", "version": format!("v1.{}", release::MINOR)});
-    let mut document = json!({"openapi": "3.0.0", "info": info});
+
+    let mut document = json!({"openapi": "3.0.0", "info": info()});
     document["paths"] = paths.into();
     document["components"]["schemas"] = components::for_resources(rows).into();
     document
 }
 
+/// An OpenAPI 2 document whose paths and definitions are already encoded. As one tree, it would take hundreds
+/// of megabytes.
+#[derive(Serialize)]
+pub struct V2Document<T> {
+    /// All other members.
+    #[serde(flatten)]
+    pub head: Value,
+    /// The operations by their path.
+    pub paths: BTreeMap<String, T>,
+    /// The schemas by their name.
+    pub definitions: BTreeMap<String, T>,
+}
+
 /// The OpenAPI 2 document of these resources, with the schemas of other servers' OpenAPI 3 documents.
-/// Those never replace a schema of the resources.
-#[must_use]
-pub fn v2(rows: &[Arc<Resource>], remote_documents: &[Value]) -> Value {
-    let mut document = v3(rows);
-    let remote = remote_documents.iter().filter_map(|remote| remote["components"]["schemas"].as_object());
-    for (name, schema) in remote.flatten().filter(|(_, schema)| schema.is_object()) {
-        let entry = &mut document["components"]["schemas"][name];
-        if entry.is_null() {
-            *entry = schema.clone();
+/// Of schemas with one name, a built-in one comes first, and that of another server last.
+pub fn v2<T>(
+    rows: &[Arc<Resource>],
+    remote_documents: impl Iterator<Item = Value>,
+    encode_path: fn(&Value) -> T,
+    encode_schema: fn(&Value) -> T,
+) -> V2Document<T> {
+    let (custom, built_in): (Vec<_>, Vec<_>) = rows.iter().cloned().partition(|row| row.custom.is_some());
+    let own = built_in.chunk_by(|a, b| a.group() == b.group()).chain(custom.chunks(1)).map(v3);
+    let remote = remote_documents.map(|remote| {
+        let schemas = remote["components"]["schemas"].as_object().into_iter().flatten();
+        let schemas: BTreeMap<_, _> = schemas.filter(|(_, schema)| schema.is_object()).collect();
+        json!({"components": {"schemas": schemas}})
+    });
+    let (mut paths, mut definitions) = (BTreeMap::new(), BTreeMap::new());
+    for part in own.chain(remote).map(v2_document::convert) {
+        for (key, encoded, encode) in
+            [("paths", &mut paths, encode_path), ("definitions", &mut definitions, encode_schema)]
+        {
+            for (name, value) in part[key].as_object().into_iter().flatten() {
+                encoded.entry(name.clone()).or_insert_with(|| encode(value));
+            }
         }
     }
-    v2_document::convert(document)
+    V2Document { head: json!({"swagger": "2.0", "info": info()}), paths, definitions }
+}
+
+fn info() -> Value {
+    json!({"title": "Kubernetes", "version": format!("v1.{}", release::MINOR)})
 }
 
 #[cfg(test)]

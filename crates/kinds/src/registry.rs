@@ -118,6 +118,11 @@ impl KindRegistry {
         self.groups.get(group).into_iter().flat_map(BTreeMap::values)
     }
 
+    /// Frees the compiled schemas that no object has needed since the last call.
+    pub fn drop_unused_schemas(&self) {
+        self.custom_kinds().for_each(|kind| kind.definition().drop_unused_schemas());
+    }
+
     fn custom_by_kind(&self, group: &str, kind: &str) -> Option<&CustomKind> {
         self.custom_group(group).find(|custom| custom.storage().kind() == kind)
     }

@@ -10,7 +10,7 @@
 
 mod parse;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::LazyLock;
 
 use serde_json::Value;
@@ -41,6 +41,10 @@ pub const JSON_SCHEMA: &str = "apiextensions-apiserver.pkg.apis.apiextensions.v1
 static TABLE: LazyLock<Vec<TypeSchema>> = LazyLock::new(|| {
     parse::table(include_str!("schema_table/table.txt")).expect("the generated schema table is valid")
 });
+
+/// The types by name. Every value of every write is looked up here.
+static TYPES: LazyLock<HashMap<&str, &TypeSchema, foldhash::fast::FixedState>> =
+    LazyLock::new(|| all().iter().map(|schema| (schema.name, schema)).collect());
 
 /// The types by kind, group and version.
 static KINDS: LazyLock<BTreeMap<[&str; 3], &TypeSchema>> = LazyLock::new(|| {
@@ -158,8 +162,7 @@ pub fn all() -> &'static [TypeSchema] {
 /// A type by its name, such as `api.core.v1.Container`.
 #[must_use]
 pub fn get(name: &str) -> Option<&'static TypeSchema> {
-    let index = TABLE.binary_search_by(|schema| schema.name.cmp(name)).ok()?;
-    TABLE.get(index)
+    TYPES.get(name).copied()
 }
 
 /// A type by `apiVersion` and `kind`, such as `("apps/v1", "Deployment")`.
@@ -186,8 +189,8 @@ impl TypeSchema {
     /// A field by its name.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&FieldSchema> {
-        let index = self.fields.binary_search_by(|field| field.name.cmp(name)).ok()?;
-        self.fields.get(index)
+        // Most names differ in length, so this is faster than a binary search.
+        self.fields.iter().find(|field| field.name == name)
     }
 }
 

@@ -5,7 +5,7 @@
 //! every way that does not enlarge it.
 
 use xebec_api::error::{ApiError, bad_request};
-use xebec_api::json_size::{ListItems, text_bytes};
+use xebec_api::json_size::{ListItems, object_tree_bytes, text_bytes};
 use xebec_api::object::Object;
 use xebec_model::object::metadata::MANAGED_FIELDS;
 
@@ -22,6 +22,9 @@ const MAX_ITEMS: usize = 100_000;
 const MAX_MAP_ITEMS: usize = 20_000;
 /// The same for a custom object, such as a report with many findings.
 const MAX_CUSTOM_MAP_ITEMS: usize = 100_000;
+
+/// The longest escape is `\u0000`. A tree is measured faster than its text.
+const MAX_TEXT_PER_TREE_BYTE: usize = 6;
 
 const OWNERS_DROPPED: &str = "metadata.managedFields was dropped: with it, the object is too large to store";
 
@@ -73,6 +76,9 @@ fn check_bytes(
     new: &Object,
     old: Option<&Object>,
 ) -> Result<(), ApiError> {
+    if object_tree_bytes(new) * MAX_TEXT_PER_TREE_BYTE <= MAX_BYTES {
+        return Ok(());
+    }
     let allowed =
         |old: &Object| bytes(old) + if is_component(admission) { STATUS_ALLOWANCE_BYTES } else { 0 };
     check_limit(unit, bytes(new), MAX_BYTES, || old.map_or(0, allowed))

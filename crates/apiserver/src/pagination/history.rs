@@ -3,7 +3,6 @@
 //! A state costs what has changed since, which is much after a deletion. So it goes soon after its last page, and
 //! the history is limited in number and age. Without the state, a list undoes events instead.
 
-use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -35,7 +34,7 @@ impl KeptState {
 
 /// The states that a `continue` token can refer to, the last one read at the end.
 pub(crate) struct RevisionHistory {
-    states: Arc<Mutex<VecDeque<KeptState>>>,
+    states: Arc<Mutex<Vec<KeptState>>>,
     _expiry: AbortOnDropHandle<()>,
 }
 
@@ -52,18 +51,14 @@ impl RevisionHistory {
         }
         let mut states = lock(&self.states);
         let position = states.iter().position(|kept| kept.shows(resource, state.revision()));
-        let known = position.and_then(|position| states.remove(position)).map_or(0, |kept| kept.open_lists);
+        let known = position.map(|position| states.remove(position)).map_or(0, |kept| kept.open_lists);
         // A list may have begun on another master.
         let open_lists = (known + usize::from(is_first)).max(1) - usize::from(is_last);
-        if states.len() == MAX_REVISIONS {
-            states.pop_front();
-        }
-        states.push_back(KeptState {
-            resource: resource.to_owned(),
-            state,
-            read_at: Instant::now(),
-            open_lists,
-        });
+        let least_needed = states.iter().position(|kept| kept.open_lists == 0).unwrap_or(0);
+        let _evicted = (states.len() == MAX_REVISIONS).then(|| states.remove(least_needed));
+        states.push(KeptState { resource: resource.to_owned(), state, read_at: Instant::now(), open_lists });
+        // Freeing a state can take long.
+        drop(states);
     }
 
     /// The state at a revision, if it is still kept.
@@ -72,16 +67,17 @@ impl RevisionHistory {
     }
 }
 
-async fn expire(states: Arc<Mutex<VecDeque<KeptState>>>) {
+async fn expire(states: Arc<Mutex<Vec<KeptState>>>) {
     let lifetime =
         |kept: &KeptState| if kept.open_lists > 0 { LIFETIME.unsigned_abs() } else { EXPIRY_INTERVAL };
     loop {
         tokio::time::sleep(EXPIRY_INTERVAL).await;
-        lock(&states).retain(|kept| kept.read_at.elapsed() < lifetime(kept));
+        let _expired: Vec<_> =
+            lock(&states).extract_if(.., |kept| kept.read_at.elapsed() >= lifetime(kept)).collect();
     }
 }
 
-fn lock(states: &Mutex<VecDeque<KeptState>>) -> MutexGuard<'_, VecDeque<KeptState>> {
+fn lock(states: &Mutex<Vec<KeptState>>) -> MutexGuard<'_, Vec<KeptState>> {
     states.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -53,10 +53,10 @@ async fn v2_document(State(api): State<Arc<RestApi>>, request: Request) -> Respo
 async fn index(State(api): State<Arc<RestApi>>, request: Request) -> Response {
     let reply = Reply::for_request(&request);
     let paths = with_documents(&api, |cache, kinds| -> Map<String, Value> {
-        let link = |(path, document): (&String, &Document)| {
-            (path.clone(), json!({"serverRelativeURL": format!("/openapi/v3/{path}?hash={}", document.hash)}))
+        let link = |(path, hash): (&str, &str)| {
+            (path.to_owned(), json!({"serverRelativeURL": format!("/openapi/v3/{path}?hash={hash}")}))
         };
-        cache.v3(kinds).iter().map(link).collect()
+        cache.v3_hashes(kinds).map(link).collect()
     });
     match paths.await {
         Ok(mut paths) => {
@@ -78,8 +78,7 @@ async fn document(State(api): State<Arc<RestApi>>, Path(path): Path<String>, req
         let headers = [(CONTENT_TYPE, "application/json"), (CACHE_CONTROL, "no-cache, private")];
         return build_response(StatusCode::OK, document.json.into(), &headers);
     }
-    let found =
-        with_documents(&api, move |cache, kinds| cache.v3(kinds).get(path.trim_end_matches('/')).cloned());
+    let found = with_documents(&api, move |cache, kinds| cache.v3(kinds, path.trim_end_matches('/')));
     match found.await.and_then(|found| found.ok_or_else(no_such_resource)) {
         Ok(document) => send(&document, "application/json", &request),
         Err(error) => Reply::for_request(&request).fail(&error),

@@ -19,7 +19,7 @@ const MAX_AGE: Duration = Duration::from_secs(300);
 const MAX_BYTES: usize = 64 << 20;
 /// After a burst, the history shrinks to this size, except for events that are younger than this.
 const RESTING_BYTES: usize = 8 << 20;
-const BURST_AGE: Duration = Duration::from_secs(40);
+const BURST_AGE: Duration = Duration::from_secs(30);
 /// About the memory of an event and its key.
 const EVENT_OVERHEAD_BYTES: usize = 256;
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde_json::Value;
 use xebec_api::object::Object;
 use xebec_model::{
@@ -11,7 +12,7 @@ use xebec_model::{
     custom_resource_definition_spec as spec, custom_resource_definition_version as version,
 };
 
-use super::{DerivedValues, SchemaCompiler, VersionSchema};
+use super::{DerivedValues, SchemaSource, VersionSchema};
 use crate::resource_table;
 
 /// One revision of an established CustomResourceDefinition.
@@ -44,15 +45,17 @@ pub struct KindDefinition {
 }
 
 impl KindDefinition {
-    pub(super) fn from_object(object: &Object, compiler: Option<SchemaCompiler>) -> Option<Self> {
+    pub(super) fn from_object(object: &Object, source: Option<SchemaSource<'_>>) -> Option<Self> {
         let (spec, accepted) = (crd::SPEC.find(object)?, crd::status::ACCEPTED_NAMES.find(object)?);
         if !is_established(object) || storage_name(object).is_none() || names::KIND.get(accepted).is_empty() {
             return None;
         }
         let versions = || spec::VERSIONS.get(spec);
+        let mut unread = source.map(|source| source.stored.clone()).unwrap_or_default();
         let schemas = versions().map(|version| {
+            let text = version::schema::OPEN_API_V3_SCHEMA.untyped().get(version).to_string();
             let schema =
-                VersionSchema::new(version::schema::OPEN_API_V3_SCHEMA.untyped().get(version), compiler);
+                VersionSchema::new(share_text(text, &mut unread), source.map(|source| source.compiler));
             (version::NAME.get(version).to_owned(), Arc::new(schema))
         });
         let mut hasher = DefaultHasher::new();
@@ -76,6 +79,11 @@ impl KindDefinition {
         })
     }
 
+    /// Frees the compiled schemas that no object has needed since the last call.
+    pub(crate) fn drop_unused_schemas(&self) {
+        self.schemas.values().for_each(|schema| schema.derived.drop_unused());
+    }
+
     pub(super) fn schema(&self, version: &str) -> Option<&Arc<VersionSchema>> {
         self.schemas.get(version)
     }
@@ -89,6 +97,15 @@ impl KindDefinition {
             schema.apply_defaults(object);
         }
     }
+}
+
+/// The next occurrence of a text in `unread`, or else the text itself. No byte is searched twice.
+fn share_text(text: String, unread: &mut Bytes) -> Bytes {
+    let Some(start) = memchr::memmem::find(unread, text.as_bytes()) else {
+        unread.clear();
+        return text.into();
+    };
+    unread.split_to(start + text.len()).slice(start..)
 }
 
 /// Whether a definition has the condition `Established`.

@@ -1,11 +1,12 @@
 //! [`VersionSchema`]: the OpenAPI schema of one version of a custom kind.
 //!
-//! Charts define many kinds that a cluster never uses. So a schema is kept as text, and compiled
-//! when the first object needs it.
+//! Charts define many kinds that a cluster never uses. So a schema is kept as text, and is compiled
+//! only while objects need it.
 
 use std::any::Any;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
+use bytes::Bytes;
 use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
@@ -28,31 +29,34 @@ pub trait SchemaRules: Send + Sync {
 /// Compiles an `openAPIV3Schema`.
 pub type SchemaCompiler = fn(&Value) -> Box<dyn SchemaRules>;
 
+/// What a server needs to enforce the schemas of a definition.
+#[derive(Clone, Copy)]
+pub struct SchemaSource<'a> {
+    /// The stored JSON of the definition. The schemas share its bytes.
+    pub stored: &'a Bytes,
+    /// Compiles each schema.
+    pub compiler: SchemaCompiler,
+}
+
 /// The `openAPIV3Schema` of a version.
 pub struct VersionSchema {
-    json: Box<str>,
+    json: Bytes,
     compiler: Option<SchemaCompiler>,
-    rules: OnceLock<Box<dyn SchemaRules>>,
-    derived: DerivedValues,
+    pub(super) derived: DerivedValues,
 }
 
 impl VersionSchema {
-    pub(super) fn new(schema: &Value, compiler: Option<SchemaCompiler>) -> Self {
-        Self {
-            json: schema.to_string().into(),
-            compiler,
-            rules: OnceLock::new(),
-            derived: DerivedValues::default(),
-        }
+    pub(super) fn new(json: Bytes, compiler: Option<SchemaCompiler>) -> Self {
+        Self { json, compiler, derived: DerivedValues::default() }
     }
 
     /// Parses the schema. `Null` if the version has none.
     #[must_use]
     pub fn to_value(&self) -> Value {
-        serde_json::from_str(&self.json).unwrap_or_default()
+        serde_json::from_slice(&self.json).unwrap_or_default()
     }
 
-    /// The `T` of this schema. Only the first call runs `derive`.
+    /// The `T` of this schema. It is kept while it is used.
     pub fn derived<T: Any + Send + Sync>(&self, derive: impl FnOnce(&Value) -> T) -> Arc<T> {
         self.derived.get(|| derive(&self.to_value()))
     }
@@ -73,8 +77,7 @@ impl VersionSchema {
         rules.validate(&object.clone().into_value(), old.cloned().map(Object::into_value).as_ref())
     }
 
-    fn rules(&self) -> Option<&dyn SchemaRules> {
-        let compile = self.compiler?;
-        Some(self.rules.get_or_init(|| compile(&self.to_value())).as_ref())
+    fn rules(&self) -> Option<Arc<Box<dyn SchemaRules>>> {
+        Some(self.derived(self.compiler?))
     }
 }

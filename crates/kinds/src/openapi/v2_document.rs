@@ -1,4 +1,4 @@
-//! Converts a document from OpenAPI 3 to 2, so that both versions describe the same API.
+//! Converts paths and schemas from OpenAPI 3 to 2, so that both versions describe the same API.
 
 #![allow(clippy::disallowed_methods, reason = "OpenAPI documents are not objects")]
 
@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use xebec_schema::openapi_schemas::v2_schema;
 
 pub(super) fn convert(mut v3: Value) -> Value {
-    let mut v2 = json!({"swagger": "2.0", "info": v3["info"]});
+    let mut v2 = json!({});
     v2["definitions"] = v3["components"]["schemas"].take();
     entries(&mut v2["definitions"]).for_each(|(name, schema)| v2_schema::convert_definition(name, schema));
     v2["paths"] = v3["paths"].take();

@@ -1,5 +1,7 @@
 //! Encodes an OpenAPI 2 document as gnostic's `openapi.v2.Document`, the only form that client-go reads.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 use crate::protobuf::MessageWriter;
@@ -17,15 +19,44 @@ const SCHEMA_SCALARS: &FieldNumbers = &[
 ];
 const SCHEMA_DOUBLES: &FieldNumbers = &[("multipleOf", 6), ("maximum", 7), ("minimum", 9)];
 
-/// Encodes a document.
+/// Joins a document from its head, and the results of [`encode_path`] and [`encode_schema`].
 #[must_use]
-pub fn encode(document: &Value) -> Vec<u8> {
+pub fn encode(
+    head: &Value,
+    paths: BTreeMap<String, Vec<u8>>,
+    definitions: BTreeMap<String, Vec<u8>>,
+) -> Vec<u8> {
     let mut out = MessageWriter::default();
-    write_scalar(&mut out, 1, &document["swagger"]);
-    out.message(2, |out| write_scalars(out, &document["info"], &[("title", 1), ("version", 2)]));
-    out.message(8, |out| write_named(out, 2, entries(&document["paths"]), write_path));
-    out.message(9, |out| write_named(out, 1, entries(&document["definitions"]), write_schema));
+    write_scalar(&mut out, 1, &head["swagger"]);
+    out.message(2, |out| write_scalars(out, &head["info"], &[("title", 1), ("version", 2)]));
+    out.message(8, |out| write_encoded(out, 2, paths));
+    out.message(9, |out| write_encoded(out, 1, definitions));
     out.finish()
+}
+
+/// Encodes the operations of a path.
+#[must_use]
+pub fn encode_path(path: &Value) -> Vec<u8> {
+    let mut out = MessageWriter::default();
+    write_path(&mut out, path);
+    out.finish()
+}
+
+/// Encodes a definition.
+#[must_use]
+pub fn encode_schema(schema: &Value) -> Vec<u8> {
+    let mut out = MessageWriter::default();
+    write_schema(&mut out, schema);
+    out.finish()
+}
+
+fn write_encoded(out: &mut MessageWriter, number: u32, entries: BTreeMap<String, Vec<u8>>) {
+    for (name, value) in entries {
+        out.message(number, |out| {
+            out.text(1, &name);
+            out.bytes(2, &value);
+        });
+    }
 }
 
 fn write_path(out: &mut MessageWriter, path: &Value) {

@@ -10,6 +10,8 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use ring::digest::{SHA256, digest};
+use serde_json::Value;
+use serde_json::value::to_raw_value;
 use xebec_kinds::openapi;
 use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::resource::Resource;
@@ -17,22 +19,46 @@ use xebec_schema::openapi_schemas::v2_protobuf;
 
 use crate::aggregation::RemoteDocument;
 
-/// The version and encoding of a document.
+/// The encoding of version 2.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DocumentFormat {
     V2Json,
     V2Protobuf,
-    V3Json,
 }
 
 /// At most one document for each served group and version, and two of version 2.
 #[derive(Default)]
 pub(in crate::rest) struct DocumentCache {
-    v2: BTreeMap<DocumentFormat, Document>,
-    v3: BTreeMap<String, Document>,
+    /// Each with the fingerprints of the other servers' documents in it.
+    v2: BTreeMap<DocumentFormat, (Vec<u64>, Document)>,
+    v3: BTreeMap<String, GroupDocument>,
+}
+
+/// The document of one group and version. The index needs the hashes of all, and clients read only a few.
+struct GroupDocument {
+    rows: Vec<Arc<Resource>>,
+    hash: Option<String>,
+    document: Option<Document>,
 }
 
 impl DocumentCache {
+    /// Keeps only the documents that describe these kinds.
+    pub(in crate::rest) fn drop_outdated(&mut self, kinds: &KindRegistry) {
+        let mut cached = std::mem::take(&mut self.v3);
+        for (path, rows) in openapi::resources_by_path(kinds) {
+            let current =
+                cached.remove(&path).filter(|group| fingerprints(&group.rows).eq(fingerprints(&rows)));
+            if current.is_none() {
+                self.v2.clear();
+            }
+            let (hash, document) = current.map(|group| (group.hash, group.document)).unwrap_or_default();
+            self.v3.insert(path, GroupDocument { rows, hash, document });
+        }
+        if !cached.is_empty() {
+            self.v2.clear();
+        }
+    }
+
     /// The one document of all kinds, with the schemas in the documents of aggregated APIs.
     pub(super) fn v2(
         &mut self,
@@ -40,20 +66,56 @@ impl DocumentCache {
         remote: &[RemoteDocument],
         format: DocumentFormat,
     ) -> Document {
-        let rows: Vec<_> = openapi::resources_by_path(kinds).into_values().flatten().collect();
-        let document = Document::refresh(self.v2.remove(&format), &rows, remote, format);
-        self.v2.entry(format).or_insert(document).clone()
+        self.drop_outdated(kinds);
+        let fingerprints: Vec<u64> = remote.iter().map(|document| document.fingerprint).collect();
+        self.v2.retain(|_, (known, _)| *known == fingerprints);
+        let (_, document) = self.v2.entry(format).or_insert_with(|| {
+            let rows: Vec<_> = self.v3.values().flat_map(|group| &group.rows).cloned().collect();
+            (fingerprints, Document::new(&encode_v2(&rows, remote, format)))
+        });
+        document.clone()
     }
 
-    /// All documents by path, such as `apis/apps/v1`.
-    pub(super) fn v3(&mut self, kinds: &KindRegistry) -> &BTreeMap<String, Document> {
-        let mut cached = std::mem::take(&mut self.v3);
-        for (path, rows) in openapi::resources_by_path(kinds) {
-            let document = Document::refresh(cached.remove(&path), &rows, &[], DocumentFormat::V3Json);
-            self.v3.insert(path, document);
-        }
-        &self.v3
+    /// The document at a path such as `apis/apps/v1`.
+    pub(super) fn v3(&mut self, kinds: &KindRegistry, path: &str) -> Option<Document> {
+        self.drop_outdated(kinds);
+        let GroupDocument { rows, document, .. } = self.v3.get_mut(path)?;
+        Some(document.get_or_insert_with(|| Document::new(&encode_v3(rows))).clone())
     }
+
+    /// The path and the hash of each document.
+    pub(super) fn v3_hashes(&mut self, kinds: &KindRegistry) -> impl Iterator<Item = (&str, &str)> {
+        self.drop_outdated(kinds);
+        self.v3.iter_mut().map(|(path, GroupDocument { rows, hash, .. })| {
+            (path.as_str(), hash.get_or_insert_with(|| hash_content(&encode_v3(rows))).as_str())
+        })
+    }
+}
+
+fn fingerprints(rows: &[Arc<Resource>]) -> impl Iterator<Item = u64> {
+    rows.iter().filter_map(|row| Some(row.custom.as_ref()?.definition.fingerprint))
+}
+
+fn encode_v3(rows: &[Arc<Resource>]) -> Vec<u8> {
+    serde_json::to_vec(&openapi::v3(rows)).expect("a tree is JSON")
+}
+
+fn encode_v2(rows: &[Arc<Resource>], remote: &[RemoteDocument], format: DocumentFormat) -> Vec<u8> {
+    let remote = remote.iter().filter_map(|document| serde_json::from_slice(&document.json).ok());
+    match format {
+        DocumentFormat::V2Json => {
+            let to_text = |value: &Value| to_raw_value(value).expect("a tree is JSON");
+            serde_json::to_vec(&openapi::v2(rows, remote, to_text, to_text)).expect("all keys are strings")
+        }
+        DocumentFormat::V2Protobuf => {
+            let document = openapi::v2(rows, remote, v2_protobuf::encode_path, v2_protobuf::encode_schema);
+            v2_protobuf::encode(&document.head, document.paths, document.definitions)
+        }
+    }
+}
+
+fn hash_content(content: &[u8]) -> String {
+    digest(&SHA256, content).as_ref().iter().map(|byte| format!("{byte:02X}")).collect()
 }
 
 /// An encoded document.
@@ -62,37 +124,14 @@ pub(super) struct Document {
     /// The hash of the content, in hexadecimal.
     pub(super) hash: String,
     pub(super) gzip: Bytes,
-    /// The definitions of the custom kinds in it, and the documents of other servers.
-    fingerprints: Vec<u64>,
 }
 
 impl Document {
-    /// The cached document if it still describes these resources, otherwise a new one.
-    fn refresh(
-        cached: Option<Self>,
-        rows: &[Arc<Resource>],
-        remote: &[RemoteDocument],
-        format: DocumentFormat,
-    ) -> Self {
-        let custom = rows.iter().filter_map(|row| row.custom.as_ref());
-        let custom = custom.map(|custom| custom.definition.fingerprint);
-        let fingerprints: Vec<u64> =
-            custom.chain(remote.iter().map(|document| document.fingerprint)).collect();
-        if let Some(current) = cached.filter(|cached| cached.fingerprints == fingerprints) {
-            return current;
-        }
-        let remote: Vec<_> =
-            remote.iter().filter_map(|document| serde_json::from_slice(&document.json).ok()).collect();
-        let content = match format {
-            DocumentFormat::V2Json => openapi::v2(rows, &remote).to_string().into_bytes(),
-            DocumentFormat::V2Protobuf => v2_protobuf::encode(&openapi::v2(rows, &remote)),
-            DocumentFormat::V3Json => openapi::v3(rows).to_string().into_bytes(),
-        };
+    fn new(content: &[u8]) -> Self {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
-        encoder.write_all(&content).expect("writing to a Vec cannot fail");
+        encoder.write_all(content).expect("writing to a Vec cannot fail");
         let gzip = encoder.finish().expect("writing to a Vec cannot fail").into();
-        let hash = digest(&SHA256, &content).as_ref().iter().map(|byte| format!("{byte:02X}")).collect();
-        Self { hash, gzip, fingerprints }
+        Self { hash: hash_content(content), gzip }
     }
 
     /// The uncompressed document, for clients that do not accept gzip.
@@ -105,7 +144,7 @@ impl Document {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
     use xebec_api::object::Object;
     use xebec_kinds::custom::CustomKind;
 
@@ -129,13 +168,19 @@ mod tests {
         let mut cache = DocumentCache::default();
         for text in ["A boat.", "A ship."] {
             let kinds = boats(&json!({"type": "object", "description": text}));
-            let schemas = &parse(&cache.v3(&kinds)["apis/example.com/v1"])["components"]["schemas"];
+            let document = cache.v3(&kinds, "apis/example.com/v1").expect("it is served");
+            assert!(cache.v3_hashes(&kinds).any(|link| link == ("apis/example.com/v1", &document.hash)));
+            let v2 = parse(&cache.v2(&kinds, &[], DocumentFormat::V2Json));
+            assert_eq!(v2["definitions"]["com.example.v1.Boat"]["description"], text);
+            let schemas = &parse(&document)["components"]["schemas"];
             assert_eq!(schemas["com.example.v1.Boat"]["description"], text);
             assert!(schemas["com.example.v1.Fleet"].is_object());
         }
-        let built_in = cache.v3(&KindRegistry::default());
-        assert!(!built_in.contains_key("apis/example.com/v1"));
-        let bytes: usize = built_in.values().map(|document| document.gzip.len()).sum();
+        let built_in = KindRegistry::default();
+        assert!(cache.v3(&built_in, "apis/example.com/v1").is_none() && cache.v2.is_empty());
+        let paths = openapi::resources_by_path(&built_in).into_keys();
+        let bytes: usize =
+            paths.map(|path| cache.v3(&built_in, &path).expect("it is served").gzip.len()).sum();
         assert!(bytes < 400 << 10, "{bytes} bytes");
     }
 
