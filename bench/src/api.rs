@@ -16,7 +16,7 @@ use anyhow::Result;
 use self::connection::ApiEndpoint;
 pub(crate) use self::kubernetes::KubernetesPrograms;
 use self::kubernetes::KubernetesServer;
-use self::workload::{WORKLOADS, Workload};
+use self::workload::{ApiWorkload, WORKLOADS};
 use crate::BenchOptions;
 use crate::masters::MasterGroup;
 use crate::process::ChildProcess;
@@ -103,7 +103,7 @@ impl MeasuredServer<'_> {
         self.processes.iter().map(|process| process.rss_mib()).sum()
     }
 
-    async fn run(&self, workload: Workload, options: &BenchOptions) -> Result<WorkloadStats> {
+    async fn run(&self, workload: ApiWorkload, options: &BenchOptions) -> Result<WorkloadStats> {
         let connections = self.endpoint.connect_many(workload.connections()).await?;
         let cpu = || self.processes.iter().map(|process| process.cpu_time()).sum::<Duration>();
         let (before, start) = (cpu(), Instant::now());

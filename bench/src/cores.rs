@@ -9,13 +9,13 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use crate::BenchOptions;
-use crate::api::workload::{self, Workload};
+use crate::api::workload::{self, ApiWorkload};
 use crate::masters::MasterGroup;
 use crate::process::run_to_completion;
 use crate::report::Report;
 use crate::stats::median_by;
 
-const CREATES: Workload = Workload::Create { clients: 128 };
+const CREATES: ApiWorkload = ApiWorkload::Create { clients: 128 };
 const SERIAL_THREADS: [&str; 4] = ["xebec-raft", "xebec-log", "xebec-state", "xebec-leader"];
 
 /// Runs the benchmark and adds its table to the report.

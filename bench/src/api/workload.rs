@@ -26,23 +26,23 @@ pub(crate) const CREATED: &str = "created";
 const WATCHED: &str = "watched";
 
 /// Reads come first, while both servers hold the same objects.
-pub(crate) const WORKLOADS: [Workload; 12] = [
-    Workload::List { accept: JSON },
-    Workload::List { accept: PROTOBUF_OR_JSON },
-    Workload::Get,
-    Workload::Patch,
-    Workload::Apply,
-    Workload::Watch,
-    Workload::Create { clients: 1 },
-    Workload::Create { clients: 16 },
-    Workload::Create { clients: 128 },
-    Workload::CreateByProtobuf,
-    Workload::CreatePod,
-    Workload::CreateCustom,
+pub(crate) const WORKLOADS: [ApiWorkload; 12] = [
+    ApiWorkload::List { accept: JSON },
+    ApiWorkload::List { accept: PROTOBUF_OR_JSON },
+    ApiWorkload::Get,
+    ApiWorkload::Patch,
+    ApiWorkload::Apply,
+    ApiWorkload::Watch,
+    ApiWorkload::Create { clients: 1 },
+    ApiWorkload::Create { clients: 16 },
+    ApiWorkload::Create { clients: 128 },
+    ApiWorkload::CreateByProtobuf,
+    ApiWorkload::CreatePod,
+    ApiWorkload::CreateCustom,
 ];
 
 #[derive(Clone, Copy)]
-pub(crate) enum Workload {
+pub(crate) enum ApiWorkload {
     List { accept: &'static str },
     Get,
     Patch,
@@ -62,7 +62,7 @@ pub(crate) struct WorkloadOutcome {
     pub(crate) latencies_ms: Vec<f64>,
 }
 
-impl fmt::Display for Workload {
+impl fmt::Display for ApiWorkload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::List { accept: JSON } => write!(f, "listed objects, JSON"),
@@ -80,7 +80,7 @@ impl fmt::Display for Workload {
     }
 }
 
-impl Workload {
+impl ApiWorkload {
     pub(crate) fn connections(self) -> usize {
         match self {
             Self::List { .. } => 1,

@@ -33,7 +33,11 @@ pub(crate) fn locked_node_stays_out_until_it_joins_with_a_new_key(demo: &Demo) {
     });
 
     demo.xctl(&["delete", "node", "n2"]).expect("the delete succeeds");
+    // An agent registers its Node when it starts.
+    let config = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n2.toml");
+    demo.kill_component("n2");
     let attempts = count_in_log(refusal);
+    demo.start_node("n2", &config);
     eventually("two more refusals", TIMEOUT, || {
         ensure!(count_in_log(refusal) >= attempts + 2);
         Ok(())
@@ -43,10 +47,7 @@ pub(crate) fn locked_node_stays_out_until_it_joins_with_a_new_key(demo: &Demo) {
     demo.kill_component("n2");
     fs::remove_dir_all(host.join("data/pki")).expect("the node has a key");
     write_private(&host.join("token"), &demo.xctl(&["token", "create"]).expect("a token"));
-    demo.start_node(
-        "n2",
-        &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n2.toml"),
-    );
+    demo.start_node("n2", &config);
     wait_for_readiness(demo, true);
     assert!(demo.xctl(&["node", "locks"]).expect("the list succeeds").contains("with a new key"));
 }
