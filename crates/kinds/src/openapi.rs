@@ -42,7 +42,6 @@ fn group_path(row: &Resource) -> String {
 pub fn v3(rows: &[Arc<Resource>]) -> Value {
     let mut paths = Map::new();
     rows.iter().for_each(|row| paths::add(&mut paths, row));
-
     let mut document = json!({"openapi": "3.0.0", "info": info()});
     document["paths"] = paths.into();
     document["components"]["schemas"] = components::for_resources(rows).into();

@@ -22,7 +22,6 @@ const COLLECT_INTERVAL: Duration = Duration::from_secs(10);
 const PAGE_BYTES: usize = 4096;
 
 unsafe extern "C" {
-
     /// The start and the end of the binary's constants and code in memory, defined by the linker.
     static __executable_start: u8;
     static etext: u8;

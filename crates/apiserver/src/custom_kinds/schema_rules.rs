@@ -10,6 +10,8 @@ use xebec_kinds::custom::SchemaRules;
 use xebec_model::custom_resource_definition::spec::VERSIONS;
 use xebec_model::custom_resource_definition_version::schema::OPEN_API_V3_SCHEMA;
 
+use crate::long_work;
+
 struct StructuralRules(StructuralSchema);
 
 impl SchemaRules for StructuralRules {
@@ -27,7 +29,8 @@ impl SchemaRules for StructuralRules {
 }
 
 pub(super) fn compile(schema: &Value) -> Box<dyn SchemaRules> {
-    Box::new(StructuralRules(StructuralSchema::compile(schema)))
+    // Even a small request may be the first to need a large schema.
+    Box::new(StructuralRules(long_work::run(true, || StructuralSchema::compile(schema))))
 }
 
 /// What is wrong with the schemas of a definition. Those that are already stored may stay, and equal

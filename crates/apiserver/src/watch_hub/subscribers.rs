@@ -15,6 +15,9 @@ use super::wakeups::PendingWakeups;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::projection::FieldProjection;
 
+/// Clients choose them. With more on one resource, each watcher compares for itself, outside the hub's lock.
+const MAX_COMPARED_PROJECTIONS: usize = 8;
+
 pub(super) type SubscriberId = usize;
 
 /// An open watch.
@@ -86,9 +89,9 @@ impl Subscribers {
     /// Gives an event to the watchers that it may concern, and wakes the idle ones.
     pub(super) fn wake_concerned(&mut self, event: &Event) {
         let Some(projections) = self.projections.get(&*event.key.resource) else { return };
-        let is_visible = |it: &&FieldProjection| {
-            event.kind != EventKind::Modified || !it.hides_change(&event.previous, &event.value)
-        };
+        let may_hide = event.kind == EventKind::Modified && projections.len() <= MAX_COMPARED_PROJECTIONS;
+        let is_visible =
+            |it: &&FieldProjection| !(may_hide && it.hides_change(&event.previous, &event.value));
         let changed_fields = projections.keys().filter_map(Option::as_deref).filter(is_visible);
         for scope in scopes(event).chain(changed_fields.map(WatchScope::Fields)) {
             let is_narrow = !matches!(scope, WatchScope::Namespace(_));

@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use openraft::raft::WriteResult;
-
 use tokio::time::timeout;
 
 use crate::node::batch_queue::{BatchQueue, BatchReader, RequestBatch};

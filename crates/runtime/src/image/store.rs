@@ -140,9 +140,13 @@ impl ImageStore {
     pub(super) fn leases(&self) -> Result<Vec<Vec<Digest>>, RuntimeError> {
         let mut leases = Vec::new();
         for path in self.files("leases")? {
-            // Only a power failure leaves a lease incomplete, and it has ended the container too.
             let bytes = if_found("reading", &path, fs::read(&path))?.unwrap_or_default();
-            leases.extend(serde_json::from_slice::<Vec<Digest>>(&bytes).ok());
+            match serde_json::from_slice(&bytes) {
+                Ok(layers) => leases.push(layers),
+                // A power failure has left it incomplete, and has ended the container too.
+                Err(error) if error.is_eof() || bytes.contains(&0) => {}
+                Err(error) => return Err(RuntimeError::io_at("reading", &path, error)),
+            }
         }
         Ok(leases)
     }

@@ -50,7 +50,6 @@ impl NodeRuntime {
         let identity =
             live_identity(&config.run_dir).ok_or_else(|| shim_error(&uid, "exited right after its start"))?;
         let attach = OptionFuture::from(ip.map(|ip| self.shared.network.attach(&uid, identity.pid, ip)));
-
         tokio::join!(self.move_shim(&uid, identity.pid), attach).1.transpose()?;
         fs::write(config.run_dir.join(READY), "")
             .map_err(|error| RuntimeError::io("marking the sandbox as ready", error))?;
