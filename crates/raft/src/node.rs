@@ -4,6 +4,7 @@
 mod announcement;
 mod batch_queue;
 pub(crate) mod feature_level;
+mod forwarding;
 pub(crate) mod leadership;
 mod log_retention;
 pub(crate) mod membership;
@@ -104,9 +105,11 @@ impl RaftNode {
         let raft = raft.map_err(|error| raft_error(error.to_string()))?;
         let (sender, leadership) = watch::channel(Leadership::default());
         let (proposals, proposal_batches) = proposal_queue::ProposalQueue::new();
+        let (forwarding, forwarded_batches) = forwarding::ForwardingQueue::new();
         let handle = RaftHandle {
             raft,
             proposals,
+            forwarding,
             peers,
             own_member: Arc::new(options.member.clone()),
             log: observer,
@@ -125,6 +128,7 @@ impl RaftNode {
         };
         let tasks = vec![
             spawn(barrier_task.boxed()),
+            spawn(handle.clone().forward_batches(forwarded_batches).boxed()),
             spawn(proposal_queue::run(proposal_batches, handle.raft.clone()).boxed()),
             spawn(handle.clone().complete_joint_changes().boxed()),
             spawn(log_retention::run(handle.clone()).boxed()),

@@ -22,6 +22,7 @@ use xebec_state::TransactionReply;
 
 use crate::health::monitor::HealthMonitor;
 use crate::log::store::LogObserver;
+use crate::node::forwarding::ForwardingQueue;
 use crate::node::leadership::{Leadership, has_lost_quorum};
 use crate::node::proposal_queue::ProposalQueue;
 use crate::state::machine::{PublishedState, StateMachine};
@@ -88,6 +89,7 @@ impl From<LocalProposeError> for ProposeError {
 pub(crate) struct RaftHandle {
     pub(crate) raft: RaftInstance,
     pub(super) proposals: Arc<ProposalQueue>,
+    pub(super) forwarding: Arc<ForwardingQueue>,
     pub(crate) peers: PeerNetwork,
     /// The name and addresses that this master runs with.
     pub(crate) own_member: Arc<Member>,
@@ -109,7 +111,7 @@ impl RaftHandle {
         loop {
             let outcome = match self.propose_as_leader(bytes.clone()).await {
                 Err(LocalProposeError::ForwardTo(id, member)) => {
-                    self.propose_to_leader(id, &member, bytes.clone()).await
+                    self.propose_to_leader(id, member, bytes.clone()).await
                 }
                 local => local.map(|(reply, _)| reply).map_err(ProposeError::from),
             };
@@ -155,6 +157,9 @@ impl RaftHandle {
                 self.own_member.name
             )));
         }
+        if let Some((id, member)) = self.leader().filter(|(id, _)| *id != self.peers.own_id) {
+            return Err(LocalProposeError::ForwardTo(id, member));
+        }
         let outcome = timeout(PROPOSE_TIMEOUT, self.proposals.call(Command(bytes))).await;
         match outcome {
             Err(_) => failed(ProposeError::Unknown(format!("not committed within {PROPOSE_TIMEOUT:?}"))),
@@ -167,26 +172,6 @@ impl RaftHandle {
             // The entry may be in the log already, and other masters may still commit it.
             Ok(None) => failed(ProposeError::Unknown("this master stopped during the proposal".to_owned())),
         }
-    }
-
-    async fn propose_to_leader(
-        &self,
-        id: u64,
-        leader: &Member,
-        bytes: Bytes,
-    ) -> Result<TransactionReply, ProposeError> {
-        let term = self.raft.metrics().borrow_watched().current_term;
-        let request = v1::ProposeRequest { envelope: self.peers.envelope(id), transaction: bytes };
-        let mut client = self.peer_client(id, leader, TrafficClass::Data)?;
-        let response = timeout(2 * PROPOSE_TIMEOUT, client.propose(request)).await;
-        let response = response
-            .map_err(|_| ProposeError::Unknown(format!("{} did not answer", leader.name)))?
-            .map_err(|status| from_status(&status))?
-            .into_inner();
-        // The transaction is committed, even if this master lags.
-        let local = self.wait_applied(term, response.applied_index).await;
-        local.map_err(|error| ProposeError::Unknown(error.to_string()))?;
-        TransactionReply::decode(response.reply).map_err(|error| ProposeError::Unknown(error.to_string()))
     }
 
     /// Makes a linearizable read possible: asks the leader for a read index, then waits until this
@@ -279,7 +264,7 @@ impl RaftHandle {
 
     /// Waits for an entry of a leader of at least this term. An index alone would also match on a master whose
     /// applied entries a majority has lost.
-    async fn wait_applied(&self, term: u64, index: u64) -> Result<(), ProposeError> {
+    pub(super) async fn wait_applied(&self, term: u64, index: u64) -> Result<(), ProposeError> {
         let mut applied = self.published.applied.subscribe();
         let caught_up = applied
             .wait_for(|last| last.is_some_and(|last| last.index >= index && last.leader_id.term >= term));

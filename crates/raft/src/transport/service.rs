@@ -17,7 +17,7 @@ use xebec_rpc::raft::v1::snapshot_chunk::Part;
 
 use crate::node::feature_level::{FeatureLevel, LEVEL_HEADER};
 use crate::node::membership::MembershipChange;
-use crate::node::raft_handle::{ProposeError, RaftHandle, to_status};
+use crate::node::raft_handle::{RaftHandle, to_status};
 use crate::node::removal::MembershipObservation;
 use crate::transport::heartbeat::answer_heartbeat;
 use crate::transport::network::MAX_MESSAGE_BYTES;
@@ -208,9 +208,16 @@ impl v1::peer_server::Peer for PeerRpc {
     ) -> Result<Response<v1::ProposeResponse>, Status> {
         let wire = request.into_inner();
         self.0.admit(wire.envelope.as_ref())?;
-        let proposed = self.0.propose_as_leader(wire.transaction).await;
-        let (reply, applied_index) = proposed.map_err(|error| to_status(ProposeError::from(error)))?;
-        Ok(Response::new(v1::ProposeResponse { reply: reply.encode(), applied_index }))
+        self.0.answer_proposal(wire.transaction).await.map(Response::new)
+    }
+
+    async fn propose_batch(
+        &self,
+        request: Request<v1::ProposeBatchRequest>,
+    ) -> Result<Response<v1::ProposeBatchResponse>, Status> {
+        let wire = request.into_inner();
+        self.0.admit(wire.envelope.as_ref())?;
+        Ok(Response::new(self.0.answer_batch(wire.transactions).await))
     }
 
     async fn read_index(

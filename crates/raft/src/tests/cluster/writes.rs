@@ -26,6 +26,30 @@ async fn every_member_serves_writes_and_linearizable_reads() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn each_of_a_followers_concurrent_proposals_gets_its_own_reply() {
+    let dir = tempfile::tempdir().expect("temporary folder");
+    let members = start_three(&dir).await;
+    let follower = &members[(wait_for_leader(&members).await + 1) % 3].node;
+    // The first answer tells that the leader takes batches.
+    follower.propose(&create("taken", 10)).await.expect("accepted");
+    let writes = (0..300).map(|number| async move {
+        let name = if number % 7 == 0 { "taken".to_owned() } else { number.to_string() };
+        let bytes = if number % 100 == 0 { 100_000 } else { 10 };
+        let reply = follower.propose(&create(&name, bytes)).await.expect("answered");
+        let revision = follower.state().get(&key(&name)).expect("it is visible locally").revision;
+        let expected = match number % 7 {
+            0 => TransactionReply::Refused(RefusalReason::Precondition { index: 0, found: Some(revision) }),
+            _ => TransactionReply::Applied { revisions: vec![revision] },
+        };
+        assert_eq!(reply, expected);
+    });
+    futures::future::join_all(writes).await;
+    for member in members {
+        member.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn offline_member_catches_up_from_a_snapshot() {
     let dir = tempfile::tempdir().expect("temporary folder");
     let mut members = start_three(&dir).await;
