@@ -10,7 +10,7 @@ use xebec_api::error::{ApiError, Reason};
 
 use crate::backoff::Backoff;
 use crate::client::Client;
-use crate::failover::master_pool::Channel;
+use crate::failover::master_pool::{Channel, PooledConnection};
 use crate::failover::request_failure::{RequestFailure, RequestOutcome};
 use crate::server::Server;
 
@@ -85,23 +85,35 @@ impl Client {
     where
         F: Future<Output = Result<T, Status>>,
     {
+        self.call_with_connection(policy, send).await.map(|(response, _)| response)
+    }
+
+    /// Also returns the connection that answered, for a stream that may fail later.
+    pub(crate) async fn call_with_connection<T, F>(
+        &self,
+        policy: RetryPolicy,
+        send: impl Fn(Channel, Duration) -> F,
+    ) -> Result<(T, PooledConnection), ApiError>
+    where
+        F: Future<Output = Result<T, Status>>,
+    {
         let deadline = Instant::now() + self.settings.deadline;
         let mut backoff = Backoff::new(FIRST_WAIT, MAX_WAIT);
         let mut round = AttemptRound::default();
         loop {
-            let server = self.pool.current();
-            let failure = match self.attempt(&server, deadline, &send).await {
-                Ok(response) => return Ok(response),
+            let connection = self.pool.current();
+            let failure = match self.attempt(&connection, deadline, &send).await {
+                Ok(response) => return Ok((response, connection)),
                 Err(failure) => failure,
             };
             // A master that decided a request works, whatever the decision.
             if failure.broken || failure.outcome != RequestOutcome::Decided {
-                self.pool.mark_failed(&server, failure.broken);
+                self.pool.mark_failed(&connection, failure.broken);
             }
             if !policy.allows(failure.outcome) {
-                return Err(final_error(failure, &server));
+                return Err(final_error(failure, connection.server()));
             }
-            round.0.push((server, failure));
+            round.0.push((connection.server().clone(), failure));
             if round.0.len() >= self.pool.servers().len() {
                 let wait = backoff.next_wait();
                 if round.is_unauthorized_everywhere() || Instant::now() + wait >= deadline {
@@ -115,7 +127,7 @@ impl Client {
 
     async fn attempt<T, F>(
         &self,
-        server: &Server,
+        connection: &PooledConnection,
         deadline: Instant,
         send: &impl Fn(Channel, Duration) -> F,
     ) -> Result<T, RequestFailure>
@@ -124,7 +136,7 @@ impl Client {
     {
         let remaining = deadline.saturating_duration_since(Instant::now()).max(FIRST_WAIT);
         let time_limit = remaining.min(self.settings.attempt_timeout);
-        let channel = timeout(time_limit, self.pool.channel(server)).await;
+        let channel = timeout(time_limit, connection.channel()).await;
         let channel = channel.unwrap_or_else(|_| Err(RequestFailure::connect_timed_out()))?;
         match timeout(time_limit, send(channel, time_limit)).await {
             Ok(response) => response.map_err(|status| RequestFailure::from_status(&status)),

@@ -39,6 +39,29 @@ struct MasterConnection {
     silence_limit: Arc<SilenceLimit>,
 }
 
+/// One connection to a master, which may not be open yet. A failure names it, so that its successor stays.
+pub(crate) struct PooledConnection {
+    master: MasterConnection,
+    tls: Arc<ClientConfig>,
+    bearer: BearerInterceptor,
+}
+
+impl PooledConnection {
+    pub(crate) fn server(&self) -> &Server {
+        &self.master.server
+    }
+
+    /// Waits until the connection is open.
+    pub(crate) async fn channel(&self) -> Result<Channel, RequestFailure> {
+        let MasterConnection { server, attempt, silence_limit } = &self.master;
+        let connect = || async move {
+            let channel = connector::connect(server, self.tls.clone(), silence_limit.clone()).await;
+            channel.map_err(|error| RequestFailure::from_connect_error(&error))
+        };
+        Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, self.bearer.clone()))
+    }
+}
+
 impl MasterPool {
     /// Creates a pool without connections.
     ///
@@ -86,42 +109,25 @@ impl MasterPool {
         Ok(())
     }
 
-    /// The current master.
-    pub(crate) fn current(&self) -> Server {
-        let state = self.lock();
-        state.masters[state.current].server.clone()
-    }
-
-    /// Returns the connection to a master, or opens one.
-    pub(crate) async fn channel(&self, server: &Server) -> Result<Channel, RequestFailure> {
-        let (MasterConnection { attempt, silence_limit, .. }, tls, bearer) = self.connection(server);
-        let connect = || async move {
-            let channel = connector::connect(server, tls, silence_limit).await;
-            channel.map_err(|error| RequestFailure::from_connect_error(&error))
-        };
-        Ok(InterceptedService::new(attempt.get_or_init(connect).await.clone()?, bearer))
-    }
-
-    /// The connection that is open or being opened, or else a new one.
-    fn connection(&self, server: &Server) -> (MasterConnection, Arc<ClientConfig>, BearerInterceptor) {
-        let mut state = self.lock();
-        let known = state.masters.iter_mut().find(|master| master.server == *server).map(|master| {
-            if let Some(Err(_)) = master.attempt.get() {
-                master.attempt = Arc::default();
-            }
-            master.clone()
-        });
-        let connection = known.unwrap_or_else(|| MasterConnection::new(server.clone()));
-        (connection, Arc::clone(&state.tls), state.bearer.clone())
+    /// The current master's connection that is open or being opened, or else a new one.
+    pub(crate) fn current(&self) -> PooledConnection {
+        let state = &mut *self.lock();
+        let master = &mut state.masters[state.current];
+        if let Some(Err(_)) = master.attempt.get() {
+            master.attempt = Arc::default();
+        }
+        PooledConnection { master: master.clone(), tls: state.tls.clone(), bearer: state.bearer.clone() }
     }
 
     /// Switches to the next master after a failure, unless another request has already done so.
     /// Drops the connection if it is broken.
-    pub(crate) fn mark_failed(&self, server: &Server, broken: bool) {
+    pub(crate) fn mark_failed(&self, connection: &PooledConnection, broken: bool) {
+        let MasterConnection { server, attempt, .. } = &connection.master;
         let mut state = self.lock();
         if broken
-            && let Some(master) = state.masters.iter_mut().find(|master| master.server == *server)
-            && master.attempt.initialized()
+            && let Some(master) =
+                state.masters.iter_mut().find(|master| Arc::ptr_eq(&master.attempt, attempt))
+            && attempt.initialized()
         {
             master.attempt = Arc::default();
         }
@@ -155,28 +161,44 @@ mod tests {
     use crate::{Identity, Trust};
 
     /// A master that only listens, and a pool with it.
-    async fn pool_of_a_silent_master() -> (TcpListener, Server, MasterPool) {
+    async fn pool_of_a_silent_master() -> (TcpListener, MasterPool) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
         let server: Server = address.parse().expect("a server");
         let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
-        let pool = MasterPool::new(vec![server.clone()], &anonymous).expect("a pool");
-        (listener, server, pool)
+        let pool = MasterPool::new(vec![server], &anonymous).expect("a pool");
+        (listener, pool)
+    }
+
+    fn count_connections(listener: TcpListener) -> usize {
+        let listener = listener.into_std().expect("a socket");
+        std::iter::from_fn(|| listener.accept().ok()).count()
     }
 
     #[tokio::test]
     async fn concurrent_requests_share_one_connection() {
-        let (listener, server, pool) = pool_of_a_silent_master().await;
-        let channels = join_all((0..20).map(|_| pool.channel(&server))).await;
+        let (listener, pool) = pool_of_a_silent_master().await;
+        let channels = join_all((0..20).map(|_| async { pool.current().channel().await })).await;
         assert!(channels.iter().all(Result::is_ok));
-        let listener = listener.into_std().expect("a socket");
-        assert_eq!(std::iter::from_fn(|| listener.accept().ok()).count(), 1);
+        assert_eq!(count_connections(listener), 1);
+    }
+
+    #[tokio::test]
+    async fn a_connection_is_replaced_once_however_many_of_its_requests_fail() {
+        let (listener, pool) = pool_of_a_silent_master().await;
+        let first = pool.current();
+        first.channel().await.expect("the kernel accepts");
+        for _ in 0..5 {
+            pool.mark_failed(&first, true);
+            pool.current().channel().await.expect("the kernel accepts");
+        }
+        assert_eq!(count_connections(listener), 2);
     }
 
     #[tokio::test]
     async fn a_master_that_answers_no_ping_loses_its_connection() {
-        let (listener, server, pool) = pool_of_a_silent_master().await;
-        let _channel = pool.channel(&server).await.expect("the kernel accepts");
+        let (listener, pool) = pool_of_a_silent_master().await;
+        let _channel = pool.current().channel().await.expect("the kernel accepts");
         let (mut socket, _) = listener.accept().await.expect("a connection");
         // Well before hyper's own timeout.
         let closed = timeout(Duration::from_secs(30), socket.read_to_end(&mut Vec::new())).await.map(drop);

@@ -3,7 +3,7 @@
 
 use std::error::Error;
 
-use tonic::{Code, ConnectError, Status};
+use tonic::{Code, ConnectError, Status, TimeoutExpired};
 use xebec_api::error::{ApiError, Reason};
 use xebec_rpc::error::{STATUS_TRAILER, from_status};
 
@@ -68,6 +68,10 @@ impl RequestFailure {
     fn from_transport_error(source: &(dyn Error + 'static)) -> Self {
         if causes(source).any(|error| error.is::<ConnectError>()) {
             return Self::from_connect_error(source);
+        }
+        // The channel times a request too. A slow master must not get a second connection beside the watches' one.
+        if causes(source).any(|error| error.is::<TimeoutExpired>()) {
+            return Self::timed_out();
         }
         if causes(source).any(is_unprocessed) {
             let error = ApiError::new(Reason::ServiceUnavailable, error_text(source));

@@ -10,8 +10,8 @@ use xebec_rpc::v1::{Encoding, WatchEvent, WatchRequest};
 
 use crate::client::{Client, invalid_response, resources};
 use crate::failover::call::RetryPolicy;
+use crate::failover::master_pool::PooledConnection;
 use crate::failover::request_failure::{RequestFailure, RequestOutcome};
-use crate::server::Server;
 use crate::target;
 use xebec_model::ResourceName;
 
@@ -46,7 +46,7 @@ pub enum Event {
 /// The changes in order.
 pub struct WatchStream {
     events: Streaming<WatchEvent>,
-    server: Server,
+    connection: PooledConnection,
     client: Client,
 }
 
@@ -71,16 +71,13 @@ impl Client {
             allow_bookmarks: true,
             timeout_seconds: params.timeout_seconds,
         };
-        self.call(RetryPolicy::Always, |channel, _| {
+        let open = |channel, _| {
             // The timeout of an attempt covers the response headers, not the stream.
-            let (request, server, client) =
-                (Request::new(message.clone()), self.pool.current(), self.clone());
-            async move {
-                let events = resources(channel).watch(request).await?.into_inner();
-                Ok(WatchStream { events, server, client })
-            }
-        })
-        .await
+            let request = Request::new(message.clone());
+            async move { Ok(resources(channel).watch(request).await?.into_inner()) }
+        };
+        let (events, connection) = self.call_with_connection(RetryPolicy::Always, open).await?;
+        Ok(WatchStream { events, connection, client: self.clone() })
     }
 }
 
@@ -97,7 +94,7 @@ impl WatchStream {
             Err(status) => {
                 let failure = RequestFailure::from_status(&status);
                 if failure.broken {
-                    self.client.pool.mark_failed(&self.server, true);
+                    self.client.pool.mark_failed(&self.connection, true);
                 } else if failure.outcome == RequestOutcome::NotExecuted {
                     // The master cannot serve watches at the moment.
                     self.abandon_master();
@@ -111,7 +108,7 @@ impl WatchStream {
     /// instead, as a load balancer may lead a new one to another master.
     pub(crate) fn abandon_master(&self) {
         let is_only_address = self.client.pool.servers().len() == 1;
-        self.client.pool.mark_failed(&self.server, is_only_address);
+        self.client.pool.mark_failed(&self.connection, is_only_address);
     }
 }
 
