@@ -408,7 +408,7 @@ impl RaftNode {
     /// The Raft id and addresses of the last known leader, unless that is this master.
     #[must_use]
     pub fn remote_leader(&self) -> Option<(u64, Member)> {
-        self.handle.leader().filter(|(id, _)| *id != self.handle.peers.own_id)
+        self.handle.remote_leader()
     }
 
     async fn change(&self, change: MembershipChange) -> Result<(), ProposeError> {

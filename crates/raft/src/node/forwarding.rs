@@ -3,8 +3,7 @@
 //! A leader gets batches only after it has said that it takes them. A restart, also with an earlier release, ends
 //! its term.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::StreamExt as _;
@@ -37,14 +36,14 @@ pub(super) struct ForwardedProposal {
 
 pub(super) struct ForwardingQueue {
     queue: Arc<BatchQueue<ForwardedProposal, ForwardResult>>,
-    /// The term whose leader takes batches.
-    batching_term: AtomicU64,
+    /// The term and the ID of the leader that takes batches.
+    batching_leader: Mutex<Option<(u64, u64)>>,
 }
 
 impl ForwardingQueue {
     pub(super) fn new() -> (Arc<Self>, BatchReader<ForwardedProposal, ForwardResult>) {
         let (queue, batches) = BatchQueue::new();
-        (Arc::new(Self { queue, batching_term: AtomicU64::new(u64::MAX) }), batches)
+        (Arc::new(Self { queue, batching_leader: Mutex::default() }), batches)
     }
 }
 
@@ -56,10 +55,11 @@ impl RaftHandle {
         leader: Member,
         transaction: Bytes,
     ) -> Result<TransactionReply, ProposeError> {
-        let ForwardingQueue { queue, batching_term } = &*self.forwarding;
+        let ForwardingQueue { queue, batching_leader } = &*self.forwarding;
+        let batching_leader = || batching_leader.lock().unwrap_or_else(PoisonError::into_inner);
         let term = self.raft.metrics().borrow_watched().current_term;
         let response = if transaction.len() <= MAX_BATCHED_BYTES
-            && batching_term.load(Ordering::Relaxed) == term
+            && *batching_leader() == Some((term, leader_id))
         {
             let answer = queue.call(ForwardedProposal { leader_id, leader, transaction }).await;
             answer
@@ -70,7 +70,7 @@ impl RaftHandle {
             wait_for_answer(&leader, client.propose(request)).await?
         };
         if response.takes_batches {
-            batching_term.store(term, Ordering::Relaxed);
+            *batching_leader() = Some((term, leader_id));
         }
         // The transaction is committed, even if this master lags.
         let local = self.wait_applied(term, response.applied_index).await;

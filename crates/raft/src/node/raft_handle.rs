@@ -157,7 +157,7 @@ impl RaftHandle {
                 self.own_member.name
             )));
         }
-        if let Some((id, member)) = self.leader().filter(|(id, _)| *id != self.peers.own_id) {
+        if let Some((id, member)) = self.remote_leader() {
             return Err(LocalProposeError::ForwardTo(id, member));
         }
         let outcome = timeout(PROPOSE_TIMEOUT, self.proposals.call(Command(bytes))).await;
@@ -228,10 +228,19 @@ impl RaftHandle {
     }
 
     /// The current leader, as far as this master knows.
-    pub(crate) fn leader(&self) -> Option<(u64, Member)> {
+    fn leader(&self) -> Option<(u64, Member)> {
+        self.leader_if(|_| true)
+    }
+
+    /// The leader, unless it is this master.
+    pub(crate) fn remote_leader(&self) -> Option<(u64, Member)> {
+        self.leader_if(|id| *id != self.peers.own_id)
+    }
+
+    fn leader_if(&self, is_wanted: impl FnOnce(&u64) -> bool) -> Option<(u64, Member)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let id = metrics.current_leader?;
+        let id = metrics.current_leader.filter(is_wanted)?;
         Some((id, metrics.membership_config.membership().get_node(&id)?.clone()))
     }
 
