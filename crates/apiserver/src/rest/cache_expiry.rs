@@ -20,7 +20,9 @@ pub(super) async fn run(api: Weak<RestApi>) {
         long_work::run(state.count(DEFINITIONS) > 0, || {
             let kinds = api.server.kinds(&state);
             kinds.drop_unused_schemas();
-            if let Ok(mut documents) = api.openapi.try_lock() {
+            if let Ok(mut documents) = api.openapi.try_lock()
+                && !documents.is_empty()
+            {
                 documents.drop_outdated(&kinds);
             }
         });

@@ -38,7 +38,7 @@ const FREE_READS: usize = 200;
 /// How long the key rests for each further object. This is about ten times as long as decoding a pod takes.
 const REST_PER_READ: Duration = Duration::from_micros(500);
 const MAX_REST: Duration = Duration::from_secs(10);
-/// The index gets all changes before the controllers do. Those beyond these bytes are decoded a second time.
+/// The index gets all changes before the controllers do. If they take more bytes, they are decoded a second time.
 const MAX_HELD_BYTES: usize = if cfg!(test) { 32 << 10 } else { 16 << 20 };
 
 /// A controller's index, and one of its keys.
@@ -177,12 +177,11 @@ impl ControllerDriver {
         for change in changes {
             self.view.index.apply_change(&change);
             bytes += object_tree_bytes(&change.object);
-            held.extend((bytes <= MAX_HELD_BYTES).then_some(change));
+            if bytes <= MAX_HELD_BYTES { held.push(change) } else { held.clear() }
         }
-        let rest =
-            (bytes > MAX_HELD_BYTES).then(read_changes).flatten().into_iter().flatten().skip(held.len());
+        let decoded_again = (bytes > MAX_HELD_BYTES).then(read_changes).flatten().into_iter().flatten();
         self.view.earlier = Some(earlier.clone());
-        for change in held.into_iter().chain(rest) {
+        for change in held.into_iter().chain(decoded_again) {
             self.add(&change.resource, &change.object);
         }
         self.view.earlier = None;

@@ -42,6 +42,11 @@ struct GroupDocument {
 }
 
 impl DocumentCache {
+    /// Whether nobody has asked for a document yet.
+    pub(in crate::rest) fn is_empty(&self) -> bool {
+        self.v3.is_empty()
+    }
+
     /// Keeps only the documents that describe these kinds.
     pub(in crate::rest) fn drop_outdated(&mut self, kinds: &KindRegistry) {
         let mut cached = std::mem::take(&mut self.v3);
