@@ -191,7 +191,7 @@ fn start_coredns(dir: &Path) -> Result<ChildProcess> {
 }
 
 /// Returns the path of CoreDNS, after installing it with Go if it is missing.
-fn ensure_coredns() -> Result<PathBuf> {
+pub(crate) fn ensure_coredns() -> Result<PathBuf> {
     let home = std::env::var("HOME").context("HOME is not set")?;
     let dir = std::env::var("GOBIN").map_or_else(|_| PathBuf::from(home).join("go/bin"), PathBuf::from);
     let program = dir.join("coredns");

@@ -148,12 +148,20 @@ fn main() -> ExitCode {
     }
 }
 
+impl BenchOptions {
+    fn chosen_subjects(&self) -> &[Subject] {
+        if self.subjects.is_empty() { &ALL_SUBJECTS } else { &self.subjects }
+    }
+}
+
+/// Builds the peers first, since the sandbox has no network.
 fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
-    let needs_kubernetes = options.subjects.is_empty()
-        || options
-            .subjects
-            .iter()
-            .any(|subject| matches!(subject, Subject::Api | Subject::Memory | Subject::Writes));
+    let subjects = options.chosen_subjects();
+    if subjects.contains(&Subject::Dns) {
+        dns::ensure_coredns()?;
+    }
+    let needs_kubernetes =
+        subjects.iter().any(|subject| matches!(subject, Subject::Api | Subject::Memory | Subject::Writes));
     let flags = if needs_kubernetes { options.kubernetes.build_missing()? } else { Vec::new() };
     sandbox::enter(&flags)
 }
@@ -166,9 +174,8 @@ fn run_in_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
 }
 
 async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
-    let subjects = if options.subjects.is_empty() { &ALL_SUBJECTS[..] } else { &options.subjects[..] };
     let mut report = Report::default();
-    for subject in subjects {
+    for subject in options.chosen_subjects() {
         match subject {
             Subject::Writes => writes::measure(options, &mut report).await?,
             Subject::Api => api::measure(options, &mut report).await?,

@@ -1,7 +1,7 @@
 //! What fills the cluster: Deployments of 15 pods with a Service each, and a namespace for every 100 nodes.
 
 use std::fmt;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ use crate::objects::{create, create_many};
 
 const DEPLOYMENTS_PER_NODE: usize = 2;
 const DEPLOYMENTS_PER_NAMESPACE: usize = 200;
+const DEPLOYMENTS_PER_PROGRESS_LINE: usize = 1000;
 const REPLICAS: usize = 15;
 const PODS_PER_SECOND: u32 = 500;
 /// A cluster that cannot keep up is given no more pods than these at a time.
@@ -38,11 +39,15 @@ impl LimitWorkload {
 
     /// Returns when all pods run.
     pub(super) async fn create_pods(&self, client: &Client, observer: &ClusterObserver) -> Result<()> {
+        let started_at = Instant::now();
         let mut pace = tokio::time::interval(Duration::from_secs(REPLICAS as u64) / PODS_PER_SECOND);
         for number in 0..self.deployments {
             pace.tick().await;
             observer.wait_for_started(((number + 1) * REPLICAS).saturating_sub(MAX_STARTING_PODS)).await?;
             create(client, &deployment(number)).await?;
+            if (number + 1) % DEPLOYMENTS_PER_PROGRESS_LINE == 0 {
+                eprintln!("{} pods after {:.0?}", (number + 1) * REPLICAS, started_at.elapsed());
+            }
         }
         observer.wait_for_started(self.pods()).await
     }

@@ -1,4 +1,5 @@
-//! Answers the pods of a simulated node with the requests of an agent: a token, three events and a status.
+//! Answers the pods of a simulated node with the requests of an agent: a token, three events, a status, and a watch
+//! of each mounted ConfigMap.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -10,7 +11,9 @@ use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_api::time::rfc3339;
 use xebec_client::{ApiError, Cache, CacheSelection, Client, DeleteParams, Reason};
-use xebec_model::{PodPhase, container, event, pod, service_account, volume_mount};
+use xebec_model::{PodPhase, config_map, container, event, pod, service_account, volume, volume_mount};
+
+use crate::simulated_watches;
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -42,6 +45,9 @@ pub(crate) async fn run(client: Client, name: String, address: IpAddr) {
 impl SimulatedNode {
     /// `number` tells the pod from the others of its node.
     async fn handle(self: Arc<Self>, pod: Object, number: usize) {
+        if !pod.is_terminating() {
+            self.watch_config_maps(&pod).await;
+        }
         loop {
             let outcome = if pod.is_terminating() {
                 let params = DeleteParams {
@@ -59,6 +65,18 @@ impl SimulatedNode {
                 return;
             }
             tokio::time::sleep(RETRY_INTERVAL).await;
+        }
+    }
+
+    async fn watch_config_maps(&self, pod: &Object) {
+        for mounted in pod::spec::VOLUMES.get(pod) {
+            let Some(name) = volume::config_map::NAME.find(mounted) else { continue };
+            let selection = CacheSelection {
+                namespace: pod.namespace().to_owned(),
+                field_selector: format!("metadata.name={name}"),
+                ..CacheSelection::all(config_map::KIND)
+            };
+            simulated_watches::follow(&self.client, selection).await;
         }
     }
 

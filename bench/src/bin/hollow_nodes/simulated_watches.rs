@@ -22,10 +22,15 @@ pub(crate) async fn start(client: &Client, node_name: &str) {
         CacheSelection::all(csi_driver::KIND),
     ];
     for selection in xebec_agent::cluster_selections().into_iter().chain(own) {
-        let mut follower = CollectionFollower { client: client.clone(), selection, revision: String::new() };
-        follower.list().await;
-        tokio::spawn(follower.run());
+        follow(client, selection).await;
     }
+}
+
+/// Returns after the first list. The watch lasts until the process ends.
+pub(crate) async fn follow(client: &Client, selection: CacheSelection) {
+    let mut follower = CollectionFollower { client: client.clone(), selection, revision: String::new() };
+    follower.list().await;
+    tokio::spawn(follower.run());
 }
 
 struct CollectionFollower {
@@ -102,6 +107,7 @@ impl CollectionFollower {
         Some(Target {
             group: resource.group.to_string(),
             resource: resource.plural.to_string(),
+            namespace: self.selection.namespace.clone(),
             ..Target::default()
         })
     }
