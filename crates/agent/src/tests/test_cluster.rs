@@ -28,6 +28,8 @@ use crate::session::node_service::NodeService;
 
 /// How long a test waits for a condition, in paused time.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(1000);
+/// For tests whose clock is not paused.
+const REAL_WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 /// The pause between two checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -251,9 +253,9 @@ impl TestCluster {
 
     /// Waits for a condition, in steps of paused time.
     pub(super) async fn until(&self, description: &str, condition: impl Fn(&Self) -> bool) {
-        let deadline = Instant::now() + WAIT_TIMEOUT;
+        let (deadline, real_start) = (Instant::now() + WAIT_TIMEOUT, std::time::Instant::now());
         while !condition(self) {
-            if Instant::now() > deadline {
+            if Instant::now() > deadline || real_start.elapsed() > REAL_WAIT_TIMEOUT {
                 let pods = self.api.store.list("pods", "");
                 panic!("{description}: {pods:#?}");
             }

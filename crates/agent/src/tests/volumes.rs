@@ -85,6 +85,22 @@ async fn changed_config_map_reaches_the_file_within_seconds() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn mounted_config_map_is_read_again_only_after_a_change() {
+    let cluster = TestCluster::start().await;
+    cluster.put(config_map(json!({"color": "red"})));
+    run_pod(&cluster, spec_with_volume(json!({"configMap": {"name": "paint"}}))).await;
+    let reads_within = async |seconds| {
+        cluster.advance_seconds(seconds).await;
+        cluster.api.take_calls().iter().filter(|call| call.starts_with("get configmaps")).count()
+    };
+    reads_within(11).await;
+    assert_eq!(reads_within(12).await, 0);
+    cluster.put(config_map(json!({"color": "blue"})));
+    assert_ne!(reads_within(10).await, 0);
+    cluster.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn mount_points_in_a_config_map_outlast_its_changes() {
     let cluster = TestCluster::start().await;
     cluster.put(config_map(json!({"color": "red", "size": "7"})));

@@ -86,6 +86,22 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
+    async fn finished_lists_make_room_before_open_ones() {
+        let history = RevisionHistory::start();
+        let read = |number: usize, is_last: bool| {
+            history.record_page(&number.to_string(), Arc::default(), false, is_last)
+        };
+        let gone = || {
+            Vec::from_iter((0..MAX_REVISIONS).filter(|number| history.at(&number.to_string(), 0).is_none()))
+        };
+        (0..=MAX_REVISIONS).for_each(|number| read(number, number == 5));
+        assert_eq!(gone(), [5]);
+        read(0, false);
+        read(MAX_REVISIONS + 1, false);
+        assert_eq!(gone(), [1, 5]);
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn state_goes_after_the_last_page_of_its_last_list() {
         for (finished_lists, kept_seconds) in [(2, 10), (1, 300)] {
             let (history, state) = (RevisionHistory::start(), Arc::new(State::default()));

@@ -69,3 +69,31 @@ impl CgroupHierarchies {
 fn processes_below(folders: &[PathBuf]) -> BTreeSet<i32> {
     folders.iter().flat_map(|folder| cgroup_tree(folder)).flat_map(|folder| processes_in(&folder)).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_move_is_prepared_only_in_a_cgroup_that_has_this_process() {
+        let (root, pid) = (tempfile::tempdir().expect("a folder"), std::process::id());
+        let cgroups = CgroupHierarchies::Unified(CgroupHierarchy {
+            controllers: Vec::new(),
+            root: root.path().into(),
+            _mount: None,
+        });
+        let own = fs::read_to_string("/proc/self/cgroup").expect("the kernel has cgroups");
+        let folder = cgroups
+            .folders(own.lines().find_map(|line| line.splitn(3, ':').nth(2)).expect("a path"))
+            .remove(0);
+        fs::create_dir_all(&folder).expect("created");
+        let file = folder.join("cgroup.procs");
+        for (members, afterwards) in
+            [("0\n".to_owned(), "0\n".to_owned()), (format!("0\n{pid}\n"), pid.to_string())]
+        {
+            fs::write(&file, members).expect("written");
+            cgroups.prepare_move().expect("prepared");
+            assert_eq!(fs::read_to_string(&file).expect("a file"), afterwards);
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! The event rings are restored after a restart, stay bounded, and never mix with those of another
 //! state.
 
+use std::io::Write as _;
 use std::path::Path;
 
 use bytes::Bytes;
@@ -9,8 +10,9 @@ use xebec_state::{Compacted, Key, Operation, State, Transaction};
 
 use crate::disk::database;
 use crate::disk::record_cipher::RecordCipher;
-use crate::log::durable_position::SharedDurablePosition;
-use crate::state::database::{STATE_RECORD_KEY, StateRecord};
+use crate::log::durable_position::{DurablePosition, SharedDurablePosition};
+use crate::state::chunk_store::ChunkStore;
+use crate::state::database::{STATE_RECORD_KEY, StateDatabase, StateRecord};
 use crate::state::store::{AppliedState, StateStore};
 use crate::types::log_id;
 
@@ -118,4 +120,23 @@ async fn stale_events_of_an_older_version_are_ignored() {
     let (_, last) = open(dir.path());
     assert_same(&last.state, &reloaded.state);
     assert_eq!(last.state.events_after("pods", 1).expect("events are retained").len(), 1);
+}
+
+#[tokio::test]
+async fn damaged_events_cost_the_history_only_once() {
+    let (dir, cipher) = (tempfile::tempdir().expect("temporary folder"), RecordCipher::default());
+    let (store, mut applied) = open(dir.path());
+    put_object(&store, &mut applied, "a", "1".into());
+    drop(store);
+    StateDatabase::create_keyed(dir.path(), &cipher, &applied, DurablePosition::default()).expect("written");
+    let mut chunks = ChunkStore::open(dir.path(), cipher).expect("opens");
+    chunks.tree().insert("rpods", "damaged record").expect("inserted").expect("the ring has a record");
+    chunks.flush().expect("flushed");
+    drop(chunks);
+    let (store, mut reloaded) = open(dir.path());
+    assert_eq!(reloaded.state.events_after("pods", 0), Err(Compacted { floor: 1 }));
+    put_object(&store, &mut reloaded, "b", "2".into());
+    store.observer().wait_written().await.expect("written");
+    drop(store);
+    assert_same(&open(dir.path()).1.state, &reloaded.state);
 }
