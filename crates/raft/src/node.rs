@@ -408,7 +408,7 @@ impl RaftNode {
     /// The Raft id and addresses of the last known leader, unless that is this master.
     #[must_use]
     pub fn remote_leader(&self) -> Option<(u64, Member)> {
-        self.handle.remote_leader()
+        self.handle.remote_leader().map(|leader| (leader.id, leader.member))
     }
 
     async fn change(&self, change: MembershipChange) -> Result<(), ProposeError> {

@@ -3,13 +3,13 @@
 //! A leader gets batches only after it has said that it takes them. A restart, also with an earlier release, ends
 //! its term.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
-use openraft::async_runtime::WatchReceiver as _;
 use tokio::time::timeout;
 use tonic::{Response, Status};
 use xebec_rpc::raft::v1;
@@ -17,7 +17,9 @@ use xebec_rpc::raft::v1::propose_batch_response::Outcome;
 use xebec_state::TransactionReply;
 
 use crate::node::batch_queue::{BatchQueue, BatchReader, RequestBatch};
-use crate::node::raft_handle::{PROPOSE_TIMEOUT, ProposeError, RaftHandle, from_status, to_status};
+use crate::node::raft_handle::{
+    PROPOSE_TIMEOUT, ProposeError, RaftHandle, TermLeader, from_status, to_status,
+};
 use crate::transport::channels::TrafficClass;
 use crate::types::Member;
 
@@ -36,14 +38,14 @@ pub(super) struct ForwardedProposal {
 
 pub(super) struct ForwardingQueue {
     queue: Arc<BatchQueue<ForwardedProposal, ForwardResult>>,
-    /// The term and the ID of the leader that takes batches.
-    batching_leader: Mutex<Option<(u64, u64)>>,
+    /// The term whose leader takes batches.
+    batching_term: AtomicU64,
 }
 
 impl ForwardingQueue {
     pub(super) fn new() -> (Arc<Self>, BatchReader<ForwardedProposal, ForwardResult>) {
         let (queue, batches) = BatchQueue::new();
-        (Arc::new(Self { queue, batching_leader: Mutex::default() }), batches)
+        (Arc::new(Self { queue, batching_term: AtomicU64::new(u64::MAX) }), batches)
     }
 }
 
@@ -51,15 +53,12 @@ impl RaftHandle {
     /// Returns once this master has applied the transaction too.
     pub(super) async fn propose_to_leader(
         &self,
-        leader_id: u64,
-        leader: Member,
+        TermLeader { term, id: leader_id, member: leader }: TermLeader,
         transaction: Bytes,
     ) -> Result<TransactionReply, ProposeError> {
-        let ForwardingQueue { queue, batching_leader } = &*self.forwarding;
-        let batching_leader = || batching_leader.lock().unwrap_or_else(PoisonError::into_inner);
-        let term = self.raft.metrics().borrow_watched().current_term;
+        let ForwardingQueue { queue, batching_term } = &*self.forwarding;
         let response = if transaction.len() <= MAX_BATCHED_BYTES
-            && *batching_leader() == Some((term, leader_id))
+            && batching_term.load(Ordering::Relaxed) == term
         {
             let answer = queue.call(ForwardedProposal { leader_id, leader, transaction }).await;
             answer
@@ -70,7 +69,7 @@ impl RaftHandle {
             wait_for_answer(&leader, client.propose(request)).await?
         };
         if response.takes_batches {
-            *batching_leader() = Some((term, leader_id));
+            batching_term.store(term, Ordering::Relaxed);
         }
         // The transaction is committed, even if this master lags.
         let local = self.wait_applied(term, response.applied_index).await;

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver;
-use openraft::errors::{ClientWriteError, ForwardToLeader, RaftError};
+use openraft::errors::{ClientWriteError, RaftError};
 use openraft::raft::WriteResponse;
 use openraft::{Raft, ReadPolicy};
 use tokio::sync::watch;
@@ -66,9 +66,17 @@ pub enum ProposeError {
     Stopped(String),
 }
 
+/// A term and its leader, read together.
+#[derive(PartialEq, Eq)]
+pub(crate) struct TermLeader {
+    pub(crate) term: u64,
+    pub(crate) id: u64,
+    pub(crate) member: Member,
+}
+
 /// Why this master could not commit a proposal itself.
 pub(crate) enum LocalProposeError {
-    ForwardTo(u64, Member),
+    ForwardTo(TermLeader),
     NoLeader,
     Failed(ProposeError),
 }
@@ -110,8 +118,8 @@ impl RaftHandle {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
             let outcome = match self.propose_as_leader(bytes.clone()).await {
-                Err(LocalProposeError::ForwardTo(id, member)) => {
-                    self.propose_to_leader(id, member, bytes.clone()).await
+                Err(LocalProposeError::ForwardTo(leader)) => {
+                    self.propose_to_leader(leader, bytes.clone()).await
                 }
                 local => local.map(|(reply, _)| reply).map_err(ProposeError::from),
             };
@@ -157,16 +165,16 @@ impl RaftHandle {
                 self.own_member.name
             )));
         }
-        if let Some((id, member)) = self.remote_leader() {
-            return Err(LocalProposeError::ForwardTo(id, member));
+        if let Some(leader) = self.remote_leader() {
+            return Err(LocalProposeError::ForwardTo(leader));
         }
         let outcome = timeout(PROPOSE_TIMEOUT, self.proposals.call(Command(bytes))).await;
         match outcome {
             Err(_) => failed(ProposeError::Unknown(format!("not committed within {PROPOSE_TIMEOUT:?}"))),
             Ok(Some(Ok(WriteResponse { log_id, response: Some(reply) }))) => Ok((reply.0, log_id.index)),
             Ok(Some(Ok(_))) => failed(ProposeError::Unknown("the reply is missing".to_owned())),
-            Ok(Some(Err(ClientWriteError::ForwardToLeader(forward)))) => {
-                Err(local_error_from_forward(forward, self.peers.own_id))
+            Ok(Some(Err(ClientWriteError::ForwardToLeader(_)))) => {
+                Err(self.remote_leader().map_or(LocalProposeError::NoLeader, LocalProposeError::ForwardTo))
             }
             Ok(Some(Err(error))) => failed(ProposeError::Unknown(error.to_string())),
             // The entry may be in the log already, and other masters may still commit it.
@@ -180,11 +188,9 @@ impl RaftHandle {
         let deadline = Instant::now() + PROPOSE_TIMEOUT;
         loop {
             let term = self.raft.metrics().borrow_watched().current_term;
-            let index = match self.leader() {
-                Some((id, member)) if id != self.peers.own_id => {
-                    self.read_index_from_leader(id, &member).await
-                }
-                _ => self.read_index_as_leader().await,
+            let index = match self.remote_leader() {
+                Some(leader) => self.read_index_from_leader(leader.id, &leader.member).await,
+                None => self.read_index_as_leader().await,
             };
             match index {
                 Ok(index) => return self.wait_applied(term, index).await.map(|()| index),
@@ -228,20 +234,21 @@ impl RaftHandle {
     }
 
     /// The current leader, as far as this master knows.
-    fn leader(&self) -> Option<(u64, Member)> {
+    fn leader(&self) -> Option<TermLeader> {
         self.leader_if(|_| true)
     }
 
     /// The leader, unless it is this master.
-    pub(crate) fn remote_leader(&self) -> Option<(u64, Member)> {
+    pub(crate) fn remote_leader(&self) -> Option<TermLeader> {
         self.leader_if(|id| *id != self.peers.own_id)
     }
 
-    fn leader_if(&self, is_wanted: impl FnOnce(&u64) -> bool) -> Option<(u64, Member)> {
+    fn leader_if(&self, is_wanted: impl FnOnce(&u64) -> bool) -> Option<TermLeader> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let id = metrics.current_leader.filter(is_wanted)?;
-        Some((id, metrics.membership_config.membership().get_node(&id)?.clone()))
+        let member = metrics.membership_config.membership().get_node(&id)?.clone();
+        Some(TermLeader { term: metrics.current_term, id, member })
     }
 
     /// The error to return once Raft has stopped on this master.
@@ -300,14 +307,6 @@ impl RaftHandle {
 
 pub(crate) fn no_majority_error() -> ProposeError {
     ProposeError::NoLeader("no majority of the masters answers".to_owned())
-}
-
-fn local_error_from_forward(forward: ForwardToLeader<TypeConfig>, own_id: u64) -> LocalProposeError {
-    match (forward.leader_id, forward.leader_node) {
-        // A leader that has just stepped down may still name itself.
-        (Some(id), Some(member)) if id != own_id => LocalProposeError::ForwardTo(id, member),
-        _ => LocalProposeError::NoLeader,
-    }
 }
 
 /// Converts a peer's gRPC status. Only a failed connection attempt and FAILED_PRECONDITION prove
