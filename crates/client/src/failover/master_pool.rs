@@ -120,15 +120,16 @@ impl MasterPool {
     }
 
     /// Switches to the next master after a failure, unless another request has already done so.
-    /// Drops the connection if it is broken.
+    /// Drops the connection if it is broken. A failure counts for nothing once a newer connection is open.
     pub(crate) fn mark_failed(&self, connection: &PooledConnection, broken: bool) {
         let MasterConnection { server, attempt, .. } = &connection.master;
         let mut state = self.lock();
-        if broken
-            && let Some(master) =
-                state.masters.iter_mut().find(|master| Arc::ptr_eq(&master.attempt, attempt))
-            && attempt.initialized()
-        {
+        let Some(master) = state.masters.iter_mut().find(|master| master.server == *server) else { return };
+        let is_replaced = !Arc::ptr_eq(&master.attempt, attempt);
+        if is_replaced && matches!(master.attempt.get(), Some(Ok(_))) {
+            return;
+        }
+        if broken && !is_replaced && attempt.initialized() {
             master.attempt = Arc::default();
         }
         if state.masters[state.current].server == *server {
@@ -156,8 +157,11 @@ mod tests {
     use tokio::io::AsyncReadExt as _;
     use tokio::net::TcpListener;
     use tokio::time::timeout;
+    use xebec_rpc::v1::GetRequest;
 
     use super::*;
+    use crate::client::resources;
+    use crate::failover::call::with_timeout;
     use crate::{Identity, Trust};
 
     /// A master that only listens, and a pool with it.
@@ -193,6 +197,27 @@ mod tests {
             pool.current().channel().await.expect("the kernel accepts");
         }
         assert_eq!(count_connections(listener), 2);
+    }
+
+    #[tokio::test]
+    async fn a_late_failure_of_a_replaced_connection_keeps_the_master() {
+        let (_listener, pool) = pool_of_a_silent_master().await;
+        let first = pool.current();
+        first.channel().await.expect("the kernel accepts");
+        pool.mark_failed(&first, true);
+        pool.current().channel().await.expect("the kernel accepts");
+        pool.set_servers(vec![first.server().clone(), "http://127.0.0.1:1".parse().expect("a server")]);
+        pool.mark_failed(&first, true);
+        assert_eq!(pool.current().server(), first.server());
+    }
+
+    #[tokio::test]
+    async fn a_request_that_times_out_in_the_channel_leaves_the_connection_usable() {
+        let (_listener, pool) = pool_of_a_silent_master().await;
+        let channel = pool.current().channel().await.expect("the kernel accepts");
+        let request = with_timeout(GetRequest::default(), Duration::from_millis(1));
+        let status = resources(channel).get(request).await.expect_err("nobody answers");
+        assert_eq!(RequestFailure::from_status(&status), RequestFailure::timed_out());
     }
 
     #[tokio::test]

@@ -2,14 +2,9 @@
 
 use std::time::Duration;
 
-use xebec_rpc::v1::GetRequest;
-
 use super::*;
-use crate::client::resources;
-use crate::failover::call::with_timeout;
-use crate::failover::request_failure::RequestFailure;
 use crate::fake::{FakeMaster, Fault, client_for};
-use crate::{Client, ClientSettings, Credentials, DeleteParams, Identity, ListParams, Patch, Trust};
+use crate::{ClientSettings, DeleteParams, ListParams, Patch};
 
 fn with_short_timeouts() -> ClientSettings {
     ClientSettings {
@@ -109,16 +104,4 @@ async fn the_deadline_error_lists_all_masters() {
     let message =
         error.message.replace(&first.server().to_string(), "A").replace(&second.server().to_string(), "B");
     assert_eq!(message, "no master is available: A: Connection refused (os error 111); B: no leader");
-}
-
-#[tokio::test]
-async fn a_request_that_times_out_in_the_channel_leaves_the_connection_usable() {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let server = format!("http://{}", listener.local_addr().expect("an address")).parse().expect("a server");
-    let anonymous = Credentials { trust: Trust::None, identity: Identity::Anonymous };
-    let channel =
-        Client::new(vec![server], &anonymous).expect("a client").channel().await.expect("connected");
-    let request = with_timeout(GetRequest::default(), Duration::from_millis(1));
-    let status = resources(channel).get(request).await.expect_err("nobody answers");
-    assert_eq!(RequestFailure::from_status(&status), RequestFailure::timed_out());
 }
