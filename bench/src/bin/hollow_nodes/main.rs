@@ -11,6 +11,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use tokio::runtime::Builder;
 use xebec_agent::{AgentConfig, HollowNode};
 use xebec_model::well_known::SYSTEM_IMAGE_TAG;
 use xebec_runtime::fake::{Behavior, FakeRuntime};
@@ -23,8 +24,12 @@ const CONCURRENT_JOINS: usize = 24;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-#[tokio::main]
-async fn main() -> Result<()> {
+fn main() -> Result<()> {
+    // Tasks overflow into the global queue. By default, a busy worker seldom looks there, so that some nodes starve.
+    Builder::new_multi_thread().enable_all().global_queue_interval(1).build()?.block_on(run())
+}
+
+async fn run() -> Result<()> {
     xebec_rpc::tls::install_provider();
     let (_, max_files) = getrlimit(Resource::RLIMIT_NOFILE)?;
     setrlimit(Resource::RLIMIT_NOFILE, max_files, max_files)?;

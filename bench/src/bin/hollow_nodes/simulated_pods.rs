@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -21,6 +21,8 @@ struct SimulatedNode {
     client: Client,
     name: String,
     address: IpAddr,
+    /// By namespace and name.
+    watched_config_maps: Mutex<HashSet<(String, String)>>,
 }
 
 /// Runs until the process ends.
@@ -30,7 +32,8 @@ pub(crate) async fn run(client: Client, name: String, address: IpAddr) {
     let if_waiting =
         |pod: Object| (pod.is_terminating() || pod::phase(&pod) == PodPhase::Pending).then_some(pod);
     let (pods, mut changes) = Cache::start_with(client.clone(), selection, if_waiting);
-    let (node, mut handled) = (Arc::new(SimulatedNode { client, name, address }), HashSet::new());
+    let node = Arc::new(SimulatedNode { client, name, address, watched_config_maps: Mutex::default() });
+    let mut handled = HashSet::new();
     loop {
         for pod in pods.list().iter().filter_map(|pod| Option::as_ref(pod)) {
             if handled.insert((pod.uid().to_owned(), pod.is_terminating())) {
@@ -71,6 +74,10 @@ impl SimulatedNode {
     async fn watch_config_maps(&self, pod: &Object) {
         for mounted in pod::spec::VOLUMES.get(pod) {
             let Some(name) = volume::config_map::NAME.find(mounted) else { continue };
+            let key = (pod.namespace().to_owned(), name.to_owned());
+            if !self.watched_config_maps.lock().unwrap_or_else(PoisonError::into_inner).insert(key) {
+                continue;
+            }
             let selection = CacheSelection {
                 namespace: pod.namespace().to_owned(),
                 field_selector: format!("metadata.name={name}"),
