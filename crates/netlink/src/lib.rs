@@ -7,7 +7,9 @@ mod message;
 mod network_watch;
 
 pub mod nftables;
+mod packet_log;
 pub mod policy_routing;
 
 pub use message::{Attributes, NetlinkError};
 pub use network_watch::NetworkWatch;
+pub use packet_log::PacketLog;

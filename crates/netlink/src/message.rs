@@ -87,7 +87,15 @@ impl MessageBatch {
         self.push(action, kind, 0, fixed, &Attributes::default());
     }
 
-    fn push(&mut self, action: &'static str, kind: u16, flags: u16, fixed: &[u8], attributes: &Attributes) {
+    /// Like [`Self::add`], but the kernel answers only a failure, unless the flags ask for more.
+    pub(crate) fn push(
+        &mut self,
+        action: &'static str,
+        kind: u16,
+        flags: u16,
+        fixed: &[u8],
+        attributes: &Attributes,
+    ) {
         let length = HEADER_BYTES + padded(fixed.len()) + attributes.0.len();
         let sequence = u32::try_from(self.actions.len()).expect("a batch is short");
         self.bytes.extend(u32::try_from(length).expect("a message is short").to_ne_bytes());
@@ -106,28 +114,31 @@ impl MessageBatch {
     /// # Errors
     /// The first refusal.
     pub(crate) fn send(self, protocol: isize) -> Result<(), NetlinkError> {
-        let socket = connect(protocol)?;
+        self.send_on(&connect(protocol)?)
+    }
+
+    pub(crate) fn send_on(self, socket: &Socket) -> Result<(), NetlinkError> {
         socket.set_cap_ack(true)?;
-        // Room for an acknowledgment of each message in the longest batch.
-        socket.set_rx_buf_sz(1_i32 << 20)?;
         // A batch is one datagram of any length. Without the right to raise the limit, the default
         // is enough for some thousand set elements.
         let buffer_bytes = self.bytes.len().saturating_mul(2).max(MIN_SEND_BUFFER_BYTES);
-        let _ = setsockopt(&socket, sockopt::SndBufForce, &buffer_bytes);
+        let _ = setsockopt(socket, sockopt::SndBufForce, &buffer_bytes);
         socket.send(&self.bytes, 0)?;
         let expected = self.actions.iter().filter(|(_, acknowledged)| *acknowledged).count();
-        let mut received = 0;
-        while received < expected {
-            let datagram = match socket.recv_from_full() {
-                Ok((datagram, _)) => datagram,
-                Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
-                    return Err(NetlinkError::MissingAcknowledgments { received, expected });
-                }
+        let (mut received, mut overflow) = (0, None);
+        loop {
+            match socket.recv_from_full() {
+                Ok((datagram, _)) => received += self.count_acknowledgments(&datagram)?,
+                Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => break,
+                // The socket is full of refusals, and the first one follows.
+                Err(error) if error.raw_os_error() == Some(nix::libc::ENOBUFS) => overflow = Some(error),
                 Err(error) => return Err(error.into()),
-            };
-            received += self.count_acknowledgments(&datagram)?;
+            }
         }
-        Ok(())
+        if received < expected {
+            return Err(NetlinkError::MissingAcknowledgments { received, expected });
+        }
+        overflow.map_or(Ok(()), |error| Err(error.into()))
     }
 
     /// Counts the acknowledgments in a datagram.
@@ -186,12 +197,22 @@ impl MessageBatch {
 }
 
 /// Opens a socket that never waits: the kernel queues each answer during the previous call.
-fn connect(protocol: isize) -> std::io::Result<Socket> {
+pub(crate) fn connect(protocol: isize) -> std::io::Result<Socket> {
     let mut socket = Socket::new(protocol)?;
     socket.bind_auto()?;
     socket.connect(&SocketAddr::new(0, 0))?;
     socket.set_non_blocking(true)?;
     Ok(socket)
+}
+
+/// The attributes of each message in a datagram, behind a fixed part of this length.
+pub(crate) fn parse_messages(mut datagram: &[u8], fixed_bytes: usize) -> impl Iterator<Item = Attributes> {
+    std::iter::from_fn(move || {
+        let (length, ..) = parse_header(datagram)?;
+        let attributes = datagram.get(HEADER_BYTES + padded(fixed_bytes)..length)?;
+        datagram = datagram.get(padded(length)..).unwrap_or_default();
+        Some(Attributes(attributes.to_vec()))
+    })
 }
 
 /// Length, type and sequence number of the first message.

@@ -55,7 +55,6 @@ impl NetworkWatch {
     }
 }
 
-#[allow(unsafe_code, reason = "tokio has no safe way to watch a foreign socket")]
 fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
     let mut socket = Socket::new(protocol)?;
     socket.bind_auto()?;
@@ -64,6 +63,11 @@ fn subscribe(protocol: isize, groups: &[u32]) -> io::Result<AsyncFd<Socket>> {
     for group in groups {
         socket.add_membership(*group)?;
     }
+    register(socket)
+}
+
+#[allow(unsafe_code, reason = "tokio has no safe way to watch a foreign socket")]
+pub(crate) fn register(socket: Socket) -> io::Result<AsyncFd<Socket>> {
     // SAFETY: the socket owns its descriptor, and nothing replaces or closes it.
     Ok(unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?)
 }

@@ -15,6 +15,8 @@ const SUBSYSTEM: u16 = 10;
 
 /// The table of the Service proxy.
 pub const PROXY_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec" };
+/// The table that enforces NetworkPolicies.
+pub const POLICY_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-policy" };
 
 /// The families of tables that see IPv4 packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,9 +49,9 @@ impl NftTable<'_> {
 }
 
 /// A set of concatenated keys.
-pub struct NftSet {
+pub struct NftSet<'a> {
     /// The name, unique in the table.
-    pub name: &'static str,
+    pub name: &'a str,
     /// Identifies the set in the transaction that creates it.
     pub id: u32,
     /// The key's types for `nft list`, six bits each.
@@ -91,7 +93,7 @@ fn message_kind(message: u16) -> u16 {
 }
 
 /// `struct nfgenmsg`.
-fn nfgenmsg(family: u8, resource: u16) -> [u8; 4] {
+pub(crate) fn nfgenmsg(family: u8, resource: u16) -> [u8; 4] {
     let [high, low] = resource.to_be_bytes();
     [family, 0, high, low]
 }

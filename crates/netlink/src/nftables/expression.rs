@@ -91,15 +91,23 @@ impl Expressions {
         self.compare(register, 1, value)
     }
 
+    /// Matches if the register starts with a big-endian number in this inclusive range.
+    pub fn between(self, register: Register, first: &[u8], last: &[u8]) -> Self {
+        match first == last {
+            true => self.equals(register, first),
+            false => self.compare(register, 5, first).compare(register, 3, last),
+        }
+    }
+
     fn compare(self, register: Register, operator: u32, value: &[u8]) -> Self {
         let value = Attributes::default().bytes(1, value);
         self.push("cmp", Attributes::default().be32(1, register.0).be32(2, operator).nested(3, &value))
     }
 
-    /// `register = (register & mask) ^ xor`, over four bytes.
-    pub fn bitwise(self, register: Register, mask: [u8; 4], xor: [u8; 4]) -> Self {
-        let value = |bytes: [u8; 4]| Attributes::default().bytes(1, &bytes);
-        let data = Attributes::default().be32(1, register.0).be32(2, register.0).be32(3, 4);
+    /// `register = (register & mask) ^ xor`.
+    pub fn bitwise<const N: usize>(self, register: Register, mask: [u8; N], xor: [u8; N]) -> Self {
+        let value = |bytes: [u8; N]| Attributes::default().bytes(1, &bytes);
+        let data = Attributes::default().be32(1, register.0).be32(2, register.0).be32(3, N as u32);
         self.push("bitwise", data.nested(4, &value(mask)).nested(5, &value(xor)))
     }
 
@@ -112,6 +120,21 @@ impl Expressions {
     pub fn lookup_absent(self, set: &str, id: u32, from: Register) -> Self {
         let data = Attributes::default().text(1, set).be32(2, from.0).be32(4, id);
         self.push("lookup", data.be32(5, 1))
+    }
+
+    /// Runs the chain that a map has for the key, if any.
+    pub fn jump_by_map(self, map: &str, from: Register) -> Self {
+        self.push("lookup", Attributes::default().text(1, map).be32(2, from.0).be32(3, 0))
+    }
+
+    /// Adds the key to an expiring set. One that is there keeps its time.
+    pub fn add_to_set(self, set: &str, from: Register) -> Self {
+        self.push("dynset", Attributes::default().text(1, set).be32(3, 0).be32(4, from.0))
+    }
+
+    /// Sends a copy of the packet to a [`PacketLog`](crate::PacketLog).
+    pub fn log_to_group(self, group: u16) -> Self {
+        self.push("log", Attributes::default().bytes(1, &group.to_be_bytes()))
     }
 
     /// Loads whether the packet's socket is transparent. Matches only if there is a socket,
@@ -162,6 +185,11 @@ impl Expressions {
         self.verdict(0)
     }
 
+    /// Runs a chain, and then the next rule unless that chain has decided.
+    pub fn jump(self, chain: &str) -> Self {
+        self.push("immediate", Attributes::default().be32(1, 0).nested(2, &jump_verdict(chain)))
+    }
+
     fn verdict(self, code: u32) -> Self {
         let verdict = Attributes::default().be32(1, code);
         let data = Attributes::default().nested(2, &verdict);
@@ -182,4 +210,8 @@ impl Expressions {
     pub fn masquerade(self) -> Self {
         self.push("masq", Attributes::default())
     }
+}
+
+pub(super) fn jump_verdict(chain: &str) -> Attributes {
+    Attributes::default().nested(2, &Attributes::default().bytes(1, &(-3_i32).to_be_bytes()).text(2, chain))
 }

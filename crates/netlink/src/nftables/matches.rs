@@ -1,9 +1,10 @@
-//! Matches on IPv4 packets that the tables of both the proxy and the node use.
+//! Matches on IPv4 packets that several tables use.
 
 use ipnet::Ipv4Net;
 use xebec_api::pod_tunnel;
 
 use super::expression::{Expressions, Header, Meta, R0};
+use crate::policy_routing::PACKET_MARK;
 
 /// The offset of the source address in the IPv4 header.
 pub const SOURCE: u32 = 12;
@@ -18,6 +19,18 @@ pub fn ipv4() -> Expressions {
 /// Matches IPv4 packets of a transport protocol.
 pub fn ipv4_protocol(protocol: u8) -> Expressions {
     ipv4().meta(Meta::Protocol, R0).equals(R0, &[protocol])
+}
+
+/// Matches the first packet of a TCP connection.
+pub fn tcp_syn() -> Expressions {
+    let (syn, ack) = (0x02, 0x10);
+    let flags = ipv4_protocol(nix::libc::IPPROTO_TCP as u8).payload(Header::Transport, 13, 1, R0);
+    flags.bitwise(R0, [syn | ack], [0]).equals(R0, &[syn])
+}
+
+/// Matches the packets by which the proxy asks whether policies allow a connection. Their source port is 0.
+pub fn policy_query(protocol: u8) -> Expressions {
+    ipv4_protocol(protocol).has_mark(PACKET_MARK).payload(Header::Transport, 0, 2, R0).equals(R0, &[0; 2])
 }
 
 /// Matches packets of a transparent socket.

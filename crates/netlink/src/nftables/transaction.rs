@@ -1,7 +1,10 @@
 //! Changes to one table, which the kernel applies all at once or not at all.
 
+use std::time::Duration;
+
 use netlink_sys::protocols::NETLINK_NETFILTER;
 
+use super::expression::jump_verdict;
 use super::{Chain, NftSet, NftTable, SUBSYSTEM, message_kind, nfgenmsg};
 use crate::message::{Attributes, MessageBatch, NLM_F_APPEND, NLM_F_CREATE, NetlinkError};
 
@@ -11,11 +14,17 @@ const BATCH_END: u16 = 17;
 const NEW_TABLE: u16 = 0;
 const DELETE_TABLE: u16 = 2;
 const NEW_CHAIN: u16 = 3;
+const DELETE_CHAIN: u16 = 5;
 const NEW_RULE: u16 = 6;
 const DELETE_RULE: u16 = 8;
 const NEW_SET: u16 = 9;
+const DELETE_SET: u16 = 11;
 const NEW_ELEMENT: u16 = 12;
 const DELETE_ELEMENT: u16 = 14;
+const SET_IS_MAP: u32 = 0x08;
+const SET_HAS_TIMEOUT: u32 = 0x10;
+const SET_IS_DYNAMIC: u32 = 0x20;
+const VERDICT_TYPE: u32 = 0xffff_ff00;
 
 /// Elements per message. An attribute must be shorter than 64 KiB.
 const ELEMENTS_PER_MESSAGE: usize = 1000;
@@ -45,17 +54,57 @@ impl<'a> NftTransaction<'a> {
     pub fn replace_table(&mut self, sets: &[&NftSet], chains: &[Chain]) {
         self.delete_table();
         self.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &self.in_table());
-        for set in sets {
-            let names = self.in_table().text(2, set.name).be32(3, 0);
-            let set = names.be32(4, set.key_type).be32(5, set.key_bytes).be32(10, set.id);
-            self.add("create an nftables set", NEW_SET, NLM_F_CREATE, &set);
-        }
-        for chain in chains {
-            let hook =
-                Attributes::default().be32(1, chain.hook as u32).bytes(2, &chain.priority.to_be_bytes());
-            let chain = self.in_table().text(3, chain.name).nested(4, &hook).be32(5, 1).text(7, chain.kind);
-            self.add("create an nftables chain", NEW_CHAIN, NLM_F_CREATE, &chain);
-        }
+        sets.iter().for_each(|set| self.add_set(set));
+        chains.iter().for_each(|chain| self.add_base_chain(chain));
+    }
+
+    /// Adds an empty set.
+    pub fn add_set(&mut self, set: &NftSet) {
+        self.add_set_with(set, self.in_table());
+    }
+
+    /// Adds an empty map from keys to chains.
+    pub fn add_jump_map(&mut self, map: &NftSet) {
+        self.add_set_with(map, self.in_table().be32(3, SET_IS_MAP).be32(6, VERDICT_TYPE));
+    }
+
+    /// Adds a set that rules fill with up to 65,535 keys, each for this long.
+    pub fn add_expiring_set(&mut self, set: &NftSet, lifetime: Duration) {
+        let lifetime_ms = u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX);
+        let flags = self.in_table().be32(3, SET_HAS_TIMEOUT | SET_IS_DYNAMIC);
+        self.add_set_with(set, flags.bytes(11, &lifetime_ms.to_be_bytes()));
+    }
+
+    fn add_set_with(&mut self, set: &NftSet, options: Attributes) {
+        let set = options.text(2, set.name).be32(4, set.key_type).be32(5, set.key_bytes).be32(10, set.id);
+        self.add("create an nftables set", NEW_SET, NLM_F_CREATE, &set);
+    }
+
+    /// Deletes a set that no rule uses.
+    pub fn delete_set(&mut self, name: &str) {
+        self.add("delete an nftables set", DELETE_SET, 0, &self.in_table().text(2, name));
+    }
+
+    /// Adds an empty chain that sees the packets of a hook.
+    pub fn add_base_chain(&mut self, chain: &Chain) {
+        let hook = Attributes::default().be32(1, chain.hook as u32).bytes(2, &chain.priority.to_be_bytes());
+        let chain = self.in_table().text(3, chain.name).nested(4, &hook).be32(5, 1).text(7, chain.kind);
+        self.add("create an nftables chain", NEW_CHAIN, NLM_F_CREATE, &chain);
+    }
+
+    /// Adds an empty chain that others jump to.
+    pub fn add_chain(&mut self, name: &str) {
+        self.add("create an nftables chain", NEW_CHAIN, NLM_F_CREATE, &self.in_table().text(3, name));
+    }
+
+    /// Deletes the rules of a chain.
+    pub fn flush_chain(&mut self, name: &str) {
+        self.add("flush an nftables chain", DELETE_RULE, 0, &self.in_table().text(2, name));
+    }
+
+    /// Deletes a chain that nothing jumps to, with its rules.
+    pub fn delete_chain(&mut self, name: &str) {
+        self.add("delete an nftables chain", DELETE_CHAIN, 0, &self.in_table().text(3, name));
     }
 
     /// Adds a rule at the end of a chain.
@@ -83,7 +132,19 @@ impl<'a> NftTransaction<'a> {
         self.change_elements("add to an nftables set", NEW_ELEMENT, set, keys);
     }
 
-    /// Deletes keys from a set.
+    /// Adds a key and its chain to a map.
+    pub fn add_jump(&mut self, map: &str, key: &[u8], chain: &str) {
+        let element = Attributes::default().nested(1, &Attributes::default().bytes(1, key));
+        let list = Attributes::default().nested(1, &element.nested(2, &jump_verdict(chain)));
+        self.add(
+            "add to an nftables map",
+            NEW_ELEMENT,
+            NLM_F_CREATE,
+            &self.in_table().text(2, map).nested(3, &list),
+        );
+    }
+
+    /// Deletes keys from a set or a map.
     pub fn delete_elements(&mut self, set: &str, keys: &[Vec<u8>]) {
         self.change_elements("delete an element of an nftables set", DELETE_ELEMENT, set, keys);
     }
@@ -118,6 +179,7 @@ impl<'a> NftTransaction<'a> {
     fn add(&mut self, action: &'static str, message: u16, flags: u16, attributes: &Attributes) {
         self.empty = false;
         let fixed = nfgenmsg(self.table.family as u8, 0);
-        self.messages.add(action, message_kind(message), flags, &fixed, attributes);
+        // The acknowledgments of thousands of changes would not fit into the socket.
+        self.messages.push(action, message_kind(message), flags, &fixed, attributes);
     }
 }
