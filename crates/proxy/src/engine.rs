@@ -12,15 +12,16 @@ use std::sync::Arc;
 
 use ipnet::Ipv4Net;
 use xebec_dataplane::{ProxyNode, ServicePort};
-use xebec_netlink::{NetlinkError, policy_routing};
+use xebec_netlink::{NetlinkError, PacketLog, policy_routing};
 
 use crate::forward::Forwarder;
-use crate::host_networks;
 use crate::nft::{self, SetElements};
+use crate::raw_packets::RawSender;
 use crate::routes::Routes;
 use crate::time_wait_reuse::{self, TimeWaitReuse};
 use crate::udp::{self, UdpWorker};
 use crate::workers::{Listeners, Workers};
+use crate::{handshake, host_networks};
 
 /// The maximum number of UDP flows at once. Each takes a file descriptor.
 const MAX_FLOWS: usize = 1 << 14;
@@ -59,8 +60,8 @@ pub(crate) struct Engine {
     forwarder: Arc<Forwarder>,
     /// The elements in the kernel's sets. `None` at the start and after a failure.
     elements: Option<SetElements>,
-    /// The handle of the table that this engine installed.
-    table_handle: Option<u64>,
+    /// The table that this engine installed.
+    table: Option<nft::TableVersion>,
     settings: nft::TableSettings,
     workers: Workers,
     udp_worker: UdpWorker,
@@ -80,24 +81,22 @@ impl Engine {
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
         let (listeners, udp_socket) = open_sockets().map_err(EngineError::Listener)?;
-        let settings = nft::TableSettings { listener: listeners.address, services, pods };
+        let listener = listeners.address;
         run_blocking(move || policy_routing::install_routes(services)).await?;
-        let forwarder = Arc::new(Forwarder::new(pods));
+        // Masters of release 0.2.0 do not grant the capability, and Services must work during their upgrade.
+        let raw_sender = RawSender::open().map(Arc::new).inspect_err(|error| {
+tracing::error!(%error, "without CAP_NET_RAW, NetworkPolicies miss some connections to Services");
+}).ok();
+        let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone()));
         let worker_forwarder = Arc::clone(&forwarder);
         let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
         let workers = workers.await?.map_err(EngineError::Listener)?;
+        let holds_handshakes = raw_sender.is_some_and(|sender| hold_handshakes(&workers, sender, &forwarder));
+        let settings = nft::TableSettings { listener, services, pods, holds_handshakes };
         let udp_worker = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
         let udp_worker = udp_worker.map_err(EngineError::Listener)?;
         let time_wait_reuse = TimeWaitReuse::enable();
-        Ok(Self {
-            forwarder,
-            elements: None,
-            table_handle: None,
-            settings,
-            workers,
-            udp_worker,
-            time_wait_reuse,
-        })
+        Ok(Self { forwarder, elements: None, table: None, settings, workers, udp_worker, time_wait_reuse })
     }
 
     /// Switches to new routes and node addresses. Writes only the changed elements to the kernel's
@@ -113,13 +112,13 @@ impl Engine {
         self.udp_worker.wake();
         previous.abort_removed_endpoints(&routes);
         let (new_elements, settings) = (new.clone(), self.settings);
-        let handle = self.table_handle;
-        self.table_handle = run_blocking(move || {
+        let table = self.table;
+        self.table = run_blocking(move || {
             if old.as_ref().is_none_or(|old| old.further != new.further) {
                 policy_routing::set_address_routes(&new.further)?;
             }
             match old.map(|old| nft::update_sets(&old, &new)) {
-                Some(Ok(())) => return Ok(handle),
+                Some(Ok(())) => return Ok(table),
                 Some(Err(error)) => {
                     tracing::warn!(%error, "cannot update the nftables sets; rebuilding the table")
                 }
@@ -147,14 +146,14 @@ impl Engine {
     pub(crate) async fn restore_kernel_state(&mut self) -> Result<(), EngineError> {
         let Some(elements) = self.elements.take() else { return Ok(()) };
         let (new_elements, settings) = (elements.clone(), self.settings);
-        let handle = self.table_handle;
-        self.table_handle = run_blocking(move || {
+        let table = self.table;
+        self.table = run_blocking(move || {
             policy_routing::install_routes(settings.services)?;
             if !new_elements.further.is_empty() {
                 policy_routing::set_address_routes(&new_elements.further)?;
             }
-            if nft::is_table_intact(&settings, handle)? {
-                return Ok(handle);
+            if nft::is_table_intact(table)? {
+                return Ok(table);
             }
             tracing::warn!("the nftables table was changed by another program; recreating it");
             nft::install_table(&settings, &new_elements)
@@ -202,6 +201,15 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, NetlinkError> + Send + 'static,
 ) -> Result<T, EngineError> {
     Ok(tokio::task::spawn_blocking(work).await??)
+}
+
+/// Starts [`handshake::run`] on a worker. Returns whether it could.
+fn hold_handshakes(workers: &Workers, sender: Arc<RawSender>, forwarder: &Arc<Forwarder>) -> bool {
+    let _on_worker = workers.enter_first();
+    let log = PacketLog::bind(nft::LOG_GROUP).inspect_err(|error| {
+        tracing::warn!(%error, "cannot hold handshakes: load the kernel module nfnetlink_log");
+    });
+    log.map(|log| tokio::spawn(handshake::run(log, sender, forwarder.clone()))).is_ok()
 }
 
 /// Opens the TCP and UDP sockets on one port, so that one nftables rule serves both.

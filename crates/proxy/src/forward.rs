@@ -3,6 +3,7 @@
 
 pub(crate) mod upstream;
 
+use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
@@ -16,7 +17,9 @@ use tokio::time::Instant;
 use xebec_dataplane::Protocol;
 
 use crate::affinity::AffinityTable;
+use crate::handshake::HeldHandshakes;
 use crate::pipe_pool::PipePool;
+use crate::raw_packets::RawSender;
 use crate::relay::relay;
 use crate::routes::{Backend, BackendConnection, ClientOrigin, Route, Routes};
 
@@ -49,16 +52,20 @@ pub(crate) struct Forwarder {
     routes: RwLock<Arc<Routes>>,
     affinities: Mutex<AffinityTable>,
     pods: Ipv4Net,
+    pub(crate) handshakes: HeldHandshakes,
+    raw_sender: Option<Arc<RawSender>>,
     pipes: PipePool,
     started: Instant,
 }
 
 impl Forwarder {
-    pub(crate) fn new(pods: Ipv4Net) -> Self {
+    pub(crate) fn new(pods: Ipv4Net, raw_sender: Option<Arc<RawSender>>) -> Self {
         Self {
             routes: RwLock::default(),
             affinities: Mutex::default(),
             pods,
+            handshakes: HeldHandshakes::default(),
+            raw_sender,
             pipes: PipePool::default(),
             started: Instant::now(),
         }
@@ -79,8 +86,11 @@ impl Forwarder {
         let (Ok(SocketAddr::V4(destination)), SocketAddr::V4(peer)) = (client.local_addr(), peer) else {
             return;
         };
-        let origin = self.origin(*peer.ip(), destination);
-        let Some((mut upstream, backend)) = self.connect(destination, origin).await else {
+        let connected = match self.handshakes.take((peer, destination)) {
+            Some(held) => held.upstream().await,
+            None => self.connect(*peer.ip(), destination).await,
+        };
+        let Some((mut upstream, backend)) = connected else {
             tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
             return reset(&client);
         };
@@ -99,30 +109,41 @@ impl Forwarder {
         reset(&upstream);
     }
 
-    async fn connect(
+    /// Connects to an endpoint for a client.
+    pub(crate) async fn connect(
         &self,
+        client: Ipv4Addr,
         destination: SocketAddrV4,
-        origin: ClientOrigin,
     ) -> Option<(TcpStream, BackendConnection)> {
-        let mut tried = Vec::new();
+        let origin = self.origin(client, destination);
+        let (mut tried, mut failed) = (Vec::new(), Vec::<Arc<Backend>>::new());
         while tried.len() < MAX_ATTEMPTS {
             // The routes may have changed since the last attempt.
             let route = self.routes().find(Protocol::Tcp, destination, origin).cloned()?;
-            let backend = self.pick(&route, origin.address, &tried)?;
+            let picked = self.pick(&route, client, &tried)?;
             // Count the connection before it is established, so that a burst spreads.
-            let backend = backend.track_connection();
+            let backend = picked.clone().track_connection();
             let connect_timeout =
                 upstream::connect_timeout(remaining_attempts(route.backends.len(), tried.len()));
-            let connecting =
-                upstream::connect(&backend, self.source_address(&backend, origin.address), connect_timeout);
+            let is_allowed = || self.is_allowed(Protocol::Tcp, client, picked.endpoint.address);
+            let connecting = upstream::connect(
+                &backend,
+                self.source_address(&backend, client),
+                is_allowed,
+                connect_timeout,
+            );
             let (relay_guard, registration) = backend.register_relay();
             let connected = Abortable::new(connecting, registration).await;
             drop(relay_guard);
             match connected {
-                Ok(Ok(stream)) => return Some((stream, backend)),
+                Ok(Ok(stream)) => {
+                    // If no endpoint answers, a policy may keep out this client alone. That must not move other clients.
+                    failed.iter().for_each(|backend| self.mark_suspect(backend));
+                    return Some((stream, backend));
+                }
                 Ok(Err(error)) => {
                     tracing::debug!(%destination, endpoint = %backend.endpoint.address, %error, "cannot connect");
-                    self.mark_suspect(&backend);
+                    failed.extend((error.kind() != ErrorKind::PermissionDenied).then_some(picked));
                 }
                 Err(Aborted) => {
                     tracing::debug!(%destination, endpoint = %backend.endpoint.address, "the endpoint was removed while connecting");
@@ -152,6 +173,13 @@ impl Forwarder {
         let backend = route.pick(preferred, tried, now_ms, &mut draw).cloned()?;
         affinities.assign(client, backend.endpoint.address, now_ms);
         Some(backend)
+    }
+
+    /// Whether the policies that this node enforces allow a connection. No policy keeps a pod from itself.
+    pub(crate) fn is_allowed(&self, protocol: Protocol, client: Ipv4Addr, endpoint: SocketAddrV4) -> bool {
+        client == *endpoint.ip()
+            || client.is_loopback()
+            || self.raw_sender.as_ref().is_none_or(|sender| sender.is_allowed(protocol, client, endpoint))
     }
 
     /// Classifies a client. The node connects to its own addresses from the same address.

@@ -1,6 +1,7 @@
 //! The nftables table `inet xebec`. Its rules are constant; only the elements of its sets change
 //! with the Services. All changes are transactions over netlink.
 
+mod held_syns;
 mod rules;
 
 use std::collections::BTreeSet;
@@ -10,6 +11,8 @@ use ipnet::Ipv4Net;
 use xebec_dataplane::Protocol;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::{self, NftTransaction, PROXY_TABLE};
+
+pub(crate) use self::held_syns::LOG_GROUP;
 
 const SERVICES: &str = "services";
 const FURTHER: &str = "further";
@@ -32,6 +35,8 @@ pub(crate) struct TableSettings {
     pub(crate) services: Ipv4Net,
     /// The pod network. Packets that leave it are masqueraded.
     pub(crate) pods: Ipv4Net,
+    /// Whether somebody reads [`LOG_GROUP`].
+    pub(crate) holds_handshakes: bool,
 }
 
 /// The elements of the table's sets.
@@ -55,12 +60,19 @@ pub(crate) struct SetElements {
     pub(crate) nodes: BTreeSet<Ipv4Addr>,
 }
 
+/// Tells a table from a later one, and from what a flush leaves of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TableVersion {
+    handle: u64,
+    rule_count: usize,
+}
+
 /// Replaces the table in one transaction, so that Services with endpoints are never refused in
-/// between. Returns the table's handle, unless it is already gone again.
+/// between. Returns its version, unless it is already gone again.
 pub(crate) fn install_table(
     settings: &TableSettings,
     elements: &SetElements,
-) -> Result<Option<u64>, NetlinkError> {
+) -> Result<Option<TableVersion>, NetlinkError> {
     let mut transaction = NftTransaction::new(PROXY_TABLE);
     transaction.replace_table(&rules::SETS, &rules::CHAINS);
     for (chain, expressions) in rules::rules(settings) {
@@ -68,7 +80,14 @@ pub(crate) fn install_table(
     }
     change_sets(&mut transaction, &SetElements::default(), elements);
     transaction.commit()?;
-    find_handle()
+    let mut rule_count = rules::rules(settings).len();
+    if settings.holds_handshakes {
+        match held_syns::install(settings.pods) {
+            Ok(added) => rule_count += added,
+            Err(error) => tracing::warn!(%error, "cannot hold handshakes: load the kernel module nft_log"),
+        }
+    }
+    Ok(find_handle()?.map(|handle| TableVersion { handle, rule_count }))
 }
 
 fn find_handle() -> Result<Option<u64>, NetlinkError> {
@@ -88,9 +107,9 @@ pub(crate) fn table_exists() -> Result<bool, NetlinkError> {
 
 /// Whether the table has its rules. A firewall restart may have deleted or flushed it, or loaded
 /// an outdated copy, which has another handle.
-pub(crate) fn is_table_intact(settings: &TableSettings, handle: Option<u64>) -> Result<bool, NetlinkError> {
-    Ok(find_handle()? == handle
-        && nftables::list_rules(PROXY_TABLE, None)?.len() == rules::rules(settings).len())
+pub(crate) fn is_table_intact(installed: Option<TableVersion>) -> Result<bool, NetlinkError> {
+    let Some(TableVersion { handle, rule_count }) = installed else { return Ok(false) };
+    Ok(find_handle()? == Some(handle) && nftables::list_rules(PROXY_TABLE, None)?.len() == rule_count)
 }
 
 /// Deletes the table if it exists.

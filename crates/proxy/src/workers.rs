@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, EnterGuard, Handle, Runtime};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 
@@ -42,6 +42,7 @@ pub(crate) struct Listeners {
 pub(crate) struct Workers {
     cancel: CancellationToken,
     threads: Vec<JoinHandle<()>>,
+    first_runtime: Option<Handle>,
 }
 
 /// An accepted connection with its slot under the connection limit.
@@ -130,9 +131,10 @@ impl Workers {
         let shared =
             Arc::new(WorkerContext { forwarder, cancel: cancel.clone(), slots, workers: worker_inboxes });
         // From here on an early return stops the workers that have started.
-        let mut workers = Self { cancel, threads: Vec::new() };
+        let mut workers = Self { cancel, threads: Vec::new(), first_runtime: None };
         for (number, (socket, inbox)) in listeners.sockets.into_iter().zip(inboxes).enumerate() {
             let runtime = Builder::new_current_thread().enable_all().build()?;
+            workers.first_runtime.get_or_insert_with(|| runtime.handle().clone());
             let listener = runtime.block_on(async { TcpListener::from_std(socket) })?;
             let shared = Arc::clone(&shared);
             let thread = thread::Builder::new().name(format!("connections-{number}"));
@@ -141,6 +143,11 @@ impl Workers {
                 .push(thread.spawn(move || run_worker(&runtime, number, listener, inbox, &shared))?);
         }
         Ok(workers)
+    }
+
+    /// While the guard lives, new tasks and sockets belong to the first worker.
+    pub(crate) fn enter_first(&self) -> Option<EnterGuard<'_>> {
+        self.first_runtime.as_ref().map(Handle::enter)
     }
 
     /// Closes every connection and joins the threads.
@@ -248,7 +255,7 @@ mod tests {
     async fn a_busier_worker_hands_over_connections() {
         let (workers, mut inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| worker_inbox()).unzip();
         let cancel = CancellationToken::new();
-        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network")));
+        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
         let shared =
             WorkerContext { forwarder, cancel: cancel.clone(), slots: Arc::new(Semaphore::new(9)), workers };
         for (worker, connections) in shared.workers.iter().zip([9, 5, 4]) {
@@ -278,7 +285,7 @@ mod tests {
     #[tokio::test]
     async fn a_burst_spreads_over_several_workers() {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| worker_inbox()).unzip();
-        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network")));
+        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
         let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(9)));
         let shared = WorkerContext { forwarder, cancel, slots, workers };
         shared.workers[0].connections.store(9, Ordering::Relaxed);
@@ -300,7 +307,7 @@ mod tests {
     #[tokio::test]
     async fn a_worker_without_a_lead_keeps_its_connections() {
         let (workers, inboxes): (Vec<_>, Vec<_>) = (0..2).map(|_| worker_inbox()).unzip();
-        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network")));
+        let forwarder = Arc::new(Forwarder::new("10.42.0.0/16".parse().expect("a network"), None));
         let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(9)));
         let shared = Arc::new(WorkerContext { forwarder, cancel, slots, workers });
         shared.workers[0].connections.store(MAX_IMBALANCE, Ordering::Relaxed);

@@ -4,6 +4,7 @@
 mod cluster_changes;
 mod external_traffic_policy;
 mod further_ranges;
+mod handshakes;
 mod host_ports;
 mod load_balancing;
 mod removed_endpoints;

@@ -37,19 +37,25 @@ pub(super) fn connect_timeout(remaining_attempts: usize) -> Duration {
     if remaining_attempts == 0 { LAST_CONNECT_TIMEOUT } else { CONNECT_TIMEOUT }
 }
 
-/// Connects within `connect_timeout`. A client's address gets a random port.
+/// Connects within `connect_timeout`. A client's address gets a random port, and the kernel applies policies
+/// to it. The node's address hides the client from them, so it is used only if `is_allowed` says so.
 pub(super) async fn connect(
     backend: &Backend,
     source: SourceAddress,
+    is_allowed: impl FnOnce() -> bool,
     connect_timeout: Duration,
 ) -> io::Result<TcpStream> {
-    let connecting = connect_from(SocketAddr::V4(backend.endpoint.address), source);
+    let connecting = connect_from(SocketAddr::V4(backend.endpoint.address), source, is_allowed);
     let stream = tokio::time::timeout(connect_timeout, connecting).await.map_err(io::Error::from)??;
     set_tcp_options(&stream, IDLE_SECONDS);
     Ok(stream)
 }
 
-async fn connect_from(endpoint: SocketAddr, source: SourceAddress) -> io::Result<TcpStream> {
+async fn connect_from(
+    endpoint: SocketAddr,
+    source: SourceAddress,
+    is_allowed: impl FnOnce() -> bool,
+) -> io::Result<TcpStream> {
     if let SourceAddress::Client(address) = source {
         for _ in 0..MAX_PORT_ATTEMPTS {
             let port = rand::rng().random_range(CLIENT_SOURCE_PORTS);
@@ -65,6 +71,9 @@ async fn connect_from(endpoint: SocketAddr, source: SourceAddress) -> io::Result
             }
         }
         tracing::debug!(%endpoint, "cannot preserve the client's address: no free source port");
+    }
+    if !is_allowed() {
+        return Err(ErrorKind::PermissionDenied.into());
     }
     open(source.is_transparent())?.connect(endpoint).await
 }
@@ -124,7 +133,8 @@ mod tests {
         let port = listener.local_addr().expect("bound").port();
         let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
         let backend = Backend::new(Endpoint { address, local: true });
-        let stream = connect(&backend, SourceAddress::Node, CONNECT_TIMEOUT).await.expect("connected");
+        let stream =
+            connect(&backend, SourceAddress::Node, || true, CONNECT_TIMEOUT).await.expect("connected");
         assert_eq!(getsockopt(&stream, sockopt::TcpUserTimeout), Ok(0));
         assert_eq!(getsockopt(&stream, sockopt::KeepAlive), Ok(true));
     }

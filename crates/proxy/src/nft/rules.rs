@@ -1,4 +1,4 @@
-//! The constant part of the table: seven sets, three chains, twenty rules.
+//! The constant part of the table: its sets, chains and rules.
 //!
 //! In nft syntax, with these abbreviations:
 //! - a line with `tproxy` stands for two rules, with `meta l4proto tcp` and `meta l4proto udp`;
@@ -7,6 +7,7 @@
 //!
 //! ```text
 //! chain prerouting { type filter hook prerouting priority raw
+//!   meta l4proto { tcp, udp } meta mark & MARK == MARK th sport 0 drop
 //!   ip daddr . meta l4proto . th dport @services tproxy to LISTENER TAKE
 //!   meta l4proto tcp socket transparent 1 TAKE
 //!   ip daddr SERVICES meta l4proto tcp reject with tcp reset
@@ -29,6 +30,7 @@
 //! ```
 //!
 //! Why the rules are as they are:
+//! - **Port 0** is the source of the proxy's queries to the policy table, which have had their answer.
 //! - **Open connections.** `tproxy` finds them by itself. The rules on transparent sockets cover
 //!   the rest: connections whose Service was deleted, replies of endpoints to a client's own
 //!   address, and ICMP errors. The UDP rule comes late, because the sockets that reply from a
@@ -51,7 +53,7 @@ use ipnet::Ipv4Net;
 use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0, R1, R2};
 use xebec_netlink::nftables::matches::{
     DESTINATION, RTN_LOCAL, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
-    masked, pod_tunnel_packet, to_local_address,
+    masked, pod_tunnel_packet, policy_query, to_local_address,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
 use xebec_netlink::policy_routing::PACKET_MARK;
@@ -59,9 +61,9 @@ use xebec_netlink::policy_routing::PACKET_MARK;
 use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
 use super::{FURTHER, TCP, TableSettings, UDP};
 
-const ADDRESS: u32 = 7;
+pub(super) const ADDRESS: u32 = 7;
 const PROTOCOL: u32 = 12;
-const PORT: u32 = 13;
+pub(super) const PORT: u32 = 13;
 
 const SERVICE: u32 = (ADDRESS << 12) | (PROTOCOL << 6) | PORT;
 
@@ -91,7 +93,7 @@ const OUTPUT: &str = "output";
 const POSTROUTING: &str = "postrouting";
 
 /// The priority before connection tracking.
-const RAW: i32 = -300;
+pub(super) const RAW: i32 = -300;
 
 pub(super) const CHAINS: [Chain; 3] = [
     Chain { name: PREROUTING, kind: "filter", hook: Hook::Prerouting, priority: RAW },
@@ -100,9 +102,11 @@ pub(super) const CHAINS: [Chain; 3] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 20] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 22] {
     let (services, pods) = (settings.services, settings.pods);
     [
+        (PREROUTING, policy_query(TCP).drop()),
+        (PREROUTING, policy_query(UDP).drop()),
         (PREROUTING, redirect(service(&SERVICES_SET), TCP, settings)),
         (PREROUTING, redirect(service(&SERVICES_SET), UDP, settings)),
         (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(TCP)))),

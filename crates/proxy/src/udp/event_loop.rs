@@ -160,6 +160,9 @@ impl EventLoop {
             let backend = self.forwarder.pick(&route, *key.client.ip(), &tried)?;
             let endpoint = backend.endpoint.address;
             tried.push(endpoint);
+            if !self.forwarder.is_allowed(Protocol::Udp, *key.client.ip(), endpoint) {
+                continue;
+            }
             let source = self.forwarder.source_address(&backend, *key.client.ip());
             match sockets::upstream(endpoint, source) {
                 Ok(socket) => {

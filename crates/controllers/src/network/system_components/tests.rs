@@ -173,7 +173,7 @@ fn components_have_the_least_privileges() {
         )
     };
     expect![[r#"
-        kube-proxy: null false false ["NET_ADMIN","NET_BIND_SERVICE","SYS_RESOURCE"] ["ALL"] "RuntimeDefault"
+        kube-proxy: null false false ["NET_ADMIN","NET_BIND_SERVICE","NET_RAW","SYS_RESOURCE"] ["ALL"] "RuntimeDefault"
         kube-dns: 65532 false false null ["ALL"] "RuntimeDefault"
         ingress: 65532 false false null ["ALL"] "RuntimeDefault"
     "#]]
