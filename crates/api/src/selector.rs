@@ -10,18 +10,18 @@ use crate::object::Object;
 
 /// A label selector: all requirements must match. An empty selector matches everything. Each kind
 /// defines the meaning of a missing selector.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct LabelSelector {
     requirements: Vec<LabelRequirement>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct LabelRequirement {
     key: String,
     operator: LabelOperator,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum LabelOperator {
     In(Vec<String>),
     NotIn(Vec<String>),
@@ -88,8 +88,13 @@ impl LabelSelector {
     /// Whether labels match all requirements.
     pub fn matches_labels<'a>(&self, labels: impl Iterator<Item = (&'a str, &'a str)>) -> bool {
         let labels: BTreeMap<&str, &str> = labels.collect();
+        self.matches_lookup(|key| labels.get(key).copied())
+    }
+
+    /// Whether the labels that a function finds by their keys match all requirements.
+    pub fn matches_lookup<'a>(&self, find: impl Fn(&str) -> Option<&'a str>) -> bool {
         self.requirements.iter().all(|requirement| {
-            let found = labels.get(requirement.key.as_str());
+            let found = find(&requirement.key);
             match &requirement.operator {
                 LabelOperator::In(values) => {
                     found.is_some_and(|found| values.iter().any(|value| value == found))

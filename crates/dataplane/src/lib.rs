@@ -1,5 +1,5 @@
 //! Compiles Services, EndpointSlices and Ingresses into proxy routes, DNS records and ingress
-//! rules.
+//! rules, and NetworkPolicies into the rules of a node.
 //!
 //! Everything here is a pure function of API objects: no I/O, no clock, no randomness.
 
@@ -11,6 +11,7 @@ mod endpoints;
 mod host_port_routes;
 pub mod ingress;
 pub mod load_balancer;
+pub mod policy;
 mod proxy_node;
 pub mod route_budget;
 mod route_table;

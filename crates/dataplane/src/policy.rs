@@ -1,0 +1,20 @@
+//! Compiles NetworkPolicies into the rules of one node.
+//!
+//! A policy's rules name groups of pods and never a pod, so a pod that comes or goes changes only the members of groups.
+//! Whatever cannot be read, or exceeds a limit, allows nothing.
+
+mod address_owners;
+mod compiler;
+mod group_index;
+mod identity;
+mod network_policy;
+mod node_rules;
+mod pod_group;
+#[cfg(test)]
+mod tests;
+
+pub use compiler::{MAX_NAMESPACE_SIZE, PolicyCompiler};
+pub use identity::{NamespaceIdentity, PodIdentity};
+pub use network_policy::{Direction, NetworkPolicy, PeerMatch, PolicyRule, PortMatch};
+pub use node_rules::{GroupMembers, NamespaceRules, NodeRules};
+pub use pod_group::PodGroup;

@@ -1,0 +1,180 @@
+//! Follows pods, namespaces and policies, and keeps the groups that this node's rules need.
+//!
+//! A node judges its own pods. It also judges the ingress of every pod that admits clients by address: its proxy relays
+//! outside clients to other nodes from the node's address, so only this node knows who they are.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use super::address_owners::PodsByAddress;
+use super::group_index::GroupIndex;
+use super::{Direction, NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeRules, PodGroup, PodIdentity};
+
+/// The limit for the policies of one namespace on one node. A member of a group counts 1.
+pub const MAX_NAMESPACE_SIZE: usize = 1_000_000;
+/// What a policy counts, and each of its peers and ports.
+const MATCH_SIZE: usize = 20;
+const GROUP_SIZE: usize = 200;
+
+/// Takes changes in any order, and compiles the rules of one node.
+#[derive(Default)]
+pub struct PolicyCompiler {
+    index: GroupIndex,
+    policies: BTreeMap<String, NamespacePolicies>,
+    last_policy_id: u64,
+}
+
+impl PolicyCompiler {
+    /// Adds or replaces a policy.
+    pub fn set_policy(&mut self, policy: Arc<NetworkPolicy>) {
+        self.last_policy_id += 1;
+        let namespace = self.policies.entry(policy.namespace.clone()).or_default();
+        namespace.by_name.insert(policy.name.clone(), (self.last_policy_id, policy));
+        namespace.selection = None;
+    }
+
+    /// Removes the policy of this name.
+    pub fn remove_policy(&mut self, policy: &NetworkPolicy) {
+        let Some(namespace) = self.policies.get_mut(&policy.namespace) else { return };
+        namespace.by_name.remove(&policy.name);
+        namespace.selection = None;
+        if namespace.by_name.is_empty() {
+            self.policies.remove(&policy.namespace);
+        }
+    }
+
+    /// Adds or replaces a pod of any node.
+    pub fn set_pod(&mut self, pod: Arc<PodIdentity>) {
+        let addresses = [self.index.pods.remove_claim(&pod), self.index.pods.add_claim(pod)];
+        self.settle(addresses.into_iter().flatten());
+    }
+
+    /// Removes the pod of this name.
+    pub fn remove_pod(&mut self, pod: &PodIdentity) {
+        let address = self.index.pods.remove_claim(pod);
+        self.settle(address);
+    }
+
+    /// Sets the pods of this node, by the addresses of their sandboxes. A status has the address only after the pod's start.
+    pub fn set_local_pods(&mut self, pods: BTreeMap<Ipv4Addr, Arc<PodIdentity>>) {
+        let old = std::mem::replace(&mut self.index.pods.local, pods);
+        let new = &self.index.pods.local;
+        let changed: BTreeSet<_> =
+            old.keys().chain(new.keys()).filter(|it| old.get(it) != new.get(it)).copied().collect();
+        self.settle(changed);
+    }
+
+    /// Adds or replaces a namespace.
+    pub fn set_namespace(&mut self, namespace: Arc<NamespaceIdentity>) {
+        self.index.relabel(&namespace.name, Some(&namespace.labels));
+    }
+
+    /// Removes the namespace of this name.
+    pub fn remove_namespace(&mut self, namespace: &NamespaceIdentity) {
+        self.index.relabel(&namespace.name, None);
+    }
+
+    fn settle(&mut self, addresses: impl IntoIterator<Item = Ipv4Addr>) {
+        for pod in addresses.into_iter().flat_map(|address| self.index.settle(address)).flatten() {
+            if let Some(namespace) = self.policies.get_mut(&pod.namespace) {
+                namespace.selection = None;
+            }
+        }
+    }
+
+    /// The rules for the present state.
+    pub fn compile(&mut self) -> NodeRules {
+        let (mut rules, mut measured) = (NodeRules::default(), BTreeSet::new());
+        for (name, NamespacePolicies { by_name, selection }) in &mut self.policies {
+            let Some(pods) = self.index.pods.by_namespace.get(name) else { continue };
+            let selection = selection.get_or_insert_with(|| select(by_name, pods, &self.index.pods.local));
+            if selection.isolated.is_empty() {
+                continue;
+            }
+            let (fitting, groups) = count_fitting(&selection.policies, &mut self.index);
+            measured.extend(groups);
+            let (kept, omitted) = selection.policies.split_at(fitting);
+            let groups = kept.iter().flat_map(|(_, policy)| policy.groups());
+            rules.groups.extend(groups.map(|group| (group.clone(), self.index.members(group).clone())));
+            let namespace = NamespaceRules {
+                isolated: selection.isolated.clone(),
+                policies: kept.iter().cloned().collect(),
+                first_omitted: omitted.first().map(|(_, policy)| policy.name.clone()),
+            };
+            rules.namespaces.insert(name.clone(), namespace);
+        }
+        self.index.groups.retain(|group, _| measured.contains(group));
+        rules
+    }
+}
+
+type NumberedPolicy = (u64, Arc<NetworkPolicy>);
+
+#[derive(Default)]
+struct NamespacePolicies {
+    by_name: BTreeMap<String, NumberedPolicy>,
+    /// `None` after a change in the namespace.
+    selection: Option<PolicySelection>,
+}
+
+/// The policies of a namespace that select a pod which this node judges, in the order of their names.
+struct PolicySelection {
+    policies: Vec<NumberedPolicy>,
+    isolated: Arc<BTreeSet<(Direction, Ipv4Addr)>>,
+}
+
+fn select(
+    all: &BTreeMap<String, NumberedPolicy>,
+    pods: &PodsByAddress,
+    local: &PodsByAddress,
+) -> PolicySelection {
+    let by_address: BTreeSet<_> =
+        all.values().filter(|(_, it)| it.admits_by_address()).map(|(_, it)| &it.subjects).collect();
+    let (mut isolated, mut selected) = (BTreeSet::new(), vec![false; all.len()]);
+    for (address, pod) in pods {
+        let selects = |subjects: &PodGroup| subjects.member(*address, pod).is_some();
+        let judged: &[Direction] = match local.contains_key(address) {
+            true => &Direction::BOTH,
+            false if by_address.iter().copied().any(selects) => &[Direction::Ingress],
+            false => &[],
+        };
+        for direction in judged {
+            let mut is_isolated = false;
+            for ((_, policy), is_selected) in all.values().zip(&mut selected) {
+                if !(is_isolated && *is_selected)
+                    && policy.rules(*direction).is_some()
+                    && selects(&policy.subjects)
+                {
+                    (is_isolated, *is_selected) = (true, true);
+                }
+            }
+            isolated.extend(is_isolated.then_some((*direction, *address)));
+        }
+    }
+    let policies = all
+        .values()
+        .zip(selected)
+        .filter(|(_, is_selected)| *is_selected)
+        .map(|(it, _)| it.clone())
+        .collect();
+    PolicySelection { policies, isolated: Arc::new(isolated) }
+}
+
+/// How many of the policies fit into the limit, and the groups that were measured for that.
+fn count_fitting<'a>(
+    policies: &'a [NumberedPolicy],
+    index: &mut GroupIndex,
+) -> (usize, BTreeSet<&'a PodGroup>) {
+    let (mut size, mut measured) = (0, BTreeSet::new());
+    let fitting = policies.iter().take_while(|(_, policy)| {
+        size += MATCH_SIZE * (1 + policy.match_count());
+        policy.groups().all(|group| {
+            if measured.insert(group) {
+                size += GROUP_SIZE + index.members(group).members.len();
+            }
+            size <= MAX_NAMESPACE_SIZE
+        })
+    });
+    (fitting.count(), measured)
+}

@@ -1,0 +1,83 @@
+//! Keeps the members of groups current. Pods are searched once for a group; after that, a changed pod is tested alone.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
+
+use super::address_owners::{AddressOwners, PodsByAddress};
+use super::identity::Labels;
+use super::{GroupMembers, PodGroup, PodIdentity};
+
+#[derive(Default)]
+pub(super) struct GroupIndex {
+    pub(super) pods: AddressOwners,
+    namespaces: BTreeMap<String, Labels>,
+    pub(super) groups: BTreeMap<PodGroup, GroupMembers>,
+    last_id: u64,
+}
+
+impl GroupIndex {
+    /// Follows the group from now on.
+    pub(super) fn members(&mut self, group: &PodGroup) -> &GroupMembers {
+        self.groups.entry(group.clone()).or_insert_with(|| {
+            let covered = self
+                .pods
+                .by_namespace
+                .iter()
+                .filter(|(name, _)| group.covers_namespace(name, self.namespaces.get(*name)));
+            self.last_id += 1;
+            GroupMembers {
+                id: self.last_id,
+                members: Arc::new(covered.flat_map(|(_, pods)| members_among(group, pods)).collect()),
+            }
+        })
+    }
+
+    /// Like [`AddressOwners::settle`], and moves the address between the groups.
+    pub(super) fn settle(&mut self, address: Ipv4Addr) -> [Option<Arc<PodIdentity>>; 2] {
+        let owners = self.pods.settle(address);
+        let labeled =
+            owners.each_ref().map(|pod| pod.as_deref().map(|pod| (pod, self.namespaces.get(&pod.namespace))));
+        for (group, GroupMembers { members, .. }) in &mut self.groups {
+            let [old, new] = labeled.map(|owner| {
+                let (pod, _) =
+                    owner.filter(|(pod, labels)| group.covers_namespace(&pod.namespace, *labels))?;
+                group.member(address, pod)
+            });
+            if old != new {
+                replace(members, old, new);
+            }
+        }
+        owners
+    }
+
+    /// Sets the labels of a namespace, or forgets them.
+    pub(super) fn relabel(&mut self, name: &str, labels: Option<&Labels>) {
+        let old = self.namespaces.remove(name);
+        self.namespaces.extend(labels.map(|labels| (name.to_owned(), labels.clone())));
+        let Some(pods) = self.pods.by_namespace.get(name) else { return };
+        for (group, GroupMembers { members, .. }) in &mut self.groups {
+            match (group.covers_namespace(name, old.as_ref()), group.covers_namespace(name, labels)) {
+                (false, true) => replace(members, None, members_among(group, pods)),
+                (true, false) => replace(members, members_among(group, pods), None),
+                _ => {}
+            }
+        }
+    }
+}
+
+fn members_among(group: &PodGroup, pods: &PodsByAddress) -> impl Iterator<Item = SocketAddrV4> {
+    pods.iter().filter_map(|(address, pod)| group.member(*address, pod))
+}
+
+fn replace(
+    members: &mut Arc<BTreeSet<SocketAddrV4>>,
+    removed: impl IntoIterator<Item = SocketAddrV4>,
+    added: impl IntoIterator<Item = SocketAddrV4>,
+) {
+    let members = Arc::make_mut(members);
+    for member in removed {
+        members.remove(&member);
+    }
+    members.extend(added);
+}

@@ -1,0 +1,102 @@
+//! What policies know of a pod and of a namespace. Every node may read this much of all of them.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use xebec_api::object::Object;
+use xebec_api::selector::LabelSelector;
+use xebec_model::object::metadata;
+use xebec_model::{container, container_port, pod};
+
+use super::network_policy::protocol_number;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Labels(BTreeMap<Box<str>, Box<str>>);
+
+impl Labels {
+    fn from_object(object: &Object) -> Self {
+        Self(object.labels().map(|(key, value)| (key.into(), value.into())).collect())
+    }
+
+    pub(super) fn satisfy(&self, selector: &LabelSelector) -> bool {
+        selector.matches_lookup(|key| self.0.get(key).map(Box::as_ref))
+    }
+}
+
+/// A port's protocol number and name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PortName(pub(super) u8, pub(super) String);
+
+/// A pod as policies see it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PodIdentity {
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) created_at: String,
+    pub(super) labels: Labels,
+    pub(super) ports: Vec<(PortName, u16)>,
+    /// `None` for a pod that has ended, or that uses its host's network.
+    pub(super) address: Option<Ipv4Addr>,
+}
+
+impl PodIdentity {
+    /// The paths of the fields that [`Self::from_object`] reads.
+    #[must_use]
+    pub fn fields() -> Vec<String> {
+        let whole = [
+            metadata::CREATION_TIMESTAMP.untyped(),
+            metadata::LABELS.untyped(),
+            pod::spec::HOST_NETWORK.untyped(),
+            pod::status::PHASE.untyped(),
+            pod::status::POD_IP.untyped(),
+        ];
+        let ports = [pod::spec::CONTAINERS, pod::spec::INIT_CONTAINERS]
+            .map(|list| format!("{list}.{}", container::PORTS));
+        whole.iter().map(ToString::to_string).chain(ports).collect()
+    }
+
+    /// Reads a pod.
+    #[must_use]
+    pub fn from_object(pod: &Object) -> Self {
+        let ports = pod::regular_containers(pod).flat_map(|it| container::PORTS.get(it)).filter_map(|port| {
+            let protocol = protocol_number(container_port::PROTOCOL.text(port))?;
+            let name = PortName(protocol, container_port::NAME.non_empty(port)?.to_owned());
+            Some((name, container_port::CONTAINER_PORT.get(port).try_into().ok()?))
+        });
+        let has_address = !pod::is_terminal(pod) && !pod::is_host_network(pod);
+        Self {
+            created_at: metadata::CREATION_TIMESTAMP.text(pod).to_owned(),
+            labels: Labels::from_object(pod),
+            ports: ports.collect(),
+            address: pod::status::POD_IP.get(pod).parse().ok().filter(|_| has_address),
+            ..Self::from_name(pod.namespace(), pod.name())
+        }
+    }
+
+    /// A pod whose object is not known. It has no labels.
+    #[must_use]
+    pub fn from_name(namespace: &str, name: &str) -> Self {
+        Self { namespace: namespace.to_owned(), name: name.to_owned(), ..Self::default() }
+    }
+}
+
+/// A namespace as policies see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamespaceIdentity {
+    pub(super) name: String,
+    pub(super) labels: Labels,
+}
+
+impl NamespaceIdentity {
+    /// The paths of the fields that [`Self::from_object`] reads.
+    #[must_use]
+    pub fn fields() -> Vec<String> {
+        vec![metadata::LABELS.to_string()]
+    }
+
+    /// Reads a namespace.
+    #[must_use]
+    pub fn from_object(namespace: &Object) -> Self {
+        Self { name: namespace.name().to_owned(), labels: Labels::from_object(namespace) }
+    }
+}

@@ -1,0 +1,36 @@
+//! The compiler's result. Two results share their unchanged parts, so comparing those costs nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::Arc;
+
+use super::{Direction, NetworkPolicy, PodGroup};
+
+/// What one node enforces. An ID is never used twice by one compiler.
+#[derive(Clone, Debug, Default)]
+pub struct NodeRules {
+    /// The namespaces with isolated pods, by name.
+    pub namespaces: BTreeMap<String, NamespaceRules>,
+    /// Each group that their policies name.
+    pub groups: BTreeMap<PodGroup, GroupMembers>,
+}
+
+/// An isolated pod has only the connections that one of the policies allows for it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NamespaceRules {
+    /// An address is in one namespace at most.
+    pub isolated: Arc<BTreeSet<(Direction, Ipv4Addr)>>,
+    /// By ID. A changed policy has a new one.
+    pub policies: BTreeMap<u64, Arc<NetworkPolicy>>,
+    /// The name of the first policy that is left out for [`MAX_NAMESPACE_SIZE`](super::MAX_NAMESPACE_SIZE), like all after it.
+    pub first_omitted: Option<String>,
+}
+
+/// The pods of a group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupMembers {
+    /// It stays while the group is in use.
+    pub id: u64,
+    /// Their addresses, with a port if the group [has ports](PodGroup::has_ports).
+    pub members: Arc<BTreeSet<SocketAddrV4>>,
+}
