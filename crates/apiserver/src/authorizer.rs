@@ -47,6 +47,8 @@ pub struct AccessRequest<'a> {
     pub field_selector: &'a str,
     /// The label selector of a list or watch.
     pub label_selector: &'a str,
+    /// The fields to which a list or watch is limited; none for whole objects.
+    pub fields: &'a [String],
     /// A path that is not a resource, such as `/version`; `""` for resources.
     pub path: &'a str,
 }

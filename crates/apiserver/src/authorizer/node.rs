@@ -2,6 +2,7 @@
 //!
 //! An agent has access to its own Node and Lease, the pods bound to it and the objects they refer
 //! to, Services for environment variables, and the addresses of other nodes for its routes.
+//! For NetworkPolicies, it reads the labels, addresses and ports of all pods, and the labels of namespaces.
 //! Objects that name a node, such as VolumeAttachments and ResourceSlices, belong to that node.
 
 mod storage;
@@ -9,6 +10,7 @@ mod storage;
 use memchr::memmem;
 use serde_json::Value;
 use xebec_api::object::Object;
+use xebec_dataplane::policy::{NamespaceIdentity, PodIdentity};
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
 use xebec_state::{Key, State, json_scan};
@@ -29,6 +31,9 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     match (request.group, request.resource) {
         ("" | "discovery.k8s.io", "services" | "endpointslices") => read,
         ("", "nodes") if read => true,
+        ("networking.k8s.io", "networkpolicies") => read,
+        ("", "namespaces") => reads_only(request, NamespaceIdentity::fields),
+        ("", "pods") if reads_only(request, PodIdentity::fields) => true,
         // An agent reads the handler of a pod's RuntimeClass.
         ("node.k8s.io", "runtimeclasses") => read,
         // The name of a new Node is checked after decoding.
@@ -77,6 +82,14 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
         }
         _ => decide_storage(state, node, request) || decide_devices(state, node, request),
     }
+}
+
+/// Whether a request learns nothing but these fields. A field selector would reveal others.
+fn reads_only(request: &AccessRequest<'_>, fields: fn() -> Vec<String>) -> bool {
+    matches!(request.verb, "list" | "watch")
+        && request.field_selector.is_empty()
+        && !request.fields.is_empty()
+        && request.fields.iter().all(|field| fields().contains(field))
 }
 
 fn decide_storage(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {

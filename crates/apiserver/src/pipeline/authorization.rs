@@ -58,6 +58,7 @@ impl AccessControl<'_> {
         ctx: &RequestContext,
         attributes: &AccessRequest<'_>,
     ) -> Result<(), ApiError> {
+        let attributes = &AccessRequest { fields: &ctx.read_fields, ..*attributes };
         let is_allowed = || self.authorizer.allows(&self.store.state(), &ctx.user, attributes);
         if !is_allowed() {
             let _slot = self.user_slots.acquire_recheck_slot(ctx).await?;

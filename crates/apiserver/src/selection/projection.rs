@@ -65,8 +65,11 @@ impl FieldProjection {
     }
 
     /// Copies what is kept of the value that `json` starts with, and returns what follows it. A path that leads
-    /// into an array keeps the whole array.
+    /// into an array applies to each item.
     fn copy<'a>(&self, json: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
+        if !self.keeps_all() && json.starts_with(b"[") {
+            return self.copy_items(json, out);
+        }
         if self.keeps_all() || split_key(json).is_none() {
             let rest = skip_value(json);
             out.extend_from_slice(&json[..json.len() - rest.len()]);
@@ -86,6 +89,15 @@ impl FieldProjection {
         out.push(b'}');
         rest.get(1..).unwrap_or_default()
     }
+
+    fn copy_items<'a>(&self, mut json: &'a [u8], out: &mut Vec<u8>) -> &'a [u8] {
+        while let [separator @ (b'[' | b','), item @ ..] = json {
+            out.push(*separator);
+            json = self.copy(item, out);
+        }
+        out.push(b']');
+        json.get(1..).unwrap_or_default()
+    }
 }
 
 #[cfg(test)]
@@ -95,7 +107,7 @@ mod tests {
     use super::*;
 
     fn project(paths: &[&str]) -> String {
-        let json = r#"{"kind":"A","metadata":{"labels":{},"name":"a"},"spec":{"a":{"b":1,"c":"}"},"d":[{"e":2}]},"z":{}}"#;
+        let json = r#"{"kind":"A","metadata":{"labels":{},"name":"a"},"spec":{"a":{"b":1,"c":"}"},"d":[{"e":2},{"e":3,"f":4},[],5]},"z":{}}"#;
         let paths: Vec<String> = paths.iter().copied().map(str::to_owned).collect();
         match FieldProjection::parse(&paths) {
             Ok(projection) => {
@@ -120,11 +132,11 @@ mod tests {
             &[&long],
         ];
         expect![[r#"
-            {kind:A,metadata:{labels:{},name:a},spec:{a:{b:1,c:}},d:[{e:2}]},z:{}}
+            {kind:A,metadata:{labels:{},name:a},spec:{a:{b:1,c:}},d:[{e:2},{e:3,f:4},[],5]},z:{}}
             {kind:A,metadata:{name:a},spec:{a:{c:}}},z:{}}
             {kind:A,metadata:{name:a},spec:{a:{b:1,c:}}}}
             {kind:A,metadata:{labels:{},name:a},spec:{a:{b:1,c:}}}}
-            {kind:A,metadata:{name:a},spec:{d:[{e:2}]}}
+            {kind:A,metadata:{name:a},spec:{d:[{},{f:4},[],5]}}
             {kind:A,metadata:{name:a},spec:{}}
             fields: "spec..a": expected a path such as "spec.ports"
             fields: "spec.d[0]": expected a path such as "spec.ports"

@@ -6,6 +6,7 @@ use tokio::time::Instant;
 use tonic::{Code, Request};
 use xebec_api::error::Reason;
 use xebec_api::object::Object;
+use xebec_dataplane::policy::PodIdentity;
 use xebec_rpc::error::from_status;
 use xebec_rpc::object::{decode, encode};
 use xebec_rpc::v1;
@@ -211,4 +212,45 @@ async fn fields_limit_the_objects_and_their_changes() {
     assert_eq!(decode(items.pop()).expect("an object"), events[1]);
     let metadata = events[1].get(&["metadata"]).and_then(|it| it.as_object()).expect("metadata");
     assert!(metadata.keys().eq(["name", "namespace", "resourceVersion", "uid"]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_reads_of_other_pods_only_what_policies_need() {
+    fn node_request<T>(message: T) -> Request<T> {
+        let mut request = Request::new(message);
+        request.extensions_mut().insert(certificate("system:node:n1", "system:nodes"));
+        request
+    }
+    let api = api().await;
+    let service = ResourcesService::new(api.0.clone());
+    let (target, fields) = (target("pods", ""), PodIdentity::fields());
+    let watch = v1::WatchRequest { target: target.clone(), fields: fields.clone(), ..Default::default() };
+    let mut events = service.watch(node_request(watch)).await.expect("allowed").into_inner();
+    let early = tokio::time::timeout(std::time::Duration::from_secs(60), events.next()).await;
+    early.expect_err("the permission lasts");
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": {"containers": [
+        {"name": "a", "image": "a", "env": [{"name": "KEY", "value": "secret"}], "ports": [{"containerPort": 80}]}]}});
+    let object = Some(encode(&Object::from_typed(&pod), v1::Encoding::Json));
+    service
+        .create(admin_request(v1::CreateRequest { target: target.clone(), object, ..Default::default() }))
+        .await
+        .expect("created");
+    let seen = decode(events.next().await.expect("open").expect("an event").object).expect("a pod");
+    assert_eq!(
+        seen.into_value()["spec"],
+        json!({"containers": [{"ports": [{"containerPort": 80, "protocol": "TCP"}]}]})
+    );
+
+    let list = v1::ListRequest { target, fields: fields.clone(), ..Default::default() };
+    service.list(node_request(list.clone())).await.expect("allowed");
+    for more in [
+        v1::ListRequest { fields: Vec::new(), ..list.clone() },
+        v1::ListRequest { fields: [fields, vec!["spec.containers".into()]].concat(), ..list.clone() },
+        v1::ListRequest { field_selector: "spec.serviceAccountName=default".into(), ..list },
+    ] {
+        assert_eq!(
+            service.list(node_request(more)).await.expect_err("refused").code(),
+            Code::PermissionDenied
+        );
+    }
 }

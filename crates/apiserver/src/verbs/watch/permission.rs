@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::authentication::revocation::{REVOCATION_CHECK_INTERVAL, StreamCredentials};
 use crate::clock::Clock;
 use crate::pipeline::{AccessControl, Selectors, attributes};
-use crate::{RequestContext, Target, Verb, WatchOptions};
+use crate::{AccessRequest, RequestContext, Target, Verb, WatchOptions};
 
 /// The interval between permission checks of a long-running request.
 pub(crate) const PERMISSION_CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -20,6 +20,7 @@ pub(super) struct WatchPermission {
     target: Target,
     field_selector: String,
     label_selector: String,
+    fields: Vec<String>,
     next_revocation_check: Instant,
     next_check: Instant,
 }
@@ -32,6 +33,7 @@ impl WatchPermission {
             target: target.clone(),
             field_selector: options.field_selector.clone(),
             label_selector: options.label_selector.clone(),
+            fields: ctx.read_fields.clone(),
             next_revocation_check: Instant::now() + REVOCATION_CHECK_INTERVAL,
             next_check: Instant::now() + PERMISSION_CHECK_INTERVAL,
         }
@@ -52,6 +54,7 @@ impl WatchPermission {
         let resource = self.target.resource();
         let selectors = Selectors { field: &self.field_selector, label: &self.label_selector };
         let attributes = attributes(Verb::Watch.as_str(), &self.target, &resource, selectors);
+        let attributes = AccessRequest { fields: &self.fields, ..attributes };
         !access.authorizer.allows(&access.store.state(), &self.credentials.user, &attributes)
     }
 }
