@@ -2,6 +2,7 @@
 
 use xebec_api::error::FieldError;
 use xebec_api::object::Object;
+use xebec_model::field::Text;
 use xebec_model::{
     NetworkPolicyPeer, NetworkPolicyPort, Protocol, ip_block, network_policy,
     network_policy_egress_rule as egress_rule, network_policy_ingress_rule as ingress_rule,
@@ -10,6 +11,7 @@ use xebec_model::{
 
 use super::cell_format::or_none;
 use super::pod_template::validate_label_selector;
+use crate::address::parse_range;
 use crate::field_ref::FieldRef;
 use crate::resource::{Column, Strategy};
 
@@ -85,7 +87,25 @@ fn validate_peer(peer: &FieldRef<'_, NetworkPolicyPeer>, errors: &mut Vec<FieldE
     }
     validate_label_selector(&pods, errors);
     validate_label_selector(&namespaces, errors);
-    if block.is_set() && block.at(ip_block::CIDR).is_empty() {
-        errors.push(block.at(ip_block::CIDR).required(""));
+    if block.is_set() {
+        validate_block(&block.at(ip_block::CIDR), &block.items(ip_block::EXCEPT), errors);
+    }
+}
+
+fn validate_block(
+    cidr: &FieldRef<'_, Text>,
+    exceptions: &[FieldRef<'_, Text>],
+    errors: &mut Vec<FieldError>,
+) {
+    let unreadable = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
+    let Some(whole) = parse_range(cidr.text()) else {
+        return errors.push(if cidr.is_empty() { cidr.required("") } else { cidr.invalid(unreadable) });
+    };
+    for exception in exceptions {
+        match parse_range(exception.text()) {
+            Some(part) if whole.contains(&part) && part.prefix_len() > whole.prefix_len() => {}
+            Some(_) => errors.push(exception.invalid("must be a strict subset of `cidr`")),
+            None => errors.push(exception.invalid(unreadable)),
+        }
     }
 }
