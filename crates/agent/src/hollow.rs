@@ -1,7 +1,7 @@
 //! A hollow node: the agent on a runtime that runs nothing, so that one machine can hold a large cluster.
 //!
 //! It joins, keeps its session, reports itself and runs its pods as any agent does. It leaves out what belongs
-//! to a host: the pod network, plugins, the metrics port and the drain at shutdown.
+//! to a host: the pod network and its policies, plugins, the metrics port and the drain at shutdown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::node::host_resources::{HostMonitor, HostResources};
 use crate::node::pressure::NodePressure;
 use crate::node::reporter::{NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
-use crate::run::{PodTasks, node_reporter, node_service, spawn_pod_tasks};
+use crate::run::{PodNetworkView, PodTasks, node_reporter, node_service, spawn_pod_tasks};
 use crate::session::MasterSession;
 use crate::session::csi_relay::CsiRelayService;
 use crate::session::stats_service::StatsService;
@@ -62,9 +62,10 @@ impl HollowNode {
     /// Runs the node and its pods.
     pub async fn run(self) {
         let Self { config, runtime, client, host, .. } = &self;
-        let (services, stop) = (watch_services(client), CancellationToken::new());
+        let (network, stop) =
+            (PodNetworkView::without_policies(&watch_services(client)), CancellationToken::new());
         let PodTasks { mut tasks, mut health, volumes, .. } =
-            spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &services, &stop);
+            spawn_pod_tasks(config, client, runtime, &Clock::wall(), host, &network, &stop);
         tasks.spawn(volumes.clone().report_to_node(health.own_node.clone()));
         tasks.spawn(volumes.reclaim_local_paths());
         health.lists.0.push(("Nodes", watch_nodes(client)));

@@ -29,6 +29,7 @@ mod keyed_slots;
 mod kubelet_port;
 mod logs;
 mod metrics;
+mod network_policy;
 mod node;
 mod plugins;
 mod pod;

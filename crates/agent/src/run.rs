@@ -34,6 +34,8 @@ use crate::join::pki::NodePki;
 use crate::join::renewal::keep_renewed;
 use crate::kubelet_port::{self, KubeletServer};
 use crate::metrics::NodeMetrics;
+use crate::network_policy::PolicyEnforcer;
+use crate::network_policy::start_gate::StartGate;
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
@@ -87,8 +89,12 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     let runtime = open_runtime(&config, limits).await?;
     let host = monitor_host(&config, limits);
 
-    let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing } =
-        spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &watch_services(&client), &stop);
+    let (policy_gate, gate_requests) = StartGate::new(&client);
+    let pod_network = PodNetworkView { services: watch_services(&client), policy_gate: Some(policy_gate) };
+    let PodTasks { mut tasks, mut health, drains, volumes, devices, fencing, pods, events } =
+        spawn_pod_tasks(&config, &client, &runtime, &clock, &host, &pod_network, &stop);
+    tasks
+        .spawn(until_stopped(&stop, PolicyEnforcer::new(gate_requests, runtime.clone(), pods, events).run()));
     spawn_storage_tasks(&mut tasks, &config, &volumes, &devices, &health.own_node, &stop);
     let metrics = NodeMetrics { node_name: config.name.clone(), runtime: runtime.clone() };
     let (listener, kubelet_port) = kubelet_port::bind(config.address, config.kubelet.port).await.unzip();
@@ -152,6 +158,21 @@ pub(crate) struct PodTasks {
     pub(crate) volumes: Arc<ExternalVolumes>,
     pub(crate) devices: Arc<DeviceClaims>,
     pub(crate) fencing: SelfFencing,
+    pods: Arc<Cache>,
+    events: EventRecorder,
+}
+
+/// What pods need of the cluster's network.
+pub(crate) struct PodNetworkView {
+    services: Arc<Cache>,
+    policy_gate: Option<StartGate>,
+}
+
+impl PodNetworkView {
+    /// For a runtime whose pods have no real network.
+    pub(crate) fn without_policies(services: &Arc<Cache>) -> Self {
+        Self { services: services.clone(), policy_gate: None }
+    }
 }
 
 pub(crate) fn spawn_pod_tasks(
@@ -160,7 +181,7 @@ pub(crate) fn spawn_pod_tasks(
     runtime: &Arc<dyn Runtime>,
     clock: &Clock,
     host: &HostMonitor,
-    services: &Arc<Cache>,
+    PodNetworkView { services, policy_gate }: &PodNetworkView,
     stop: &CancellationToken,
 ) -> PodTasks {
     let data_dir = DataDir::new(&config.data_dir);
@@ -212,7 +233,8 @@ pub(crate) fn spawn_pod_tasks(
         client: client.clone(),
         runtime: runtime.clone(),
         clock: clock.clone(),
-        events,
+        events: events.clone(),
+        policy_gate: policy_gate.clone(),
         pods: pods.clone(),
         services: services.clone(),
         pressure: pressure.clone(),
@@ -251,6 +273,8 @@ pub(crate) fn spawn_pod_tasks(
         volumes,
         devices,
         fencing,
+        pods,
+        events,
     }
 }
 

@@ -166,6 +166,12 @@ impl<T: PartialEq + Send + Sync + 'static> Cache<T> {
         objects.values().map(|cached| Arc::clone(&cached.object)).collect()
     }
 
+    /// Whether it has no objects.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.objects.read().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
     /// Subscribes to changes. A receiver that lags by more than a thousand gets `Lagged`, and must
     /// read [`Cache::list`] again.
     #[must_use]

@@ -95,20 +95,10 @@ enum FieldSupport {
     Unsupported(&'static UnsupportedFields),
 }
 
-/// The reason why objects of a kind have no effect, if that is so.
-#[must_use]
-pub fn reason_for_kind(kind: &str) -> Option<&'static str> {
-    kinds::IGNORED.iter().find(|(kinds, _)| has_word(kinds, kind)).map(|(_, reason)| *reason)
-}
-
 /// A warning for each field without effect. For an update only added and changed fields count. `new` is
 /// the object as the client sent it.
 #[must_use]
 pub fn warnings(row: &Resource, new: &Object, old: Option<&Object>) -> Vec<String> {
-    if let Some(reason) = row.built_in_kind().and_then(reason_for_kind) {
-        let is_changed = old.is_none_or(|old| row.has_new_content(new, old));
-        return is_changed.then(|| format!("{} has no effect: {reason}", row.kind())).into_iter().collect();
-    }
     if has_word(kinds::SUPPORTED, row.kind()) || has_word(kinds::PLAIN_DATA, row.kind()) {
         return Vec::new();
     }

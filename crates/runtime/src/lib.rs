@@ -35,7 +35,9 @@ pub use app_armor::host_has_app_armor;
 pub use cgroup::{NodeCgroup, NodeLimits};
 pub use disk::{DiskUsage, disk_usage};
 pub use error::RuntimeError;
-pub use network::{check_cluster_networks, count_pod_addresses, remove_firewall_rules, remove_host_network};
+pub use network::{
+    POD_LINK_PREFIX, check_cluster_networks, count_pod_addresses, remove_firewall_rules, remove_host_network,
+};
 pub use node::{NodeRuntime, RuntimeConfig, purge_sandboxes};
 pub use resolv_conf::host_resolv_conf;
 pub use runtime::{

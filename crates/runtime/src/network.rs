@@ -37,6 +37,7 @@ use tokio_util::task::AbortOnDropHandle;
 use self::addresses::PodAddresses;
 pub use self::firewall::remove_firewall_rules;
 use self::firewall::{HostFirewall, TableSettings};
+pub use self::host_links::POD_LINK_PREFIX;
 use self::host_state::HostState;
 pub use self::overlap::check_cluster_networks;
 pub use self::pod_range::count_pod_addresses;

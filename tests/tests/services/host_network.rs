@@ -196,7 +196,7 @@ fn download(demo: &Demo, pod: &str, host: &str, path: &str) -> Result<String> {
 }
 
 /// Runs a script in the network namespace of a host.
-fn shell(host: &str, script: &str) -> String {
+pub(crate) fn shell(host: &str, script: &str) -> String {
     let output =
         Command::new("ip").args(["netns", "exec", &format!("xeb-{host}"), "sh", "-ec", script]).output();
     let output = output.expect("iproute2 is installed");

@@ -2,6 +2,7 @@
 //! session affinity, headless Services, and backends that are killed or replaced under load.
 
 mod host_network;
+mod policies;
 
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
@@ -110,6 +111,14 @@ fn main() -> ExitCode {
             unready_pod_gets_no_traffic,
             killed_pod_fails_requests_only_briefly,
             rolling_update_loses_no_request,
+            policies::ingress_rules_hold_on_every_way_to_a_pod,
+            policies::a_relayed_client_is_judged_by_its_own_address,
+            policies::egress_rules_hold_through_the_proxy,
+            policies::the_documented_policy_admits_the_ingress_and_dns,
+            policies::a_pod_cannot_forge_its_address,
+            policies::a_new_pod_is_isolated_from_its_first_packet,
+            policies::rules_hold_without_the_agent_and_return_after_a_flush,
+            policies::the_table_goes_with_the_last_policy,
             host_network::cluster_works_with_a_forward_policy_of_drop,
             host_network::cluster_works_with_an_input_policy_of_drop,
             host_network::removed_rules_and_routes_come_back,
@@ -125,6 +134,7 @@ fn boot() -> Option<Demo> {
     let demo = Demo::up()?;
     demo.apply(PAGES);
     host_network::start_servers(&demo);
+    policies::start_pods(&demo);
     demo.wait_for_all_pods();
     for node in NODE_ADDRESSES {
         eventually("the guestbook on every node", TIMEOUT, || {

@@ -36,7 +36,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("runtime", &["netlink", "rpc", "schema"]),
     ("apiserver", &["admission", "apply", "crd", "dataplane", "kinds", "metrics", "rpc", "schema", "state"]),
     ("master", &["apiserver", "backup", "controllers", "kinds", "raft", "rpc", "scheduler", "state"]),
-    ("agent", &["client", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
+    ("agent", &["client", "dataplane", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
     ("proxy", &["client", "datagram", "dataplane", "metrics", "netlink"]),
     ("ingress", &["client", "dataplane", "metrics", "tls"]),
     ("dns", &["client", "datagram", "dataplane", "metrics"]),

@@ -93,7 +93,8 @@ impl TestCluster {
         host.sysfs = dir.path().join("sys").into();
         let (services, stop) = (crate::cluster_caches::watch_services(&client), CancellationToken::new());
         let dyn_runtime: Arc<dyn Runtime> = runtime.clone();
-        let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &services, &stop);
+        let network = run::PodNetworkView::without_policies(&services);
+        let pod_tasks = run::spawn_pod_tasks(&config, &client, &dyn_runtime, &clock, &host, &network, &stop);
         Self { api, runtime, config, services, client, clock, host, resources, pod_tasks, stop, _dir: dir }
     }
 
@@ -120,7 +121,8 @@ impl TestCluster {
         self.stop = CancellationToken::new();
         let runtime: Arc<dyn Runtime> = self.runtime.clone();
         let Self { config, client, clock, host, services, stop, .. } = &*self;
-        self.pod_tasks = run::spawn_pod_tasks(config, client, &runtime, clock, host, services, stop);
+        let network = run::PodNetworkView::without_policies(services);
+        self.pod_tasks = run::spawn_pod_tasks(config, client, &runtime, clock, host, &network, stop);
     }
 
     async fn stop_tasks(&mut self) {

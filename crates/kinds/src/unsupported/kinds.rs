@@ -1,11 +1,11 @@
-//! The kinds that are fully supported, and those that have no effect. The sibling modules
+//! The kinds that are fully supported, and those that are plain data. The sibling modules
 //! list the fields of the others.
 
 /// Kinds that the cluster acts on, in all of their fields.
 pub(super) const SUPPORTED: &str = "\
     ConfigMap Endpoints LimitRange Namespace ResourceQuota Secret \
     CustomResourceDefinition ClusterTrustBundle PodCertificateRequest \
-    Ingress IngressClass EndpointSlice PodDisruptionBudget \
+    Ingress IngressClass NetworkPolicy EndpointSlice PodDisruptionBudget \
     ClusterRole ClusterRoleBinding Role RoleBinding \
     FlowSchema PriorityLevelConfiguration \
     MutatingWebhookConfiguration MutatingAdmissionPolicy MutatingAdmissionPolicyBinding \
@@ -19,7 +19,3 @@ pub(super) const SUPPORTED: &str = "\
 
 /// Kinds that only need to be stored, as in Kubernetes.
 pub(super) const PLAIN_DATA: &str = "ControllerRevision Event Lease";
-
-/// Kinds without effect, and the reason.
-pub(super) const IGNORED: &[(&str, &str)] =
-    &[("NetworkPolicy", "it is not enforced, so all traffic is allowed")];

@@ -62,13 +62,12 @@ fn every_field_is_listed_once() {
             schema_table::for_kind(&row.api_version(), row.kind()).expect("every resource has a schema");
         let listings = [
             has_word(kinds::SUPPORTED, row.kind()),
-            reason_for_kind(row.kind()).is_some(),
             find_row(schema.name).is_some(),
             has_word(kinds::PLAIN_DATA, row.kind()),
         ];
         let count = listings.into_iter().filter(|is_listed| *is_listed).count();
         assert_eq!(count, 1, "{} {} must be listed exactly once", row.api_version(), row.kind());
-        if listings[2] {
+        if listings[1] {
             walk.visit(schema);
         }
     }
@@ -91,7 +90,6 @@ fn no_field_of_a_workload_a_volume_or_a_device_is_ignored() {
     let rows = all_rows().filter(|row| row.unsupported.iter().any(|entry| entry.treatment == outcome));
     let types: Vec<&str> = rows.map(|row| row.types).collect();
     assert_eq!(types, ["core.v1.ServiceSpec", "core.v1.ServicePort", "core.v1.NodeSpec"]);
-    assert_eq!(kinds::IGNORED.iter().map(|(kinds, _)| *kinds).collect::<Vec<_>>(), ["NetworkPolicy"]);
 }
 
 #[test]
@@ -188,26 +186,6 @@ fn pod_templates_are_searched() {
     }
     let expected = "template.spec.securityContext.windowsOptions.hostProcess is not supported";
     assert!(warning_text("podtemplates", &json!({"template": template}), None).starts_with(expected));
-}
-
-#[test]
-fn unsupported_kinds_cause_warnings_when_their_content_changes() {
-    let policy = json!({"metadata": {"name": "a"}, "spec": {"podSelector": {}}});
-    let expected = "NetworkPolicy has no effect: it is not enforced, so all traffic is allowed";
-    assert_eq!(warning_text("networkpolicies", &policy, None), expected);
-    let mut labeled = policy.clone();
-    labeled["metadata"]["labels"] = json!({"a": "b"});
-    assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), "");
-    labeled["spec"]["policyTypes"] = json!(["Egress"]);
-    assert_eq!(warning_text("networkpolicies", &labeled, Some(&policy)), expected);
-    let mut silent = Vec::new();
-    for row in resource_table::all().iter().filter(|row| reason_for_kind(row.kind()).is_some()) {
-        if !warnings(row, &Object::default(), None)[0].starts_with(&format!("{} has no effect: ", row.kind()))
-        {
-            silent.push(row.kind());
-        }
-    }
-    assert_eq!(silent, [""; 0]);
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod legacy_iptables;
 mod node_table;
 
 use xebec_netlink::NetlinkError;
+use xebec_netlink::nftables::POLICY_TABLE;
 
 use self::node_table::InstalledTable;
 pub(super) use self::node_table::TableSettings;
@@ -42,12 +43,13 @@ impl HostFirewall {
     }
 }
 
-/// Removes the node's table, and its rules from the host's firewalls. A running agent restores them.
+/// Removes the node's tables, and its rules from the host's firewalls. A running agent restores them.
 ///
 /// # Errors
 /// The kernel or a firewall's program refused.
 pub async fn remove_firewall_rules() -> Result<(), RuntimeError> {
-    run_netlink(node_table::remove).await.and(sync_foreign_rules(false, &mut Vec::new()).await)
+    let tables = run_netlink(|| node_table::remove().and(POLICY_TABLE.delete())).await;
+    tables.and(sync_foreign_rules(false, &mut Vec::new()).await)
 }
 
 /// Adds the accepts to every firewall, or removes them.

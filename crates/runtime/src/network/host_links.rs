@@ -13,7 +13,7 @@ use crate::RuntimeError;
 /// The name of the tunnel device.
 pub(super) const TUNNEL_NAME: &str = "xebec.vxlan";
 /// How the names of the host ends of pods' links start.
-pub(super) const POD_LINK_PREFIX: &str = "xbc";
+pub const POD_LINK_PREFIX: &str = "xbc";
 /// The number of hexadecimal digits that follow.
 pub(super) const POD_LINK_DIGITS: usize = 11;
 

@@ -1,8 +1,7 @@
-//! Explains objects of all other kinds: by their conditions, by their last warning event, and by
-//! whether the cluster supports the kind.
+//! Explains objects of all other kinds: by their conditions, and by their last warning event.
 
 use xebec_api::object::Object;
-use xebec_kinds::{resource_table, unsupported};
+use xebec_kinds::resource_table;
 use xebec_model::{condition, event, object};
 
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -32,16 +31,6 @@ fn suggest_describe(facts: &ClusterFacts, object: &Object) -> String {
     format!("Run {} for details.", facts.command(object.namespace(), arguments))
 }
 
-/// Explains an object of a kind that this version ignores. `None` for other kinds.
-pub(crate) fn explain_unsupported(object: &Object) -> Option<Explanation> {
-    let meaning = unsupported::reason_for_kind(built_in_kind(object)?)?;
-    let summary = format!("has no effect in this version: {meaning}.");
-    Some(
-        Explanation::unhealthy(object, summary)
-            .fix("See docs/reference/compatibility.md for the supported features."),
-    )
-}
-
 /// Explains the state of an object.
 pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
     let mut conditions = object::status::CONDITIONS.get(object);
@@ -65,9 +54,6 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
             .unwrap_or_default();
         let summary = format!("had a warning event{ago}: {}.", inline_message(event::MESSAGE.get(event)));
         return Explanation::unhealthy(object, summary).fix(suggest_describe(facts, object));
-    }
-    if let Some(ignored) = explain_unsupported(object) {
-        return ignored;
     }
     let since = since(object::metadata::CREATION_TIMESTAMP.text(object), facts.now);
     Explanation::healthy(object, format!("has existed{since} and reports no problems."))

@@ -149,10 +149,3 @@ fn job_refers_to_its_pod() {
         .with(owned_by(job(&complete), "CronJob/nightly"))
         .check("CronJob/nightly", &expect!["(healthy) CronJob nightly is healthy: its next run is in 16h. Job backup is healthy: it has been complete for 10m."]);
 }
-
-#[test]
-fn unsupported_kinds_are_not_healthy() {
-    let policy =
-        json!({"kind": "NetworkPolicy", "metadata": {"name": "closed", "namespace": "default"}, "spec": {}});
-    Situation::default().with(policy).check("NetworkPolicy/closed", &expect!["NetworkPolicy closed has no effect in this version: it is not enforced, so all traffic is allowed; see docs/reference/compatibility.md for the supported features."]);
-}

@@ -10,6 +10,8 @@ pub(crate) enum StartFailure {
     VolumeNotReady,
     /// The devices of a ResourceClaim are not ready.
     DevicesNotReady,
+    /// The rules of NetworkPolicies are not in place.
+    PoliciesNotReady,
     /// A pull or the runtime is still at work.
     InProgress,
     InvalidImageName,
@@ -34,7 +36,9 @@ impl StartFailure {
         match self {
             Self::InvalidConfig => "CreateContainerConfigError",
             Self::CannotCreate => "CreateContainerError",
-            Self::VolumeNotReady | Self::DevicesNotReady | Self::InProgress => "ContainerCreating",
+            Self::VolumeNotReady | Self::DevicesNotReady | Self::PoliciesNotReady | Self::InProgress => {
+                "ContainerCreating"
+            }
             Self::InvalidImageName => "InvalidImageName",
             Self::NeverPulled => "ErrImageNeverPull",
             Self::PullFailed { .. } => "ErrImagePull",

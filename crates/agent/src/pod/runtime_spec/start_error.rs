@@ -31,6 +31,10 @@ impl StartError {
         Self { cause: StartFailure::DevicesNotReady, message }
     }
 
+    pub(crate) fn policies_not_ready(error: impl ToString) -> Self {
+        Self { cause: StartFailure::PoliciesNotReady, message: error.to_string() }
+    }
+
     pub(crate) fn invalid_image_name(image: &str, error: &NameError) -> Self {
         let message = format!("Failed to apply default image tag {image:?}: {error}");
         Self { cause: StartFailure::InvalidImageName, message }
@@ -78,6 +82,7 @@ impl StartError {
         match &self.cause {
             StartFailure::VolumeNotReady => vec![("FailedMount", message)],
             StartFailure::DevicesNotReady => vec![("FailedPrepareDynamicResources", message)],
+            StartFailure::PoliciesNotReady => vec![("NetworkNotReady", message)],
             StartFailure::PullFailed { image } => {
                 vec![("Failed", format!("Failed to pull image {image:?}: {message}")), summary]
             }

@@ -3,6 +3,7 @@
 use std::task::Poll;
 use std::time::Duration;
 
+use futures::future::{OptionFuture, join};
 use tokio::sync::watch;
 use tracing::Instrument as _;
 use xebec_api::excerpt::shorten;
@@ -10,7 +11,7 @@ use xebec_api::object::Object;
 use xebec_client::{DeleteParams, Reason};
 use xebec_model::field::Field;
 use xebec_model::{Container, LifecycleHandler, container, pod};
-use xebec_runtime::{Runtime, RuntimeError};
+use xebec_runtime::{Runtime, RuntimeError, Sandbox};
 
 use super::hooks::LifecycleHook;
 use super::{PodWorker, endpoint_drain};
@@ -299,11 +300,18 @@ impl PodWorker {
         attempt: u32,
     ) -> Result<Poll<()>, StartError> {
         let sandbox = self.node.runtime.sandbox(&self.uid);
+        // A static pod starts without a master.
+        let is_new =
+            |it: &Sandbox| it.containers.is_empty() && !it.ips.is_empty() && !is_static_uid(&it.pod_uid);
+        let gate = self.node.policy_gate.as_ref().filter(|_| sandbox.as_ref().is_some_and(is_new));
+        let rules =
+            OptionFuture::from(gate.map(|gate| Box::pin(gate.wait_for_rules(&bound.object, attempt == 0))));
+        let spec = self.node.container_specs.build(bound, container, attempt, sandbox.as_ref());
         let spec = tokio::select! {
             biased;
             // The spec may wait for a master, while the pod's other containers must stop.
             Ok(_) = self.node.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
-            spec = self.node.container_specs.build(bound, container, attempt, sandbox.as_ref()) => spec?,
+            (spec, rules) = join(Box::pin(spec), rules) => rules.transpose().map_err(StartError::policies_not_ready).and(spec)?,
             // A mount from a dead server would delay the deletion for minutes.
             () = wait_until_abandoned(self.desired.clone()) => return Ok(Poll::Pending),
         };

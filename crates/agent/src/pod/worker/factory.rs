@@ -14,6 +14,7 @@ use super::{PodWorker, pod_span};
 use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
+use crate::network_policy::start_gate::StartGate;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::node::start_permit::StartPermit;
@@ -44,6 +45,7 @@ pub(crate) struct WorkerFactory {
     pub(crate) pressure: watch::Receiver<NodePressure>,
     pub(crate) drain_orders: watch::Receiver<Option<DrainOrder>>,
     pub(crate) permits: watch::Receiver<StartPermit>,
+    pub(crate) policy_gate: Option<StartGate>,
     pub(crate) sources: Arc<SourceCache>,
     pub(crate) volumes: Arc<VolumeStore>,
     pub(crate) sandbox_specs: Arc<SandboxSpecBuilder>,

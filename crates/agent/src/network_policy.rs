@@ -1,0 +1,219 @@
+//! Enforces NetworkPolicies on this node.
+//!
+//! ```text
+//!   policies, all pods and namespaces, the node's sandboxes ─► compiler ─► nftables
+//!                                   a pod's first container waits for ─────────┘
+//! ```
+//!
+//! The table outlives the agent, and a new agent leaves it alone until its lists are complete. While the cluster has no
+//! policy, there is no table, and the node watches nobody else's pods.
+
+mod base_chains;
+mod change_feed;
+mod policy_chains;
+pub(crate) mod start_gate;
+mod table;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
+use xebec_dataplane::policy::{
+    MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler,
+};
+use xebec_model::{namespace, pod};
+use xebec_netlink::NetworkWatch;
+use xebec_runtime::Runtime;
+
+use self::change_feed::{ChangeFeed, apply};
+use self::start_gate::{GateRequests, StartRequest};
+use self::table::PolicyTable;
+use crate::events::EventRecorder;
+use crate::pod::static_pods::mirrored_uid;
+
+/// The pause after the kernel has refused the rules.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Keeps the node's policy table current.
+pub(crate) struct PolicyEnforcer {
+    client: Client,
+    runtime: Arc<dyn Runtime>,
+    own_pods: Arc<Cache>,
+    events: EventRecorder,
+    policies: Arc<Cache<NetworkPolicy>>,
+    requests: mpsc::Receiver<StartRequest>,
+    waiting: Vec<StartRequest>,
+    /// By UID. A pod that is deleted by force keeps its labels for as long as it runs.
+    sandboxes: BTreeMap<String, (Ipv4Addr, Arc<PodIdentity>)>,
+    /// The UIDs of the pods that have had a warning that still holds.
+    warned: BTreeSet<String>,
+}
+
+impl PolicyEnforcer {
+    pub(crate) fn new(
+        gate: GateRequests,
+        runtime: Arc<dyn Runtime>,
+        own_pods: Arc<Cache>,
+        events: EventRecorder,
+    ) -> Self {
+        let GateRequests { client, policies, requests } = gate;
+        let (waiting, sandboxes, warned) = Default::default();
+        Self { client, runtime, own_pods, events, policies, requests, waiting, sandboxes, warned }
+    }
+
+    /// Never returns.
+    pub(crate) async fn run(mut self) {
+        loop {
+            self.wait_for_a_policy().await;
+            let pods = CacheSelection { fields: PodIdentity::fields(), ..CacheSelection::all(pod::KIND) };
+            let pods = Cache::start_with(self.client.clone(), pods, |it| PodIdentity::from_object(&it)).0;
+            let namespaces = CacheSelection {
+                fields: NamespaceIdentity::fields(),
+                ..CacheSelection::all(namespace::KIND)
+            };
+            let namespaces =
+                Cache::start_with(self.client.clone(), namespaces, |it| NamespaceIdentity::from_object(&it))
+                    .0;
+            tokio::join!(pods.synced(), namespaces.synced(), self.own_pods.synced());
+            while !self.policies.is_empty() {
+                self.follow_changes(&pods, &namespaces).await;
+            }
+        }
+    }
+
+    async fn wait_for_a_policy(&mut self) {
+        let (mut changes, mut list_state) = (self.policies.changes(), self.policies.list_state());
+        let mut is_removed = false;
+        loop {
+            let is_synced = self.policies.is_synced();
+            if !self.policies.is_empty() {
+                return;
+            }
+            if is_synced && !is_removed {
+                let removed = run_blocking(table::remove).await;
+                is_removed = removed
+                    .inspect_err(|error| tracing::error!(%error, "cannot remove the policy table"))
+                    .is_ok();
+            }
+            self.waiting.drain(..).for_each(|request| request.answer(None));
+            // Masters of release 0.2.0 show a node no policies.
+            let is_forbidden = matches!(&*list_state.borrow_and_update(), ListState::Failed(it) if it.reason == Reason::Forbidden);
+            tokio::select! {
+                _ = changes.recv() => {}
+                Ok(()) = list_state.changed() => {}
+                Some(request) = self.requests.recv(), if self.policies.is_synced() || is_forbidden => self.waiting.push(request),
+                () = tokio::time::sleep(RETRY_INTERVAL), if self.policies.is_synced() && !is_removed => {}
+            }
+        }
+    }
+
+    /// Writes the whole table, and then its changes. Returns once it has missed some, or no policy is left.
+    async fn follow_changes(&mut self, pods: &Cache<PodIdentity>, namespaces: &Cache<NamespaceIdentity>) {
+        let (mut pods, mut namespaces) = (ChangeFeed::new(pods), ChangeFeed::new(namespaces));
+        let (mut policies, mut host) = (ChangeFeed::new(&self.policies), NetworkWatch::start());
+        let (mut state, mut must_check) = ((PolicyCompiler::default(), PolicyTable::default()), false);
+        while !self.policies.is_empty() {
+            // In this order, the pass covers all that was known when a request was made.
+            self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
+            let (mut own_changes, mut runtime_events) = (self.own_pods.changes(), self.runtime.events());
+            let local_pods = self.local_pods().await;
+            let (Some(new_pods), Some(new_namespaces), Some(new_policies)) =
+                (pods.take(), namespaces.take(), policies.take())
+            else {
+                return;
+            };
+            let pass = move || {
+                let (compiler, table) = &mut state;
+                apply(
+                    new_namespaces,
+                    compiler,
+                    PolicyCompiler::set_namespace,
+                    PolicyCompiler::remove_namespace,
+                );
+                apply(new_pods, compiler, PolicyCompiler::set_pod, PolicyCompiler::remove_pod);
+                apply(new_policies, compiler, PolicyCompiler::set_policy, PolicyCompiler::remove_policy);
+                compiler.set_local_pods(local_pods);
+                let rules = Arc::new(compiler.compile());
+                let failure = table.sync(&rules, must_check).err().map(|error| error.to_string());
+                (state, rules, failure)
+            };
+            let (returned, rules, failure) = run_blocking(pass).await;
+            (state, must_check) = (returned, false);
+            self.report(&rules, failure.as_deref());
+            if failure.is_some() {
+                tokio::time::sleep(RETRY_INTERVAL).await;
+                continue;
+            }
+            tokio::select! {
+                () = pods.changed() => {}
+                () = namespaces.changed() => {}
+                () = policies.changed() => {}
+                _ = own_changes.recv() => {}
+                _ = runtime_events.recv() => {}
+                () = host.check_due() => must_check = true,
+                Some(request) = self.requests.recv() => self.waiting.push(request),
+                // The last policy may have gone during the pass.
+                () = async {}, if self.policies.is_empty() => {}
+            }
+        }
+    }
+
+    async fn local_pods(&mut self) -> BTreeMap<Ipv4Addr, Arc<PodIdentity>> {
+        // After a failure, the last list stays, and new pods wait.
+        if let Ok(sandboxes) = self.runtime.list().await {
+            let identities = sandboxes.into_iter().filter(|it| !it.stopped).filter_map(|sandbox| {
+                let IpAddr::V4(address) = *sandbox.ips.first()? else { return None };
+                let pod = self.own_pods.get(&sandbox.namespace, &sandbox.name);
+                let pod = pod.filter(|pod| mirrored_uid(pod).unwrap_or(pod.uid()) == sandbox.pod_uid);
+                let identity = match (pod, self.sandboxes.get(&sandbox.pod_uid)) {
+                    (Some(pod), _) => PodIdentity::from_object(&pod).into(),
+                    (None, Some((_, known))) => known.clone(),
+                    (None, None) => PodIdentity::from_name(&sandbox.namespace, &sandbox.name).into(),
+                };
+                Some((sandbox.pod_uid, (address, identity)))
+            });
+            self.sandboxes = identities.collect();
+        }
+        self.sandboxes.values().cloned().collect()
+    }
+
+    /// Answers the pods that wait, and warns those whose policies are not all in force.
+    fn report(&mut self, rules: &NodeRules, failure: Option<&str>) {
+        if let Some(error) = failure {
+            tracing::error!(error, "cannot enforce the NetworkPolicies; retrying");
+        }
+        for request in self.waiting.drain(..).filter(|request| self.sandboxes.contains_key(&request.pod_uid))
+        {
+            let failure = failure.filter(|_| rules.namespaces.contains_key(&request.namespace));
+            request.answer(failure);
+        }
+        let warned = std::mem::take(&mut self.warned);
+        for pod in self.own_pods.list() {
+            let Some(namespace) = rules.namespaces.get(pod.namespace()) else { continue };
+            let message = match (failure, &namespace.first_omitted) {
+                (Some(error), _) => format!("the node cannot update the rules of NetworkPolicies: {error}"),
+                (None, Some(name)) => format!(
+                    "NetworkPolicy {name:?} and those after it allow nothing, because the namespace's policies exceed \
+                     {MAX_NAMESPACE_SIZE} entries on this node: use fewer selectors, ranges and ports"
+                ),
+                (None, None) => continue,
+            };
+            self.warned.insert(pod.uid().to_owned());
+            if !warned.contains(pod.uid()) {
+                self.events.warning(&pod, "", "NetworkPolicyFailed", message);
+            }
+        }
+    }
+}
+
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    match tokio::task::spawn_blocking(work).await {
+        Ok(result) => result,
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        // The agent stops.
+        Err(_) => std::future::pending().await,
+    }
+}

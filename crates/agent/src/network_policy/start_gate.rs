@@ -1,0 +1,106 @@
+//! Keeps a sandbox without processes until its rules are in the kernel.
+//!
+//! Pods and policies arrive by two watches, so a pod can overtake a policy that was created before it. A pod's first
+//! start therefore asks a master which policies the node must have.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+use xebec_api::object::Object;
+use xebec_client::{Cache, CacheSelection, Client, ListParams, Reason};
+use xebec_dataplane::policy::NetworkPolicy;
+use xebec_model::network_policy;
+use xebec_model::object::metadata;
+
+/// After this long, the pod says what it waits for.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+const MAX_QUEUED_REQUESTS: usize = 256;
+
+/// Why a pod cannot start yet.
+#[derive(Debug, thiserror::Error)]
+#[error("the pod waits for the rules of its NetworkPolicies: {0}")]
+pub(crate) struct RulesNotReady(String);
+
+/// Asks for a pass that covers a pod's sandbox.
+pub(super) struct StartRequest {
+    pub(super) namespace: String,
+    pub(super) pod_uid: String,
+    answer: oneshot::Sender<Result<(), RulesNotReady>>,
+}
+
+impl StartRequest {
+    pub(super) fn answer(self, failure: Option<&str>) {
+        // The pod may have stopped waiting.
+        let _ = self.answer.send(failure.map_or(Ok(()), |cause| Err(RulesNotReady(cause.to_owned()))));
+    }
+}
+
+/// The enforcer's side of the gate.
+pub(crate) struct GateRequests {
+    pub(super) client: Client,
+    pub(super) policies: Arc<Cache<NetworkPolicy>>,
+    pub(super) requests: mpsc::Receiver<StartRequest>,
+}
+
+/// The side of the pods' workers.
+#[derive(Clone)]
+pub(crate) struct StartGate {
+    client: Client,
+    policies: Arc<Cache<NetworkPolicy>>,
+    requests: mpsc::Sender<StartRequest>,
+}
+
+impl StartGate {
+    /// Starts to watch the policies.
+    pub(crate) fn new(client: &Client) -> (Self, GateRequests) {
+        let selection = CacheSelection::all(network_policy::KIND);
+        let policies = Cache::start_with(client.clone(), selection, |it| NetworkPolicy::from_object(&it)).0;
+        let (sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
+        (
+            Self { client: client.clone(), policies: policies.clone(), requests: sender },
+            GateRequests { client: client.clone(), policies, requests },
+        )
+    }
+
+    /// Waits for the rules of a pod that has a sandbox. Only a first start needs a master.
+    pub(crate) async fn wait_for_rules(
+        &self,
+        pod: &Object,
+        is_first_start: bool,
+    ) -> Result<(), RulesNotReady> {
+        let wait = async {
+            while is_first_start && !self.has_all_policies(pod.namespace()).await? {
+                sleep(RETRY_INTERVAL).await;
+            }
+            let (answer, answered) = oneshot::channel();
+            let request =
+                StartRequest { namespace: pod.namespace().to_owned(), pod_uid: pod.uid().to_owned(), answer };
+            // A request that nobody takes gets no answer.
+            let _ = self.requests.send(request).await;
+            answered
+                .await
+                .map_err(|_| RulesNotReady("the node has not written them; see its log".to_owned()))?
+        };
+        let late =
+            || RulesNotReady("no master has sent the node all policies, pods and namespaces".to_owned());
+        timeout(WAIT_TIMEOUT, wait).await.map_err(|_| late())?
+    }
+
+    async fn has_all_policies(&self, namespace: &str) -> Result<bool, RulesNotReady> {
+        let names = ListParams { fields: vec![metadata::NAME.to_string()], ..ListParams::default() };
+        match self.client.list(network_policy::KIND, namespace, &names).await {
+            Ok(list) => Ok(list.items.iter().all(|policy| {
+                let known = self.policies.get(namespace, policy.name());
+                known.is_some_and(|known| {
+                    policy.resource_version().parse().is_ok_and(|listed: u64| known.revision >= listed)
+                })
+            })),
+            // Masters of release 0.2.0 show a node no policies.
+            Err(error) if error.reason == Reason::Forbidden => Ok(true),
+            Err(error) => Err(RulesNotReady(error.to_string())),
+        }
+    }
+}
