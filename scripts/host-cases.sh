@@ -11,6 +11,7 @@ HOST_CASES=(
     exec_enters_a_pod_with_its_own_cgroups
     restart_keeps_the_pods
     firewall_policy_drop_cuts_nothing_off
+    network_policy_closes_and_opens_the_pods
     package_upgrade_keeps_the_pods
     service_takes_a_backup
     reboot_stops_pods_gracefully_and_brings_them_back
@@ -150,6 +151,23 @@ firewall_policy_drop_cuts_nothing_off() {
         iptables -A INPUT -p tcp -m multiport --dports 22,6443,6444 -j ACCEPT
         iptables -P INPUT DROP'
     on 1 iptables -S
+}
+
+allow_only_port() {
+    on 1 xctl apply -f - <<EOF
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: web}
+spec: {podSelector: {}, ingress: [{ports: [{port: $1}]}]}
+EOF
+}
+
+# The policy stays, so that the reboot and the removal meet its table.
+network_policy_closes_and_opens_the_pods() {
+    allow_only_port 81
+    await "the Service refuses pods" on 1 'grep "Connection refused" <(xctl exec daemonset/peer -- wget -qO- nginx 2>&1)'
+    allow_only_port 80
+    await_all_answers
 }
 
 package_upgrade_keeps_the_pods() {

@@ -13,6 +13,9 @@ use crate::commands::read_output;
 /// How much of a failure is printed. The log has all of it.
 const MAX_MESSAGE_WORDS: usize = 60;
 
+/// Optional parts of Kubernetes that Xebec has.
+const FEATURES: [&str; 1] = ["[Feature:NetworkPolicy]"];
+
 /// The result of each test that ran, by name.
 pub(super) type TestResults = BTreeMap<String, Result<(), String>>;
 
@@ -27,10 +30,15 @@ impl ConformanceSuite {
         Ok(Self { programs: read_output(script.args(["e2e.test", "ginkgo", "kubectl"]))?.into() })
     }
 
+    /// The conformance tests, and those of the [`FEATURES`].
     pub(super) fn test_names(&self) -> Result<Vec<String>> {
         let list = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-conformance-tests"))?;
         let tests: Vec<Value> = serde_yaml_ng::from_str(&list)?;
-        Ok(tests.iter().map(|test| text(&test["codename"]).to_owned()).collect())
+        let all = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-tests"))?;
+        let all = all.lines().filter_map(|line| Some(line.split_once(": ")?.1));
+        let of_features =
+            all.filter(|name| FEATURES.iter().any(|it| name.contains(it)) && !name.contains("SCTP"));
+        Ok(tests.iter().map(|test| text(&test["codename"])).chain(of_features).map(str::to_owned).collect())
     }
 
     /// Runs tests and writes `output` with the extensions `log` and `json`.
