@@ -36,8 +36,9 @@ impl ConformanceSuite {
         let tests: Vec<Value> = serde_yaml_ng::from_str(&list)?;
         let all = read_output(Command::new(self.programs.join("e2e.test")).arg("--list-tests"))?;
         let all = all.lines().filter_map(|line| Some(line.split_once(": ")?.1));
-        let of_features =
-            all.filter(|name| FEATURES.iter().any(|it| name.contains(it)) && !name.contains("SCTP"));
+        let of_features = all.filter(|name| {
+            FEATURES.iter().any(|it| name.contains(it)) && !name.contains("[Feature:SCTPConnectivity]")
+        });
         Ok(tests.iter().map(|test| text(&test["codename"])).chain(of_features).map(str::to_owned).collect())
     }
 
