@@ -21,6 +21,7 @@ mod memory;
 mod node;
 mod objects;
 mod pods;
+mod policies;
 mod process;
 mod proxy;
 mod report;
@@ -113,11 +114,13 @@ enum Subject {
     Ingress,
     /// Time until proxies, DNS and the ingress use a ready endpoint.
     Endpoints,
+    /// Time until a change of a NetworkPolicy or of a label is in force.
+    Policies,
     /// Pulling and unpacking images, compared with containerd.
     Images,
 }
 
-const ALL_SUBJECTS: [Subject; 16] = [
+const ALL_SUBJECTS: [Subject; 17] = [
     Subject::Start,
     Subject::Memory,
     Subject::Bursts,
@@ -133,6 +136,7 @@ const ALL_SUBJECTS: [Subject; 16] = [
     Subject::Dns,
     Subject::Ingress,
     Subject::Endpoints,
+    Subject::Policies,
     Subject::Images,
 ];
 
@@ -192,6 +196,7 @@ async fn measure(options: &BenchOptions) -> anyhow::Result<()> {
             Subject::Proxy => proxy::measure(options, &mut report).await?,
             Subject::Dns => dns::measure(options, &mut report).await?,
             Subject::Ingress => ingress::measure(options, &mut report).await?,
+            Subject::Policies => policies::measure(options, &mut report).await?,
             Subject::Images => images::measure(options, &mut report)?,
             Subject::Endpoints => endpoints::measure(options, &mut report).await?,
         }
