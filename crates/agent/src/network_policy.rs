@@ -100,11 +100,14 @@ impl PolicyEnforcer {
             }
             self.waiting.drain(..).for_each(|request| request.answer(None));
             // Masters of release 0.2.0 show a node no policies.
-            let is_forbidden = matches!(&*list_state.borrow_and_update(), ListState::Failed(it) if it.reason == Reason::Forbidden);
+            let may_start_pods = match &*list_state.borrow_and_update() {
+                ListState::Failed(error) if error.reason == Reason::Forbidden => true,
+                _ => self.policies.is_synced(),
+            };
             tokio::select! {
                 _ = changes.recv() => {}
                 Ok(()) = list_state.changed() => {}
-                Some(request) = self.requests.recv(), if self.policies.is_synced() || is_forbidden => self.waiting.push(request),
+                Some(request) = self.requests.recv(), if may_start_pods => self.waiting.push(request),
                 () = tokio::time::sleep(RETRY_INTERVAL), if self.policies.is_synced() && !is_removed => {}
             }
         }

@@ -1,5 +1,5 @@
-//! The netlink client that the proxy and the runtime share: nftables, the policy routing of
-//! Services, and notifications of changes. It needs no program of the host.
+//! The netlink client that the proxy, the agent and the runtime share: nftables and its packet log, the policy
+//! routing of Services, and notifications of changes. It needs no program of the host.
 //!
 //! Every call acts on the network namespace of the calling thread.
 

@@ -83,10 +83,7 @@ impl Engine {
         let (listeners, udp_socket) = open_sockets().map_err(EngineError::Listener)?;
         let listener = listeners.address;
         run_blocking(move || policy_routing::install_routes(services)).await?;
-        // Masters of release 0.2.0 do not grant the capability, and Services must work during their upgrade.
-        let raw_sender = RawSender::open().map(Arc::new).inspect_err(|error| {
-tracing::error!(%error, "without CAP_NET_RAW, NetworkPolicies miss some connections to Services");
-}).ok();
+        let raw_sender = open_raw_sender();
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone()));
         let worker_forwarder = Arc::clone(&forwarder);
         let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
@@ -201,6 +198,14 @@ async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, NetlinkError> + Send + 'static,
 ) -> Result<T, EngineError> {
     Ok(tokio::task::spawn_blocking(work).await??)
+}
+
+/// Masters of release 0.2.0 do not grant the capability, and Services must work during their upgrade.
+fn open_raw_sender() -> Option<Arc<RawSender>> {
+    let opened = RawSender::open().inspect_err(|error| {
+        tracing::error!(%error, "without CAP_NET_RAW, NetworkPolicies miss some connections to Services");
+    });
+    opened.ok().map(Arc::new)
 }
 
 /// Starts [`handshake::run`] on a worker. Returns whether it could.

@@ -22,7 +22,7 @@ pub struct NamespaceRules {
     pub isolated: Arc<BTreeSet<(Direction, Ipv4Addr)>>,
     /// By ID. A changed policy has a new one.
     pub policies: BTreeMap<u64, Arc<NetworkPolicy>>,
-    /// The name of the first policy that is left out for [`MAX_NAMESPACE_SIZE`](super::MAX_NAMESPACE_SIZE), like all after it.
+    /// The first policy that exceeds the namespace's limit. It is left out, like all after it.
     pub first_omitted: Option<String>,
 }
 

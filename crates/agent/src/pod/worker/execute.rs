@@ -311,7 +311,9 @@ impl PodWorker {
             biased;
             // The spec may wait for a master, while the pod's other containers must stop.
             Ok(_) = self.node.drain_orders.wait_for(Option::is_some) => return Ok(Poll::Pending),
-            (spec, rules) = join(Box::pin(spec), rules) => rules.transpose().map_err(StartError::policies_not_ready).and(spec)?,
+            (spec, rules) = join(Box::pin(spec), rules) => {
+                rules.transpose().map_err(StartError::policies_not_ready).and(spec)?
+            }
             // A mount from a dead server would delay the deletion for minutes.
             () = wait_until_abandoned(self.desired.clone()) => return Ok(Poll::Pending),
         };

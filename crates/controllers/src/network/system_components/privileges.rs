@@ -21,9 +21,9 @@ pub(super) fn server_container_context() -> Value {
 
 /// The proxy runs as root, but only with the capabilities for the node's network: `NET_ADMIN` for
 /// rules, routes and transparent sockets, `NET_BIND_SERVICE` to answer from Service ports,
-/// `NET_RAW` to pass on handshakes and to ask for the verdict of policies, and
-/// `SYS_RESOURCE` for pipes beyond root's limit. `privileged` is explicit, since the DaemonSet of
-/// an earlier version set it. SELinux would deny it the host's network settings.
+/// `NET_RAW` to pass on handshakes and to ask for the verdict of policies, and `SYS_RESOURCE` for pipes
+/// beyond root's limit. `privileged` is explicit, since the DaemonSet of an earlier version set it.
+/// SELinux would deny it the host's network settings.
 pub(super) fn proxy_container_context() -> Value {
     json!({
         "privileged": false, "readOnlyRootFilesystem": true, "seccompProfile": {"type": "RuntimeDefault"},
