@@ -6,11 +6,14 @@ make_hosts() {
     if ! ip link show "$BRIDGE" >/dev/null 2>&1; then
         ip link add "$BRIDGE" type bridge
         ip addr add 10.99.0.1/24 dev "$BRIDGE"
+        ! has_ipv6 || ip addr add fd99::1/64 dev "$BRIDGE" nodad
         ip link set "$BRIDGE" up
     fi
     local host
     for host in "${HOSTS[@]}"; do make_host "$host"; done
 }
+
+has_ipv6() { grep -qs 0 /proc/sys/net/ipv6/conf/default/disable_ipv6; }
 
 make_host() {
     local host=$1 ns=xeb-$1
@@ -19,9 +22,15 @@ make_host() {
     ip link add "xebv-$host" type veth peer name eth0 netns "$ns"
     ip link set "xebv-$host" master "$BRIDGE" up
     ip -n "$ns" link set lo up
-    ip -n "$ns" addr add "$(address "$host")/24" dev eth0
     ip -n "$ns" link set eth0 up
-    ip -n "$ns" route add default via 10.99.0.1
+    if [ "$DEMO_FAMILY" = 4 ]; then
+        ip -n "$ns" addr add "$(address "$host")/24" dev eth0
+        ip -n "$ns" route add default via 10.99.0.1
+    fi
+    if has_ipv6; then
+        ip -n "$ns" addr add "$(address "$host" 6)/64" dev eth0 nodad
+        ip -n "$ns" route add default via fd99::1
+    fi
 }
 
 # processes_of HOST: prints the pids of all processes with its XEBEC_DEMO_HOST in their

@@ -5,12 +5,13 @@
 #   kubernetes-programs.sh NAME…
 #
 # NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver, etcd,
-# informer, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2.
+# informer, network-policy-api.test, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
 
 VERSION=v1.37.3
+POLICY_API=sigs.k8s.io/network-policy-api@v0.3.1
 PROGRAMS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/kubernetes-$VERSION
 INFORMER_SOURCE=$ROOT/tests/tests/clients/informer.go
 # Compiles faster. Packages compiled this way are not shared with optimized programs.
@@ -53,6 +54,7 @@ package_of() {
     helm-v3.*) echo helm.sh/helm/v3/cmd/helm ;;
     helm-v4.*) echo helm.sh/helm/v4/cmd/helm ;;
     informer) echo informer.go ;;
+    network-policy-api.test) echo "${POLICY_API%@*}/conformance" ;;
     *) die "unknown program $1: run $0 without arguments for the names" ;;
     esac
 }
@@ -71,6 +73,11 @@ build() {
     case $name in
     e2e.test) command=(test -c -vet=off) ;;
     informer) rm -f informer && cp "$INFORMER_SOURCE" . ;;
+    network-policy-api.test)
+        extend_module "$name.mod" $POLICY_API "$package"
+        command=(test -c -vet=off -modfile "$name.mod")
+        ln -sfn "$(go list -m -f '{{.Dir}}' $POLICY_API)/config/crd" network-policy-crds
+        ;;
     kubectl-*)
         write_module "$name.mod" "$version"
         # Another release shares little more than the standard library.

@@ -6,6 +6,7 @@ ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 TARGET_DIR=${CARGO_TARGET_DIR:-$ROOT/target}/x86_64-unknown-linux-gnu
 PROFILE=${XEBEC_PROFILE:-demo}
 DEMO_DIR=${XEBEC_DEMO_DIR:-/var/lib/xebec-demo}
+DEMO_FAMILY=${XEBEC_DEMO_FAMILY:-4}
 BRIDGE=xeb-br0
 MASTERS=(m1 m2 m3)
 NODES=(n1 n2)
@@ -73,11 +74,13 @@ install_packages() {
     [ -z "$created_policy" ] || rm -f $policy
 }
 
-# address HOST: prints its IP address. Masters start at .11, nodes at .21.
+# address HOST [4|6]: prints its IP address. Masters start at .11, nodes at .21.
 address() {
+    local prefix=10.99.0.
+    [ "${2:-$DEMO_FAMILY}" = 4 ] || prefix=fd99::
     case $1 in
-    m*) echo "10.99.0.1${1#m}" ;;
-    n*) echo "10.99.0.2${1#n}" ;;
+    m*) echo "${prefix}1${1#m}" ;;
+    n*) echo "${prefix}2${1#n}" ;;
     esac
 }
 

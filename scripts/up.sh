@@ -9,6 +9,9 @@
 # XEBEC_DEMO_DIR  where hosts keep their pid, log and data (/var/lib/xebec-demo)
 # XEBEC_PROFILE   demo builds quickly (the default), release runs at full speed
 # XEBEC_BIN       a binary to use instead of building one
+# XEBEC_DEMO_FAMILY  6 gives the five hosts only IPv6
+#
+# The lines of $XEBEC_DEMO_DIR/cluster.toml are added to the masters' [cluster].
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
@@ -126,11 +129,24 @@ apply_webshop() {
     done_step
 }
 
+# Copies the configurations if they need a change.
+adapt_configs() {
+    [ "$DEMO_FAMILY" != 4 ] || [ -e "$DEMO_DIR/cluster.toml" ] || return 0
+    cp -rT "$CONFIGS" "$DEMO_DIR/configs"
+    CONFIGS=$DEMO_DIR/configs
+    sed -i "/^\[cluster\]/r $DEMO_DIR/cluster.toml" "$CONFIGS"/m*.toml
+    [ "$DEMO_FAMILY" = 4 ] || sed -Ei 's/10\.99\.0\.([0-9]+):/[fd99::\1]:/g; s/10\.99\.0\./fd99::/' "$CONFIGS"/*.toml
+}
+
 three_masters() {
     CONFIGS=$ROOT/cluster-configs/three-masters
     KUBECONFIG_FILE=$DEMO_DIR/admin.kubeconfig
-    URL=http://$(address n1):30080
-    INGRESS=http://$(address n1):30880
+    adapt_configs
+    local node
+    node=$(address n1)
+    [ "$DEMO_FAMILY" = 4 ] || node=[$node]
+    URL=http://$node:30080
+    INGRESS=http://$node:30880
     step "five hosts as network namespaces"
     make_hosts
     done_step

@@ -10,27 +10,29 @@
 
 mod base_chains;
 mod change_feed;
+mod family_tables;
 mod policy_chains;
 pub(crate) mod start_gate;
 mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use tokio::sync::mpsc;
+use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
-use xebec_dataplane::policy::{
-    MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler,
-};
+use xebec_dataplane::policy::{MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity};
 use xebec_model::{namespace, pod};
 use xebec_netlink::NetworkWatch;
 use xebec_runtime::Runtime;
 
-use self::change_feed::{ChangeFeed, apply};
+use self::change_feed::ChangeFeed;
+use self::family_tables::{FamilyTables, PolicyChanges};
 use self::start_gate::{GateRequests, StartRequest};
-use self::table::PolicyTable;
 use crate::events::EventRecorder;
 use crate::pod::static_pods::mirrored_uid;
 
@@ -47,7 +49,7 @@ pub(crate) struct PolicyEnforcer {
     requests: mpsc::Receiver<StartRequest>,
     waiting: Vec<StartRequest>,
     /// By UID. A pod that is deleted by force keeps its labels for as long as it runs.
-    sandboxes: BTreeMap<String, (Ipv4Addr, Arc<PodIdentity>)>,
+    sandboxes: BTreeMap<String, (Vec<IpAddr>, Arc<PodIdentity>)>,
     /// The UIDs of the pods that have had a warning that still holds.
     warned: BTreeSet<String>,
 }
@@ -79,7 +81,10 @@ impl PolicyEnforcer {
                     .0;
             tokio::join!(pods.synced(), namespaces.synced(), self.own_pods.synced());
             while !self.policies.is_empty() {
-                self.follow_changes(&pods, &namespaces).await;
+                // After a panic, the table stays until a new compiler replaces it.
+                if AssertUnwindSafe(self.follow_changes(&pods, &namespaces)).catch_unwind().await.is_err() {
+                    tokio::time::sleep(RETRY_INTERVAL).await;
+                }
             }
         }
     }
@@ -93,7 +98,7 @@ impl PolicyEnforcer {
                 return;
             }
             if is_synced && !is_removed {
-                let removed = run_blocking(table::remove).await;
+                let removed = run_blocking(|| IpFamily::BOTH.into_iter().try_for_each(table::remove)).await;
                 is_removed = removed
                     .inspect_err(|error| tracing::error!(%error, "cannot remove the policy table"))
                     .is_ok();
@@ -113,11 +118,12 @@ impl PolicyEnforcer {
         }
     }
 
-    /// Writes the whole table, and then its changes. Returns once it has missed some, or no policy is left.
+    /// Writes the whole table, and then its changes. Returns once it has missed some, a pod has a new IP family, or no policy
+    /// is left.
     async fn follow_changes(&mut self, pods: &Cache<PodIdentity>, namespaces: &Cache<NamespaceIdentity>) {
         let (mut pods, mut namespaces) = (ChangeFeed::new(pods), ChangeFeed::new(namespaces));
         let (mut policies, mut host) = (ChangeFeed::new(&self.policies), NetworkWatch::start());
-        let (mut state, mut must_check) = ((PolicyCompiler::default(), PolicyTable::default()), false);
+        let (mut state, mut must_check) = (None, false);
         while !self.policies.is_empty() {
             // In this order, the pass covers all that was known when a request was made.
             self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
@@ -128,23 +134,20 @@ impl PolicyEnforcer {
             else {
                 return;
             };
-            let pass = move || {
-                let (compiler, table) = &mut state;
-                apply(
-                    new_namespaces,
-                    compiler,
-                    PolicyCompiler::set_namespace,
-                    PolicyCompiler::remove_namespace,
-                );
-                apply(new_pods, compiler, PolicyCompiler::set_pod, PolicyCompiler::remove_pod);
-                apply(new_policies, compiler, PolicyCompiler::set_policy, PolicyCompiler::remove_policy);
-                compiler.set_local_pods(local_pods);
-                let rules = Arc::new(compiler.compile());
-                let failure = table.sync(&rules, must_check).err().map(|error| error.to_string());
-                (state, rules, failure)
+            let changes = PolicyChanges {
+                namespaces: new_namespaces,
+                pods: new_pods,
+                policies: new_policies,
+                local_pods,
             };
-            let (returned, rules, failure) = run_blocking(pass).await;
-            (state, must_check) = (returned, false);
+            let mut tables = state.take().unwrap_or_else(|| FamilyTables::for_pods(&changes));
+            if !tables.cover(&changes) {
+                return;
+            }
+            let ((rules, outcome), tables) =
+                run_blocking(move || (tables.sync(&changes, must_check), tables)).await;
+            let failure = outcome.err().map(|error| error.to_string());
+            (state, must_check) = (Some(tables), false);
             self.report(&rules, failure.as_deref());
             if failure.is_some() {
                 tokio::time::sleep(RETRY_INTERVAL).await;
@@ -164,38 +167,42 @@ impl PolicyEnforcer {
         }
     }
 
-    async fn local_pods(&mut self) -> BTreeMap<Ipv4Addr, Arc<PodIdentity>> {
+    async fn local_pods(&mut self) -> BTreeMap<IpAddr, Arc<PodIdentity>> {
         // After a failure, the last list stays, and new pods wait.
         if let Ok(sandboxes) = self.runtime.list().await {
-            let identities = sandboxes.into_iter().filter(|it| !it.stopped).filter_map(|sandbox| {
-                let IpAddr::V4(address) = *sandbox.ips.first()? else { return None };
-                let pod = self.own_pods.get(&sandbox.namespace, &sandbox.name);
-                let pod = pod.filter(|pod| mirrored_uid(pod).unwrap_or(pod.uid()) == sandbox.pod_uid);
-                let identity = match (pod, self.sandboxes.get(&sandbox.pod_uid)) {
-                    (Some(pod), _) => PodIdentity::from_object(&pod).into(),
-                    (None, Some((_, known))) => known.clone(),
-                    (None, None) => PodIdentity::from_name(&sandbox.namespace, &sandbox.name).into(),
-                };
-                Some((sandbox.pod_uid, (address, identity)))
-            });
+            let identities =
+                sandboxes.into_iter().filter(|it| !it.stopped && !it.ips.is_empty()).map(|sandbox| {
+                    let pod = self.own_pods.get(&sandbox.namespace, &sandbox.name);
+                    let pod = pod.filter(|pod| mirrored_uid(pod).unwrap_or(pod.uid()) == sandbox.pod_uid);
+                    let identity = match (pod, self.sandboxes.get(&sandbox.pod_uid)) {
+                        (Some(pod), _) => PodIdentity::from_object(&pod).into(),
+                        (None, Some((_, known))) => known.clone(),
+                        (None, None) => PodIdentity::from_name(&sandbox.namespace, &sandbox.name).into(),
+                    };
+                    (sandbox.pod_uid, (sandbox.ips, identity))
+                });
             self.sandboxes = identities.collect();
         }
-        self.sandboxes.values().cloned().collect()
+        self.sandboxes
+            .values()
+            .flat_map(|(addresses, pod)| addresses.iter().map(|address| (*address, pod.clone())))
+            .collect()
     }
 
     /// Answers the pods that wait, and warns those whose policies are not all in force.
-    fn report(&mut self, rules: &NodeRules, failure: Option<&str>) {
+    fn report(&mut self, rules: &[Arc<NodeRules>], failure: Option<&str>) {
+        let rules_of = |namespace: &str| rules.iter().find_map(|rules| rules.namespaces.get(namespace));
         if let Some(error) = failure {
             tracing::error!(error, "cannot enforce the NetworkPolicies; retrying");
         }
         for request in self.waiting.drain(..).filter(|request| self.sandboxes.contains_key(&request.pod_uid))
         {
-            let failure = failure.filter(|_| rules.namespaces.contains_key(&request.namespace));
+            let failure = failure.filter(|_| rules_of(&request.namespace).is_some());
             request.answer(failure);
         }
         let warned = std::mem::take(&mut self.warned);
         for pod in self.own_pods.list() {
-            let Some(namespace) = rules.namespaces.get(pod.namespace()) else { continue };
+            let Some(namespace) = rules_of(pod.namespace()) else { continue };
             let message = match (failure, &namespace.first_omitted) {
                 (Some(error), _) => format!("the node cannot update the rules of NetworkPolicies: {error}"),
                 (None, Some(name)) => format!(

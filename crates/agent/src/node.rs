@@ -1,5 +1,6 @@
 //! This node: its resources, its pressure, its pod network, and the Node object that reports them.
 
+pub(crate) mod addresses;
 pub(crate) mod capacity;
 pub(crate) mod cpu_topology;
 pub(crate) mod drain_order;

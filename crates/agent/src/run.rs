@@ -36,6 +36,7 @@ use crate::kubelet_port::{self, KubeletServer};
 use crate::metrics::NodeMetrics;
 use crate::network_policy::PolicyEnforcer;
 use crate::network_policy::start_gate::StartGate;
+use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
 use crate::node::host_resources::HostMonitor;
 use crate::node::network::NetworkSync;
@@ -210,6 +211,7 @@ pub(crate) fn spawn_pod_tasks(
     };
     let container_specs = container_spec_builder(config, client, runtime, clock, host, services, &pods);
     let devices = container_specs.devices.clone();
+    let node_addresses = container_specs.environment.node_addresses.clone();
     let cpu_pinning = container_specs.node_policy.cpu_pinning.clone();
     let volumes = container_specs.volumes.external.clone();
     let sandbox_specs = SandboxSpecBuilder {
@@ -228,7 +230,7 @@ pub(crate) fn spawn_pod_tasks(
     );
     let factory = WorkerFactory {
         pull_slots: Default::default(),
-        node_address: config.address,
+        node_addresses: node_addresses.clone(),
         data_dir,
         client: client.clone(),
         runtime: runtime.clone(),
@@ -268,7 +270,7 @@ pub(crate) fn spawn_pod_tasks(
     tasks.spawn(drain_loop.run(stop.clone()));
     PodTasks {
         tasks,
-        health: NodeHealth { pressure, drain_orders, lists, own_node: watch_own_node(client, &config.name) },
+        health: NodeHealth { pressure, drain_orders, lists, own_node: node_addresses.own_node },
         drains,
         volumes,
         devices,
@@ -337,7 +339,10 @@ fn container_spec_builder(
     );
     let environment = EnvResolver {
         node_name: config.name.clone(),
-        node_address: config.address,
+        node_addresses: NodeAddresses {
+            primary: config.address,
+            own_node: watch_own_node(client, &config.name),
+        },
         data_dir: data_dir.clone(),
         services: services.clone(),
         resources,

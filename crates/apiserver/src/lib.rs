@@ -68,7 +68,7 @@ pub use request::{
 pub(crate) use request::{EventBatches, StoredEvent};
 pub use server::ApiServer;
 pub use settings::pod_security_defaults::PodSecurityDefaults;
-pub use settings::{AddressRange, AddressRangeError, ApiServerSettings, ServiceRange, ServiceRangeError};
+pub use settings::{AddressRange, AddressRangeError, ApiServerSettings};
 pub use store::{Store, StoreError};
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! The relations by which controllers find objects without a scan. The driver indexes them.
 //! [`crate::storage::storage_link`] has those of volumes and claims.
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::host_port::host_ports;
@@ -49,10 +50,10 @@ pub enum ObjectLink {
     UnreadyNodes,
     /// The nodes with the taint `node.kubernetes.io/unreachable`.
     UnreachableNodes,
-    /// The nodes that have no pod CIDR.
-    NodesWithoutPodCidr,
+    /// The nodes that have no pod CIDR of this family.
+    NodesWithoutPodCidr(IpFamily),
     /// The nodes that have this pod CIDR.
-    NodesWithPodCidr(Ipv4Net),
+    NodesWithPodCidr(IpNet),
     /// The nodes that have a pod CIDR with this prefix length.
     NodesWithPrefixLength(u8),
     /// The ResourceSlices of this driver and pool.
@@ -138,8 +139,12 @@ fn node_links(node: &Object) -> Vec<ObjectLink> {
     links.extend((!node_health::is_ready(node)).then_some(ObjectLink::UnreadyNodes));
     links.extend(node_lifecycle::is_settled(node).then(|| ObjectLink::SettledNode(node.name().into())));
     links.extend(is_unreachable.then_some(ObjectLink::UnreachableNodes));
-    links.extend(cidrs.is_empty().then_some(ObjectLink::NodesWithoutPodCidr));
-    for cidr in cidrs.iter().filter_map(|cidr| cidr.parse::<Ipv4Net>().ok()) {
+    let missing =
+        IpFamily::BOTH.into_iter().filter(|family| !cidrs.iter().any(|cidr| family.has(cidr.addr())));
+    // An invalid CIDR cannot be changed.
+    let is_invalid = cidrs.is_empty() && xebec_model::node::spec::POD_CIDR.non_empty(node).is_some();
+    links.extend(missing.filter(|_| !is_invalid).map(ObjectLink::NodesWithoutPodCidr));
+    for cidr in cidrs {
         links.push(ObjectLink::NodesWithPodCidr(cidr));
         links.push(ObjectLink::NodesWithPrefixLength(cidr.prefix_len()));
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_api::ip::DualStackCidr;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_kinds::registry::KindRegistry;
@@ -143,11 +144,11 @@ pub trait ClusterView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterSettings {
     /// The network that node pod CIDRs are taken from, such as `10.42.0.0/16`.
-    pub pod_cidr: String,
+    pub pod_cidr: DualStackCidr,
     /// The network of ClusterIPs, such as `10.43.0.0/16`. Its first address belongs to
     /// `default/kubernetes`.
-    pub service_cidr: String,
-    /// The prefix length of a node's pod CIDR.
+    pub service_cidr: DualStackCidr,
+    /// The prefix length of a node's IPv4 pod CIDR.
     pub node_prefix: u8,
     /// The time without heartbeat after which a node is not ready.
     pub node_timeout: Duration,
@@ -159,11 +160,16 @@ pub struct ClusterSettings {
     pub system_image: String,
 }
 
+impl ClusterSettings {
+    /// The prefix length of a node's IPv6 pod CIDR.
+    pub const IPV6_NODE_PREFIX: u8 = 64;
+}
+
 impl Default for ClusterSettings {
     fn default() -> Self {
         Self {
-            pod_cidr: "10.42.0.0/16".to_owned(),
-            service_cidr: "10.43.0.0/16".to_owned(),
+            pod_cidr: DualStackCidr::DEFAULT_PODS,
+            service_cidr: DualStackCidr::DEFAULT_SERVICES,
             node_prefix: 24,
             node_timeout: Duration::from_secs(5),
             eviction_timeout: Duration::from_secs(10),

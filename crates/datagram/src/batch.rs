@@ -3,7 +3,7 @@
 //! Sending never blocks and queues nothing: what a socket does not accept is lost, as UDP allows.
 
 use std::io::{self, IoSlice};
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 
@@ -117,7 +117,7 @@ impl DatagramBatch {
         &self,
         socket: impl AsFd,
         indices: Range<usize>,
-        receiver: Option<SocketAddrV4>,
+        receiver: Option<SocketAddr>,
     ) -> io::Result<()> {
         let mut payloads = [IoSlice::new(&[]); BATCH_SIZE];
         for index in indices.clone() {

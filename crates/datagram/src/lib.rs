@@ -1,4 +1,4 @@
-//! Batched UDP I/O over IPv4, for the DNS server and the Service proxy.
+//! Batched UDP I/O, for the DNS server and the Service proxy.
 //!
 //! System calls dominate the cost of a small datagram, so a [`DatagramBatch`] receives and sends up
 //! to [`BATCH_SIZE`] of them per call. It allocates only when it is created, and copies no payload.

@@ -6,28 +6,39 @@
 
 use std::io::{self, IoSlice};
 use std::mem::zeroed;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV6};
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr;
 
 /// The maximum number of datagrams per system call. More would delay the first one and save little.
 pub const BATCH_SIZE: usize = 32;
 
-const UNSPECIFIED: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0);
+const UNSPECIFIED: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 // SAFETY: a header consists of integers and raw pointers, for which zero is valid.
 const EMPTY_HEADER: libc::mmsghdr = unsafe { zeroed() };
 
-/// Aligned space for one control message of up to 16 bytes, the size of an IPv4 socket address.
-pub(crate) type ControlBuffer = [u64; 4];
+/// Aligned space for one control message with a [`SocketName`].
+pub(crate) type ControlBuffer = [u64; 6];
+
+/// A socket address of either family. All of its bytes are initialized.
+#[derive(Clone, Copy)]
+#[repr(C)]
+union SocketName {
+    v4: libc::sockaddr_in,
+    v6: libc::sockaddr_in6,
+}
+
+// SAFETY: both forms consist of integers.
+const EMPTY_NAME: SocketName = unsafe { zeroed() };
 
 /// The source and the original destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DatagramAddresses {
     /// The sender.
-    pub source: SocketAddrV4,
+    pub source: SocketAddr,
     /// The destination before any redirect. Only [`crate::DatagramBatch::try_receive`] reports it,
     /// on a socket with `IP_RECVORIGDSTADDR`.
-    pub destination: Option<SocketAddrV4>,
+    pub destination: Option<SocketAddr>,
 }
 
 /// What the kernel reports about a datagram.
@@ -52,7 +63,7 @@ pub(crate) fn receive(
     controls: &mut [ControlBuffer],
     datagrams: &mut [ReceivedDatagram; BATCH_SIZE],
 ) -> io::Result<usize> {
-    let mut names = [to_sockaddr(UNSPECIFIED); BATCH_SIZE];
+    let mut names = [EMPTY_NAME; BATCH_SIZE];
     let mut vectors = [libc::iovec { iov_base: ptr::null_mut(), iov_len: 0 }; BATCH_SIZE];
     let mut headers = [EMPTY_HEADER; BATCH_SIZE];
     for (index, buffer) in buffers.chunks_exact_mut(buffers.len() / BATCH_SIZE).enumerate() {
@@ -87,15 +98,16 @@ pub(crate) fn receive(
 ///
 /// # Safety
 /// The kernel must have filled `header`, and its [`ControlBuffer`], if any, must still be valid.
-unsafe fn original_destination(header: &libc::msghdr) -> Option<SocketAddrV4> {
+unsafe fn original_destination(header: &libc::msghdr) -> Option<SocketAddr> {
     // SAFETY: the first message is null or starts a buffer with space for a socket address.
     unsafe {
         let message = libc::CMSG_FIRSTHDR(header);
         let cmsg = message.as_ref()?;
-        if (cmsg.cmsg_level, cmsg.cmsg_type) != (libc::IPPROTO_IP, libc::IP_ORIGDSTADDR) {
+        let kinds = [(libc::IPPROTO_IP, libc::IP_ORIGDSTADDR), (libc::IPPROTO_IPV6, libc::IPV6_ORIGDSTADDR)];
+        if !kinds.contains(&(cmsg.cmsg_level, cmsg.cmsg_type)) {
             return None;
         }
-        Some(from_sockaddr(&libc::CMSG_DATA(message).cast::<libc::sockaddr_in>().read_unaligned()))
+        Some(from_sockaddr(&libc::CMSG_DATA(message).cast::<SocketName>().read_unaligned()))
     }
 }
 
@@ -104,9 +116,9 @@ unsafe fn original_destination(header: &libc::msghdr) -> Option<SocketAddrV4> {
 pub(crate) fn send(
     socket: BorrowedFd<'_>,
     payloads: &[IoSlice<'_>],
-    receiver: impl Fn(usize) -> Option<SocketAddrV4>,
+    receiver: impl Fn(usize) -> Option<SocketAddr>,
 ) -> io::Result<usize> {
-    let mut names = [to_sockaddr(UNSPECIFIED); BATCH_SIZE];
+    let mut names = [EMPTY_NAME; BATCH_SIZE];
     let mut headers = [EMPTY_HEADER; BATCH_SIZE];
     let headers = &mut headers[..payloads.len()];
     for (index, (header, name)) in headers.iter_mut().zip(&mut names).enumerate() {
@@ -127,7 +139,7 @@ pub(crate) fn send_segmented(
     socket: BorrowedFd<'_>,
     payloads: &[IoSlice<'_>],
     segment_bytes: u16,
-    receiver: Option<SocketAddrV4>,
+    receiver: Option<SocketAddr>,
 ) -> io::Result<()> {
     let mut header = EMPTY_HEADER.msg_hdr;
     set_payloads(&mut header, payloads);
@@ -151,9 +163,9 @@ pub(crate) fn send_segmented(
     to_count(sent).map(drop)
 }
 
-fn set_name(header: &mut libc::msghdr, name: &mut libc::sockaddr_in) {
+fn set_name(header: &mut libc::msghdr, name: &mut SocketName) {
     header.msg_name = ptr::from_mut(name).cast();
-    header.msg_namelen = size_of::<libc::sockaddr_in>() as libc::socklen_t;
+    header.msg_namelen = size_of::<SocketName>() as libc::socklen_t;
 }
 
 fn set_payloads(header: &mut libc::msghdr, payloads: &[IoSlice<'_>]) {
@@ -167,15 +179,32 @@ fn to_count(result: impl TryInto<usize>) -> io::Result<usize> {
     result.try_into().map_err(|_| io::Error::last_os_error())
 }
 
-fn from_sockaddr(name: &libc::sockaddr_in) -> SocketAddrV4 {
-    SocketAddrV4::new(Ipv4Addr::from(u32::from_be(name.sin_addr.s_addr)), u16::from_be(name.sin_port))
+fn from_sockaddr(name: &SocketName) -> SocketAddr {
+    // SAFETY: any initialized bytes are valid in both forms.
+    let (v4, v6) = unsafe { (name.v4, name.v6) };
+    match v4.sin_family.into() {
+        libc::AF_INET6 => {
+            SocketAddrV6::new(v6.sin6_addr.s6_addr.into(), u16::from_be(v6.sin6_port), 0, v6.sin6_scope_id)
+                .into()
+        }
+        _ => (v4.sin_addr.s_addr.to_ne_bytes(), u16::from_be(v4.sin_port)).into(),
+    }
 }
 
-fn to_sockaddr(address: SocketAddrV4) -> libc::sockaddr_in {
-    libc::sockaddr_in {
-        sin_family: libc::AF_INET as libc::sa_family_t,
-        sin_port: address.port().to_be(),
-        sin_addr: libc::in_addr { s_addr: u32::from(*address.ip()).to_be() },
-        sin_zero: [0; 8],
+fn to_sockaddr(address: SocketAddr) -> SocketName {
+    let mut name = EMPTY_NAME;
+    match address {
+        SocketAddr::V4(address) => {
+            name.v4.sin_family = libc::AF_INET as libc::sa_family_t;
+            name.v4.sin_port = address.port().to_be();
+            name.v4.sin_addr.s_addr = address.ip().to_bits().to_be();
+        }
+        SocketAddr::V6(address) => {
+            name.v6.sin6_family = libc::AF_INET6 as libc::sa_family_t;
+            name.v6.sin6_port = address.port().to_be();
+            name.v6.sin6_addr.s6_addr = address.ip().octets();
+            name.v6.sin6_scope_id = address.scope_id();
+        }
     }
+    name
 }

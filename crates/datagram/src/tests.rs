@@ -1,17 +1,15 @@
 //! Tests of batches over loopback.
 
 use std::io;
-use std::net::{SocketAddrV4, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use super::*;
 
-fn bind() -> (UdpSocket, SocketAddrV4) {
+fn bind() -> (UdpSocket, SocketAddr) {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("loopback");
     socket.set_read_timeout(Some(Duration::from_secs(5))).expect("a timeout");
-    let std::net::SocketAddr::V4(address) = socket.local_addr().expect("bound") else {
-        unreachable!("it was bound to IPv4")
-    };
+    let address = socket.local_addr().expect("bound");
     (socket, address)
 }
 

@@ -16,7 +16,9 @@
 //! The proxy's nftables rules protect the sockets of this node itself.
 
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
+
+use xebec_api::ip::is_special;
 
 use crate::endpoints::Protocol;
 use crate::proxy_node::ProxyNode;
@@ -25,17 +27,17 @@ use crate::route_table::ServicePort;
 /// The addresses and ports that are claimed so far.
 pub(crate) struct AddressClaims<'a> {
     node: &'a ProxyNode,
-    masters: BTreeSet<SocketAddrV4>,
-    other_hosts: BTreeSet<Ipv4Addr>,
-    claimed: BTreeSet<(Protocol, SocketAddrV4)>,
+    masters: BTreeSet<SocketAddr>,
+    other_hosts: BTreeSet<IpAddr>,
+    claimed: BTreeSet<(Protocol, SocketAddr)>,
     node_ports: BTreeSet<(Protocol, u16)>,
 }
 
 impl<'a> AddressClaims<'a> {
     /// `masters` are the addresses and ports where clients reach the masters.
-    pub(crate) fn new(node: &'a ProxyNode, masters: BTreeSet<SocketAddrV4>) -> Self {
-        let hosts = node.node_addresses.iter().chain(masters.iter().map(SocketAddrV4::ip));
-        let other_hosts = hosts.filter(|host| !node.own_addresses.contains(host)).copied().collect();
+    pub(crate) fn new(node: &'a ProxyNode, masters: BTreeSet<SocketAddr>) -> Self {
+        let hosts = node.node_addresses.iter().copied().chain(masters.iter().map(SocketAddr::ip));
+        let other_hosts = hosts.filter(|host| !node.own_addresses.contains(host)).collect();
         Self { node, masters, other_hosts, claimed: BTreeSet::new(), node_ports: BTreeSet::new() }
     }
 
@@ -54,14 +56,14 @@ impl<'a> AddressClaims<'a> {
         self.node_ports.extend(port.node_port.map(|number| (protocol, number)));
     }
 
-    /// Claims a port on one address of this node, or on all for `0.0.0.0`. Returns where it was free.
-    pub(crate) fn claim_on_node(&mut self, protocol: Protocol, requested: SocketAddrV4) -> Vec<SocketAddrV4> {
+    /// Claims a port on one address of this node, or on all for the unspecified one. Returns where it was free.
+    pub(crate) fn claim_on_node(&mut self, protocol: Protocol, requested: SocketAddr) -> Vec<SocketAddr> {
         let own = &self.node.own_addresses;
         let mut addresses = match requested.ip() {
-            &Ipv4Addr::UNSPECIFIED => {
-                own.iter().map(|host| SocketAddrV4::new(*host, requested.port())).collect()
+            host if host.is_unspecified() => {
+                own.iter().map(|host| SocketAddr::new(*host, requested.port())).collect()
             }
-            host if host.is_loopback() || own.contains(host) => vec![requested],
+            host if host.is_loopback() || own.contains(&host) => vec![requested],
             _ => Vec::new(),
         };
         addresses.retain(|address| {
@@ -70,25 +72,16 @@ impl<'a> AddressClaims<'a> {
         addresses
     }
 
-    fn is_master(&self, protocol: Protocol, address: SocketAddrV4) -> bool {
+    fn is_master(&self, protocol: Protocol, address: SocketAddr) -> bool {
         protocol == Protocol::Tcp && self.masters.contains(&address)
     }
 
-    fn belongs_to_other(&self, protocol: Protocol, address: SocketAddrV4) -> bool {
+    fn belongs_to_other(&self, protocol: Protocol, address: SocketAddr) -> bool {
         let host = address.ip();
-        is_special_address(*host)
-            || self.node.cluster_networks.iter().any(|network| network.contains(host))
-            || self.other_hosts.contains(host)
+        is_special(host)
+            || self.node.cluster_networks.iter().any(|network| network.contains(&host))
+            || self.other_hosts.contains(&host)
             || self.is_master(protocol, address)
             || self.node_ports.contains(&(protocol, address.port()))
     }
-}
-
-/// Whether an address means the host itself, its link, or many hosts at once.
-fn is_special_address(address: Ipv4Addr) -> bool {
-    address.is_unspecified()
-        || address.is_loopback()
-        || address.is_link_local()
-        || address.is_multicast()
-        || address.is_broadcast()
 }

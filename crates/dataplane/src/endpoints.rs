@@ -6,13 +6,14 @@
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::endpoint_conditions::{READY, SERVING, TERMINATING};
 use xebec_model::well_known::SERVICE_NAME;
-use xebec_model::{AddressType, EndpointConditions, endpoint, endpoint_port, endpoint_slice, object};
+use xebec_model::{EndpointConditions, endpoint, endpoint_port, endpoint_slice, object};
 
 /// The protocol of a port.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -47,20 +48,20 @@ impl Protocol {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
     /// The pod's address and port.
-    pub address: SocketAddrV4,
+    pub address: SocketAddr,
     /// Whether the endpoint is on the proxy's own node.
     pub local: bool,
 }
 
-/// EndpointSlices with IPv4 addresses, by namespace and name of their Service.
+/// EndpointSlices of one IP family, by namespace and name of their Service.
 pub(crate) struct SlicesByService<'a>(BTreeMap<(&'a str, &'a str), Vec<&'a Object>>);
 
 impl<'a> SlicesByService<'a> {
-    pub(crate) fn new<O: Borrow<Object>>(slices: &'a [O]) -> Self {
+    pub(crate) fn new<O: Borrow<Object>>(slices: &'a [O], family: IpFamily) -> Self {
         let mut by_service: BTreeMap<_, Vec<&Object>> = BTreeMap::new();
         let slices = slices.iter().map(Borrow::borrow);
         for slice in
-            slices.filter(|slice: &&Object| endpoint_slice::ADDRESS_TYPE.is(slice, AddressType::IPv4))
+            slices.filter(|slice: &&Object| endpoint_slice::ADDRESS_TYPE.text(slice) == family.name())
         {
             by_service.entry((slice.namespace(), service_name(slice))).or_default().push(slice);
         }
@@ -126,7 +127,7 @@ impl<'a> SlicesByPort<'a> {
                 let address = endpoint::ADDRESSES.get(endpoint).next();
                 let Some(address) = address.and_then(|text| text.parse().ok()) else { continue };
                 let local = !node.is_empty() && endpoint::NODE_NAME.get(endpoint) == node;
-                let entry = Endpoint { address: SocketAddrV4::new(address, port), local };
+                let entry = Endpoint { address: SocketAddr::new(address, port), local };
                 // A pod may briefly be in two slices. The order of their updates is unknown, so the
                 // better state counts.
                 let best = states.entry(entry).or_insert(EndpointState::Retired);

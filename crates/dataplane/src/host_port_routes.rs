@@ -4,9 +4,10 @@
 //! node has, needs no permission to read pods.
 
 use std::fmt;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::host_port::{HostPort, host_ports};
 use xebec_model::pod::{self, is_host_network, is_terminal};
@@ -21,27 +22,32 @@ pub const HOST_PORTS: &str = "xebec.io/host-ports";
 pub struct HostPortRoute {
     /// The protocol.
     pub protocol: Protocol,
-    /// `hostIP` and `hostPort`. `0.0.0.0` stands for every address of the node.
-    pub host: SocketAddrV4,
+    /// `hostIP` and `hostPort`. The unspecified address stands for every address of the node.
+    pub host: SocketAddr,
     /// The pod's address and `containerPort`.
-    pub pod: SocketAddrV4,
+    pub pod: SocketAddr,
 }
 
 impl HostPortRoute {
-    /// The routes to a pod that has a network of its own. They cover TCP and UDP over IPv4.
+    /// The routes to a pod that has a network of its own. They cover TCP and UDP.
     #[must_use]
     pub fn for_pod(pod: &Object) -> Vec<Self> {
-        let route = |port: &HostPort| {
-            Some(Self {
+        let route = |port: &HostPort, address: IpAddr| {
+            let (family, host) = (IpFamily::of(address), port.address.parse::<IpAddr>().ok()?);
+            let host = if host == IpFamily::V4.unspecified() { family.unspecified() } else { host };
+            family.has(host).then_some(Self {
                 protocol: Protocol::from_name(&port.protocol)?,
-                host: SocketAddrV4::new(port.address.parse().ok()?, port.port),
-                pod: SocketAddrV4::new(pod::status::POD_IP.get(pod).parse().ok()?, port.container_port),
+                host: SocketAddr::new(host, port.port),
+                pod: SocketAddr::new(address, port.container_port),
             })
         };
         if is_host_network(pod) || is_terminal(pod) {
             return Vec::new();
         }
-        host_ports(pod).iter().filter_map(route).collect()
+        host_ports(pod)
+            .iter()
+            .flat_map(|port| pod::addresses(pod).filter_map(move |address| route(port, address)))
+            .collect()
     }
 
     /// The routes in a Node's annotation.
@@ -52,8 +58,8 @@ impl HostPortRoute {
 
     /// Whether the port is open on this address of the node.
     #[must_use]
-    pub fn covers(&self, address: Ipv4Addr) -> bool {
-        self.host.ip().is_unspecified() || *self.host.ip() == address
+    pub fn covers(&self, address: IpAddr) -> bool {
+        [address, IpFamily::of(address).unspecified()].contains(&self.host.ip())
     }
 
     fn parse(text: &str) -> Option<Self> {

@@ -15,6 +15,6 @@ mod tests;
 
 pub use compiler::{MAX_NAMESPACE_SIZE, PolicyCompiler};
 pub use identity::{NamespaceIdentity, PodIdentity};
-pub use network_policy::{Direction, NetworkPolicy, PeerMatch, PolicyRule, PortMatch};
+pub use network_policy::{NetworkPolicy, PeerMatch, PolicyDirection, PolicyRule, PortMatch};
 pub use node_rules::{GroupMembers, NamespaceRules, NodeRules};
 pub use pod_group::PodGroup;

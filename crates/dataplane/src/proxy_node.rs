@@ -1,10 +1,11 @@
 //! The node that a route table is compiled for, and the hosts around it.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::field::{Field, Json};
 use xebec_model::{node, node_address, object};
@@ -16,14 +17,16 @@ use crate::host_port_routes::HostPortRoute;
 pub struct ProxyNode {
     /// The name of the Node. If it is empty, no endpoint counts as local.
     pub name: String,
+    /// The family of all addresses here, and of the routes.
+    pub family: IpFamily,
     /// The networks of pods and ClusterIPs.
-    pub cluster_networks: Vec<Ipv4Net>,
+    pub cluster_networks: Vec<IpNet>,
     /// The addresses of the node's interfaces.
-    pub own_addresses: BTreeSet<Ipv4Addr>,
+    pub own_addresses: BTreeSet<IpAddr>,
     /// The addresses of all Nodes, including this one.
-    pub node_addresses: BTreeSet<Ipv4Addr>,
+    pub node_addresses: BTreeSet<IpAddr>,
     /// The network of this node's pods.
-    pub pod_range: Option<Ipv4Net>,
+    pub pod_range: Option<IpNet>,
     /// The host ports of this node's pods. Of two that overlap, the first one counts.
     pub host_ports: Vec<HostPortRoute>,
 }
@@ -31,7 +34,7 @@ pub struct ProxyNode {
 impl ProxyNode {
     /// The addresses of all hosts: those in the status of Nodes, and all interfaces of this node.
     #[must_use]
-    pub fn host_addresses(&self) -> BTreeSet<Ipv4Addr> {
+    pub fn host_addresses(&self) -> BTreeSet<IpAddr> {
         &self.node_addresses | &self.own_addresses
     }
 }
@@ -39,19 +42,20 @@ impl ProxyNode {
 /// The parts of a Node that proxies use.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeNetwork {
-    /// The IPv4 addresses in its status.
-    pub addresses: BTreeSet<Ipv4Addr>,
-    /// The network of its pods.
-    pub pod_range: Option<Ipv4Net>,
+    /// The addresses in its status.
+    pub addresses: BTreeSet<IpAddr>,
+    /// The networks of its pods.
+    pub pod_ranges: Vec<IpNet>,
     /// The host ports of its pods.
     pub host_ports: Vec<HostPortRoute>,
 }
 
 impl NodeNetwork {
     /// The fields that [`Self::from_node`] reads.
-    pub const FIELDS: [Field<Object, Json>; 3] = [
+    pub const FIELDS: [Field<Object, Json>; 4] = [
         object::metadata::ANNOTATIONS.untyped(),
         node::spec::POD_CIDR.untyped(),
+        node::spec::POD_CIDRS.untyped(),
         node::status::ADDRESSES.untyped(),
     ];
 
@@ -59,11 +63,13 @@ impl NodeNetwork {
     #[must_use]
     pub fn from_node(node: &Object) -> Self {
         let addresses = node::status::ADDRESSES.get(node);
+        let ranges =
+            std::iter::once(node::spec::POD_CIDR.get(node)).chain(node::spec::POD_CIDRS.get(node).skip(1));
         Self {
             addresses: addresses
                 .filter_map(|address| node_address::ADDRESS.get(address).parse().ok())
                 .collect(),
-            pod_range: node::spec::POD_CIDR.get(node).parse().ok(),
+            pod_ranges: ranges.filter_map(|text| text.parse().ok()).collect(),
             host_ports: HostPortRoute::for_node(node),
         }
     }
@@ -84,8 +90,8 @@ mod tests {
             pod: address("10.42.1.2:5353"),
         };
         let network = NodeNetwork {
-            addresses: [Ipv4Addr::new(192, 0, 2, 1)].into(),
-            pod_range: "10.42.1.0/24".parse().ok(),
+            addresses: [IpAddr::from([192, 0, 2, 1])].into(),
+            pod_ranges: vec!["10.42.1.0/24".parse().expect("a network")],
             host_ports: vec![route],
         };
         let saved = serde_json::to_string(&network).expect("it is saved");

@@ -1,6 +1,6 @@
 //! Compiles Services and EndpointSlices into the ports that one node's proxy serves.
 //!
-//! - Only TCP, UDP and IPv4 are supported. The proxy refuses everything else.
+//! - A table has the TCP and UDP ports of one IP family. The proxy refuses other protocols.
 //! - A ClusterIP belongs to its Service alone. Any other address and port belongs to the oldest
 //!   Service that names it, unless another host or a master uses it (see
 //!   [`crate::address_claims`]).
@@ -10,10 +10,11 @@
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::field::Field;
 use xebec_model::service::{spec, status};
@@ -41,13 +42,13 @@ pub struct ServicePort {
     /// The protocol.
     pub protocol: Protocol,
     /// The ClusterIPs with the Service's port.
-    pub addresses: Vec<SocketAddrV4>,
+    pub addresses: Vec<SocketAddr>,
     /// The `externalIPs` with the Service's port.
-    pub external_addresses: Vec<SocketAddrV4>,
+    pub external_addresses: Vec<SocketAddr>,
     /// Load balancer addresses that reach the node unchanged, with the Service's port.
-    pub load_balancer_addresses: Vec<SocketAddrV4>,
+    pub load_balancer_addresses: Vec<SocketAddr>,
     /// The client networks that may use `load_balancer_addresses`. Empty allows all.
-    pub source_ranges: Vec<Ipv4Net>,
+    pub source_ranges: Vec<IpNet>,
     /// The node port.
     pub node_port: Option<u16>,
     /// The timeout of client affinity (`sessionAffinity: ClientIP`).
@@ -73,17 +74,17 @@ pub fn build_route_table<O: Borrow<Object>>(
     slices: &[O],
     node: &ProxyNode,
 ) -> Vec<ServicePort> {
-    let by_service = SlicesByService::new(slices);
+    let by_service = SlicesByService::new(slices, node.family);
     let over_budget = services_over_budget(services, slices);
     let mut services: Vec<&Object> = services.iter().map(Borrow::borrow).collect();
     services.sort_by_cached_key(|service| claim_order(service));
-    let cluster_ips: BTreeSet<Ipv4Addr> = services.iter().copied().flat_map(cluster_addresses).collect();
+    let cluster_ips: BTreeSet<IpAddr> = services.iter().copied().flat_map(cluster_addresses).collect();
     let mut claims = AddressClaims::new(node, master_addresses(&by_service));
     let granted = services.iter().copied().flat_map(granted_ports).collect();
     let mut ports: Vec<_> =
         node.host_ports.iter().map(|route| compile_host_port(route, &mut claims)).collect();
     for service in services {
-        let addresses = ServiceAddresses::from_service(service, &cluster_ips);
+        let addresses = ServiceAddresses::from_service(service, &cluster_ips, node.family);
         // The proxy ignores headless Services, whatever other addresses they name.
         if addresses.cluster.is_empty() || over_budget.contains(&(service.namespace(), service.name())) {
             continue;
@@ -97,7 +98,7 @@ pub fn build_route_table<O: Borrow<Object>>(
             };
             claims.claim(&mut port);
             if let Some(TransportPort { number, protocol }) = on_node {
-                let everywhere = SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, number);
+                let everywhere = SocketAddr::new(node.family.unspecified(), number);
                 port.load_balancer_addresses.extend(claims.claim_on_node(protocol, everywhere));
             }
             ports.push(port);
@@ -128,14 +129,14 @@ fn compile_host_port(route: &HostPortRoute, claims: &mut AddressClaims<'_>) -> S
 }
 
 /// The addresses of the masters: the endpoints of the Service `default/kubernetes`.
-fn master_addresses(slices: &SlicesByService<'_>) -> BTreeSet<SocketAddrV4> {
+fn master_addresses(slices: &SlicesByService<'_>) -> BTreeSet<SocketAddr> {
     let slices = SlicesByPort::new(slices.for_service("default", "kubernetes"));
     let endpoints = slices.collect_endpoints("https", Protocol::Tcp, "");
     endpoints.into_keys().map(|endpoint| endpoint.address).collect()
 }
 
 /// The ClusterIPs of a Service; none for a headless or `ExternalName` Service.
-fn cluster_addresses(service: &Object) -> BTreeSet<Ipv4Addr> {
+fn cluster_addresses(service: &Object) -> BTreeSet<IpAddr> {
     if spec::TYPE.is(service, ServiceType::ExternalName) {
         return BTreeSet::new();
     }
@@ -146,15 +147,15 @@ fn cluster_addresses(service: &Object) -> BTreeSet<Ipv4Addr> {
 
 /// All addresses of a Service, and who may use those of its load balancer.
 struct ServiceAddresses {
-    cluster: Vec<Ipv4Addr>,
-    external: Vec<Ipv4Addr>,
-    load_balancer: Vec<Ipv4Addr>,
-    source_ranges: Vec<Ipv4Net>,
+    cluster: Vec<IpAddr>,
+    external: Vec<IpAddr>,
+    load_balancer: Vec<IpAddr>,
+    source_ranges: Vec<IpNet>,
 }
 
 impl ServiceAddresses {
     /// `cluster_ips` are the ClusterIPs of all Services, which no other Service may use.
-    fn from_service(service: &Object, cluster_ips: &BTreeSet<Ipv4Addr>) -> Self {
+    fn from_service(service: &Object, cluster_ips: &BTreeSet<IpAddr>, family: IpFamily) -> Self {
         let external = spec::EXTERNAL_IPS.get(service);
         // The addresses of the nodes count only with the granted ports.
         let is_foreign = has_foreign_addresses(service);
@@ -163,13 +164,14 @@ impl ServiceAddresses {
         let load_balancer =
             load_balancer.filter(|ingress| load_balancer_ingress::IP_MODE.get(ingress) != "Proxy");
         Self {
-            cluster: cluster_addresses(service).into_iter().collect(),
-            external: parse_other_addresses(external, cluster_ips),
+            cluster: cluster_addresses(service).into_iter().filter(|address| family.has(*address)).collect(),
+            external: parse_other_addresses(external, cluster_ips, family),
             load_balancer: parse_other_addresses(
                 load_balancer.map(|ingress| load_balancer_ingress::IP.get(ingress)),
                 cluster_ips,
+                family,
             ),
-            source_ranges: source_ranges(service),
+            source_ranges: source_ranges(service, family),
         }
     }
 
@@ -180,9 +182,10 @@ impl ServiceAddresses {
 
 fn parse_other_addresses<'a>(
     texts: impl Iterator<Item = &'a str>,
-    cluster_ips: &BTreeSet<Ipv4Addr>,
-) -> Vec<Ipv4Addr> {
-    let all: BTreeSet<Ipv4Addr> = texts.filter_map(|text| text.parse().ok()).collect();
+    cluster_ips: &BTreeSet<IpAddr>,
+    family: IpFamily,
+) -> Vec<IpAddr> {
+    let all: BTreeSet<IpAddr> = texts.filter_map(|text| family.parse_address(text)).collect();
     all.difference(cluster_ips).copied().collect()
 }
 
@@ -215,8 +218,8 @@ fn compile_port(
         [&internal, &outside, &inside].iter().any(|all| all.binary_search(endpoint).is_ok())
     };
     let retired = endpoints.keys().copied().filter(|endpoint| !used(endpoint)).collect();
-    let with_port = |addresses: &[Ipv4Addr]| {
-        addresses.iter().map(|address| SocketAddrV4::new(*address, number)).collect::<Vec<_>>()
+    let with_port = |addresses: &[IpAddr]| {
+        addresses.iter().map(|address| SocketAddr::new(*address, number)).collect::<Vec<_>>()
     };
     Some(ServicePort {
         name: format!("{}/{}:{}", service.namespace(), service.name(), service_port::NAME.get(port)),

@@ -1,8 +1,7 @@
 //! The clients that may use the load balancer of a Service. A list that cannot be read allows nobody.
 
-use std::net::Ipv4Addr;
-
-use ipnet::{IpNet, Ipv4Net};
+use ipnet::IpNet;
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::service::spec;
 
@@ -16,14 +15,13 @@ pub(crate) fn written_ranges(service: &Object) -> Vec<&str> {
     annotation.filter(|_| field.is_empty()).map_or(field, |text| text.split(',').collect())
 }
 
-/// The allowed networks; none allows all. As in Kubernetes, a Service with only IPv6 ranges allows every
-/// IPv4 client.
-pub(crate) fn source_ranges(service: &Object) -> Vec<Ipv4Net> {
-    let read = |range: &str| match range.trim().parse() {
-        Ok(IpNet::V4(network)) => Some(network),
-        Ok(IpNet::V6(_)) => None,
+/// The allowed networks; none allows all. As in Kubernetes, a Service with ranges of only one family allows every
+/// client of the other.
+pub(crate) fn source_ranges(service: &Object, family: IpFamily) -> Vec<IpNet> {
+    let read = |range: &str| match range.trim().parse::<IpNet>() {
+        Ok(network) => family.has(network.addr()).then_some(network),
         // No client has the unspecified address.
-        Err(_) => Some(Ipv4Net::from(range.trim().parse().unwrap_or(Ipv4Addr::UNSPECIFIED))),
+        Err(_) => Some(IpNet::from(family.parse_address(range.trim()).unwrap_or(family.unspecified()))),
     };
     written_ranges(service).into_iter().filter_map(read).collect()
 }
@@ -40,7 +38,7 @@ mod tests {
             let mut service = Object::default();
             service.set(&["spec", "loadBalancerSourceRanges"], field);
             service.set(&["metadata", "annotations", SOURCE_RANGES_ANNOTATION], annotation);
-            format!("{:?}", source_ranges(&service))
+            format!("{:?}", source_ranges(&service, IpFamily::V4))
         };
         assert_eq!(ranges(json!([]), " "), "[]");
         assert_eq!(ranges(json!([]), "10.0.0.0/8, 192.0.2.0/24"), "[10.0.0.0/8, 192.0.2.0/24]");

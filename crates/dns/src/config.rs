@@ -1,10 +1,10 @@
 //! The server's configuration, read from its pod's environment and ServiceAccount files.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ipnet::{IpAdd as _, Ipv4Net};
+use xebec_api::ip::{DualStackCidr, address_at};
 use xebec_client::{InClusterConfig, InClusterError};
 use xebec_dataplane::dns::{Name, ZoneSettings};
 
@@ -19,9 +19,9 @@ pub struct DnsConfig {
     /// How the API is reached.
     pub api: ApiAccess,
     /// The address for queries over UDP and TCP.
-    pub listen: SocketAddrV4,
+    pub listen: SocketAddr,
     /// The address for health checks.
-    pub health: SocketAddrV4,
+    pub health: SocketAddr,
     /// The number of UDP threads.
     pub workers: usize,
     /// How long to serve after a stop request, until clients use other servers.
@@ -72,7 +72,7 @@ impl DnsConfig {
     /// - `XEBEC_SERVERS`, the masters, which are preferred to the Service `kubernetes`;
     /// - `XEBEC_CLUSTER_DOMAIN` (default cluster.local);
     /// - `XEBEC_SERVICE_CIDR` (10.43.0.0/16) and `XEBEC_POD_CIDR` (10.42.0.0/16);
-    /// - `XEBEC_DNS_LISTEN` (0.0.0.0:53) and `XEBEC_DNS_HEALTH` (0.0.0.0:8080);
+    /// - `XEBEC_DNS_LISTEN` (port 53) and `XEBEC_DNS_HEALTH` (port 8080);
     /// - `XEBEC_DNS_RESOLV_CONF` (/etc/resolv.conf);
     /// - `POD_IP`.
     ///
@@ -82,23 +82,23 @@ impl DnsConfig {
         let text = |variable: &str, default: &str| lookup(variable).unwrap_or_else(|| default.to_owned());
         let network = |variable, default| {
             let found = text(variable, default);
-            let expected = "an IPv4 network such as 10.43.0.0/16";
-            found.parse::<Ipv4Net>().map_err(|_| ConfigError::Invalid { variable, expected, found })
+            let expected = "a network such as 10.43.0.0/16";
+            found.parse::<DualStackCidr>().map_err(|_| ConfigError::Invalid { variable, expected, found })
         };
-        let address = |variable, default| {
-            let found = text(variable, default);
-            let expected = "an IPv4 address and a port such as 0.0.0.0:53";
+        let address = |variable, default: SocketAddr| {
+            let found = text(variable, &default.to_string());
+            let expected = "an address and a port such as 0.0.0.0:53";
             found.parse().map_err(|_| ConfigError::Invalid { variable, expected, found })
         };
         let services = network("XEBEC_SERVICE_CIDR", "10.43.0.0/16")?;
         let pods = network("XEBEC_POD_CIDR", "10.42.0.0/16")?;
-        let pod_ip = lookup("POD_IP").and_then(|text| text.parse::<Ipv4Addr>().ok());
-        let service_ip = services.network().saturating_add(SERVICE_OFFSET);
-        let own_addresses = std::iter::once(service_ip).chain(pod_ip).map(IpAddr::V4).collect();
+        let pod_ip = lookup("POD_IP").and_then(|text| text.parse::<IpAddr>().ok());
+        let service_ip = address_at(services.primary(), SERVICE_OFFSET);
+        let own_addresses = std::iter::once(service_ip).chain(pod_ip).collect();
         Ok(Self {
             api: api(&lookup)?,
-            listen: address("XEBEC_DNS_LISTEN", "0.0.0.0:53")?,
-            health: address("XEBEC_DNS_HEALTH", "0.0.0.0:8080")?,
+            listen: address("XEBEC_DNS_LISTEN", (pods.wildcard(), 53).into())?,
+            health: address("XEBEC_DNS_HEALTH", (pods.wildcard(), 8080).into())?,
             workers: std::thread::available_parallelism().map_or(1, Into::into).min(MAX_WORKERS),
             drain: DRAIN_TIME,
             zone: zone(text("XEBEC_CLUSTER_DOMAIN", "cluster.local"), [services, pods])?,
@@ -125,7 +125,7 @@ fn api(lookup: &impl Fn(&str) -> Option<String>) -> Result<ApiAccess, ConfigErro
     }
 }
 
-fn zone(domain: String, networks: [Ipv4Net; 2]) -> Result<ZoneSettings, ConfigError> {
+fn zone(domain: String, networks: [DualStackCidr; 2]) -> Result<ZoneSettings, ConfigError> {
     let parse_names =
         || Some((Name::parse(&domain)?, Name::parse(&format!("kube-dns.kube-system.svc.{domain}"))?));
     let variable = "XEBEC_CLUSTER_DOMAIN";
@@ -133,7 +133,11 @@ fn zone(domain: String, networks: [Ipv4Net; 2]) -> Result<ZoneSettings, ConfigEr
     let Some((domain, server)) = parse_names() else {
         return Err(ConfigError::Invalid { variable, expected, found: domain });
     };
-    Ok(ZoneSettings { domain, server, networks: networks.into() })
+    Ok(ZoneSettings {
+        domain,
+        server,
+        networks: networks.into_iter().flat_map(DualStackCidr::ranges).collect(),
+    })
 }
 
 #[cfg(test)]
@@ -160,7 +164,7 @@ mod tests {
         let error = read(&[service, ("XEBEC_POD_CIDR", "10/8")]).expect_err("an invalid network");
         assert_eq!(
             error.to_string(),
-            "XEBEC_POD_CIDR: expected an IPv4 network such as 10.43.0.0/16, not \"10/8\""
+            "XEBEC_POD_CIDR: expected a network such as 10.43.0.0/16, not \"10/8\""
         );
         let error = read(&[service, ("XEBEC_CLUSTER_DOMAIN", "a..b")]).expect_err("no domain");
         assert!(error.to_string().starts_with("XEBEC_CLUSTER_DOMAIN: expected a domain name"), "{error}");

@@ -5,7 +5,7 @@
 //! restarted.
 
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -35,7 +35,7 @@ impl HealthState {
 /// # Errors
 /// The address is not available.
 pub(crate) async fn serve(
-    address: SocketAddrV4,
+    address: SocketAddr,
     health: Arc<HealthState>,
     stop: CancellationToken,
 ) -> io::Result<()> {

@@ -2,7 +2,7 @@
 //! when the masters are unreachable later.
 
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -40,7 +40,7 @@ pub enum DnsError {
     #[error("cannot listen on {address}: {source}")]
     Listen {
         /// The address.
-        address: SocketAddrV4,
+        address: SocketAddr,
         /// The cause.
         #[source]
         source: io::Error,
@@ -119,7 +119,7 @@ async fn serve_queries(
         UdpServers::start(config.listen, config.workers, &resolver, &pending, stop).map_err(listen_error)?;
     let listener = tcp::listen(servers.address).await.map_err(listen_error)?;
     drop(pending);
-    let (metrics_address, measured) = ((*config.health.ip(), METRICS_PORT).into(), Arc::clone(&resolver));
+    let (metrics_address, measured) = ((config.health.ip(), METRICS_PORT).into(), Arc::clone(&resolver));
     let _metrics_server =
         xebec_metrics::server::spawn(metrics_address, |_| true, move || measured.metrics.scrape());
     health.ready.store(true, Ordering::Relaxed);

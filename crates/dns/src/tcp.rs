@@ -2,7 +2,7 @@
 //! number of connections is bounded, and the idle timeout is shorter when most are in use.
 
 use std::io;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 ///
 /// # Errors
 /// The address is not available.
-pub(crate) async fn listen(address: SocketAddrV4) -> io::Result<TcpListener> {
+pub(crate) async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let listener = TcpListener::bind(address).await?;
     setsockopt(&listener, sockopt::TcpNoDelay, &true)?;
     Ok(listener)
@@ -106,13 +106,13 @@ impl ClientConnection {
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
+    use std::net::IpAddr;
 
     use super::*;
 
     #[tokio::test]
     async fn accepted_sockets_have_no_delay() {
-        let listener = listen(SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
+        let listener = listen(SocketAddr::new(IpAddr::from([127, 0, 0, 1]), 0)).await.expect("a port");
         let client = TcpStream::connect(listener.local_addr().expect("bound")).await.expect("connected");
         let (stream, _) = listener.accept().await.expect("accepted");
         assert!(stream.nodelay().expect("the socket option is readable"));

@@ -11,7 +11,7 @@ use std::sync::{Arc, LazyLock};
 
 use hickory_proto::op::{Edns, Message, Query};
 use hickory_proto::rr::{Name, RecordType};
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
 use xebec_dataplane::dns::{self, ClusterZone, DnsService, DnsSlice, DnsTable, ZoneSettings};
@@ -25,7 +25,7 @@ fn object(value: &Value) -> Object {
 
 fn settings() -> ZoneSettings {
     let name = |text| dns::Name::parse(text).expect("a name");
-    let networks = ["10.43.0.0/16", "10.42.0.0/16"].map(|text| text.parse::<Ipv4Net>().expect("a network"));
+    let networks = ["10.43.0.0/16", "10.42.0.0/16"].map(|text| text.parse::<IpNet>().expect("a network"));
     let server = name("kube-dns.kube-system.svc.cluster.local");
     ZoneSettings { domain: name("cluster.local"), server, networks: networks.into() }
 }

@@ -2,12 +2,14 @@
 //! thread answers from the table or the cache, and passes other queries on to asynchronous tasks.
 
 use std::io::{self, ErrorKind};
-use std::net::{SocketAddrV4, UdpSocket};
+use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use nix::sys::socket::{AddressFamily, SockFlag, SockType, SockaddrIn, bind, setsockopt, socket, sockopt};
+use nix::sys::socket::{
+    AddressFamily, SockFlag, SockType, SockaddrStorage, bind, setsockopt, socket, sockopt,
+};
 use nix::sys::time::TimeVal;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -27,7 +29,7 @@ const ERROR_PAUSE: Duration = Duration::from_millis(50);
 /// A query that needs an upstream response, and the socket to reply from.
 pub(crate) struct PendingQuery {
     pub(crate) query: Vec<u8>,
-    pub(crate) peer: SocketAddrV4,
+    pub(crate) peer: SocketAddr,
     pub(crate) socket: Arc<UdpSocket>,
 }
 
@@ -35,7 +37,7 @@ pub(crate) struct PendingQuery {
 pub(crate) struct UdpServers {
     threads: Vec<JoinHandle<()>>,
     /// The address of all sockets.
-    pub(crate) address: SocketAddrV4,
+    pub(crate) address: SocketAddr,
 }
 
 impl UdpServers {
@@ -44,7 +46,7 @@ impl UdpServers {
     /// # Errors
     /// The address is not available.
     pub(crate) fn start(
-        address: SocketAddrV4,
+        address: SocketAddr,
         count: usize,
         resolver: &Arc<Resolver>,
         pending: &mpsc::Sender<PendingQuery>,
@@ -52,10 +54,7 @@ impl UdpServers {
     ) -> io::Result<Self> {
         let mut sockets = vec![listen(address)?];
         // With port 0 the first socket determines the port for all.
-        let address = match sockets[0].local_addr()? {
-            std::net::SocketAddr::V4(address) => address,
-            std::net::SocketAddr::V6(_) => address,
-        };
+        let address = sockets[0].local_addr()?;
         for _ in 1..count {
             sockets.push(listen(address)?);
         }
@@ -86,13 +85,14 @@ impl UdpServers {
     }
 }
 
-fn listen(address: SocketAddrV4) -> io::Result<UdpSocket> {
-    let fd = socket(AddressFamily::Inet, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
+fn listen(address: SocketAddr) -> io::Result<UdpSocket> {
+    let family = if address.is_ipv4() { AddressFamily::Inet } else { AddressFamily::Inet6 };
+    let fd = socket(family, SockType::Datagram, SockFlag::SOCK_CLOEXEC, None)?;
     setsockopt(&fd, sockopt::ReusePort, &true)?;
     setsockopt(&fd, sockopt::ReceiveTimeout, &TimeVal::new(0, STOP_CHECK_MS * 1000))?;
     // The kernel grants as much as it allows.
     setsockopt(&fd, sockopt::RcvBuf, &RECEIVE_BUFFER_BYTES)?;
-    bind(std::os::fd::AsRawFd::as_raw_fd(&fd), &SockaddrIn::from(address))?;
+    bind(std::os::fd::AsRawFd::as_raw_fd(&fd), &SockaddrStorage::from(address))?;
     Ok(UdpSocket::from(fd))
 }
 

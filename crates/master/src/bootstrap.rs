@@ -135,7 +135,7 @@ fn create_cluster(
     files: PkiFiles,
     now: Timestamp,
 ) -> Result<BootstrappedMaster, MasterError> {
-    config.cluster.check_room_for_nodes().map_err(MasterError::Refused)?;
+    config.founding_settings().map_err(MasterError::Refused)?;
     let cluster_id = uuid::Uuid::new_v4().to_string();
     let keys = Box::new(ClusterKeys::create(&cluster_id, now)?);
     let sealing_key = SealingKey::generate()?;

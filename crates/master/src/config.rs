@@ -76,6 +76,13 @@ impl MasterConfig {
         self.cluster.check()
     }
 
+    /// The settings of a cluster that this master founds.
+    pub(crate) fn founding_settings(&self) -> Result<ClusterConfig, String> {
+        let address = self.client_address.parse::<SocketAddr>().map_err(|error| error.to_string())?;
+        self.cluster.check_room_for_nodes()?;
+        self.cluster.clone().for_founder(address.ip())
+    }
+
     /// The IP addresses in `join`.
     pub(crate) fn join_hosts(&self) -> Vec<IpAddr> {
         self.join.iter().filter_map(|address| Some(address.parse::<SocketAddr>().ok()?.ip())).collect()

@@ -120,9 +120,11 @@ pub(crate) async fn run(shared: Arc<MasterContext>, threads: OwnThreads) {
 impl LeaderContext {
     fn from_master(shared: &Arc<MasterContext>, revisions: watch::Receiver<u64>) -> Self {
         let (node_timeout, eviction_timeout) = shared.config.node_timeouts();
+        let [pod_cidr, service_cidr] =
+            shared.config.cluster.networks().expect("the API server has parsed them");
         let settings = ClusterSettings {
-            pod_cidr: shared.config.cluster.pod_cidr().to_owned(),
-            service_cidr: shared.config.cluster.service_cidr().to_owned(),
+            pod_cidr,
+            service_cidr,
             node_prefix: shared.config.cluster.node_cidr_mask_size(),
             node_timeout,
             eviction_timeout,

@@ -195,6 +195,12 @@ async fn start(
     let own_id = membership.identity.raft_id;
     let settings = complete_membership(&config, &membership, &node).await?;
     FeatureLevel::from_state(&node.state()).admit(&config.name, FeatureLevel::SUPPORTED)?;
+    if settings.has_ipv6() {
+        // Masters of release 0.2.0 could not start with these settings.
+        node.raise_feature_level(FeatureLevel::KEY_ROTATION, JOIN_TIMEOUT)
+            .await
+            .map_err(|error| MasterError::Refused(format!("cluster.pod_cidr has IPv6: {error}")))?;
+    }
     let configured = std::mem::replace(&mut config.cluster, settings);
     node.set_quota(parse_setting(config.cluster.store_quota())?);
     let api = create_api_server(&config, &node, &keys, &stop, access)?;

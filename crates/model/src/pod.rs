@@ -1,5 +1,7 @@
 //! Pods: their phase, their containers and their device claims.
 
+use std::net::IpAddr;
+
 use xebec_api::object::Object;
 
 use crate::field::{Field, List};
@@ -105,6 +107,16 @@ pub fn is_active(pod: &Object) -> bool {
 #[must_use]
 pub fn node_name(pod: &Object) -> Option<&str> {
     spec::NODE_NAME.non_empty(pod)
+}
+
+/// The pod's address, and then the one of the other family.
+pub fn addresses(pod: &Object) -> impl Iterator<Item = IpAddr> {
+    let first = status::POD_IP.get(pod);
+    let others = status::POD_IPS
+        .get(pod)
+        .map(|entry| crate::pod_ip::IP.get(entry))
+        .filter(move |other| *other != first);
+    std::iter::once(first).chain(others).filter_map(|text| text.parse().ok()).take(2)
 }
 
 /// Whether the pod uses the host network.

@@ -3,6 +3,7 @@
 //!
 //! Every call acts on the network namespace of the calling thread.
 
+mod host_addresses;
 mod message;
 mod network_watch;
 
@@ -10,6 +11,7 @@ pub mod nftables;
 mod packet_log;
 pub mod policy_routing;
 
+pub use host_addresses::{InterfaceAddress, list_host_addresses};
 pub use message::{Attributes, NetlinkError};
 pub use network_watch::NetworkWatch;
 pub use packet_log::PacketLog;

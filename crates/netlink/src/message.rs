@@ -6,6 +6,7 @@
 
 use netlink_sys::{Socket, SocketAddr};
 use nix::sys::socket::{setsockopt, sockopt};
+use xebec_api::ip::IpFamily;
 
 const NLM_F_REQUEST: u16 = 0x01;
 const NLM_F_ACK: u16 = 0x04;
@@ -82,11 +83,6 @@ impl MessageBatch {
         self.push(action, kind, flags | NLM_F_ACK, fixed, attributes);
     }
 
-    /// Adds a message that the kernel answers only if it fails.
-    pub(crate) fn add_without_ack(&mut self, action: &'static str, kind: u16, fixed: &[u8]) {
-        self.push(action, kind, 0, fixed, &Attributes::default());
-    }
-
     /// Like [`Self::add`], but the kernel answers only a failure, unless the flags ask for more.
     pub(crate) fn push(
         &mut self,
@@ -142,16 +138,9 @@ impl MessageBatch {
     }
 
     /// Counts the acknowledgments in a datagram.
-    fn count_acknowledgments(&self, mut datagram: &[u8]) -> Result<usize, NetlinkError> {
-        let mut acknowledged = 0;
-        while let Some((length, kind, sequence)) = parse_header(datagram) {
-            if kind == NLMSG_ERROR {
-                self.check_status(datagram, sequence)?;
-                acknowledged += 1;
-            }
-            datagram = datagram.get(padded(length)..).unwrap_or_default();
-        }
-        Ok(acknowledged)
+    fn count_acknowledgments(&self, datagram: &[u8]) -> Result<usize, NetlinkError> {
+        let acknowledgments = split_messages(datagram).filter(|(_, kind, _)| *kind == NLMSG_ERROR);
+        acknowledgments.map(|(message, _, sequence)| self.check_status(message, sequence).map(|()| 1)).sum()
     }
 
     /// Fails if an acknowledgment, or the end of a list, carries an errno.
@@ -183,14 +172,11 @@ impl MessageBatch {
         let mut objects = Vec::new();
         loop {
             let (datagram, _) = socket.recv_from_full()?;
-            let mut rest = datagram.as_slice();
-            while let Some((length, kind, sequence)) = parse_header(rest) {
+            for (message, kind, sequence) in split_messages(&datagram) {
                 if kind == NLMSG_DONE || kind == NLMSG_ERROR {
-                    return request.check_status(rest, sequence).map(|()| objects);
+                    return request.check_status(message, sequence).map(|()| objects);
                 }
-                let attributes = rest.get(HEADER_BYTES + padded(fixed.len())..length);
-                objects.extend(attributes.map(|bytes| Attributes(bytes.to_vec())));
-                rest = rest.get(padded(length)..).unwrap_or_default();
+                objects.extend(parse_messages(message, fixed.len()));
             }
         }
     }
@@ -206,12 +192,18 @@ pub(crate) fn connect(protocol: isize) -> std::io::Result<Socket> {
 }
 
 /// The attributes of each message in a datagram, behind a fixed part of this length.
-pub(crate) fn parse_messages(mut datagram: &[u8], fixed_bytes: usize) -> impl Iterator<Item = Attributes> {
+pub(crate) fn parse_messages(datagram: &[u8], fixed_bytes: usize) -> impl Iterator<Item = Attributes> {
+    let start = HEADER_BYTES + padded(fixed_bytes);
+    split_messages(datagram).filter_map(move |(message, ..)| Some(Attributes(message.get(start..)?.to_vec())))
+}
+
+/// Each message with its type and sequence number.
+fn split_messages(mut datagram: &[u8]) -> impl Iterator<Item = (&[u8], u16, usize)> {
     std::iter::from_fn(move || {
-        let (length, ..) = parse_header(datagram)?;
-        let attributes = datagram.get(HEADER_BYTES + padded(fixed_bytes)..length)?;
+        let (length, kind, sequence) = parse_header(datagram)?;
+        let message = datagram.get(..length)?;
         datagram = datagram.get(padded(length)..).unwrap_or_default();
-        Some(Attributes(attributes.to_vec()))
+        Some((message, kind, sequence))
     })
 }
 
@@ -221,6 +213,11 @@ fn parse_header(datagram: &[u8]) -> Option<(usize, u16, usize)> {
     let length = usize::try_from(word(0)?).ok().filter(|length| *length >= HEADER_BYTES)?;
     let kind = u16::from_ne_bytes(datagram.get(4..6)?.try_into().ok()?);
     Some((length, kind, usize::try_from(word(8)?).ok()?))
+}
+
+/// `AF_INET` or `AF_INET6`, which netfilter uses too.
+pub(crate) fn family_number(family: IpFamily) -> u8 {
+    family.pick(2, 10)
 }
 
 /// Rounds up to the four-byte alignment of netlink.
@@ -323,7 +320,7 @@ mod tests {
     #[test]
     fn an_error_names_its_message() {
         let mut messages = MessageBatch::default();
-        messages.add_without_ack("begin", 16, &[0; 4]);
+        messages.push("begin", 16, 0, &[0; 4], &Attributes::default());
         messages.add("create a table", 1, 0, &[0; 4], &Attributes::default());
         let mut answer = Vec::new();
         answer.extend(36_u32.to_ne_bytes());

@@ -20,8 +20,15 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// More notifications than a socket's buffer holds.
 const MAX_DISCARDED: usize = 4096;
 
-const ROUTE_GROUPS: [u32; 4] =
-    [libc::RTNLGRP_LINK, libc::RTNLGRP_IPV4_ROUTE, libc::RTNLGRP_IPV4_RULE, libc::RTNLGRP_IPV4_NETCONF];
+const ROUTE_GROUPS: [u32; 7] = [
+    libc::RTNLGRP_LINK,
+    libc::RTNLGRP_IPV4_ROUTE,
+    libc::RTNLGRP_IPV4_RULE,
+    libc::RTNLGRP_IPV4_NETCONF,
+    libc::RTNLGRP_IPV6_ROUTE,
+    libc::RTNLGRP_IPV6_RULE,
+    libc::RTNLGRP_IPV6_NETCONF,
+];
 const NETFILTER_GROUPS: [u32; 1] = [libc::NFNLGRP_NFTABLES as u32];
 
 /// Watches links, routes, routing rules, the sysctls of forwarding, and nftables.

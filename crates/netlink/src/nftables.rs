@@ -8,23 +8,34 @@ mod transaction;
 pub mod expression;
 pub mod matches;
 
-pub use listing::{ListedChain, ListedRule, ListedTable, find_table, list_base_chains, list_rules};
+use xebec_api::ip::IpFamily;
+
+pub use listing::{
+    ListedChain, ListedRule, ListedTable, TableVersion, find_table, list_base_chains, list_rules,
+};
 pub use transaction::NftTransaction;
 
 const SUBSYSTEM: u16 = 10;
 
-/// The table of the Service proxy.
-pub const PROXY_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec" };
-/// The table that enforces NetworkPolicies.
-pub const POLICY_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-policy" };
+/// The Service proxy's table for one IP family.
+pub fn proxy_table(family: IpFamily) -> NftTable<'static> {
+    NftTable { family: Family::Inet, name: family.pick("xebec", "xebec6") }
+}
 
-/// The families of tables that see IPv4 packets.
+/// The table that enforces NetworkPolicies for one IP family.
+pub fn policy_table(family: IpFamily) -> NftTable<'static> {
+    NftTable { family: Family::Inet, name: family.pick("xebec-policy", "xebec-policy6") }
+}
+
+/// The families of tables that see IP packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
     /// IPv4 and IPv6.
     Inet = 1,
     /// IPv4 only. iptables-nft uses it.
     Ip = 2,
+    /// IPv6 only.
+    Ip6 = 10,
 }
 
 /// Identifies a table.
@@ -49,15 +60,44 @@ impl NftTable<'_> {
 }
 
 /// A set of concatenated keys.
+#[derive(Clone, Copy)]
 pub struct NftSet<'a> {
     /// The name, unique in the table.
     pub name: &'a str,
-    /// Identifies the set in the transaction that creates it.
-    pub id: u32,
-    /// The key's types for `nft list`, six bits each.
-    pub key_type: u32,
-    /// The key's length. Each part is padded to four bytes.
-    pub key_bytes: u32,
+    /// The parts of a key.
+    pub key: &'a [PacketField],
+}
+
+/// A part of a packet that sets hold.
+#[derive(Clone, Copy)]
+pub enum PacketField {
+    /// The sender's address.
+    Source,
+    /// The receiver's address.
+    Destination,
+    /// The transport protocol.
+    TransportProtocol,
+    /// The receiver's port.
+    DestinationPort,
+}
+
+impl PacketField {
+    /// The number by which `nft list` prints it.
+    fn data_type(self, family: IpFamily) -> u32 {
+        match self {
+            Self::Source | Self::Destination => family.pick(7, 8),
+            Self::TransportProtocol => 12,
+            Self::DestinationPort => 13,
+        }
+    }
+
+    /// Its length in a key, which is padded to four bytes.
+    fn key_bytes(self, family: IpFamily) -> u32 {
+        match self {
+            Self::Source | Self::Destination => family.pick(4, 16),
+            Self::TransportProtocol | Self::DestinationPort => 4,
+        }
+    }
 }
 
 /// A base chain with the policy "accept".

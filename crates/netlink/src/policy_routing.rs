@@ -5,12 +5,15 @@
 //! network.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use netlink_sys::protocols::NETLINK_ROUTE;
+use xebec_api::ip::{IpFamily, from_octets, octets};
 
-use crate::message::{Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError};
+use crate::message::{
+    Attributes, MessageBatch, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE, NetlinkError, family_number,
+};
 
 /// The one bit of the packet mark that the proxy uses.
 pub const PACKET_MARK: u32 = 0x0010_0000;
@@ -27,7 +30,6 @@ const LOCAL_TABLE: u32 = 255;
 /// The index of `lo`, which is the first device in every network namespace.
 const LOOPBACK: u32 = 1;
 
-const FAMILY_IPV4: u8 = 2;
 const TYPE_LOCAL: u8 = 2;
 const SCOPE_HOST: u8 = 254;
 const PROTOCOL_STATIC: u8 = 4;
@@ -36,12 +38,15 @@ const PROTOCOL_STATIC: u8 = 4;
 ///
 /// # Errors
 /// The kernel refused a request.
-pub fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
-    let create = NLM_F_CREATE | NLM_F_REPLACE;
-    send("add the route for marked packets", NEW_ROUTE, create, &marked_route())?;
-    send("add the route for Services", NEW_ROUTE, create, &service_route(services))?;
-    let added = send("add the rule for marked packets", NEW_RULE, NLM_F_CREATE | NLM_F_EXCL, &rule());
-    ignore_errno(added, nix::libc::EEXIST)
+pub fn install_routes(services: IpNet) -> Result<(), NetlinkError> {
+    let family = IpFamily::of(services.addr());
+    // A replacement would wake every `NetworkWatch`.
+    let add = |action: &'static str, kind: u16, message: &RouteMessage| {
+        ignore_errno(send(action, kind, NLM_F_CREATE | NLM_F_EXCL, message), nix::libc::EEXIST)
+    };
+    add("add the route for marked packets", NEW_ROUTE, &marked_route(family))?;
+    add("add the route for Services", NEW_ROUTE, &service_route(services))?;
+    add("add the rule for marked packets", NEW_RULE, &rule(family))
 }
 
 /// Makes exactly these ClusterIPs outside the Service network local. It also removes the routes that an
@@ -49,11 +54,16 @@ pub fn install_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
 ///
 /// # Errors
 /// The kernel refused a request.
-pub fn set_address_routes(addresses: &BTreeSet<Ipv4Addr>) -> Result<(), NetlinkError> {
-    let all = MessageBatch::dump(NETLINK_ROUTE, "list routes", GET_ROUTE, &route(0), &Attributes::default())?;
+pub fn set_address_routes(family: IpFamily, addresses: &BTreeSet<IpAddr>) -> Result<(), NetlinkError> {
+    let all = MessageBatch::dump(
+        NETLINK_ROUTE,
+        "list routes",
+        GET_ROUTE,
+        &route(family, 0),
+        &Attributes::default(),
+    )?;
     let own = all.iter().filter(|route| route.find_array(6) == Some(TABLE.to_ne_bytes()));
-    let present: BTreeSet<Ipv4Addr> =
-        own.filter_map(|route| route.find_array::<4>(1).map(Ipv4Addr::from)).collect();
+    let present: BTreeSet<IpAddr> = own.filter_map(|route| from_octets(route.find(1)?)).collect();
     for address in present.difference(addresses) {
         ignore_errno(
             send("delete the route for a Service", DELETE_ROUTE, 0, &address_route(*address)),
@@ -69,19 +79,19 @@ pub fn set_address_routes(addresses: &BTreeSet<Ipv4Addr>) -> Result<(), NetlinkE
 ///
 /// # Errors
 /// The kernel refused a request.
-pub fn remove_routes(services: Ipv4Net) -> Result<(), NetlinkError> {
+pub fn remove_routes(services: IpNet) -> Result<(), NetlinkError> {
     let service = send("delete the route for Services", DELETE_ROUTE, 0, &service_route(services));
-    remove_mark_routing().and(ignore_errno(service, nix::libc::ESRCH))
+    remove_mark_routing(IpFamily::of(services.addr())).and(ignore_errno(service, nix::libc::ESRCH))
 }
 
 /// Removes the part that does not depend on the Service network, if it exists.
 ///
 /// # Errors
 /// The kernel refused a request.
-pub fn remove_mark_routing() -> Result<(), NetlinkError> {
-    let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule());
-    let route = send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route());
-    let addresses = set_address_routes(&BTreeSet::new());
+pub fn remove_mark_routing(family: IpFamily) -> Result<(), NetlinkError> {
+    let rule = send("delete the rule for marked packets", DELETE_RULE, 0, &rule(family));
+    let route = send("delete the route for marked packets", DELETE_ROUTE, 0, &marked_route(family));
+    let addresses = set_address_routes(family, &BTreeSet::new());
     ignore_errno(rule, nix::libc::ENOENT).and(ignore_errno(route, nix::libc::ESRCH)).and(addresses)
 }
 
@@ -102,32 +112,33 @@ fn send(action: &'static str, kind: u16, flags: u16, message: &RouteMessage) -> 
 }
 
 /// `local default dev lo table TABLE`.
-fn marked_route() -> RouteMessage {
-    (route(0), Attributes::default().ne32(4, LOOPBACK).ne32(15, TABLE))
+fn marked_route(family: IpFamily) -> RouteMessage {
+    (route(family, 0), Attributes::default().ne32(4, LOOPBACK).ne32(15, TABLE))
 }
 
 /// `local SERVICES dev lo src 127.0.0.1 table local`. It names a source address because the kernel
 /// would otherwise pick one from the Service network, and replies to that are rejected.
-fn service_route(services: Ipv4Net) -> RouteMessage {
-    let attributes = Attributes::default().bytes(1, &services.network().octets()).ne32(4, LOOPBACK);
-    let attributes = attributes.bytes(7, &Ipv4Addr::LOCALHOST.octets()).ne32(15, LOCAL_TABLE);
-    (route(services.prefix_len()), attributes)
+fn service_route(services: IpNet) -> RouteMessage {
+    let family = IpFamily::of(services.addr());
+    let attributes = Attributes::default().bytes(1, &octets(services.network())).ne32(4, LOOPBACK);
+    let attributes = attributes.bytes(7, &octets(family.loopback())).ne32(15, LOCAL_TABLE);
+    (route(family, services.prefix_len()), attributes)
 }
 
 /// Like [`service_route`], with `metric TABLE`, which tells it from the routes of the host.
-fn address_route(address: Ipv4Addr) -> RouteMessage {
+fn address_route(address: IpAddr) -> RouteMessage {
     let (fixed, attributes) = service_route(address.into());
     (fixed, attributes.ne32(6, TABLE))
 }
 
 /// `struct rtmsg` of a local route. The table is an attribute.
-fn route(prefix: u8) -> [u8; 12] {
-    [FAMILY_IPV4, prefix, 0, 0, 0, PROTOCOL_STATIC, SCOPE_HOST, TYPE_LOCAL, 0, 0, 0, 0]
+fn route(family: IpFamily, prefix: u8) -> [u8; 12] {
+    [family_number(family), prefix, 0, 0, 0, PROTOCOL_STATIC, SCOPE_HOST, TYPE_LOCAL, 0, 0, 0, 0]
 }
 
 /// `fwmark PACKET_MARK/PACKET_MARK lookup TABLE pref TABLE`.
-fn rule() -> RouteMessage {
+fn rule(family: IpFamily) -> RouteMessage {
     let attributes =
         Attributes::default().ne32(6, TABLE).ne32(10, PACKET_MARK).ne32(16, PACKET_MARK).ne32(15, TABLE);
-    ([FAMILY_IPV4, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], attributes)
+    ([family_number(family), 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0], attributes)
 }

@@ -4,7 +4,7 @@
 //! starts again. The table is bounded: when it is full, it evicts the client that connected least
 //! recently.
 
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use lru::LruCache;
 const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(1 << 16).expect("the limit is not zero");
 
 /// A client's address and the name of the Service port.
-pub(crate) type AffinityKey = (Ipv4Addr, Arc<str>);
+pub(crate) type AffinityKey = (IpAddr, Arc<str>);
 
 /// The endpoint of each client, with LRU eviction.
 pub(crate) struct AffinityTable {
@@ -23,7 +23,7 @@ pub(crate) struct AffinityTable {
 }
 
 struct Assignment {
-    endpoint: SocketAddrV4,
+    endpoint: SocketAddr,
     at_ms: u64,
 }
 
@@ -42,14 +42,14 @@ impl AffinityTable {
         client: &AffinityKey,
         timeout: Duration,
         now_ms: u64,
-    ) -> Option<SocketAddrV4> {
+    ) -> Option<SocketAddr> {
         let assignment = self.assignments.get(client)?;
         let elapsed = u128::from(now_ms.saturating_sub(assignment.at_ms));
         (elapsed < timeout.as_millis()).then_some(assignment.endpoint)
     }
 
     /// Records that the client uses this endpoint now.
-    pub(crate) fn assign(&mut self, client: AffinityKey, endpoint: SocketAddrV4, now_ms: u64) {
+    pub(crate) fn assign(&mut self, client: AffinityKey, endpoint: SocketAddr, now_ms: u64) {
         self.assignments.put(client, Assignment { endpoint, at_ms: now_ms });
     }
 }
@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     fn client(number: u32) -> AffinityKey {
-        (Ipv4Addr::from(number), "default/web:".into())
+        (IpAddr::from(number.to_be_bytes()), "default/web:".into())
     }
 
     #[test]
@@ -76,7 +76,7 @@ mod tests {
             Some(endpoint),
             "the timeout restarted"
         );
-        let other_service = (Ipv4Addr::from(1), "default/other:".into());
+        let other_service = (IpAddr::from([0, 0, 0, 1]), "default/other:".into());
         assert_eq!(affinities.endpoint_for(&other_service, timeout, 3999), None, "affinity is per Service");
     }
 

@@ -1,6 +1,7 @@
 //! The proxy's configuration, read from its pod's environment and ServiceAccount files.
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::DualStackCidr;
 use xebec_client::{InClusterConfig, InClusterError};
 
 /// The proxy's configuration.
@@ -11,9 +12,9 @@ pub struct ProxyConfig {
     /// The name of this node. If it is empty, no endpoint counts as local.
     pub node_name: String,
     /// The network of ClusterIPs.
-    pub service_cidr: Ipv4Net,
+    pub service_cidr: DualStackCidr,
     /// The network of pods.
-    pub pod_cidr: Ipv4Net,
+    pub pod_cidr: DualStackCidr,
 }
 
 /// Why the configuration in the environment is invalid.
@@ -22,8 +23,8 @@ pub enum ConfigError {
     /// The address or the credentials of the masters are missing.
     #[error(transparent)]
     Api(#[from] InClusterError),
-    /// A variable is not an IPv4 network.
-    #[error("{variable}: expected an IPv4 network such as 10.43.0.0/16, not {found:?}")]
+    /// A variable is not a network.
+    #[error("{variable}: expected a network such as 10.43.0.0/16, not {found:?}")]
     Network {
         /// The name of the variable.
         variable: &'static str,
@@ -34,13 +35,20 @@ pub enum ConfigError {
     #[error("XEBEC_SERVICE_CIDR {services} and XEBEC_POD_CIDR {pods} overlap: pods would be unreachable")]
     Overlap {
         /// The network of ClusterIPs.
-        services: Ipv4Net,
+        services: DualStackCidr,
         /// The network of pods.
-        pods: Ipv4Net,
+        pods: DualStackCidr,
     },
 }
 
 impl ProxyConfig {
+    /// The networks of Services and pods, for each IP family that has both.
+    pub(crate) fn networks(&self) -> impl Iterator<Item = (IpNet, IpNet)> {
+        self.service_cidr
+            .families()
+            .filter_map(|family| self.service_cidr.range(family).zip(self.pod_cidr.range(family)))
+    }
+
     /// Reads the API's address ([`InClusterConfig`]), `NODE_NAME`, `XEBEC_SERVICE_CIDR` (default
     /// 10.43.0.0/16) and `XEBEC_POD_CIDR` (default 10.42.0.0/16) through `lookup`.
     ///
@@ -50,7 +58,7 @@ impl ProxyConfig {
         let api = InClusterConfig::from_environment(&lookup)?;
         let (services, pods) =
             (service_cidr(&lookup)?, parse_network(&lookup, "XEBEC_POD_CIDR", "10.42.0.0/16")?);
-        if services.contains(&pods) || pods.contains(&services) {
+        if services.ranges().any(|range| pods.overlaps(range)) {
             return Err(ConfigError::Overlap { services, pods });
         }
         let node_name = lookup("NODE_NAME").unwrap_or_default();
@@ -62,7 +70,7 @@ impl ProxyConfig {
 ///
 /// # Errors
 /// [`ConfigError`] names the variable.
-pub fn service_cidr(lookup: impl Fn(&str) -> Option<String>) -> Result<Ipv4Net, ConfigError> {
+pub fn service_cidr(lookup: impl Fn(&str) -> Option<String>) -> Result<DualStackCidr, ConfigError> {
     parse_network(lookup, "XEBEC_SERVICE_CIDR", "10.43.0.0/16")
 }
 
@@ -71,17 +79,17 @@ fn parse_network(
     lookup: impl Fn(&str) -> Option<String>,
     variable: &'static str,
     default: &str,
-) -> Result<Ipv4Net, ConfigError> {
+) -> Result<DualStackCidr, ConfigError> {
     let found = lookup(variable).unwrap_or_else(|| default.to_owned());
-    match found.parse::<Ipv4Net>() {
-        Ok(network) => Ok(network.trunc()),
+    match found.parse::<DualStackCidr>() {
+        Ok(network) => Ok(network),
         Err(_) => Err(ConfigError::Network { variable, found }),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::net::Ipv4Addr;
+    use std::net::IpAddr;
 
     use super::*;
 
@@ -95,14 +103,14 @@ mod tests {
         let config =
             read(&[("XEBEC_SERVERS", "a:1, b:2,"), ("NODE_NAME", "n1")]).expect("a valid configuration");
         assert_eq!((config.api.servers().len(), config.node_name.as_str()), (2, "n1"));
-        assert!(config.service_cidr.contains(&Ipv4Addr::new(10, 43, 9, 9)));
+        assert!(config.service_cidr.contains(IpAddr::from([10, 43, 9, 9])));
         let network = service_cidr(|_| Some("10.43.9.9/16".to_owned())).expect("a network");
         assert_eq!(network.to_string(), "10.43.0.0/16");
         let error =
             read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_POD_CIDR", "10/8")]).expect_err("an invalid network");
         assert_eq!(
             error.to_string(),
-            "XEBEC_POD_CIDR: expected an IPv4 network such as 10.43.0.0/16, not \"10/8\""
+            "XEBEC_POD_CIDR: expected a network such as 10.43.0.0/16, not \"10/8\""
         );
         let error = read(&[("XEBEC_SERVERS", "a:1"), ("XEBEC_POD_CIDR", "10.0.0.0/8")])
             .expect_err("the networks overlap");

@@ -6,12 +6,14 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::{DualStackCidr, IpFamily};
 use xebec_dataplane::{ProxyNode, ServicePort};
+use xebec_netlink::nftables::{TableVersion, find_table, proxy_table};
 use xebec_netlink::{NetlinkError, PacketLog, policy_routing};
 
 use crate::forward::Forwarder;
@@ -43,9 +45,9 @@ pub enum EngineError {
         /// The node's interface.
         interface: String,
         /// The interface's network.
-        network: Ipv4Net,
+        network: IpNet,
         /// The Service network.
-        services: Ipv4Net,
+        services: IpNet,
     },
     /// The kernel refused a table, a rule or a route.
     #[error(transparent)]
@@ -61,7 +63,7 @@ pub(crate) struct Engine {
     /// The elements in the kernel's sets. `None` at the start and after a failure.
     elements: Option<SetElements>,
     /// The table that this engine installed.
-    table: Option<nft::TableVersion>,
+    table: Option<TableVersion>,
     settings: nft::TableSettings,
     workers: Workers,
     udp_worker: UdpWorker,
@@ -72,7 +74,7 @@ impl Engine {
     /// Opens the sockets, installs the routes and starts the workers. The nftables table of an
     /// earlier proxy stays in place until the first [`Engine::apply`]. `limit` bounds the open
     /// connections, and also the UDP flows.
-    pub(crate) async fn start(services: Ipv4Net, pods: Ipv4Net, limit: usize) -> Result<Self, EngineError> {
+    pub(crate) async fn start(services: IpNet, pods: IpNet, limit: usize) -> Result<Self, EngineError> {
         match host_networks::find_overlap(services) {
             Ok(None) => {}
             Ok(Some((interface, network))) => {
@@ -80,20 +82,26 @@ impl Engine {
             }
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
-        let (listeners, udp_socket) = open_sockets().map_err(EngineError::Listener)?;
+        let family = IpFamily::of(services.addr());
+        let (listeners, udp_socket) = open_sockets(family).map_err(EngineError::Listener)?;
         let listener = listeners.address;
         run_blocking(move || policy_routing::install_routes(services)).await?;
-        let raw_sender = open_raw_sender();
+        let raw_sender = open_raw_sender(family);
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone()));
         let worker_forwarder = Arc::clone(&forwarder);
         let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
         let workers = workers.await?.map_err(EngineError::Listener)?;
-        let holds_handshakes = raw_sender.is_some_and(|sender| hold_handshakes(&workers, sender, &forwarder));
+        let holds_handshakes =
+            raw_sender.is_some_and(|sender| hold_handshakes(family, &workers, sender, &forwarder));
         let settings = nft::TableSettings { listener, services, pods, holds_handshakes };
         let udp_worker = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
         let udp_worker = udp_worker.map_err(EngineError::Listener)?;
         let time_wait_reuse = TimeWaitReuse::enable();
         Ok(Self { forwarder, elements: None, table: None, settings, workers, udp_worker, time_wait_reuse })
+    }
+
+    pub(crate) fn family(&self) -> IpFamily {
+        self.settings.family()
     }
 
     /// Switches to new routes and node addresses. Writes only the changed elements to the kernel's
@@ -112,16 +120,16 @@ impl Engine {
         let table = self.table;
         self.table = run_blocking(move || {
             if old.as_ref().is_none_or(|old| old.further != new.further) {
-                policy_routing::set_address_routes(&new.further)?;
+                policy_routing::set_address_routes(settings.family(), &new.further)?;
             }
-            match old.map(|old| nft::update_sets(&old, &new)) {
+            match old.map(|old| nft::update_sets(settings.family(), &old, &new)) {
                 Some(Ok(())) => return Ok(table),
                 Some(Err(error)) => {
                     tracing::warn!(%error, "cannot update the nftables sets; rebuilding the table")
                 }
                 None => {}
             }
-            nft::install_table(&settings, &new)
+            nft::install_table(&settings, &new).map(Some)
         })
         .await?;
         self.elements = Some(new_elements);
@@ -129,11 +137,10 @@ impl Engine {
     }
 
     /// The ClusterIPs outside the Service network. That of a node is left out, so that it stays reachable.
-    fn further_addresses(&self, ports: &[ServicePort], node: &ProxyNode) -> BTreeSet<Ipv4Addr> {
-        let is_host = |address: &Ipv4Addr| {
-            node.own_addresses.contains(address) || node.node_addresses.contains(address)
-        };
-        let addresses = ports.iter().flat_map(|port| &port.addresses).map(|address| *address.ip());
+    fn further_addresses(&self, ports: &[ServicePort], node: &ProxyNode) -> BTreeSet<IpAddr> {
+        let is_host =
+            |address: &IpAddr| node.own_addresses.contains(address) || node.node_addresses.contains(address);
+        let addresses = ports.iter().flat_map(|port| &port.addresses).map(|address| address.ip());
         addresses.filter(|address| !self.settings.services.contains(address) && !is_host(address)).collect()
     }
 
@@ -147,13 +154,13 @@ impl Engine {
         self.table = run_blocking(move || {
             policy_routing::install_routes(settings.services)?;
             if !new_elements.further.is_empty() {
-                policy_routing::set_address_routes(&new_elements.further)?;
+                policy_routing::set_address_routes(settings.family(), &new_elements.further)?;
             }
-            if nft::is_table_intact(table)? {
+            if table.map_or(Ok(false), TableVersion::is_intact)? {
                 return Ok(table);
             }
             tracing::warn!("the nftables table was changed by another program; recreating it");
-            nft::install_table(&settings, &new_elements)
+            nft::install_table(&settings, &new_elements).map(Some)
         })
         .await?;
         self.elements = Some(elements);
@@ -179,19 +186,21 @@ impl Engine {
 ///
 /// # Errors
 /// The kernel refused a request.
-pub fn clean_up(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
-    if nft::table_exists()? {
-        time_wait_reuse::restore_default();
-    }
-    remove_kernel_state(service_cidr)
+pub fn clean_up(service_cidr: DualStackCidr) -> Result<(), NetlinkError> {
+    service_cidr.ranges().try_for_each(|services| {
+        if find_table(proxy_table(IpFamily::of(services.addr())))?.is_some() {
+            time_wait_reuse::restore_default();
+        }
+        remove_kernel_state(services)
+    })
 }
 
 /// Removes the table, the rule and the routes. It is not an error if they do not exist.
 ///
 /// # Errors
 /// The kernel refused a request.
-fn remove_kernel_state(service_cidr: Ipv4Net) -> Result<(), NetlinkError> {
-    nft::remove_table().and(policy_routing::remove_routes(service_cidr))
+fn remove_kernel_state(service_cidr: IpNet) -> Result<(), NetlinkError> {
+    proxy_table(IpFamily::of(service_cidr.addr())).delete().and(policy_routing::remove_routes(service_cidr))
 }
 
 async fn run_blocking<T: Send + 'static>(
@@ -201,27 +210,32 @@ async fn run_blocking<T: Send + 'static>(
 }
 
 /// Masters of release 0.2.0 do not grant the capability, and Services must work during their upgrade.
-fn open_raw_sender() -> Option<Arc<RawSender>> {
-    let opened = RawSender::open().inspect_err(|error| {
+fn open_raw_sender(family: IpFamily) -> Option<Arc<RawSender>> {
+    let opened = RawSender::open(family).inspect_err(|error| {
         tracing::error!(%error, "without CAP_NET_RAW, NetworkPolicies miss some connections to Services");
     });
     opened.ok().map(Arc::new)
 }
 
 /// Starts [`handshake::run`] on a worker. Returns whether it could.
-fn hold_handshakes(workers: &Workers, sender: Arc<RawSender>, forwarder: &Arc<Forwarder>) -> bool {
+fn hold_handshakes(
+    family: IpFamily,
+    workers: &Workers,
+    sender: Arc<RawSender>,
+    forwarder: &Arc<Forwarder>,
+) -> bool {
     let _on_worker = workers.enter_first();
-    let log = PacketLog::bind(nft::LOG_GROUP).inspect_err(|error| {
+    let log = PacketLog::bind(nft::log_group(family)).inspect_err(|error| {
         tracing::warn!(%error, "cannot hold handshakes: load the kernel module nfnetlink_log");
     });
     log.map(|log| tokio::spawn(handshake::run(log, sender, forwarder.clone()))).is_ok()
 }
 
 /// Opens the TCP and UDP sockets on one port, so that one nftables rule serves both.
-fn open_sockets() -> io::Result<(Listeners, OwnedFd)> {
+fn open_sockets(family: IpFamily) -> io::Result<(Listeners, OwnedFd)> {
     let mut failure = io::Error::other("no port was tried");
     for _ in 0..MAX_PORT_ATTEMPTS {
-        let listeners = Listeners::open()?;
+        let listeners = Listeners::open(family)?;
         match udp::listener(listeners.address) {
             Ok(udp_socket) => return Ok((listeners, udp_socket)),
             Err(error) => failure = error,

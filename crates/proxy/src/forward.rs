@@ -4,12 +4,12 @@
 pub(crate) mod upstream;
 
 use std::io::ErrorKind;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use futures::future::{Abortable, Aborted};
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use nix::sys::socket::{setsockopt, sockopt};
 use rand::Rng as _;
 use tokio::net::TcpStream;
@@ -32,7 +32,7 @@ const SUSPECT_TIME: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SourceAddress {
     /// The client's address.
-    Client(Ipv4Addr),
+    Client(IpAddr),
     /// The node's address.
     Node,
     /// The node's address, with connection tracking. The host's firewall needs that to let in the
@@ -51,7 +51,7 @@ impl SourceAddress {
 pub(crate) struct Forwarder {
     routes: RwLock<Arc<Routes>>,
     affinities: Mutex<AffinityTable>,
-    pods: Ipv4Net,
+    pods: IpNet,
     pub(crate) handshakes: HeldHandshakes,
     raw_sender: Option<Arc<RawSender>>,
     pipes: PipePool,
@@ -59,7 +59,7 @@ pub(crate) struct Forwarder {
 }
 
 impl Forwarder {
-    pub(crate) fn new(pods: Ipv4Net, raw_sender: Option<Arc<RawSender>>) -> Self {
+    pub(crate) fn new(pods: IpNet, raw_sender: Option<Arc<RawSender>>) -> Self {
         Self {
             routes: RwLock::default(),
             affinities: Mutex::default(),
@@ -83,12 +83,12 @@ impl Forwarder {
     /// Serves one connection to its end. Resets a client that has no reachable endpoint. Resets
     /// both sides when the endpoint is removed.
     pub(crate) async fn serve(&self, mut client: TcpStream, peer: SocketAddr) {
-        let (Ok(SocketAddr::V4(destination)), SocketAddr::V4(peer)) = (client.local_addr(), peer) else {
+        let Ok(destination) = client.local_addr() else {
             return;
         };
         let connected = match self.handshakes.take((peer, destination)) {
             Some(held) => held.upstream().await,
-            None => self.connect(*peer.ip(), destination).await,
+            None => self.connect(peer.ip(), destination).await,
         };
         let Some((mut upstream, backend)) = connected else {
             tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
@@ -112,8 +112,8 @@ impl Forwarder {
     /// Connects to an endpoint for a client.
     pub(crate) async fn connect(
         &self,
-        client: Ipv4Addr,
-        destination: SocketAddrV4,
+        client: IpAddr,
+        destination: SocketAddr,
     ) -> Option<(TcpStream, BackendConnection)> {
         let origin = self.origin(client, destination);
         let (mut tried, mut failed) = (Vec::new(), Vec::<Arc<Backend>>::new());
@@ -156,12 +156,7 @@ impl Forwarder {
 
     /// Picks an endpoint that is not in `tried`. A Service with client affinity prefers the
     /// client's last endpoint.
-    pub(crate) fn pick(
-        &self,
-        route: &Route,
-        client: Ipv4Addr,
-        tried: &[SocketAddrV4],
-    ) -> Option<Arc<Backend>> {
+    pub(crate) fn pick(&self, route: &Route, client: IpAddr, tried: &[SocketAddr]) -> Option<Arc<Backend>> {
         let now_ms = self.now_ms();
         let mut draw = |limit: usize| rand::rng().random_range(0..limit);
         let Some(timeout) = route.affinity else {
@@ -176,15 +171,15 @@ impl Forwarder {
     }
 
     /// Whether the policies that this node enforces allow a connection. No policy keeps a pod from itself.
-    pub(crate) fn is_allowed(&self, protocol: Protocol, client: Ipv4Addr, endpoint: SocketAddrV4) -> bool {
-        client == *endpoint.ip()
+    pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
+        client == endpoint.ip()
             || client.is_loopback()
             || self.raw_sender.as_ref().is_none_or(|sender| sender.is_allowed(protocol, client, endpoint))
     }
 
     /// Classifies a client. The node connects to its own addresses from the same address.
-    pub(crate) fn origin(&self, client: Ipv4Addr, destination: SocketAddrV4) -> ClientOrigin {
-        let inside = self.pods.contains(&client) || client.is_loopback() || client == *destination.ip();
+    pub(crate) fn origin(&self, client: IpAddr, destination: SocketAddr) -> ClientOrigin {
+        let inside = self.pods.contains(&client) || client.is_loopback() || client == destination.ip();
         ClientOrigin { address: client, inside }
     }
 
@@ -197,8 +192,8 @@ impl Forwarder {
     /// replies return through this node: the endpoint is a pod, and it or the client is a pod of this
     /// node. It cannot be the endpoint's own address or a loopback address, because the endpoint
     /// drops such packets.
-    pub(crate) fn source_address(&self, backend: &Backend, client: Ipv4Addr) -> SourceAddress {
-        let endpoint = *backend.endpoint.address.ip();
+    pub(crate) fn source_address(&self, backend: &Backend, client: IpAddr) -> SourceAddress {
+        let endpoint = backend.endpoint.address.ip();
         if !self.pods.contains(&endpoint) {
             return SourceAddress::TrackedNode;
         }

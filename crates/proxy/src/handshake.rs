@@ -11,7 +11,7 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use tokio::sync::{Semaphore, oneshot};
 use xebec_netlink::PacketLog;
 
 use crate::forward::Forwarder;
-use crate::raw_packets::{RawSender, Syn};
+use crate::raw_packets::{RawSender, SynPacket};
 use crate::routes::BackendConnection;
 
 /// Further clients are accepted at once.
@@ -30,7 +30,7 @@ const ACCEPT_TIMEOUT: Duration = Duration::from_secs(3);
 const ERROR_PAUSE: Duration = Duration::from_millis(50);
 
 /// The client, and the address that it connects to.
-type ConnectionKey = (SocketAddrV4, SocketAddrV4);
+type ConnectionKey = (SocketAddr, SocketAddr);
 
 /// The connections to endpoints whose clients are not accepted yet.
 #[derive(Default)]
@@ -73,7 +73,7 @@ pub(crate) async fn run(log: PacketLog, sender: Arc<RawSender>, forwarder: Arc<F
                 continue;
             }
         };
-        for syn in packets.iter().filter_map(|packet| Syn::parse(packet)) {
+        for syn in packets.iter().filter_map(|packet| SynPacket::parse(packet)) {
             let Ok(slot) = slots.clone().try_acquire_owned() else {
                 log_failure(sender.pass_on(&syn));
                 continue;
@@ -87,7 +87,7 @@ pub(crate) async fn run(log: PacketLog, sender: Arc<RawSender>, forwarder: Arc<F
     }
 }
 
-async fn hold(syn: &Syn, sender: &RawSender, forwarder: &Forwarder) {
+async fn hold(syn: &SynPacket, sender: &RawSender, forwarder: &Forwarder) {
     let (held, key) = (&forwarder.handshakes, (syn.client, syn.destination));
     let ((connected, upstream), (_waiting, taken)) = (oneshot::channel(), oneshot::channel());
     match held.lock().entry(key) {
@@ -95,7 +95,7 @@ async fn hold(syn: &Syn, sender: &RawSender, forwarder: &Forwarder) {
         Entry::Occupied(_) => return,
         Entry::Vacant(entry) => entry.insert(HeldHandshake { upstream, _waiting }),
     };
-    let upstream = forwarder.connect(*syn.client.ip(), syn.destination).await;
+    let upstream = forwarder.connect(syn.client.ip(), syn.destination).await;
     let Some(upstream) = upstream.and_then(|(stream, backend)| Some((stream.into_std().ok()?, backend)))
     else {
         held.take(key);
@@ -113,7 +113,7 @@ async fn hold(syn: &Syn, sender: &RawSender, forwarder: &Forwarder) {
 }
 
 /// The client repeats its SYN.
-fn log_failure(sent: nix::Result<()>) {
+fn log_failure(sent: std::io::Result<()>) {
     if let Err(error) = sent {
         tracing::debug!(%error, "cannot answer a handshake");
     }

@@ -4,49 +4,39 @@
 //! Service network, the node can no longer reach its neighbors there, which may include a master.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::io;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
-use nix::ifaddrs::{InterfaceAddress, getifaddrs};
-use nix::net::if_::InterfaceFlags;
+use ipnet::IpNet;
+use xebec_netlink::list_host_addresses;
 
 /// An interface's name and its network.
-type InterfaceNetwork = (String, Ipv4Net);
+type InterfaceNetwork = (String, IpNet);
 
 /// Finds an interface whose network lies inside the Service network. Wider networks are allowed:
 /// their owner may have no hosts in the overlap.
 ///
 /// # Errors
 /// The kernel does not list the interfaces.
-pub(crate) fn find_overlap(services: Ipv4Net) -> nix::Result<Option<InterfaceNetwork>> {
-    let interfaces =
-        getifaddrs()?.filter(|interface| !interface.flags.contains(InterfaceFlags::IFF_LOOPBACK));
-    Ok(find_inside(services, interfaces.filter_map(|interface| network_of_interface(&interface))))
+pub(crate) fn find_overlap(services: IpNet) -> io::Result<Option<InterfaceNetwork>> {
+    let addresses = list_host_addresses()?.into_iter().filter(|it| it.interface != "lo");
+    Ok(find_inside(services, addresses.map(|it| (it.interface, it.network.trunc()))))
 }
 
 /// The addresses of the node's interfaces.
 ///
 /// # Errors
 /// The kernel does not list the interfaces.
-pub(crate) fn own_addresses() -> nix::Result<BTreeSet<Ipv4Addr>> {
-    Ok(getifaddrs()?
-        .filter_map(|interface| Some(interface.address.as_ref()?.as_sockaddr_in()?.ip()))
-        .collect())
+pub(crate) fn own_addresses() -> io::Result<BTreeSet<IpAddr>> {
+    Ok(list_host_addresses()?.iter().map(|it| it.network.addr()).collect())
 }
 
 fn find_inside(
-    services: Ipv4Net,
+    services: IpNet,
     mut networks: impl Iterator<Item = InterfaceNetwork>,
 ) -> Option<InterfaceNetwork> {
-    let single_host = Ipv4Addr::BITS as u8;
-    networks.find(|(_, network)| network.prefix_len() < single_host && services.contains(network))
-}
-
-fn network_of_interface(interface: &InterfaceAddress) -> Option<InterfaceNetwork> {
-    let address = interface.address.as_ref()?.as_sockaddr_in()?.ip();
-    let mask = interface.netmask.as_ref()?.as_sockaddr_in()?.ip();
-    let network = Ipv4Net::with_netmask(address, mask).ok()?;
-    Some((interface.interface_name.clone(), network.trunc()))
+    networks
+        .find(|(_, network)| network.prefix_len() < network.max_prefix_len() && services.contains(network))
 }
 
 #[cfg(test)]

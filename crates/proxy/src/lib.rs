@@ -26,6 +26,7 @@ mod route_source;
 mod routes;
 mod service_watch;
 mod time_wait_reuse;
+mod transparent_socket;
 mod udp;
 mod workers;
 

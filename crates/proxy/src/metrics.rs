@@ -2,12 +2,12 @@
 //!
 //! The port is in the host's network and asks for no credentials, so it answers only the cluster.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use ipnet::Ipv4Net;
 use tokio_util::task::AbortOnDropHandle;
+use xebec_api::ip::DualStackCidr;
 use xebec_client::Cache;
 use xebec_dataplane::NodeNetwork;
 use xebec_metrics::{Counter, Gauge, Labels, LatencyHistogram, MetricsPage, PROXY_PORT, server};
@@ -30,11 +30,11 @@ impl SyncMetrics {
     /// Serves the metrics until the handle is dropped.
     pub(crate) fn serve(
         self: Arc<Self>,
-        pods: Ipv4Net,
+        pods: DualStackCidr,
         nodes: Arc<Cache<NodeNetwork>>,
     ) -> AbortOnDropHandle<()> {
         let admits = move |peer| is_in_cluster(peer, pods, &nodes.list());
-        server::spawn((Ipv4Addr::UNSPECIFIED, PROXY_PORT).into(), admits, move || self.scrape())
+        server::spawn((pods.wildcard(), PROXY_PORT).into(), admits, move || self.scrape())
     }
 
     fn scrape(&self) -> MetricsPage {
@@ -59,9 +59,9 @@ impl SyncMetrics {
 }
 
 /// A pod of another node arrives with that node's address.
-fn is_in_cluster(peer: IpAddr, pods: Ipv4Net, nodes: &[Arc<NodeNetwork>]) -> bool {
-    let IpAddr::V4(peer) = peer else { return false };
-    peer.is_loopback() || pods.contains(&peer) || nodes.iter().any(|node| node.addresses.contains(&peer))
+fn is_in_cluster(peer: IpAddr, pods: DualStackCidr, nodes: &[Arc<NodeNetwork>]) -> bool {
+    let peer = peer.to_canonical();
+    peer.is_loopback() || pods.contains(peer) || nodes.iter().any(|node| node.addresses.contains(&peer))
 }
 
 #[cfg(test)]
@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn only_the_host_pods_and_nodes_are_in_the_cluster() {
         let nodes = [Arc::new(NodeNetwork {
-            addresses: [Ipv4Addr::new(192, 0, 2, 1)].into(),
+            addresses: [IpAddr::from([192, 0, 2, 1])].into(),
             ..NodeNetwork::default()
         })];
         let pods = "10.42.0.0/16".parse().expect("a network");

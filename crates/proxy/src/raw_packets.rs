@@ -1,34 +1,32 @@
 //! Reads a client's SYN, and sends packets in the name of clients and Services.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4};
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::net::{IpAddr, SocketAddr};
 
-use etherparse::{IpHeaders, IpNumber, Ipv4Slice, PacketBuilder, PacketBuilderStep, TcpHeader};
-use nix::errno::Errno;
-use nix::sys::socket::{
-    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, SockaddrIn, sendto, setsockopt, socket,
-    sockopt,
-};
+use etherparse::{IpHeaders, IpNumber, IpSlice, PacketBuilder, PacketBuilderStep, TcpHeader};
+use socket2::{Socket, Type};
+use xebec_api::ip::{IpFamily, to_bits};
 use xebec_dataplane::Protocol;
 use xebec_netlink::policy_routing::PACKET_MARK;
+
+use crate::transparent_socket::open_socket;
 
 const TIME_TO_LIVE: u8 = 64;
 
 /// The first packet of a TCP connection.
-pub(crate) struct Syn {
-    pub(crate) client: SocketAddrV4,
-    pub(crate) destination: SocketAddrV4,
+pub(crate) struct SynPacket {
+    pub(crate) client: SocketAddr,
+    pub(crate) destination: SocketAddr,
     header: TcpHeader,
 }
 
-impl Syn {
+impl SynPacket {
     /// Leaves out the data of a fast open, which the client then sends again.
     pub(crate) fn parse(packet: &[u8]) -> Option<Self> {
-        let ip = Ipv4Slice::from_slice(packet).ok().filter(|ip| ip.payload_ip_number() == IpNumber::TCP)?;
+        let ip = IpSlice::from_slice(packet).ok().filter(|ip| ip.payload_ip_number() == IpNumber::TCP)?;
         let (header, _) = TcpHeader::from_slice(ip.payload().payload).ok()?;
-        let client = SocketAddrV4::new(ip.header().source_addr(), header.source_port);
-        let destination = SocketAddrV4::new(ip.header().destination_addr(), header.destination_port);
+        let client = SocketAddr::new(ip.source_addr(), header.source_port);
+        let destination = SocketAddr::new(ip.destination_addr(), header.destination_port);
         Some(Self { client, destination, header })
     }
 }
@@ -36,30 +34,28 @@ impl Syn {
 /// Sends packets with any source address. The kernel does not track them.
 pub(crate) struct RawSender {
     /// Its mark leads every packet to this host's `lo`.
-    to_host: OwnedFd,
-    to_clients: OwnedFd,
+    to_host: Socket,
+    to_clients: Socket,
 }
 
 impl RawSender {
     /// Needs `CAP_NET_RAW`.
-    pub(crate) fn open() -> io::Result<Self> {
-        let open = |mark: u32| -> nix::Result<OwnedFd> {
-            let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
-            let socket = socket(AddressFamily::Inet, SockType::Raw, flags, SockProtocol::Raw)?;
-            setsockopt(&socket, sockopt::IpTransparent, &true)?;
-            setsockopt(&socket, sockopt::Mark, &mark)?;
+    pub(crate) fn open(family: IpFamily) -> io::Result<Self> {
+        let open = |mark: u32| -> io::Result<Socket> {
+            let socket = open_socket(family, Type::RAW, true)?;
+            socket.set_mark(mark)?;
             Ok(socket)
         };
         Ok(Self { to_host: open(PACKET_MARK)?, to_clients: open(0)? })
     }
 
     /// Hands a SYN to the proxy's listener.
-    pub(crate) fn pass_on(&self, syn: &Syn) -> nix::Result<()> {
+    pub(crate) fn pass_on(&self, syn: &SynPacket) -> io::Result<()> {
         send(&self.to_host, &tcp_packet(syn.client, syn.destination, syn.header.clone()), syn.destination)
     }
 
     /// Answers a SYN as a closed port does.
-    pub(crate) fn refuse(&self, Syn { client, destination, header }: &Syn) -> nix::Result<()> {
+    pub(crate) fn refuse(&self, SynPacket { client, destination, header }: &SynPacket) -> io::Result<()> {
         let reset = TcpHeader {
             rst: true,
             ack: true,
@@ -71,8 +67,8 @@ impl RawSender {
 
     /// Asks the node's policy table about a connection. The table drops the packet if policies forbid it, which fails
     /// the call. Otherwise the proxy's own table drops it on arrival.
-    pub(crate) fn is_allowed(&self, protocol: Protocol, client: Ipv4Addr, endpoint: SocketAddrV4) -> bool {
-        let source = SocketAddrV4::new(client, 0);
+    pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
+        let source = SocketAddr::new(client, 0);
         let query = match protocol {
             Protocol::Tcp => tcp_packet(source, endpoint, TcpHeader::new(0, endpoint.port(), 0, 0)),
             Protocol::Udp => {
@@ -85,8 +81,8 @@ impl RawSender {
             }
         };
         let sent = send(&self.to_host, &query, endpoint);
-        if let Err(error) = sent
-            && error != Errno::EPERM
+        if let Err(error) = &sent
+            && error.kind() != io::ErrorKind::PermissionDenied
         {
             tracing::debug!(%error, %endpoint, "cannot ask the policy table");
         }
@@ -94,17 +90,24 @@ impl RawSender {
     }
 }
 
-fn ip_header(source: SocketAddrV4, destination: SocketAddrV4) -> PacketBuilderStep<IpHeaders> {
-    PacketBuilder::ipv4(source.ip().octets(), destination.ip().octets(), TIME_TO_LIVE)
+fn ip_header(source: SocketAddr, destination: SocketAddr) -> PacketBuilderStep<IpHeaders> {
+    let (from, to) = (to_bits(source.ip()), to_bits(destination.ip()));
+    match destination {
+        SocketAddr::V4(_) => {
+            PacketBuilder::ipv4((from as u32).to_be_bytes(), (to as u32).to_be_bytes(), TIME_TO_LIVE)
+        }
+        SocketAddr::V6(_) => PacketBuilder::ipv6(from.to_be_bytes(), to.to_be_bytes(), TIME_TO_LIVE),
+    }
 }
 
 /// Computes the checksum, which a local sender leaves unfinished.
-fn tcp_packet(source: SocketAddrV4, destination: SocketAddrV4, header: TcpHeader) -> Vec<u8> {
+fn tcp_packet(source: SocketAddr, destination: SocketAddr, header: TcpHeader) -> Vec<u8> {
     let mut packet = Vec::new();
     ip_header(source, destination).tcp_header(header).write(&mut packet, &[]).expect("it has no payload");
     packet
 }
 
-fn send(socket: &OwnedFd, packet: &[u8], to: SocketAddrV4) -> nix::Result<()> {
-    sendto(socket.as_raw_fd(), packet, &SockaddrIn::from(to), MsgFlags::empty()).map(drop)
+fn send(socket: &Socket, packet: &[u8], to: SocketAddr) -> io::Result<()> {
+    // IPv6 would take a port for the protocol.
+    socket.send_to(packet, &SocketAddr::new(to.ip(), 0).into()).map(drop)
 }

@@ -6,11 +6,11 @@
 mod backend;
 
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use xebec_dataplane::{Endpoint, Protocol, ServicePort};
 
 pub(crate) use backend::{Backend, BackendConnection};
@@ -26,13 +26,13 @@ pub(crate) struct Route {
     pub(crate) affinity: Option<Duration>,
     pub(crate) backends: Vec<Arc<Backend>>,
     /// The endpoints to try first, if the Service prefers those of this node to others.
-    nearby: Vec<SocketAddrV4>,
+    nearby: Vec<SocketAddr>,
 }
 
 /// Where a client comes from.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClientOrigin {
-    pub(crate) address: Ipv4Addr,
+    pub(crate) address: IpAddr,
     /// Whether it is a pod or this node itself. Other nodes, and pods that use their addresses, are
     /// known to [`Routes`].
     pub(crate) inside: bool,
@@ -53,7 +53,7 @@ struct ExternalRoute {
     inside: Option<Arc<Route>>,
     outside: Option<Arc<Route>>,
     /// The networks of allowed clients. Empty allows all.
-    sources: Vec<Ipv4Net>,
+    sources: Vec<IpNet>,
 }
 
 impl ExternalRoute {
@@ -62,7 +62,7 @@ impl ExternalRoute {
         self.outside.is_none()
     }
 
-    fn find(&self, origin: ClientOrigin, nodes: &BTreeSet<Ipv4Addr>) -> Option<&Arc<Route>> {
+    fn find(&self, origin: ClientOrigin, nodes: &BTreeSet<IpAddr>) -> Option<&Arc<Route>> {
         let is_allowed =
             self.sources.is_empty() || self.sources.iter().any(|network| network.contains(&origin.address));
         let inside = origin.inside || nodes.contains(&origin.address);
@@ -76,16 +76,16 @@ type Backends = HashMap<Endpoint, Arc<Backend>>;
 /// All routes of the node.
 #[derive(Debug, Default)]
 pub(crate) struct Routes {
-    addresses: HashMap<(Protocol, SocketAddrV4), AddressRoute>,
+    addresses: HashMap<(Protocol, SocketAddr), AddressRoute>,
     node_ports: HashMap<(Protocol, u16), Arc<ExternalRoute>>,
     /// Every endpoint, including those that get no new connections.
     backends: Backends,
     /// The endpoints of each port, by the port's name.
     endpoints_by_port: HashMap<Arc<str>, Vec<Endpoint>>,
     /// The addresses of the cluster's nodes. Clients from there count as inside.
-    nodes: BTreeSet<Ipv4Addr>,
+    nodes: BTreeSet<IpAddr>,
     /// The network of this node's pods.
-    pod_range: Option<Ipv4Net>,
+    pod_range: Option<IpNet>,
 }
 
 impl Routes {
@@ -109,17 +109,17 @@ impl Routes {
     }
 
     /// Sets the addresses of the cluster's nodes.
-    pub(crate) fn with_nodes(self, nodes: &BTreeSet<Ipv4Addr>) -> Self {
+    pub(crate) fn with_nodes(self, nodes: &BTreeSet<IpAddr>) -> Self {
         Self { nodes: nodes.clone(), ..self }
     }
 
     /// Sets the network of this node's pods.
-    pub(crate) fn with_pod_range(self, pod_range: Option<Ipv4Net>) -> Self {
+    pub(crate) fn with_pod_range(self, pod_range: Option<IpNet>) -> Self {
         Self { pod_range, ..self }
     }
 
     /// Whether an address belongs to a pod of this node.
-    pub(crate) fn is_local_pod(&self, address: Ipv4Addr) -> bool {
+    pub(crate) fn is_local_pod(&self, address: IpAddr) -> bool {
         self.pod_range.is_some_and(|range| range.contains(&address))
     }
 
@@ -145,7 +145,7 @@ impl Routes {
         }
         let (inside, outside) = (route(&port.inside_endpoints), route(&port.outside_endpoints));
         if inside.is_some() || outside.is_some() {
-            let external = |sources: &[Ipv4Net]| {
+            let external = |sources: &[IpNet]| {
                 let (inside, outside) = (inside.clone(), outside.clone());
                 Arc::new(ExternalRoute { inside, outside, sources: sources.to_vec() })
             };
@@ -166,12 +166,11 @@ impl Routes {
     /// Their pod is gone, and may never close the connections itself. If the whole Service was
     /// deleted, its connections continue.
     pub(crate) fn abort_removed_endpoints(&self, next: &Self) {
-        let present: HashSet<Ipv4Addr> =
-            next.backends.keys().map(|endpoint| *endpoint.address.ip()).collect();
+        let present: HashSet<IpAddr> = next.backends.keys().map(|endpoint| endpoint.address.ip()).collect();
         let ports =
             self.endpoints_by_port.iter().filter(|(name, _)| next.endpoints_by_port.contains_key(*name));
         for endpoint in ports.flat_map(|(_, endpoints)| endpoints) {
-            if !present.contains(endpoint.address.ip())
+            if !present.contains(&endpoint.address.ip())
                 && let Some(backend) = self.backends.get(endpoint)
             {
                 backend.abort_relays();
@@ -183,7 +182,7 @@ impl Routes {
     pub(crate) fn find(
         &self,
         protocol: Protocol,
-        destination: SocketAddrV4,
+        destination: SocketAddr,
         origin: ClientOrigin,
     ) -> Option<&Arc<Route>> {
         match self.addresses.get(&(protocol, destination)) {
@@ -194,7 +193,7 @@ impl Routes {
     }
 
     /// Whether any client has a route for this address.
-    pub(crate) fn serves(&self, protocol: Protocol, destination: SocketAddrV4) -> bool {
+    pub(crate) fn serves(&self, protocol: Protocol, destination: SocketAddr) -> bool {
         self.addresses.contains_key(&(protocol, destination))
             || self.node_ports.contains_key(&(protocol, destination.port()))
     }
@@ -225,8 +224,8 @@ impl Route {
     /// random. Never picks one of `tried`. Picks one that failed recently only if there is no other.
     pub(crate) fn pick(
         &self,
-        preferred: Option<SocketAddrV4>,
-        tried: &[SocketAddrV4],
+        preferred: Option<SocketAddr>,
+        tried: &[SocketAddr],
         now_ms: u64,
         draw: &mut impl FnMut(usize) -> usize,
     ) -> Option<&Arc<Backend>> {

@@ -2,13 +2,15 @@
 //! the engine.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures::future::join_all;
 use nix::sys::resource::{Resource, getrlimit};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
+use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheGroup, Client, InClusterError};
 use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
 use xebec_netlink::NetworkWatch;
@@ -71,64 +73,84 @@ async fn serve(
     if !source.group.synced(cancel).await {
         return Ok(());
     }
-    let mut engine = Engine::start(config.service_cidr, config.pod_cidr, connection_limit()).await?;
+    let (mut engines, limit) = (Vec::new(), connection_limit() / config.networks().count().max(1));
+    for (services, pods) in config.networks() {
+        engines.push(Engine::start(services, pods, limit).await?);
+    }
     tracing::info!(node = %config.node_name, "serving Services");
     let metrics = Arc::new(SyncMetrics::default());
     let _metrics_server = metrics.clone().serve(config.pod_cidr, source.nodes.clone());
     let mut host = NetworkWatch::start();
     while !cancel.is_cancelled() {
         if let Err(error) =
-            apply_until_changed(&mut engine, &mut host, source, config, &metrics, cancel).await
+            apply_until_changed(&mut engines, &mut host, source, config, &metrics, cancel).await
         {
             metrics.failures.inc();
             tracing::error!(%error, "cannot update the kernel's tables; retrying");
             cancel.run_until_cancelled(sleep(RETRY_DELAY)).await;
         }
     }
-    engine.stop().await
+    join_all(engines.into_iter().map(Engine::stop)).await.into_iter().collect()
 }
 
 /// Applies the current routes, then keeps the kernel's state intact until the cluster or the node's
 /// addresses change, or `cancel` fires.
 async fn apply_until_changed(
-    engine: &mut Engine,
+    engines: &mut [Engine],
     host: &mut NetworkWatch,
     source: &mut RouteSource,
     config: &ProxyConfig,
     metrics: &SyncMetrics,
     cancel: &CancellationToken,
 ) -> Result<(), EngineError> {
-    let started = Instant::now();
-    let node = proxy_node(config, &source.nodes);
-    let ports = build_route_table(&source.services.list(), &source.slices.list(), &node);
-    engine.apply(&ports, &node).await?;
+    let (started, addresses) = (Instant::now(), own_addresses());
+    for engine in &mut *engines {
+        let node = proxy_node(config, engine.family(), &addresses, &source.nodes);
+        engine
+            .apply(&build_route_table(&source.services.list(), &source.slices.list(), &node), &node)
+            .await?;
+    }
     metrics.record(started.elapsed());
     let mut changed = std::pin::pin!(source.group.changed(cancel));
     loop {
         tokio::select! {
             _ = &mut changed => return Ok(()),
-            () = host.check_due() => engine.restore_kernel_state().await?,
+            () = host.check_due() => {}
         }
-        if own_addresses() != node.own_addresses {
+        for engine in &mut *engines {
+            engine.restore_kernel_state().await?;
+        }
+        if own_addresses() != addresses {
             return Ok(());
         }
     }
 }
 
 /// This node and the addresses of the hosts around it.
-fn proxy_node(config: &ProxyConfig, nodes: &Cache<NodeNetwork>) -> ProxyNode {
+fn proxy_node(
+    config: &ProxyConfig,
+    family: IpFamily,
+    own_addresses: &BTreeSet<IpAddr>,
+    nodes: &Cache<NodeNetwork>,
+) -> ProxyNode {
     let own = nodes.get("", &config.node_name).unwrap_or_default();
     ProxyNode {
         name: config.node_name.clone(),
-        cluster_networks: vec![config.pod_cidr, config.service_cidr],
-        own_addresses: own_addresses(),
-        node_addresses: nodes.list().iter().flat_map(|node| node.addresses.iter().copied()).collect(),
-        pod_range: own.pod_range,
-        host_ports: own.host_ports.clone(),
+        family,
+        cluster_networks: config.pod_cidr.ranges().chain(config.service_cidr.ranges()).collect(),
+        own_addresses: own_addresses.iter().copied().filter(|address| family.has(*address)).collect(),
+        node_addresses: nodes
+            .list()
+            .iter()
+            .flat_map(|node| node.addresses.iter().copied())
+            .filter(|address| family.has(*address))
+            .collect(),
+        pod_range: own.pod_ranges.iter().copied().find(|range| family.has(range.addr())),
+        host_ports: own.host_ports.iter().copied().filter(|route| family.has(route.host.ip())).collect(),
     }
 }
 
-fn own_addresses() -> BTreeSet<Ipv4Addr> {
+fn own_addresses() -> BTreeSet<IpAddr> {
     host_networks::own_addresses().unwrap_or_else(|error| {
         tracing::warn!(%error, "cannot list the node's addresses: Services are not served on them");
         BTreeSet::new()

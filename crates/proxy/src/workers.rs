@@ -6,20 +6,22 @@
 //! ones over to it.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
+use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use nix::sys::socket::{setsockopt, sockopt};
+use socket2::Type;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::{Builder, EnterGuard, Handle, Runtime};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
+use xebec_api::ip::IpFamily;
 
 use crate::forward::{Forwarder, upstream};
+use crate::transparent_socket::open_socket;
 
 /// The accept backlog of each listener.
 const BACKLOG: u32 = 4096;
@@ -35,7 +37,7 @@ const INBOX_CAPACITY: usize = 256;
 /// Bound listeners that do not accept yet.
 pub(crate) struct Listeners {
     sockets: Vec<std::net::TcpListener>,
-    pub(crate) address: SocketAddrV4,
+    pub(crate) address: SocketAddr,
 }
 
 /// The running threads.
@@ -93,26 +95,24 @@ impl Listeners {
     ///
     /// # Errors
     /// The process lacks `CAP_NET_ADMIN`.
-    pub(crate) fn open() -> io::Result<Self> {
+    pub(crate) fn open(family: IpFamily) -> io::Result<Self> {
         let count = thread::available_parallelism().map_or(1, NonZeroUsize::get).min(MAX_WORKERS);
-        let first = listener(0)?;
-        let SocketAddr::V4(address) = first.local_addr()? else {
-            return Err(io::Error::other("the listener's address is not IPv4"));
-        };
-        let more = (1..count).map(|_| listener(address.port()));
+        let first = listener(SocketAddr::new(family.loopback(), 0))?;
+        let address = first.local_addr()?;
+        let more = (1..count).map(|_| listener(address));
         let sockets = std::iter::once(Ok(first)).chain(more).collect::<io::Result<_>>()?;
         Ok(Self { sockets, address })
     }
 }
 
-fn listener(port: u16) -> io::Result<std::net::TcpListener> {
-    let socket = TcpSocket::new_v4()?;
-    setsockopt(&socket, sockopt::IpTransparent, &true)?;
+fn listener(address: SocketAddr) -> io::Result<std::net::TcpListener> {
+    let socket =
+        TcpSocket::from_std_stream(open_socket(IpFamily::of(address.ip()), Type::STREAM, true)?.into());
     socket.set_reuseport(true)?;
     // Accepted connections inherit this. Without it, one to port 80 would keep a server of the host
     // from binding that port, up to a minute after its end.
     socket.set_reuseaddr(true)?;
-    socket.bind(SocketAddr::new(Ipv4Addr::LOCALHOST.into(), port))?;
+    socket.bind(address)?;
     // Accepted sockets inherit these options.
     upstream::set_tcp_options(&socket, upstream::CLIENT_IDLE_SECONDS);
     socket.listen(BACKLOG)?.into_std()

@@ -1,6 +1,6 @@
 //! The pod network of a node. It is routed and has no bridge.
 //!
-//! A pod has a /32 address on a veth pair, and a default route through 169.254.1.1. No interface
+//! A pod has a /32 address on a veth pair, and a default route through 169.254.1.1 or fe80::1. No interface
 //! has this address: a permanent neighbor entry maps it to the host end of the pair. The host has
 //! a /32 route to each pod, and a route to the pod CIDR of each other node, through a VXLAN
 //! tunnel or through that node's address. All changes use netlink in the agent's network namespace.
@@ -11,6 +11,7 @@
 
 mod addresses;
 mod firewall;
+mod forwarding;
 mod host_links;
 mod host_routes;
 mod host_state;
@@ -23,21 +24,22 @@ mod routes;
 mod tunnel;
 mod veth;
 
-use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
+use xebec_api::ip::IpFamily;
 
 use self::addresses::PodAddresses;
 pub use self::firewall::remove_firewall_rules;
 use self::firewall::{HostFirewall, TableSettings};
-pub use self::host_links::POD_LINK_PREFIX;
+pub use self::host_links::{POD_LINK_PREFIX, is_cluster_interface};
 use self::host_state::HostState;
 pub use self::overlap::check_cluster_networks;
 pub use self::pod_range::count_pod_addresses;
@@ -51,9 +53,10 @@ const INVALID_CIDR_ADVICE: &str = "delete the Node, so that its agent registers 
 
 /// The node's pod network and the addresses of its pods.
 pub(crate) struct PodNetwork {
-    addresses: Mutex<PodAddresses>,
-    /// Whether the node has a range to take addresses from.
-    has_range: watch::Sender<bool>,
+    /// By IP family.
+    addresses: [Mutex<PodAddresses>; 2],
+    /// The node's ranges, that of the primary family first.
+    ranges: watch::Sender<Vec<IpNet>>,
     /// The MTU of new pods.
     mtu: AtomicU32,
     last_sync: tokio::sync::Mutex<LastSync>,
@@ -71,8 +74,9 @@ impl PodNetwork {
     /// Reads the stored address assignments from `data_dir`.
     pub(crate) fn open(data_dir: &Path) -> PodNetwork {
         PodNetwork {
-            addresses: Mutex::new(PodAddresses::open(&data_dir.join("addresses.json"))),
-            has_range: watch::Sender::default(),
+            addresses: ["addresses.json", "addresses6.json"]
+                .map(|name| Mutex::new(PodAddresses::open(&data_dir.join(name)))),
+            ranges: watch::Sender::default(),
             mtu: AtomicU32::new(route_plan::DEFAULT_MTU),
             last_sync: Default::default(),
         }
@@ -81,7 +85,7 @@ impl PodNetwork {
     /// Sets the routes, the tunnel, the sysctls and the firewall rules. Logs and skips invalid CIDRs.
     pub(crate) async fn set(&self, network: &NodeNetwork) -> Result<(), RuntimeError> {
         let mut last = self.last_sync.lock().await;
-        let mut warnings = routes::enable_forwarding();
+        let mut warnings = forwarding::enable(network.pod_cidrs.iter().any(|range| range.contains(':')));
         let outcome = self.sync(network, &mut last.firewall, &mut warnings).await;
         for warning in warnings.iter().filter(|warning| !last.warnings.contains(warning)) {
             tracing::warn!("{warning}");
@@ -98,74 +102,95 @@ impl PodNetwork {
         warnings: &mut Vec<String>,
     ) -> Result<(), RuntimeError> {
         let own = own_ranges(network, warnings);
-        let cluster =
-            network.cluster_cidr.as_ref().and_then(|text| text.parse().ok()).as_ref().map(Ipv4Net::trunc);
+        let cluster = network.cluster_cidr.as_ref().and_then(|text| text.parse().ok());
         let peers = peer_ranges::select_routable(&own, cluster, &network.peers);
         for reason in &peers.rejected {
             warnings.push(format!("cannot route to {reason}: {INVALID_CIDR_ADVICE}"));
         }
         let host = HostState::read().await?;
         warnings.extend(overlap::warnings(&host, cluster));
-        let plan = host.plan(network, &peers.routed).await;
+        let plan = host.plan(network, &own, &peers.routed).await;
         self.mtu.store(plan.mtu, Ordering::Relaxed);
-        self.lock().set_ranges(own.clone());
-        self.has_range.send_replace(!own.is_empty());
+        for family in IpFamily::BOTH {
+            self.lock(family)
+                .set_ranges(own.iter().copied().filter(|range| family.has(range.addr())).collect());
+        }
+        self.ranges.send_replace(own.clone());
 
         let source = host.local_route(network.address).map(|route| route.destination.addr());
         let mut outcome = routes::set(&host, &own, source, &plan).await;
-        let pods = self.lock().assigned();
-        for (pod_uid, ip) in pods {
-            outcome = outcome.and(veth::restore_host_end(&host, &veth::host_name(&pod_uid), ip).await);
+        let assigned = IpFamily::BOTH.map(|family| self.lock(family).assigned());
+        for pod_uid in assigned.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
+            let ips: Vec<IpAddr> = assigned.iter().filter_map(|pods| pods.get(pod_uid).copied()).collect();
+            outcome = outcome.and(veth::restore_host_end(&host, &veth::host_name(pod_uid), &ips, &own).await);
         }
-        // Masters of version 0.1.0 do not send the pod network.
-        let ranges = own.iter().chain(peers.routed.iter().map(|(range, _)| range)).copied();
-        let Some(pods) = cluster.or_else(|| ranges.reduce(pod_range::common_supernet)) else {
-            return outcome;
-        };
-        let settings = TableSettings {
-            pods,
-            nodes: peers.routed.iter().map(|(_, node)| *node).collect(),
-            has_direct_routes: !plan.direct.is_empty(),
-            manage_firewall: network.manage_firewall,
-            metrics_ports: network.metrics_ports.clone(),
-        };
+        let settings = IpFamily::BOTH.map(|family| {
+            // Masters of version 0.1.0 do not send the pod network.
+            let ranges = own
+                .iter()
+                .chain(peers.routed.iter().map(|(range, _)| range))
+                .copied()
+                .filter(|range| family.has(range.addr()));
+            TableSettings {
+                family,
+                pods: cluster
+                    .and_then(|cluster| cluster.range(family))
+                    .or_else(|| ranges.reduce(pod_range::common_supernet)),
+                nodes: peers.routed.iter().map(|(_, node)| *node).filter(|node| family.has(*node)).collect(),
+                has_direct_routes: plan.direct.iter().any(|(range, _)| family.has(range.addr())),
+                manage_firewall: network.manage_firewall,
+                metrics_ports: network.metrics_ports.clone(),
+            }
+        });
         outcome.and(firewall.sync(settings, warnings).await)
     }
 
-    /// Returns the pod's address, or assigns one.
-    pub(crate) async fn allocate(&self, pod_uid: &str) -> Result<Ipv4Addr, RuntimeError> {
+    /// Returns the pod's address of each family, or assigns them.
+    pub(crate) async fn allocate(&self, pod_uid: &str) -> Result<Vec<IpAddr>, RuntimeError> {
         // After the timeout, the allocation says what is missing.
-        let _ =
-            tokio::time::timeout(RANGE_TIMEOUT, self.has_range.subscribe().wait_for(|has_range| *has_range))
-                .await;
-        self.lock().allocate(pod_uid)
+        let _ = tokio::time::timeout(
+            RANGE_TIMEOUT,
+            self.ranges.subscribe().wait_for(|ranges| !ranges.is_empty()),
+        )
+        .await;
+        let ranges = self.ranges.borrow().clone();
+        let primary = ranges.first().map(|range| IpFamily::of(range.addr())).unwrap_or_default();
+        let secondary = ranges.iter().any(|range| !primary.has(range.addr())).then(|| primary.other());
+        std::iter::once(primary).chain(secondary).map(|family| self.lock(family).allocate(pod_uid)).collect()
     }
 
     /// Connects the network namespace of a process to the pod network.
-    pub(crate) async fn attach(&self, pod_uid: &str, pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
-        veth::attach(&veth::host_name(pod_uid), pid, ip, self.mtu.load(Ordering::Relaxed)).await
+    pub(crate) async fn attach(&self, pod_uid: &str, pid: i32, ips: &[IpAddr]) -> Result<(), RuntimeError> {
+        let ranges = self.ranges.borrow().clone();
+        veth::attach(&veth::host_name(pod_uid), pid, ips, &ranges, self.mtu.load(Ordering::Relaxed)).await
     }
 
-    /// Disconnects a pod and releases its address. Idempotent.
+    /// Disconnects a pod and releases its addresses. Idempotent.
     pub(crate) async fn detach(&self, pod_uid: &str) -> Result<(), RuntimeError> {
         veth::detach(&veth::host_name(pod_uid)).await?;
-        self.lock().release(pod_uid)
+        IpFamily::BOTH.map(|family| self.lock(family).release(pod_uid)).into_iter().collect()
     }
 
     /// Replaces the address assignments with those of the existing sandboxes.
-    pub(crate) fn adopt(&self, sandboxes: &BTreeMap<String, Option<Ipv4Addr>>) -> Result<(), RuntimeError> {
-        self.lock().adopt(sandboxes)
+    pub(crate) fn adopt(&self, sandboxes: &BTreeMap<String, Vec<IpAddr>>) -> Result<(), RuntimeError> {
+        let adopt = |family: IpFamily| {
+            let held = sandboxes
+                .iter()
+                .map(|(uid, ips)| (uid.clone(), ips.iter().copied().find(|ip| family.has(*ip))));
+            self.lock(family).adopt(&held.collect())
+        };
+        IpFamily::BOTH.map(adopt).into_iter().collect()
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, PodAddresses> {
-        self.addresses.lock().expect("lock is not poisoned")
+    fn lock(&self, family: IpFamily) -> std::sync::MutexGuard<'_, PodAddresses> {
+        self.addresses[family as usize].lock().expect("lock is not poisoned")
     }
 }
 
-/// Parses this node's IPv4 pod CIDRs.
-fn own_ranges(network: &NodeNetwork, warnings: &mut Vec<String>) -> Vec<Ipv4Net> {
+/// Parses this node's pod CIDRs.
+fn own_ranges(network: &NodeNetwork, warnings: &mut Vec<String>) -> Vec<IpNet> {
     let mut own = Vec::new();
-    for text in network.pod_cidrs.iter().filter(|range| !range.contains(':')) {
+    for text in &network.pod_cidrs {
         match pod_range::parse(text) {
             Ok(range) => own.push(range),
             Err(reason) => {

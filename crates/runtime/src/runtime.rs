@@ -162,7 +162,7 @@ async fn collect(mut handle: ExecHandle) -> ExecOutcome {
 /// The pod CIDRs of this node and of the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NodeNetwork {
-    /// This node's pod CIDRs, such as `10.42.1.0/24`. Only IPv4 is supported.
+    /// This node's pod CIDRs, such as `10.42.1.0/24`.
     pub pod_cidrs: Vec<String>,
     /// The pod CIDRs of other nodes with the node's address. If two overlap, the first one applies.
     pub peers: Vec<(String, IpAddr)>,

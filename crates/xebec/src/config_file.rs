@@ -42,7 +42,12 @@ impl ConfigFile {
         let lookup = |name: &str| {
             environment_variable(name).or_else(|| (name == HOST_ADDRESS).then(|| address.to_string()))
         };
-        parser(&self.text, &lookup).map_err(|message| anyhow!("{}: {message}", self.path.display()))
+        // Before a port, an IPv6 address needs brackets.
+        let text = match lookup(HOST_ADDRESS).is_some_and(|address| address.contains(':')) {
+            true => &self.text.replace("${HOST_ADDRESS}:", "[${HOST_ADDRESS}]:"),
+            false => &self.text,
+        };
+        parser(text, &lookup).map_err(|message| anyhow!("{}: {message}", self.path.display()))
     }
 
     /// Whether another address of the host gives another configuration.

@@ -2,40 +2,41 @@
 //! during boot, and detects changes.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::time::Duration;
 
-use nix::ifaddrs::getifaddrs;
-use nix::net::if_::InterfaceFlags;
 use tokio::time::{Instant, sleep};
+use xebec_api::ip::{IpFamily, is_special};
+use xebec_netlink::list_host_addresses;
+use xebec_runtime::is_cluster_interface;
 
 /// The interval between two checks.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A host without a default route uses another address after this time: its network is isolated.
 const DEFAULT_ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The name prefixes of the pod network's interfaces.
-const POD_NETWORK_INTERFACES: [&str; 2] = ["xebec.", "xbc"];
 
 /// The addresses of the host at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct HostAddresses {
     /// The source address of the default route.
-    default_route: Option<Ipv4Addr>,
+    default_route: Option<IpAddr>,
+    /// The same for IPv6. It counts on a host that gets no IPv4 address in time.
+    ipv6_route: Option<IpAddr>,
     /// All addresses at which others may reach this host.
-    all: BTreeSet<Ipv4Addr>,
+    all: BTreeSet<IpAddr>,
 }
 
 /// The address in use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct HostAddress {
-    address: Ipv4Addr,
+    address: IpAddr,
     /// It belongs to the default route, so there is no better one.
     is_final: bool,
 }
 
 impl From<HostAddress> for IpAddr {
     fn from(chosen_address: HostAddress) -> Self {
-        chosen_address.address.into()
+        chosen_address.address
     }
 }
 
@@ -53,7 +54,16 @@ fn choose_address(
     if let Some(address) = host.default_route {
         return Some(HostAddress { address, is_final: true });
     }
-    let any = host.all.first().filter(|_| missing_for >= DEFAULT_ROUTE_TIMEOUT);
+    let any = host
+        .all
+        .first()
+        .filter(|address| address.is_ipv4())
+        .or(host.ipv6_route.as_ref())
+        .or(host.all.first());
+    // A lapse of DHCP must not move a host to another family.
+    let any =
+        any.filter(|address| address.is_ipv4() || current.is_none_or(|current| current.address.is_ipv6()));
+    let any = any.filter(|_| missing_for >= DEFAULT_ROUTE_TIMEOUT);
     any.map(|address| HostAddress { address: *address, is_final: false })
 }
 
@@ -93,13 +103,15 @@ pub(crate) async fn next_address(current: HostAddress) -> HostAddress {
 /// The current address of this host, or loopback if there is none.
 pub(crate) fn current_address() -> IpAddr {
     let chosen_address = choose_address(None, &read_host_addresses(), DEFAULT_ROUTE_TIMEOUT);
-    chosen_address.map_or(Ipv4Addr::LOCALHOST.into(), IpAddr::from)
+    chosen_address.map_or(IpAddr::from([127, 0, 0, 1]), IpAddr::from)
 }
 
 /// Waits until the host has a network, if `address` is not available yet.
 pub(crate) async fn wait_for_network(address: IpAddr) {
     let mut is_logged = false;
-    while read_host_addresses().all.is_empty() && UdpSocket::bind((address, 0)).is_err() {
+    while read_host_addresses().all.iter().all(|own| own.is_ipv4() != address.is_ipv4())
+        && UdpSocket::bind((address, 0)).is_err()
+    {
         if !std::mem::replace(&mut is_logged, true) {
             tracing::warn!(%address, "this host has no address yet: waiting for its network");
         }
@@ -108,46 +120,59 @@ pub(crate) async fn wait_for_network(address: IpAddr) {
 }
 
 fn read_host_addresses() -> HostAddresses {
-    let is_pod_network = |name: &str| POD_NETWORK_INTERFACES.iter().any(|prefix| name.starts_with(prefix));
     // An error means that there are no addresses.
-    let interfaces = getifaddrs().into_iter().flatten();
-    let usable = interfaces.filter(|interface| {
-        interface.flags.contains(InterfaceFlags::IFF_UP) && !is_pod_network(&interface.interface_name)
-    });
-    let all = usable.filter_map(|interface| Some(interface.address?.as_sockaddr_in()?.ip()));
-    let all: BTreeSet<Ipv4Addr> = all.filter(|ip| !ip.is_loopback() && !ip.is_link_local()).collect();
-    let default_route = default_route().filter(|address| all.contains(address));
-    HostAddresses { default_route, all }
+    let listed = list_host_addresses().unwrap_or_default();
+    let usable = || {
+        listed.iter().filter(|it| {
+            it.is_stable && !is_cluster_interface(&it.interface) && !is_special(it.network.addr())
+        })
+    };
+    let all: BTreeSet<IpAddr> = usable().map(|it| it.network.addr()).collect();
+    let default_route = source_address("192.0.2.1:9").ok().filter(|address| all.contains(address));
+    // The source of IPv6 may be a temporary address.
+    let ipv6_route = source_address("[2001:db8::1]:9")
+        .ok()
+        .and_then(|source| usable().find(|it| it.network.contains(&source)));
+    HostAddresses { default_route, ipv6_route: ipv6_route.map(|it| it.network.addr()), all }
 }
 
-/// The source address of the default route.
-fn default_route() -> Option<Ipv4Addr> {
-    match source_address((Ipv4Addr::new(192, 0, 2, 1), 9)).ok()? {
-        IpAddr::V4(address) => Some(address),
-        IpAddr::V6(_) => None,
-    }
-}
-
-/// The address from which this host reaches `destination`.
+/// The address from which this host reaches `destination`. IPv4 comes first.
 pub(crate) fn source_address(destination: impl ToSocketAddrs) -> std::io::Result<IpAddr> {
-    // Connecting a UDP socket sends no packet. It only consults the routing table.
-    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
-    socket.connect(destination)?;
-    Ok(socket.local_addr()?.ip())
+    let mut addresses: Vec<_> = destination.to_socket_addrs()?.collect();
+    addresses.sort_by_key(SocketAddr::is_ipv6);
+    let sources = addresses.into_iter().map(|address| {
+        // Connecting a UDP socket sends no packet. It only consults the routing table.
+        let socket = UdpSocket::bind((IpFamily::of(address.ip()).unspecified(), 0))?;
+        socket.connect(address)?;
+        Ok(socket.local_addr()?.ip())
+    });
+    sources.reduce(Result::or).unwrap_or_else(|| Err(std::io::ErrorKind::NotFound.into()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const LAN: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 5);
-    const VPN: Ipv4Addr = Ipv4Addr::new(10, 8, 0, 2);
-
-    fn host(default_route: Option<Ipv4Addr>, all: &[Ipv4Addr]) -> HostAddresses {
-        HostAddresses { default_route, all: all.iter().copied().collect() }
+    #[test]
+    fn ipv6_is_for_a_host_that_has_had_no_ipv4() {
+        let address: IpAddr = "2001:db8::5".parse().expect("an address");
+        let host = HostAddresses { default_route: None, ipv6_route: Some(address), all: [address].into() };
+        assert_eq!(choose_address(None, &host, Duration::ZERO), None);
+        assert_eq!(choose_address(None, &host, DEFAULT_ROUTE_TIMEOUT).map(IpAddr::from), Some(address));
+        assert_eq!(
+            choose_address(Some(HostAddress { address: LAN, is_final: true }), &host, DEFAULT_ROUTE_TIMEOUT),
+            None
+        );
     }
 
-    fn chosen(address: Ipv4Addr, is_final: bool) -> Option<HostAddress> {
+    const LAN: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 5));
+    const VPN: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 8, 0, 2));
+
+    fn host(default_route: Option<IpAddr>, all: &[IpAddr]) -> HostAddresses {
+        HostAddresses { default_route, ipv6_route: None, all: all.iter().copied().collect() }
+    }
+
+    fn chosen(address: IpAddr, is_final: bool) -> Option<HostAddress> {
         Some(HostAddress { address, is_final })
     }
 

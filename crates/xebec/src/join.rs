@@ -8,7 +8,7 @@ mod config_edit;
 mod role;
 
 use std::fs;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ pub(crate) struct JoinArgs {
     name: Option<String>,
     /// The address at which other hosts reach this one. By default, that on the route to the master.
     #[arg(long)]
-    address: Option<Ipv4Addr>,
+    address: Option<IpAddr>,
     /// Complete this configuration file instead of the package's, and start no service.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,

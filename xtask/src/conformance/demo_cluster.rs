@@ -12,6 +12,8 @@ use crate::commands::{read_output, run_checked};
 /// Short, because it holds Unix sockets.
 const DEMO_DIR: &str = "/var/lib/xebec-conformance";
 
+const DUAL_STACK: &str = "pod_cidr = '10.42.0.0/16,fd42::/48'\nservice_cidr = '10.43.0.0/16,fd43::/112'\n";
+
 /// Three masters and two nodes. Dropping it saves their logs and removes them.
 pub(super) struct DemoCluster<'a> {
     scripts: &'a Path,
@@ -34,6 +36,10 @@ impl<'a> DemoCluster<'a> {
         for archive in fs::read_dir(archives)? {
             let archive = archive?;
             symlink(archive.path(), images.join(archive.file_name()))?;
+        }
+        // With that variable, the hosts have one family.
+        if std::env::var_os("XEBEC_DEMO_FAMILY").is_none() {
+            fs::write(Path::new(DEMO_DIR).join("cluster.toml"), DUAL_STACK)?;
         }
         run_checked(cluster.script("up.sh").env("XEBEC_BIN", binary))?;
         Ok(cluster)

@@ -14,7 +14,7 @@ use crate::commands::read_output;
 const MAX_MESSAGE_WORDS: usize = 60;
 
 /// Optional parts of Kubernetes that Xebec has.
-const FEATURES: [&str; 1] = ["[Feature:NetworkPolicy]"];
+const FEATURES: [&str; 2] = ["[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
 
 /// The result of each test that ran, by name.
 pub(super) type TestResults = BTreeMap<String, Result<(), String>>;

@@ -41,15 +41,15 @@ impl<T: PartialEq + Send + Sync + 'static> ChangeFeed<T> {
 }
 
 pub(super) fn apply<S, T>(
-    batch: Vec<Change<T>>,
+    batch: &[Change<T>],
     state: &mut S,
     set: fn(&mut S, Arc<T>),
     remove: fn(&mut S, &T),
 ) {
     for change in batch {
         match change {
-            Change::Applied(object) => set(state, object),
-            Change::Deleted(object) => remove(state, &object),
+            Change::Applied(object) => set(state, object.clone()),
+            Change::Deleted(object) => remove(state, object),
         }
     }
 }

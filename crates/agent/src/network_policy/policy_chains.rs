@@ -7,49 +7,50 @@
 //! chain ingress-4.0      { tcp dport 5432 accept }                        the ports of one rule
 //! ```
 
+use xebec_api::ip::octets;
 use xebec_dataplane::policy::{
-    Direction, NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PortMatch,
+    NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PolicyDirection, PortMatch,
 };
-use xebec_netlink::nftables::expression::{Expressions, Header, R0, R1};
-use xebec_netlink::nftables::matches::{DESTINATION, SOURCE, ipv4, ipv4_protocol};
+use xebec_netlink::nftables::NftSet;
+use xebec_netlink::nftables::PacketField::{self, Destination, DestinationPort, Source};
+use xebec_netlink::nftables::expression::{Expressions, R0};
+use xebec_netlink::nftables::matches::transport;
 
-fn word(direction: Direction) -> &'static str {
+fn word(direction: PolicyDirection) -> &'static str {
     match direction {
-        Direction::Ingress => "ingress",
-        Direction::Egress => "egress",
+        PolicyDirection::Ingress => "ingress",
+        PolicyDirection::Egress => "egress",
     }
 }
 
-pub(super) fn isolated_map(direction: Direction) -> String {
-    format!("isolated-{}", word(direction))
+pub(super) fn isolated_map(direction: PolicyDirection) -> NftSet<'static> {
+    match direction {
+        PolicyDirection::Ingress => NftSet { name: "isolated-ingress", key: &[Destination] },
+        PolicyDirection::Egress => NftSet { name: "isolated-egress", key: &[Source] },
+    }
 }
 
 pub(super) fn group_set(id: u64) -> String {
     format!("pods-{id}")
 }
 
-pub(super) fn namespace_chain(namespace: &str, direction: Direction) -> String {
+pub(super) fn namespace_chain(namespace: &str, direction: PolicyDirection) -> String {
     format!("{}/{namespace}", word(direction))
 }
 
 /// The kernel takes names of up to 255 bytes.
-fn policy_chain(id: u64, policy: &NetworkPolicy, direction: Direction) -> String {
+fn policy_chain(id: u64, policy: &NetworkPolicy, direction: PolicyDirection) -> String {
     format!("{}-{id}/{:.200}", word(direction), policy.name)
-}
-
-/// Loads the address of the pod that a policy isolates.
-pub(super) fn load_subject(rule: Expressions, direction: Direction) -> Expressions {
-    rule.payload(Header::Network, if direction == Direction::Ingress { DESTINATION } else { SOURCE }, 4, R0)
 }
 
 pub(super) fn namespace_rules(
     node: &NodeRules,
     namespace: &NamespaceRules,
-    direction: Direction,
+    direction: PolicyDirection,
 ) -> Vec<Expressions> {
     let policies = namespace.policies.iter().filter(|(_, policy)| policy.rules(direction).is_some());
     let jumps = policies.map(|(id, policy)| {
-        in_group(load_subject(ipv4(), direction), node, &policy.subjects)
+        in_group(Expressions::for_family(node.family), isolated_map(direction).key, node, &policy.subjects)
             .jump(&policy_chain(*id, policy, direction))
     });
     jumps.chain([Expressions::default().drop()]).collect()
@@ -62,12 +63,16 @@ pub(super) fn policy_chains(
     policy: &NetworkPolicy,
 ) -> Vec<(String, Vec<Expressions>)> {
     let mut chains = Vec::new();
-    for direction in Direction::BOTH {
+    for direction in PolicyDirection::BOTH {
         let Some(rules) = policy.rules(direction) else { continue };
         let mut peers = Vec::new();
         for (index, rule) in rules.iter().enumerate() {
             let ports_chain = format!("{}-{id}.{index}", word(direction));
-            peers.extend(rule.peers.iter().map(|peer| match_peer(node, peer, direction).jump(&ports_chain)));
+            peers.extend(
+                rule.peers
+                    .iter()
+                    .filter_map(|peer| Some(match_peer(node, peer, direction)?.jump(&ports_chain))),
+            );
             chains
                 .push((ports_chain, rule.ports.iter().map(|port| match_port(node, port).accept()).collect()));
         }
@@ -76,19 +81,21 @@ pub(super) fn policy_chains(
     chains
 }
 
-fn match_peer(node: &NodeRules, peer: &PeerMatch, direction: Direction) -> Expressions {
-    let address = || {
-        ipv4().payload(
-            Header::Network,
-            if direction == Direction::Ingress { SOURCE } else { DESTINATION },
-            4,
-            R0,
-        )
-    };
+/// `None` for addresses of the other family.
+fn match_peer(node: &NodeRules, peer: &PeerMatch, direction: PolicyDirection) -> Option<Expressions> {
+    let (rule, address) = (
+        Expressions::for_family(node.family),
+        [if direction == PolicyDirection::Ingress { Source } else { Destination }],
+    );
     match peer {
-        PeerMatch::Any => Expressions::default(),
-        PeerMatch::Pods(group) => in_group(address(), node, group),
-        PeerMatch::Addresses(range) => address().between(R0, &range.start().octets(), &range.end().octets()),
+        PeerMatch::Any => Some(Expressions::default()),
+        PeerMatch::Pods(group) => Some(in_group(rule, &address, node, group)),
+        PeerMatch::Addresses(range) => {
+            let (first, last) = range.clone().into_inner();
+            node.family
+                .has(first)
+                .then(|| rule.load_fields(&address).between(R0, &octets(first), &octets(last)))
+        }
     }
 }
 
@@ -96,17 +103,15 @@ fn match_port(node: &NodeRules, port: &PortMatch) -> Expressions {
     match port {
         PortMatch::Any => Expressions::default(),
         PortMatch::Numbers(protocol, range) => {
-            let port = ipv4_protocol(*protocol).payload(Header::Transport, 2, 2, R0);
+            let port = transport(node.family, *protocol).load_fields(&[DestinationPort]);
             port.between(R0, &range.start().to_be_bytes(), &range.end().to_be_bytes())
         }
         PortMatch::Named(protocol, group) => {
-            let server = ipv4_protocol(*protocol).payload(Header::Network, DESTINATION, 4, R0);
-            in_group(server.payload(Header::Transport, 2, 2, R1), node, group)
+            in_group(transport(node.family, *protocol), &[Destination, DestinationPort], node, group)
         }
     }
 }
 
-/// The kernel finds the set by its name.
-fn in_group(rule: Expressions, node: &NodeRules, group: &PodGroup) -> Expressions {
-    rule.lookup(&group_set(node.groups[group].id), 0, R0)
+fn in_group(rule: Expressions, key: &[PacketField], node: &NodeRules, group: &PodGroup) -> Expressions {
+    rule.lookup(NftSet { name: &group_set(node.groups[group].id), key })
 }

@@ -5,34 +5,43 @@
 mod tests;
 
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use xebec_dataplane::policy::{Direction, NetworkPolicy, NodeRules};
+use xebec_api::ip::{IpFamily, octets};
+use xebec_dataplane::policy::{NetworkPolicy, NodeRules, PolicyDirection};
 use xebec_netlink::NetlinkError;
+use xebec_netlink::nftables::PacketField::{Destination, DestinationPort};
 use xebec_netlink::nftables::expression::Expressions;
-use xebec_netlink::nftables::{NftSet, NftTransaction, POLICY_TABLE, find_table, list_rules};
+use xebec_netlink::nftables::{NftSet, NftTransaction, find_table, list_rules, policy_table};
 
 use super::base_chains::base_chains;
 use super::policy_chains::{group_set, isolated_map, namespace_chain, namespace_rules, policy_chains};
 
-const ADDRESSES: NftSet = NftSet { name: "", id: 1, key_type: 7, key_bytes: 4 };
-const ADDRESSES_AND_PORTS: NftSet = NftSet { key_type: (7 << 6) | 13, key_bytes: 8, ..ADDRESSES };
-
 /// Takes the results of one compiler.
 #[derive(Default)]
 pub(super) struct PolicyTable {
+    /// Whether the other IP family has a table too.
+    is_dual_stack: bool,
     /// The table's handle and content. `None` at the start and after a failure.
     installed: Option<(u64, Arc<NodeRules>)>,
 }
 
 impl PolicyTable {
+    pub(super) fn new(is_dual_stack: bool) -> Self {
+        Self { is_dual_stack, installed: None }
+    }
+
     /// Puts the rules in force. `must_check` says that another program may have changed the table.
     pub(super) fn sync(&mut self, rules: &Arc<NodeRules>, must_check: bool) -> Result<(), NetlinkError> {
+        let family = rules.family;
         if let Some((handle, old)) = self.installed.take() {
-            let mut transaction = NftTransaction::new(POLICY_TABLE);
+            let mut transaction = NftTransaction::new(policy_table(family));
             write_changes(&mut transaction, &old, rules);
-            match transaction.commit().and_then(|()| Ok(!must_check || is_intact(handle)?)) {
+            match transaction
+                .commit()
+                .and_then(|()| Ok(!must_check || is_intact(handle, family, self.is_dual_stack)?))
+            {
                 Ok(true) => {
                     self.installed = Some((handle, rules.clone()));
                     return Ok(());
@@ -41,34 +50,35 @@ impl PolicyTable {
                 Err(error) => tracing::warn!(%error, "cannot update the policy table; replacing it"),
             }
         }
-        replace(rules)?;
-        self.installed = find_table(POLICY_TABLE)?.map(|table| (table.handle, rules.clone()));
+        replace(rules, self.is_dual_stack)?;
+        self.installed = find_table(policy_table(family))?.map(|table| (table.handle, rules.clone()));
         Ok(())
     }
 }
 
-pub(super) fn remove() -> Result<(), NetlinkError> {
-    find_table(POLICY_TABLE)?.map_or(Ok(()), |_| POLICY_TABLE.delete())
+pub(super) fn remove(family: IpFamily) -> Result<(), NetlinkError> {
+    find_table(policy_table(family))?.map_or(Ok(()), |_| policy_table(family).delete())
 }
 
 /// A firewall's restart deletes the table, flushes it, or loads an outdated copy, which has another handle.
-fn is_intact(handle: u64) -> Result<bool, NetlinkError> {
-    for (chain, rules) in base_chains() {
-        if list_rules(POLICY_TABLE, Some(chain.name))?.len() != rules.len() {
+fn is_intact(handle: u64, family: IpFamily, is_dual_stack: bool) -> Result<bool, NetlinkError> {
+    for (chain, rules) in base_chains(family, is_dual_stack) {
+        if list_rules(policy_table(family), Some(chain.name))?.len() != rules.len() {
             return Ok(false);
         }
     }
-    Ok(find_table(POLICY_TABLE)?.is_some_and(|table| table.handle == handle))
+    Ok(find_table(policy_table(family))?.is_some_and(|table| table.handle == handle))
 }
 
-fn replace(rules: &NodeRules) -> Result<(), NetlinkError> {
-    let mut transaction = NftTransaction::new(POLICY_TABLE);
-    transaction.replace_table(&[], &[]);
-    for direction in Direction::BOTH {
-        transaction.add_jump_map(&NftSet { name: &isolated_map(direction), ..ADDRESSES });
+fn replace(rules: &NodeRules, is_dual_stack: bool) -> Result<(), NetlinkError> {
+    let family = rules.family;
+    let mut transaction = NftTransaction::new(policy_table(family));
+    transaction.replace_table(&[]);
+    for direction in PolicyDirection::BOTH {
+        transaction.add_jump_map(isolated_map(direction), family);
     }
     write_changes(&mut transaction, &NodeRules::default(), rules);
-    for (chain, rules) in base_chains() {
+    for (chain, rules) in base_chains(family, is_dual_stack) {
         transaction.add_base_chain(&chain);
         append_rules(&mut transaction, chain.name, rules);
     }
@@ -84,17 +94,17 @@ fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &No
     }
     write_namespaces(transaction, old, new);
     for (_, direction, address) in isolated_only_in(old, new) {
-        transaction.delete_elements(&isolated_map(direction), &[address.octets().to_vec()]);
+        transaction.delete_elements(isolated_map(direction).name, &[octets(address)]);
     }
     for (namespace, direction, address) in isolated_only_in(new, old) {
         transaction.add_jump(
-            &isolated_map(direction),
-            &address.octets(),
+            isolated_map(direction).name,
+            &octets(address),
             &namespace_chain(namespace, direction),
         );
     }
     for name in old.namespaces.keys().filter(|name| !new.namespaces.contains_key(*name)) {
-        for direction in Direction::BOTH {
+        for direction in PolicyDirection::BOTH {
             transaction.delete_chain(&namespace_chain(name, direction));
         }
     }
@@ -114,13 +124,16 @@ fn write_groups(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &Nod
             continue;
         }
         let name = group_set(now.id);
-        let set = NftSet { name: &name, ..if group.has_ports() { ADDRESSES_AND_PORTS } else { ADDRESSES } };
+        let set = NftSet {
+            name: &name,
+            key: if group.has_ports() { &[Destination, DestinationPort] } else { &[Destination] },
+        };
         if before.is_none() {
-            transaction.add_set(&set);
+            transaction.add_set(set, new.family);
         }
-        let key = |member: &SocketAddrV4| match group.has_ports() {
-            true => [&member.ip().octets()[..], &member.port().to_be_bytes(), &[0; 2]].concat(),
-            false => member.ip().octets().to_vec(),
+        let key = |member: &SocketAddr| match group.has_ports() {
+            true => [&octets(member.ip())[..], &member.port().to_be_bytes(), &[0; 2]].concat(),
+            false => octets(member.ip()),
         };
         let before = before.map_or(&none, |before| &before.members);
         transaction.delete_elements(&name, &Vec::from_iter(before.difference(&now.members).map(key)));
@@ -134,7 +147,7 @@ fn write_namespaces(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: 
         if before.is_some_and(|before| before.policies.keys().eq(now.policies.keys())) {
             continue;
         }
-        for direction in Direction::BOTH {
+        for direction in PolicyDirection::BOTH {
             let chain = namespace_chain(name, direction);
             match before {
                 Some(_) => transaction.flush_chain(&chain),
@@ -166,7 +179,7 @@ fn policies_only_in<'a>(
 fn isolated_only_in<'a>(
     one: &'a NodeRules,
     other: &'a NodeRules,
-) -> impl Iterator<Item = (&'a str, Direction, Ipv4Addr)> {
+) -> impl Iterator<Item = (&'a str, PolicyDirection, IpAddr)> {
     one.namespaces.iter().flat_map(|(name, namespace)| {
         let other = other.namespaces.get(name).map(|it| &it.isolated);
         let changed = (other != Some(&namespace.isolated)).then_some(namespace.isolated.iter());

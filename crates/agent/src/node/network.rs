@@ -1,7 +1,6 @@
 //! Configures the pod network from the Node objects: the ranges of this node and the routes to the others.
 //! Sets it again whenever the host's network changes, which restores what other programs removed.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,10 +10,11 @@ use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Backoff, Cache};
-use xebec_model::{node, node_address, object};
+use xebec_model::{node, object};
 use xebec_netlink::NetworkWatch;
 use xebec_runtime::{NodeNetwork, Runtime};
 
+use super::addresses::internal_ips;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
 
 /// The pause after a failure, which doubles up to the maximum.
@@ -87,22 +87,16 @@ fn pod_network(node_name: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> No
         let cidrs = node::spec::POD_CIDRS.get(node).map(str::to_owned);
         // This node's setting comes from its Node too, so that both ends switch on the same event.
         if node.annotation(ROUTING_ANNOTATION) == Some(PodRouting::Tunnel.as_str()) {
-            network.tunnel_nodes.extend(internal_ip(node));
+            network.tunnel_nodes.extend(internal_ips(node).next());
         }
         if node.name() == node_name {
-            network.address = internal_ip(node);
+            network.address = internal_ips(node).next();
             network.pod_cidrs = cidrs.collect();
-        } else if let Some(address) = internal_ip(node) {
+        } else if let Some(address) = internal_ips(node).next() {
             network.peers.extend(cidrs.map(|cidr| (cidr, address)));
         }
     }
     network
-}
-
-fn internal_ip(node: &Object) -> Option<IpAddr> {
-    let entry =
-        node::status::ADDRESSES.get(node).find(|entry| node_address::TYPE.get(entry) == "InternalIP")?;
-    node_address::ADDRESS.get(entry).parse().ok()
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use xebec_model::node_labels::is_set_by_agents;
 use xebec_model::well_known::LOCAL_PATH_ROOT;
 use xebec_model::{ConditionStatus, condition, node, object};
 
+use super::addresses::{find_secondary, internal_ips};
 use super::capacity::{CapacityReader, MAX_PODS, POD_COUNT_RESOURCE};
 use super::drain_order::DrainOrder;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
@@ -98,8 +99,18 @@ impl NodeReporter {
                 && is_current(object::metadata::ANNOTATIONS.untyped().get(&stored), &self.annotations())
                 && is_current(node::STATUS.get(&stored).json(), &self.status(&stored, self.clock.now()))
         };
+        let has_new_address =
+            |stored: Arc<Object>| find_secondary(self.address, &stored) != internal_ips(&stored).nth(1);
+        let mut changes = self.health.own_node.changes();
         loop {
-            tokio::time::sleep(self.check_interval).await;
+            // Pods should not start long without the address that follows from a new range.
+            let new_address = async {
+                while !self.health.own_node.get("", &self.name).is_some_and(has_new_address) {
+                    let _ = changes.recv().await;
+                }
+                tokio::time::sleep(RETRY_INTERVAL).await;
+            };
+            let _ = tokio::time::timeout(self.check_interval, new_address).await;
             if !self.health.own_node.get("", &self.name).is_some_and(is_up_to_date) {
                 return;
             }
@@ -180,13 +191,12 @@ impl NodeReporter {
         let drain = self.health.drain_orders.borrow().map(DrainOrder::ready_condition);
         let not_ready = |cause| ("Ready", ConditionStatus::False, "KubeletNotReady", cause);
         let unready = drain.or(missing_list.as_deref().map(not_ready));
+        let addresses = std::iter::once(self.address).chain(find_secondary(self.address, stored));
+        let addresses = addresses.map(|address| json!({"type": "InternalIP", "address": address}));
         json!({
             "capacity": capacity,
             "allocatable": with_extended_resources(allocatable, stored),
-            "addresses": [
-                {"type": "InternalIP", "address": self.address},
-                {"type": "Hostname", "address": self.name},
-            ],
+            "addresses": Value::from_iter(addresses.chain([json!({"type": "Hostname", "address": self.name})])),
             "daemonEndpoints": self.kubelet_port.map(|port| json!({"kubeletEndpoint": {"Port": port}})),
             "nodeInfo": self.node_info(),
             "features": {"supplementalGroupsPolicy": true},
@@ -290,7 +300,7 @@ mod tests {
     #[test]
     fn small_pod_range_limits_the_pods() {
         let pods =
-            ["", "10.0.0.0/24", "10.0.0.0/25", "10.0.0.0/26", "10.0.0.0/28", "fd00::/126"].map(|range| {
+            ["", "10.0.0.0/24", "10.0.0.0/25", "10.0.0.0/26", "10.0.0.0/28", "fd00::/64"].map(|range| {
                 let node = Object::from_typed(&json!({"spec": {"podCIDR": range}}));
                 within_pod_range(json!({"pods": "110"}), &node)["pods"].take()
             });

@@ -31,12 +31,12 @@ pub(crate) fn pod_status(input: &StatusInput<'_>) -> PodStatus {
     let mut ips: Vec<String> =
         input.sandbox.into_iter().flat_map(|s| &s.ips).map(ToString::to_string).collect();
     if pod::is_host_network(pod) && input.sandbox.is_some() {
-        ips = vec![input.host_ip.clone()];
+        ips = input.host_ips.iter().map(ToString::to_string).collect();
     }
     let mut status = PodStatus::from(json!({
         "phase": phase,
-        "hostIP": input.host_ip,
-        "hostIPs": [{"ip": input.host_ip}],
+        "hostIP": input.host_ips.first(),
+        "hostIPs": Vec::from_iter(input.host_ips.iter().map(|ip| json!({"ip": ip}))),
         "conditions": conditions::pod_conditions(input, &init, &containers, phase),
     }));
     // A failed pod is deleted without its node's confirmation, and its successor must not overlap with it.
@@ -132,8 +132,8 @@ mod tests {
                 let pod = json!({"metadata": {"deletionTimestamp": deleted_at}, "spec": spec});
                 let pod = &Object::from_typed(&pod);
                 let history = &Default::default();
-                let (sizing, host_ip) = (&Default::default(), String::new());
-                let input = StatusInput { pod, sandbox: None, history, sizing, host_ip };
+                let (sizing, host_ips) = (&Default::default(), Vec::new());
+                let input = StatusInput { pod, sandbox: None, history, sizing, host_ips };
                 assert_eq!(pod_status::PHASE.find(&pod_status(&input)), Some(expected));
             }
         }

@@ -100,7 +100,7 @@ impl PodSupervisor {
             Ok(sandboxes) => sandboxes,
             Err(error) => return tracing::error!(%error, "failed to list sandboxes"),
         };
-        let address = self.factory.node_address.to_string();
+        let address = self.factory.node_addresses.primary.to_string();
         for sandbox in sandboxes.iter().filter(|sandbox| sandbox.alive) {
             let pod = self.factory.volumes.restart_records.read_pod(&sandbox.pod_uid);
             // Recorded variables may hold an earlier address of the node.

@@ -231,7 +231,7 @@ impl PodWorker {
 
     fn probe_target(&self, bound: &BoundPod, sandbox: Option<&Sandbox>, run: &str) -> ProbeTarget {
         let ip = if pod::is_host_network(&bound.object) {
-            Some(self.node.node_address)
+            Some(self.node.node_addresses.primary)
         } else {
             sandbox.and_then(|sandbox| sandbox.ips.first().copied())
         };
@@ -258,7 +258,7 @@ impl PodWorker {
             sandbox,
             history: &self.history,
             sizing: &self.sizing,
-            host_ip: self.node.node_address.to_string(),
+            host_ips: self.node.node_addresses.all(),
         };
         let status = status::pod_status(&input);
         self.record_backoffs(bound, &status);

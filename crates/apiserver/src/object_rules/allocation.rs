@@ -4,10 +4,12 @@
 //! that the key does not exist and creates it. Two masters therefore never allocate the same one,
 //! and no background job has to repair leaks.
 
+mod cluster_ips;
+mod ip_families;
 mod service_ranges;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
@@ -20,9 +22,6 @@ use crate::ApiServerSettings;
 
 const CLUSTER_IPS: &str = "xebec/clusterips";
 const NODE_PORTS: &str = "xebec/nodeports";
-
-/// Addresses that are reserved for these Services: offset in the range, namespace and name.
-const RESERVED: &[(u32, &str, &str)] = &[(1, "default", "kubernetes"), (10, "kube-system", "kube-dns")];
 
 /// The conditions and operations that are added to the Service's transaction.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -47,7 +46,9 @@ pub(crate) fn plan(
         owner = format!("{}/{}", new.namespace(), new.name());
         let mut planner =
             AllocationPlanner { state, settings, allocated: &allocated, seed, errors: Vec::new() };
-        planner.cluster_ip(new, old);
+        if let Err(error) = planner.cluster_ips(new, old) {
+            planner.errors.push(error);
+        }
         planner.node_ports(new, old);
         if !planner.errors.is_empty() {
             return Err(ApiError::invalid("", "Service", new.name(), planner.errors));
@@ -67,11 +68,13 @@ pub(crate) fn plan(
 /// The allocation keys of a stored Service.
 fn allocated_keys(service: &Object) -> BTreeSet<Key> {
     let mut keys: BTreeSet<Key> = spec::PORTS.get(service).filter_map(node_port).map(port_key).collect();
-    let ip = spec::CLUSTER_IP.get(service);
-    if ip.parse::<Ipv4Addr>().is_ok() {
-        keys.insert(Key::new(CLUSTER_IPS, "", ip));
-    }
+    let ips = spec::CLUSTER_IPS.get(service).chain([spec::CLUSTER_IP.get(service)]);
+    keys.extend(ips.filter_map(|ip| ip.parse().ok()).map(address_key));
     keys
+}
+
+fn address_key(address: IpAddr) -> Key {
+    Key::new(CLUSTER_IPS, "", &address.to_string())
 }
 
 fn port_key(port: u64) -> Key {
@@ -140,94 +143,8 @@ impl AllocationPlanner<'_> {
         self.allocated.contains(key) || self.state.get(key).is_none()
     }
 
-    fn cluster_ip(&mut self, new: &mut Object, old: Option<&Object>) {
-        if spec::TYPE.is(new, ServiceType::ExternalName) {
-            spec::CLUSTER_IP.remove(new);
-            spec::CLUSTER_IPS.remove(new);
-            spec::IP_FAMILIES.remove(new);
-            spec::IP_FAMILY_POLICY.remove(new);
-            return;
-        }
-        let mut requested = spec::CLUSTER_IP.get(new).to_owned();
-        if requested.is_empty() {
-            let first = spec::CLUSTER_IPS.get(new).next();
-            let kept = old.map(|old| spec::CLUSTER_IP.get(old));
-            requested = first.or(kept).unwrap_or_default().to_owned();
-        }
-        let ip = match requested.as_str() {
-            "None" => Ok("None".to_owned()),
-            "" => self
-                .free_ip()
-                .map(|ip| ip.to_string())
-                .ok_or_else(|| "the service range has no free address".to_owned()),
-            requested => self.check_requested_ip(requested, new).map(|()| requested.to_owned()),
-        };
-        let ip = match ip {
-            Ok(ip) => ip,
-            Err(detail) => return self.refuse(&spec::CLUSTER_IP.to_string(), detail),
-        };
-        spec::CLUSTER_IPS.set(new, [&ip]);
-        spec::CLUSTER_IP.set(new, ip);
-        if !spec::IP_FAMILIES.is_set(new) {
-            spec::IP_FAMILIES.set(new, ["IPv4"]);
-        }
-        if !spec::IP_FAMILY_POLICY.is_set(new) {
-            spec::IP_FAMILY_POLICY.set(new, "SingleStack");
-        }
-    }
-
     fn refuse(&mut self, field: &str, detail: String) {
         self.errors.push(FieldError::invalid(field, detail));
-    }
-
-    /// The first free address after a random offset, in the first range that has one.
-    fn free_ip(&self) -> Option<Ipv4Addr> {
-        service_ranges::usable(self.state, self.settings).find_map(|cidr| {
-            let count = cidr.size() - 2;
-            let start = u32::try_from(self.seed % u64::from(count)).expect("below a u32");
-            let mut addresses = (0..count).map(|step| cidr.at(1 + (start + step) % count));
-            addresses.find(|ip| self.reserved_for(*ip).is_none() && self.is_free_ip(&ip.to_string()))
-        })
-    }
-
-    fn is_free_ip(&self, ip: &str) -> bool {
-        self.is_free(&Key::new(CLUSTER_IPS, "", ip)) && !service_ranges::is_taken_by_user(self.state, ip)
-    }
-
-    /// The namespace and name of the Service that an address is reserved for.
-    fn reserved_for(&self, ip: Ipv4Addr) -> Option<(&'static str, &'static str)> {
-        let offset = self.settings.service_cidr.offset(ip)?;
-        RESERVED
-            .iter()
-            .find(|(reserved, ..)| *reserved == offset)
-            .map(|(_, namespace, name)| (*namespace, *name))
-    }
-
-    fn check_requested_ip(&self, requested: &str, service: &Object) -> Result<(), String> {
-        let key = Key::new(CLUSTER_IPS, "", requested);
-        if self.allocated.contains(&key) {
-            return Ok(());
-        }
-        let cidr = self.settings.service_cidr;
-        let ip: Ipv4Addr = requested.parse().map_err(|_| {
-            format!("Invalid value: {requested:?}: must be an IPv4 address, \"None\" or empty")
-        })?;
-        if service_ranges::usable(self.state, self.settings).all(|range| range.offset(ip).is_none()) {
-            return Err(format!(
-                "Invalid value: {requested:?}: failed to allocate IP {requested}: the provided IP is not in the valid range {cidr}"
-            ));
-        }
-        if let Some((namespace, name)) = self.reserved_for(ip)
-            && (service.namespace(), service.name()) != (namespace, name)
-        {
-            return Err(format!("Invalid value: {requested:?}: reserved for the Service {namespace}/{name}"));
-        }
-        if !self.is_free_ip(requested) {
-            return Err(format!(
-                "Invalid value: {requested:?}: failed to allocate IP {requested}: provided IP is already allocated"
-            ));
-        }
-        Ok(())
     }
 
     fn node_ports(&mut self, new: &mut Object, old: Option<&Object>) {

@@ -1,7 +1,7 @@
 //! The nodes as clients outside the cluster see them: an address each, on which some ports are
 //! already taken. The status of Services and Ingresses names only what answers.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
@@ -14,10 +14,10 @@ use crate::object_update::ObjectUpdate;
 use crate::resources::NODES;
 use crate::view::ClusterView;
 
-/// A node with an address.
+/// A node with one of its addresses.
 pub(crate) struct EdgeNode<'a> {
     pub(crate) name: String,
-    pub(crate) address: Ipv4Addr,
+    pub(crate) address: IpAddr,
     pub(crate) ready: bool,
     host_ports: Vec<TransportPort>,
     /// The Services that have the address in `externalIPs`.
@@ -30,16 +30,22 @@ impl<'a> EdgeNode<'a> {
         let external: Vec<&Object> =
             services.iter().filter(|service| !service::spec::EXTERNAL_IPS.get(service).is_empty()).collect();
         let mut nodes: Vec<Self> =
-            view.scan(NODES, None).filter_map(|node| Self::from_node(&node, &external)).collect();
+            view.scan(NODES, None).flat_map(|node| Self::from_node(&node, &external)).collect();
         nodes.sort_by_key(|node| node.address);
         nodes.dedup_by_key(|node| node.address);
         nodes
     }
 
-    fn from_node(node: &Object, services: &[&'a Object]) -> Option<Self> {
-        let mut addresses = node::status::ADDRESSES.get(node);
-        let text =
-            node_address::ADDRESS.get(addresses.find(|entry| node_address::TYPE.get(entry) == "InternalIP")?);
+    fn from_node(node: &Object, services: &[&'a Object]) -> Vec<Self> {
+        let internal =
+            node::status::ADDRESSES.get(node).filter(|entry| node_address::TYPE.get(entry) == "InternalIP");
+        internal
+            .take(2)
+            .filter_map(|entry| Self::from_address(node, node_address::ADDRESS.get(entry), services))
+            .collect()
+    }
+
+    fn from_address(node: &Object, text: &str, services: &[&'a Object]) -> Option<Self> {
         let address = text.parse().ok()?;
         let routes = HostPortRoute::for_node(node).into_iter().filter(|route| route.covers(address));
         let external =
@@ -70,7 +76,11 @@ impl<'a> EdgeNode<'a> {
 /// Whether a node's change may alter its [`EdgeNode`].
 pub(crate) fn is_edge_change(view: &dyn ClusterView, node: &Object) -> bool {
     ObjectUpdate::read(view, NODES, node).changes(|node| {
-        EdgeNode::from_node(node, &[]).map(|edge| (edge.address, edge.ready, edge.host_ports))
+        Vec::from_iter(
+            EdgeNode::from_node(node, &[])
+                .into_iter()
+                .map(|edge| (edge.address, edge.ready, edge.host_ports)),
+        )
     })
 }
 

@@ -3,12 +3,13 @@
 //! Pods that resolve a named target port to different numbers go to different slices.
 
 mod endpoint;
-mod ip_family;
+
 pub(crate) mod mirroring;
 mod port_groups;
 mod slices;
 
 use jiff::Timestamp;
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::object::metadata;
@@ -16,7 +17,7 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ServiceType, service};
 
 pub(crate) use endpoint::endpoint_for_pod;
-pub(crate) use ip_family::IpFamily;
+
 pub(crate) use port_groups::{PortGroup, PortGroups};
 use slices::{SliceContents, SliceSet};
 
@@ -111,8 +112,9 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
     slices.write(view, contents, plan);
 }
 
-fn ip_families(service: &Object) -> Vec<IpFamily> {
-    let known: Vec<_> = service::spec::IP_FAMILIES.get(service).filter_map(IpFamily::parse).collect();
+/// At least one.
+pub(crate) fn ip_families(service: &Object) -> Vec<IpFamily> {
+    let known: Vec<_> = service::spec::IP_FAMILIES.get(service).filter_map(IpFamily::from_name).collect();
     if known.is_empty() { vec![IpFamily::V4] } else { known }
 }
 

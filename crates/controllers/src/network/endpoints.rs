@@ -12,7 +12,7 @@ use xebec_model::{
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::endpoint_slice::{
-    EndpointSlice, IpFamily, PortGroup, PortGroups, endpoint_for_pod, selector,
+    EndpointSlice, PortGroup, PortGroups, endpoint_for_pod, ip_families, selector,
 };
 use crate::owner::set_dependent_metadata;
 use crate::plan::Plan;
@@ -86,7 +86,8 @@ fn build_endpoints(view: &dyn ClusterView, service: &Object, mut endpoints: Obje
 fn subsets(view: &dyn ClusterView, service: &Object) -> (Vec<EndpointSubset>, bool) {
     let Some(selector) = selector(service) else { return (Vec::new(), false) };
     let pods = view.selected_pods(service.namespace(), &selector);
-    let members = pods.filter_map(|pod| Some((endpoint_for_pod(service, &pod, IpFamily::V4)?, pod)));
+    let family = ip_families(service)[0];
+    let members = pods.filter_map(|pod| Some((endpoint_for_pod(service, &pod, family)?, pod)));
     let mut listed = members.filter(|(endpoint, _)| is_listed(endpoint));
     let PortGroups { by_ports, is_truncated } = PortGroups::new(service, listed.by_ref().take(MAX_ADDRESSES));
     (by_ports.values().map(to_subset).collect(), is_truncated || listed.next().is_some())

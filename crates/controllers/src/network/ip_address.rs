@@ -1,10 +1,12 @@
 //! Keeps an IPAddress for each ClusterIP, for users to read. The allocation itself is part of the
 //! Service's write, so it does not depend on these objects.
 
-use std::net::Ipv4Addr;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use jiff::Timestamp;
 use serde_json::json;
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
@@ -27,17 +29,21 @@ impl Controller for IpAddress {
         "ip-address"
     }
 
-    fn keys(&self, _view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
+    fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             // It may have had an address, which the changed Service no longer names.
             SERVICES if service::spec::TYPE.is(object, ServiceType::ExternalName) => {
                 vec![ObjectKey::new(IP_ADDRESSES, "", ALL_ADDRESSES)]
             }
-            SERVICES if cluster_ip(object).is_some() => {
-                vec![
-                    ObjectKey::new(IP_ADDRESSES, "", service::spec::CLUSTER_IP.get(object)),
-                    ObjectKey::from_object(SERVICES, object),
-                ]
+            SERVICES if !cluster_ips(object).is_empty() => {
+                let previous = view.previous(SERVICES, object.namespace(), object.name());
+                let addresses: BTreeSet<IpAddr> =
+                    previous.iter().chain([object]).flat_map(cluster_ips).collect();
+                addresses
+                    .iter()
+                    .map(|address| ObjectKey::new(IP_ADDRESSES, "", address.to_string()))
+                    .chain([ObjectKey::from_object(SERVICES, object)])
+                    .collect()
             }
             IP_ADDRESSES if is_managed(object) => {
                 vec![ObjectKey::from_object(IP_ADDRESSES, object), parent_key(object)]
@@ -49,7 +55,9 @@ impl Controller for IpAddress {
     fn reconcile(&self, view: &dyn ClusterView, key: &ObjectKey, _now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         match view.get(&key.resource, &key.namespace, &key.name) {
-            Some(service) if key.resource == SERVICES => publish(view, &service, &mut plan),
+            Some(service) if key.resource == SERVICES => cluster_ips(&service)
+                .into_iter()
+                .for_each(|address| publish(view, &service, address, &mut plan)),
             Some(address) if is_stale(view, &address) => plan.delete(IP_ADDRESSES, &address),
             None if key.name == ALL_ADDRESSES => {
                 for address in view.list(IP_ADDRESSES, None).iter().filter(|it| is_stale(view, it)) {
@@ -66,8 +74,12 @@ impl Controller for IpAddress {
     }
 }
 
-pub(crate) fn cluster_ip(service: &Object) -> Option<Ipv4Addr> {
-    service::spec::CLUSTER_IP.get(service).parse().ok()
+pub(crate) fn cluster_ips(service: &Object) -> BTreeSet<IpAddr> {
+    service::spec::CLUSTER_IPS
+        .get(service)
+        .chain([service::spec::CLUSTER_IP.get(service)])
+        .filter_map(|text| text.parse().ok())
+        .collect()
 }
 
 fn is_managed(address: &Object) -> bool {
@@ -86,17 +98,18 @@ fn is_stale(view: &dyn ClusterView, address: &Object) -> bool {
     let parent = parent_key(address);
     let service = view.get(SERVICES, &parent.namespace, &parent.name);
     is_managed(address)
-        && service.is_none_or(|service| service::spec::CLUSTER_IP.get(&service) != address.name())
+        && service
+            .is_none_or(|service| cluster_ips(&service).iter().all(|own| own.to_string() != address.name()))
 }
 
-fn publish(view: &dyn ClusterView, service: &Object, plan: &mut Plan) {
-    let Some(name) = cluster_ip(service).map(|address| address.to_string()) else { return };
+fn publish(view: &dyn ClusterView, service: &Object, address: IpAddr, plan: &mut Plan) {
+    let (name, family) = (address.to_string(), IpFamily::of(address).name());
     match view.get(IP_ADDRESSES, "", &name) {
         Some(stored) if is_stale(view, &stored) => plan.delete(IP_ADDRESSES, &stored),
         Some(_) => return,
         None => {}
     }
-    let labels = json!({IP_MANAGED_BY: IP_ALLOCATOR, "ipaddress.kubernetes.io/ip-family": "IPv4"});
+    let labels = json!({IP_MANAGED_BY: IP_ALLOCATOR, "ipaddress.kubernetes.io/ip-family": family});
     let parent =
         json!({"group": "", "resource": SERVICES, "namespace": service.namespace(), "name": service.name()});
     plan.create(ensure::object(json!({"apiVersion": "networking.k8s.io/v1", "kind": "IPAddress",

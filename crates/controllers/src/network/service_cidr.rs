@@ -2,10 +2,11 @@
 //!
 //! The API server allocates only from the configured range and from those that are `Ready`.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use jiff::Timestamp;
+use xebec_api::ip::{IpFamily, overlaps};
 use xebec_api::object::Object;
 use xebec_model::ConditionStatus::{False, True};
 use xebec_model::{node, node_address, service_cidr};
@@ -13,7 +14,7 @@ use xebec_model::{node, node_address, service_cidr};
 use crate::conditions::{self, NewCondition};
 use crate::controller::{Controller, ObjectKey};
 use crate::finalizers::{has_finalizer, with_finalizer, without_finalizer};
-use crate::network::ip_address::cluster_ip;
+use crate::network::ip_address::cluster_ips;
 use crate::plan::Plan;
 use crate::resources::{IP_ADDRESSES, NODES, SERVICE_CIDRS, SERVICES};
 use crate::view::ClusterView;
@@ -21,7 +22,8 @@ use crate::view::ClusterView;
 const FINALIZER: &str = "networking.k8s.io/service-cidr-finalizer";
 const READY: &str = "Ready";
 /// "This network", loopback, link-local, and multicast with all above it.
-const SPECIAL_RANGES: [&str; 4] = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"];
+const SPECIAL_RANGES: [&str; 6] =
+    ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "::/8", "fe00::/7"];
 
 /// The ServiceCIDR controller.
 pub(crate) struct ServiceCidr;
@@ -36,7 +38,7 @@ impl Controller for ServiceCidr {
             return Vec::new();
         }
         let is_affected = |cidr: &&Object| match resource {
-            NODES => ipv4_range(cidr).is_some_and(|range| has_address_in(object, range)),
+            NODES => ranges(cidr).any(|range| has_address_in(object, range)),
             IP_ADDRESSES => cidr.is_terminating(),
             _ => true,
         };
@@ -66,26 +68,29 @@ impl Controller for ServiceCidr {
     }
 }
 
-fn ipv4_range(cidr: &Object) -> Option<Ipv4Net> {
-    service_cidr::spec::CIDRS.get(cidr).find_map(|text| text.parse().ok())
+fn ranges(cidr: &Object) -> impl Iterator<Item = IpNet> {
+    service_cidr::spec::CIDRS.get(cidr).filter_map(|text| text.parse().ok())
 }
 
-fn has_address_in(node: &Object, range: Ipv4Net) -> bool {
+fn has_address_in(node: &Object, range: IpNet) -> bool {
     let mut addresses = node::status::ADDRESSES
         .get(node)
-        .filter_map(|it| node_address::ADDRESS.get(it).parse::<Ipv4Addr>().ok());
+        .filter_map(|it| node_address::ADDRESS.get(it).parse::<IpAddr>().ok());
     addresses.any(|address| range.contains(&address))
 }
 
 /// Whether a Service has an address that no other range covers.
 fn is_needed(view: &dyn ClusterView, cidr: &Object) -> bool {
-    let Some(range) = ipv4_range(cidr) else { return false };
+    let own: Vec<IpNet> = ranges(cidr).collect();
     let all = view.list(SERVICE_CIDRS, None);
-    let staying = all.iter().filter(|other| !other.is_terminating()).filter_map(ipv4_range);
-    let others: Vec<Ipv4Net> = staying.chain(view.settings().service_cidr.parse().ok()).collect();
+    let staying = all.iter().filter(|other| !other.is_terminating()).flat_map(ranges);
+    let others: Vec<IpNet> = staying.chain(view.settings().service_cidr.ranges()).collect();
     let services = view.list(SERVICES, None);
-    let mut addresses = services.iter().filter_map(cluster_ip);
-    addresses.any(|address| range.contains(&address) && !others.iter().any(|other| other.contains(&address)))
+    let mut addresses = services.iter().flat_map(cluster_ips);
+    addresses.any(|address| {
+        own.iter().any(|range| range.contains(&address))
+            && !others.iter().any(|other| other.contains(&address))
+    })
 }
 
 fn readiness(view: &dyn ClusterView, cidr: &Object) -> NewCondition<'static> {
@@ -107,14 +112,26 @@ fn find_obstacle(view: &dyn ClusterView, cidr: &Object) -> Option<(&'static str,
             "Services still have addresses in this range: delete them to finish".into(),
         ));
     }
-    let Some(range) =
-        ipv4_range(cidr).filter(|range| (8..=30).contains(&range.prefix_len()) && *range == range.trunc())
-    else {
-        return Some(("Unsupported", "Services need an IPv4 range between /8 and /30".into()));
-    };
-    let overlaps =
-        |other: &&str| other.parse::<Ipv4Net>().is_ok_and(|it| it.contains(&range) || range.contains(&it));
-    let taken = SPECIAL_RANGES.into_iter().chain([view.settings().pod_cidr.as_str()]).find(overlaps);
+    let mut usable = ranges(cidr)
+        .filter(|range| view.settings().service_cidr.range(IpFamily::of(range.addr())).is_some())
+        .peekable();
+    if usable.peek().is_none() {
+        return Some(("Unsupported", "cluster.service_cidr has no range of this IP family".into()));
+    }
+    usable.find_map(|range| check_range(view, range))
+}
+
+fn check_range(view: &dyn ClusterView, range: IpNet) -> Option<(&'static str, String)> {
+    let family = IpFamily::of(range.addr());
+    let (shortest, longest) = family.pick((8, 30), (64, 126));
+    if !(shortest..=longest).contains(&range.prefix_len()) || range != range.trunc() {
+        return Some((
+            "Unsupported",
+            format!("Services need an {} range between /{shortest} and /{longest}", family.name()),
+        ));
+    }
+    let special = SPECIAL_RANGES.into_iter().filter_map(|text| text.parse().ok());
+    let taken = special.chain(view.settings().pod_cidr.ranges()).find(|other| overlaps(*other, range));
     let taken = taken.map(|other| format!("the reserved network {other}")).or_else(|| {
         view.scan(NODES, None)
             .find(|node| has_address_in(node, range))

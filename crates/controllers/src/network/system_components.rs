@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
@@ -100,7 +101,9 @@ fn ensure_kubernetes_slices(view: &dyn ClusterView, masters: &[String], plan: &m
         .into_iter()
         .map(|slice| (slice.name().to_owned(), slice))
         .collect();
-    for slice in manifests::kubernetes_slices(masters) {
+    for slice in
+        manifests::kubernetes_slices(masters, IpFamily::of(view.settings().service_cidr.primary().addr()))
+    {
         stale.remove(slice.name());
         ensure(view, ENDPOINT_SLICES, slice, plan);
     }

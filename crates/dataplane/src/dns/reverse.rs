@@ -3,30 +3,35 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::{IpFamily, to_bits};
 
 use super::name::{Labels, Name};
 
 /// The reverse zone of one of the cluster's networks.
 #[derive(Debug)]
 pub(super) struct ReverseZone {
-    network: Ipv4Net,
-    /// The zone of the network's whole octets, which contains the names of all its addresses.
+    network: IpNet,
+    /// The zone of the network's whole labels, which contains the names of all its addresses.
     pub(super) name: Name,
 }
 
 impl ReverseZone {
-    pub(super) fn for_network(network: Ipv4Net) -> Self {
-        let octets = network.addr().octets();
-        let whole = octets[..usize::from(network.prefix_len() / 8)].iter().rev();
-        let labels: Vec<String> = whole.map(ToString::to_string).collect();
-        let labels = labels.iter().map(String::as_bytes).chain([&b"in-addr"[..], b"arpa"]);
-        let name = Name::from_labels(labels).expect("six short labels at most");
+    pub(super) fn for_network(network: IpNet) -> Self {
+        let (family, bits) = (IpFamily::of(network.addr()), to_bits(network.addr()));
+        let label_bits = family.pick(8, 4);
+        let whole = (1..=network.prefix_len() / label_bits).rev();
+        let digits =
+            whole.map(|index| (bits >> (network.max_prefix_len() - index * label_bits)) % (1 << label_bits));
+        let labels: Vec<String> =
+            digits.map(|digit| family.pick(format!("{digit}"), format!("{digit:x}"))).collect();
+        let labels = labels.iter().map(String::as_str).chain([family.pick("in-addr", "ip6"), "arpa"]);
+        let name = Name::from_labels(labels.map(str::as_bytes)).expect("34 short labels at most");
         Self { network, name }
     }
 
     pub(super) fn contains(&self, address: IpAddr) -> bool {
-        matches!(address, IpAddr::V4(address) if self.network.contains(&address))
+        self.network.contains(&address)
     }
 }
 

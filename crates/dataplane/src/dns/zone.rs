@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 
 use super::dns_table::DnsTable;
 use super::headless_budget::{HeadlessBudget, ServiceKey};
@@ -23,7 +23,7 @@ pub struct ZoneSettings {
     /// The name of the DNS servers, such as `kube-dns.kube-system.svc.cluster.local`.
     pub server: Name,
     /// The networks of Services and pods. Unknown addresses in them have no name.
-    pub networks: Vec<Ipv4Net>,
+    pub networks: Vec<IpNet>,
 }
 
 /// What is known about one Service.

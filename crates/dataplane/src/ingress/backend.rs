@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::service::spec;
 use xebec_model::{
@@ -69,7 +70,7 @@ type ServiceName<'a> = (&'a str, &'a str);
 /// The cluster's Services and slices. Each is read once, however many rules name it.
 pub(super) struct ServiceIndex<'a> {
     services: BTreeMap<ServiceName<'a>, &'a Object>,
-    slices: SlicesByService<'a>,
+    slices: [SlicesByService<'a>; 2],
     over_budget: BTreeSet<ServiceName<'a>>,
     ports: BTreeMap<ServiceName<'a>, ServicePorts<'a>>,
 }
@@ -79,7 +80,7 @@ impl<'a> ServiceIndex<'a> {
         let key = |object: &'a Object| (object.namespace(), object.name());
         Self {
             services: services.iter().map(Borrow::borrow).map(|service| (key(service), service)).collect(),
-            slices: SlicesByService::new(slices),
+            slices: IpFamily::BOTH.map(|family| SlicesByService::new(slices, family)),
             over_budget: services_over_budget(services, slices),
             ports: BTreeMap::new(),
         }
@@ -99,8 +100,12 @@ impl<'a> ServiceIndex<'a> {
         if spec::TYPE.is(service, ServiceType::ExternalName) {
             return Err(BackendError::ExternalName(name));
         }
-        let slices =
-            if self.over_budget.contains(&key) { &[] } else { self.slices.for_service(namespace, name) };
+        // A pod of a Service with two families counts once.
+        let by_family = self.slices.each_ref().map(|slices| slices.for_service(namespace, name));
+        let slices = by_family
+            .into_iter()
+            .find(|slices| !slices.is_empty() && !self.over_budget.contains(&key))
+            .unwrap_or_default();
         let ports = self.ports.entry(key).or_insert_with(|| ServicePorts::new(service, slices));
         let requested = ingress_service_backend::PORT.get(reference);
         let endpoints = ports.endpoints(requested).ok_or_else(|| ports.port_not_found(name, requested))?;
@@ -135,7 +140,7 @@ impl<'a> ServicePorts<'a> {
         };
         let endpoints = self.endpoints.get_mut(name)?.get_or_insert_with(|| {
             let states = self.slices.collect_endpoints(name, Protocol::Tcp, "");
-            select_endpoints(&states, false).into_iter().map(|it| SocketAddr::from(it.address)).collect()
+            select_endpoints(&states, false).into_iter().map(|it| it.address).collect()
         });
         Some(Arc::clone(endpoints))
     }

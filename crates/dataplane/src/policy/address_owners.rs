@@ -2,27 +2,29 @@
 //! newer pod.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
+
+use xebec_api::ip::IpFamily;
 
 use super::PodIdentity;
 
-pub(super) type PodsByAddress = BTreeMap<Ipv4Addr, Arc<PodIdentity>>;
+pub(super) type PodsByAddress = BTreeMap<IpAddr, Arc<PodIdentity>>;
 
 #[derive(Default)]
 pub(super) struct AddressOwners {
     /// The sandboxes of this node.
     pub(super) local: PodsByAddress,
     /// The address in each pod's status, by namespace and name.
-    reported: BTreeMap<(String, String), Ipv4Addr>,
-    claims: BTreeMap<Ipv4Addr, Vec<Arc<PodIdentity>>>,
+    reported: BTreeMap<(String, String), IpAddr>,
+    claims: BTreeMap<IpAddr, Vec<Arc<PodIdentity>>>,
     owners: PodsByAddress,
     pub(super) by_namespace: BTreeMap<String, PodsByAddress>,
 }
 
 impl AddressOwners {
     /// Returns the address that the pod has claimed.
-    pub(super) fn remove_claim(&mut self, pod: &PodIdentity) -> Option<Ipv4Addr> {
+    pub(super) fn remove_claim(&mut self, pod: &PodIdentity) -> Option<IpAddr> {
         let address = self.reported.remove(&(pod.namespace.clone(), pod.name.clone()))?;
         let mut others = self.claims.remove(&address)?;
         others.retain(|other| (&other.namespace, &other.name) != (&pod.namespace, &pod.name));
@@ -30,15 +32,15 @@ impl AddressOwners {
         Some(address)
     }
 
-    pub(super) fn add_claim(&mut self, pod: Arc<PodIdentity>) -> Option<Ipv4Addr> {
-        let address = pod.address?;
+    pub(super) fn add_claim(&mut self, pod: Arc<PodIdentity>, family: IpFamily) -> Option<IpAddr> {
+        let address = pod.address(family)?;
         self.reported.insert((pod.namespace.clone(), pod.name.clone()), address);
         self.claims.entry(address).or_default().push(pod);
         Some(address)
     }
 
     /// Decides about an address after a change. Returns its owner before and after.
-    pub(super) fn settle(&mut self, address: Ipv4Addr) -> [Option<Arc<PodIdentity>>; 2] {
+    pub(super) fn settle(&mut self, address: IpAddr) -> [Option<Arc<PodIdentity>>; 2] {
         let newest = self
             .claims
             .get(&address)

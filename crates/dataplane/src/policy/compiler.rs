@@ -4,12 +4,16 @@
 //! outside clients to other nodes from the node's address, so only this node knows who they are.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
+
+use xebec_api::ip::IpFamily;
 
 use super::address_owners::PodsByAddress;
 use super::group_index::GroupIndex;
-use super::{Direction, NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeRules, PodGroup, PodIdentity};
+use super::{
+    NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeRules, PodGroup, PodIdentity, PolicyDirection,
+};
 
 /// The limit for the policies of one namespace on one node. A member of a group counts 1.
 pub const MAX_NAMESPACE_SIZE: usize = 1_000_000;
@@ -17,15 +21,22 @@ pub const MAX_NAMESPACE_SIZE: usize = 1_000_000;
 const MATCH_SIZE: usize = 20;
 const GROUP_SIZE: usize = 200;
 
-/// Takes changes in any order, and compiles the rules of one node.
+/// Takes changes in any order, and compiles the rules of one node for one IP family.
 #[derive(Default)]
 pub struct PolicyCompiler {
+    family: IpFamily,
     index: GroupIndex,
     policies: BTreeMap<String, NamespacePolicies>,
     last_policy_id: u64,
 }
 
 impl PolicyCompiler {
+    /// A compiler that knows nothing yet.
+    #[must_use]
+    pub fn new(family: IpFamily) -> Self {
+        Self { family, ..Self::default() }
+    }
+
     /// Adds or replaces a policy.
     pub fn set_policy(&mut self, policy: Arc<NetworkPolicy>) {
         self.last_policy_id += 1;
@@ -46,8 +57,8 @@ impl PolicyCompiler {
 
     /// Adds or replaces a pod of any node.
     pub fn set_pod(&mut self, pod: Arc<PodIdentity>) {
-        let addresses = [self.index.pods.remove_claim(&pod), self.index.pods.add_claim(pod)];
-        self.settle(addresses.into_iter().flatten());
+        let addresses = [self.index.pods.remove_claim(&pod), self.index.pods.add_claim(pod, self.family)];
+        self.settle(BTreeSet::from_iter(addresses.into_iter().flatten()));
     }
 
     /// Removes the pod of this name.
@@ -57,7 +68,8 @@ impl PolicyCompiler {
     }
 
     /// Sets the pods of this node, by the addresses of their sandboxes. A status has the address only after the pod's start.
-    pub fn set_local_pods(&mut self, pods: BTreeMap<Ipv4Addr, Arc<PodIdentity>>) {
+    pub fn set_local_pods(&mut self, mut pods: BTreeMap<IpAddr, Arc<PodIdentity>>) {
+        pods.retain(|address, _| self.family.has(*address));
         let old = std::mem::replace(&mut self.index.pods.local, pods);
         let new = &self.index.pods.local;
         let changed: BTreeSet<_> =
@@ -75,7 +87,7 @@ impl PolicyCompiler {
         self.index.relabel(&namespace.name, None);
     }
 
-    fn settle(&mut self, addresses: impl IntoIterator<Item = Ipv4Addr>) {
+    fn settle(&mut self, addresses: impl IntoIterator<Item = IpAddr>) {
         for pod in addresses.into_iter().flat_map(|address| self.index.settle(address)).flatten() {
             if let Some(namespace) = self.policies.get_mut(&pod.namespace) {
                 namespace.selection = None;
@@ -85,7 +97,8 @@ impl PolicyCompiler {
 
     /// The rules for the present state.
     pub fn compile(&mut self) -> NodeRules {
-        let (mut rules, mut measured) = (NodeRules::default(), BTreeSet::new());
+        let (mut rules, mut measured) =
+            (NodeRules { family: self.family, ..NodeRules::default() }, BTreeSet::new());
         for (name, NamespacePolicies { by_name, selection }) in &mut self.policies {
             let Some(pods) = self.index.pods.by_namespace.get(name) else { continue };
             let selection = selection.get_or_insert_with(|| select(by_name, pods, &self.index.pods.local));
@@ -121,7 +134,7 @@ struct NamespacePolicies {
 /// The policies of a namespace that select a pod which this node judges, in the order of their names.
 struct PolicySelection {
     policies: Vec<NumberedPolicy>,
-    isolated: Arc<BTreeSet<(Direction, Ipv4Addr)>>,
+    isolated: Arc<BTreeSet<(PolicyDirection, IpAddr)>>,
 }
 
 fn select(
@@ -134,9 +147,9 @@ fn select(
     let (mut isolated, mut selected) = (BTreeSet::new(), vec![false; all.len()]);
     for (address, pod) in pods {
         let selects = |subjects: &PodGroup| subjects.member(*address, pod).is_some();
-        let judged: &[Direction] = match local.contains_key(address) {
-            true => &Direction::BOTH,
-            false if by_address.iter().copied().any(selects) => &[Direction::Ingress],
+        let judged: &[PolicyDirection] = match local.contains_key(address) {
+            true => &PolicyDirection::BOTH,
+            false if by_address.iter().copied().any(selects) => &[PolicyDirection::Ingress],
             false => &[],
         };
         for direction in judged {

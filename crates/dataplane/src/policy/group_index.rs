@@ -1,17 +1,17 @@
 //! Keeps the members of groups current. Pods are searched once for a group; after that, a changed pod is tested alone.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use super::address_owners::{AddressOwners, PodsByAddress};
-use super::identity::Labels;
+use super::identity::LabelSet;
 use super::{GroupMembers, PodGroup, PodIdentity};
 
 #[derive(Default)]
 pub(super) struct GroupIndex {
     pub(super) pods: AddressOwners,
-    namespaces: BTreeMap<String, Labels>,
+    namespaces: BTreeMap<String, LabelSet>,
     pub(super) groups: BTreeMap<PodGroup, GroupMembers>,
     last_id: u64,
 }
@@ -34,7 +34,7 @@ impl GroupIndex {
     }
 
     /// Like [`AddressOwners::settle`], and moves the address between the groups.
-    pub(super) fn settle(&mut self, address: Ipv4Addr) -> [Option<Arc<PodIdentity>>; 2] {
+    pub(super) fn settle(&mut self, address: IpAddr) -> [Option<Arc<PodIdentity>>; 2] {
         let owners = self.pods.settle(address);
         let labeled =
             owners.each_ref().map(|pod| pod.as_deref().map(|pod| (pod, self.namespaces.get(&pod.namespace))));
@@ -52,7 +52,7 @@ impl GroupIndex {
     }
 
     /// Sets the labels of a namespace, or forgets them.
-    pub(super) fn relabel(&mut self, name: &str, labels: Option<&Labels>) {
+    pub(super) fn relabel(&mut self, name: &str, labels: Option<&LabelSet>) {
         let old = self.namespaces.remove(name);
         self.namespaces.extend(labels.map(|labels| (name.to_owned(), labels.clone())));
         let Some(pods) = self.pods.by_namespace.get(name) else { return };
@@ -66,14 +66,14 @@ impl GroupIndex {
     }
 }
 
-fn members_among(group: &PodGroup, pods: &PodsByAddress) -> impl Iterator<Item = SocketAddrV4> {
+fn members_among(group: &PodGroup, pods: &PodsByAddress) -> impl Iterator<Item = SocketAddr> {
     pods.iter().filter_map(|(address, pod)| group.member(*address, pod))
 }
 
 fn replace(
-    members: &mut Arc<BTreeSet<SocketAddrV4>>,
-    removed: impl IntoIterator<Item = SocketAddrV4>,
-    added: impl IntoIterator<Item = SocketAddrV4>,
+    members: &mut Arc<BTreeSet<SocketAddr>>,
+    removed: impl IntoIterator<Item = SocketAddr>,
+    added: impl IntoIterator<Item = SocketAddr>,
 ) {
     let members = Arc::make_mut(members);
     for member in removed {

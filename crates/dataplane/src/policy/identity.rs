@@ -1,8 +1,9 @@
 //! What policies know of a pod and of a namespace. Every node may read this much of all of them.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
+use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_model::object::metadata;
@@ -11,9 +12,9 @@ use xebec_model::{container, container_port, pod};
 use super::network_policy::protocol_number;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Labels(BTreeMap<Box<str>, Box<str>>);
+pub(super) struct LabelSet(BTreeMap<Box<str>, Box<str>>);
 
-impl Labels {
+impl LabelSet {
     fn from_object(object: &Object) -> Self {
         Self(object.labels().map(|(key, value)| (key.into(), value.into())).collect())
     }
@@ -33,10 +34,10 @@ pub struct PodIdentity {
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) created_at: String,
-    pub(super) labels: Labels,
+    pub(super) labels: LabelSet,
     pub(super) ports: Vec<(PortName, u16)>,
-    /// `None` for a pod that has ended, or that uses its host's network.
-    pub(super) address: Option<Ipv4Addr>,
+    /// Empty for a pod that has ended, or that uses its host's network.
+    addresses: Vec<IpAddr>,
 }
 
 impl PodIdentity {
@@ -49,28 +50,37 @@ impl PodIdentity {
             pod::spec::HOST_NETWORK.untyped(),
             pod::status::PHASE.untyped(),
             pod::status::POD_IP.untyped(),
+            pod::status::POD_IPS.untyped(),
         ];
         let ports = [pod::spec::CONTAINERS, pod::spec::INIT_CONTAINERS]
             .map(|list| format!("{list}.{}", container::PORTS));
-        whole.iter().map(ToString::to_string).chain(ports).collect()
+        let sidecars = format!("{}.{}", pod::spec::INIT_CONTAINERS, container::RESTART_POLICY);
+        whole.iter().map(ToString::to_string).chain(ports).chain([sidecars]).collect()
     }
 
     /// Reads a pod.
     #[must_use]
     pub fn from_object(pod: &Object) -> Self {
-        let ports = pod::regular_containers(pod).flat_map(|it| container::PORTS.get(it)).filter_map(|port| {
-            let protocol = protocol_number(container_port::PROTOCOL.text(port))?;
-            let name = PortName(protocol, container_port::NAME.non_empty(port)?.to_owned());
-            Some((name, container_port::CONTAINER_PORT.get(port).try_into().ok()?))
-        });
+        let ports =
+            pod::long_running_containers(pod).flat_map(|it| container::PORTS.get(it)).filter_map(|port| {
+                let protocol = protocol_number(container_port::PROTOCOL.text(port))?;
+                let name = PortName(protocol, container_port::NAME.non_empty(port)?.to_owned());
+                Some((name, container_port::CONTAINER_PORT.get(port).try_into().ok()?))
+            });
         let has_address = !pod::is_terminal(pod) && !pod::is_host_network(pod);
         Self {
             created_at: metadata::CREATION_TIMESTAMP.text(pod).to_owned(),
-            labels: Labels::from_object(pod),
+            labels: LabelSet::from_object(pod),
             ports: ports.collect(),
-            address: pod::status::POD_IP.get(pod).parse().ok().filter(|_| has_address),
+            addresses: pod::addresses(pod).filter(|_| has_address).collect(),
             ..Self::from_name(pod.namespace(), pod.name())
         }
+    }
+
+    /// Its address of one family, by its status.
+    #[must_use]
+    pub fn address(&self, family: IpFamily) -> Option<IpAddr> {
+        self.addresses.iter().copied().find(|address| family.has(*address))
     }
 
     /// A pod whose object is not known. It has no labels.
@@ -84,7 +94,7 @@ impl PodIdentity {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamespaceIdentity {
     pub(super) name: String,
-    pub(super) labels: Labels,
+    pub(super) labels: LabelSet,
 }
 
 impl NamespaceIdentity {
@@ -97,6 +107,6 @@ impl NamespaceIdentity {
     /// Reads a namespace.
     #[must_use]
     pub fn from_object(namespace: &Object) -> Self {
-        Self { name: namespace.name().to_owned(), labels: Labels::from_object(namespace) }
+        Self { name: namespace.name().to_owned(), labels: LabelSet::from_object(namespace) }
     }
 }

@@ -1,9 +1,10 @@
 //! Reads a NetworkPolicy. In the result, an empty list matches nothing, so that leaving out an entry never opens a rule.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::{IpFamily, to_bits};
 use xebec_api::object::Object;
 use xebec_model::field::{IntOrString, Items};
 use xebec_model::network_policy::spec;
@@ -13,23 +14,23 @@ use xebec_model::{
 };
 
 use super::identity::PortName;
-use super::pod_group::{Membership, PodGroup};
+use super::pod_group::{GroupSelector, PodGroup};
 
 /// The side of a connection on which a policy's pod is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Direction {
+pub enum PolicyDirection {
     /// The pod is the server.
     Ingress,
     /// The pod is the client.
     Egress,
 }
 
-impl Direction {
+impl PolicyDirection {
     /// Both directions.
     pub const BOTH: [Self; 2] = [Self::Ingress, Self::Egress];
 }
 
-/// A NetworkPolicy for IPv4.
+/// A NetworkPolicy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkPolicy {
     pub(super) namespace: String,
@@ -60,7 +61,7 @@ pub enum PeerMatch {
     /// The members of a group.
     Pods(PodGroup),
     /// These addresses, whether or not they belong to pods.
-    Addresses(RangeInclusive<Ipv4Addr>),
+    Addresses(RangeInclusive<IpAddr>),
 }
 
 /// Matches the protocol, by its number, and the server's port.
@@ -93,7 +94,7 @@ impl NetworkPolicy {
             namespace: namespace.to_owned(),
             name: policy.name().to_owned(),
             revision: policy.resource_version().parse().unwrap_or_default(),
-            subjects: PodGroup::new(Membership::InNamespace { namespace: namespace.to_owned(), pods }),
+            subjects: PodGroup::new(GroupSelector::InNamespace { namespace: namespace.to_owned(), pods }),
             ingress: has_type("Ingress", true).then(|| ingress.collect()),
             egress: has_type("Egress", !spec::EGRESS.get(policy).is_empty()).then(|| egress.collect()),
         }
@@ -101,10 +102,10 @@ impl NetworkPolicy {
 
     /// `None` if the policy does not isolate its pods in this direction.
     #[must_use]
-    pub fn rules(&self, direction: Direction) -> Option<&[PolicyRule]> {
+    pub fn rules(&self, direction: PolicyDirection) -> Option<&[PolicyRule]> {
         match direction {
-            Direction::Ingress => self.ingress.as_deref(),
-            Direction::Egress => self.egress.as_deref(),
+            PolicyDirection::Ingress => self.ingress.as_deref(),
+            PolicyDirection::Egress => self.egress.as_deref(),
         }
     }
 
@@ -163,9 +164,9 @@ fn read_rule(
 fn read_peer(namespace: &str, peer: &NetworkPolicyPeer) -> Vec<PeerMatch> {
     let pods = peer::POD_SELECTOR.get(peer).parse();
     let membership = match peer::NAMESPACE_SELECTOR.find(peer) {
-        Some(namespaces) => Membership::AcrossNamespaces { namespaces: namespaces.parse(), pods },
+        Some(namespaces) => GroupSelector::AcrossNamespaces { namespaces: namespaces.parse(), pods },
         None if peer::POD_SELECTOR.is_set(peer) => {
-            Membership::InNamespace { namespace: namespace.to_owned(), pods }
+            GroupSelector::InNamespace { namespace: namespace.to_owned(), pods }
         }
         None => return read_block(peer).unwrap_or_default(),
     };
@@ -174,19 +175,19 @@ fn read_peer(namespace: &str, peer: &NetworkPolicyPeer) -> Vec<PeerMatch> {
 
 /// The ranges that the exceptions leave of an `ipBlock`.
 fn read_block(peer: &NetworkPolicyPeer) -> Option<Vec<PeerMatch>> {
-    let bounds = |text: &str| text.parse::<Ipv4Net>().ok().map(|it| (it.network(), it.broadcast()));
+    let bounds = |text: &str| text.parse::<IpNet>().ok().map(|it| (it.network(), it.broadcast()));
     let (mut first, last) = bounds(peer::ip_block::CIDR.get(peer))?;
     let mut exceptions: Vec<_> = peer::ip_block::EXCEPT.get(peer).map(bounds).collect::<Option<_>>()?;
     exceptions.sort_unstable();
-    let mut ranges = Vec::new();
-    for (start, end) in exceptions.into_iter().filter(|(start, _)| *start <= last) {
+    let (family, mut ranges) = (IpFamily::of(first), Vec::new());
+    for (start, end) in exceptions.into_iter().filter(|(start, _)| family.has(*start) && *start <= last) {
         if first < start {
-            ranges.push(PeerMatch::Addresses(first..=Ipv4Addr::from(start.to_bits() - 1)));
+            ranges.push(PeerMatch::Addresses(first..=family.address(to_bits(start) - 1)));
         }
         if end >= last {
             return Some(ranges);
         }
-        first = first.max(Ipv4Addr::from(end.to_bits() + 1));
+        first = first.max(family.address(to_bits(end) + 1));
     }
     ranges.push(PeerMatch::Addresses(first..=last));
     Some(ranges)
@@ -202,7 +203,7 @@ fn read_port(port: &NetworkPolicyPort) -> Option<PortMatch> {
         }
         Some(IntOrString::String(name)) => PortMatch::Named(
             protocol,
-            PodGroup::new(Membership::WithPort(PortName(protocol, name.to_owned()))),
+            PodGroup::new(GroupSelector::WithPort(PortName(protocol, name.to_owned()))),
         ),
     })
 }

@@ -1,14 +1,18 @@
 //! The compiler's result. Two results share their unchanged parts, so comparing those costs nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{Ipv4Addr, SocketAddrV4};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use super::{Direction, NetworkPolicy, PodGroup};
+use xebec_api::ip::IpFamily;
+
+use super::{NetworkPolicy, PodGroup, PolicyDirection};
 
 /// What one node enforces. An ID is never used twice by one compiler.
 #[derive(Clone, Debug, Default)]
 pub struct NodeRules {
+    /// The family of the pods' addresses.
+    pub family: IpFamily,
     /// The namespaces with isolated pods, by name.
     pub namespaces: BTreeMap<String, NamespaceRules>,
     /// Each group that their policies name.
@@ -19,7 +23,7 @@ pub struct NodeRules {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamespaceRules {
     /// An address is in one namespace at most.
-    pub isolated: Arc<BTreeSet<(Direction, Ipv4Addr)>>,
+    pub isolated: Arc<BTreeSet<(PolicyDirection, IpAddr)>>,
     /// By ID. A changed policy has a new one.
     pub policies: BTreeMap<u64, Arc<NetworkPolicy>>,
     /// The first policy that exceeds the namespace's limit. It is left out, like all after it.
@@ -32,5 +36,5 @@ pub struct GroupMembers {
     /// It stays while the group is in use.
     pub id: u64,
     /// Their addresses, with a port if the group [has ports](PodGroup::has_ports).
-    pub members: Arc<BTreeSet<SocketAddrV4>>,
+    pub members: Arc<BTreeSet<SocketAddr>>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use expect_test::expect;
@@ -12,8 +12,8 @@ use xebec_api::object::Object;
 
 use super::*;
 
-fn address(host: u8) -> Ipv4Addr {
-    Ipv4Addr::new(10, 0, 0, host)
+fn address(host: u8) -> IpAddr {
+    IpAddr::from([10, 0, 0, host])
 }
 
 fn pod_object(namespace: &str, name: &str, app: &str, host: u8) -> Object {
@@ -50,7 +50,7 @@ fn describe(rules: &NodeRules) -> String {
         writeln!(text, "{name} isolates {:?}", namespace.isolated).expect("a string");
         let by_name: BTreeMap<_, _> = namespace.policies.values().map(|it| (&it.name, it)).collect();
         for ((name, policy), direction) in
-            by_name.iter().flat_map(|it| Direction::BOTH.map(|direction| (it, direction)))
+            by_name.iter().flat_map(|it| PolicyDirection::BOTH.map(|direction| (it, direction)))
         {
             for rule in policy.rules(direction).unwrap_or_default() {
                 let peers = rule.peers.iter().map(|peer| match peer {
@@ -238,11 +238,11 @@ proptest! {
     #[test]
     fn a_block_has_its_addresses_without_the_exceptions(networks in prop::collection::vec((any::<u8>(), 0..5_u8), 1..5)) {
         let networks: Vec<_> =
-            networks.iter().map(|(first, bits)| ipnet::Ipv4Net::new_assert([*first, 0, 0, 0].into(), *bits)).collect();
+            networks.iter().map(|(first, bits)| ipnet::IpNet::new_assert([*first, 0, 0, 0].into(), *bits)).collect();
         let block = json!({"cidr": networks[0], "except": networks[1..]});
         let policy = policy("a", "p", &json!({"ingress": [{"from": [{"ipBlock": block}]}]}));
-        let peers = &policy.rules(Direction::Ingress).expect("rules")[0].peers;
-        for address in (0..=255).flat_map(|first| [[first, 0, 0, 0], [first, 255, 255, 255]]).map(Ipv4Addr::from) {
+        let peers = &policy.rules(PolicyDirection::Ingress).expect("rules")[0].peers;
+        for address in (0..=255).flat_map(|first| [[first, 0, 0, 0], [first, 255, 255, 255]]).map(IpAddr::from) {
             let matches = peers.iter().any(|peer| matches!(peer, PeerMatch::Addresses(it) if it.contains(&address)));
             prop_assert_eq!(matches, networks.iter().rposition(|it| it.contains(&address)) == Some(0));
         }

@@ -31,13 +31,13 @@ fn endpoint(address: &str, node: &str, ready: bool, serving: bool, terminating: 
 
 /// The node n1 at 10.99.0.21, next to a node at 10.99.0.22.
 fn node() -> ProxyNode {
-    let [own, other] = [21, 22].map(|last| Ipv4Addr::new(10, 99, 0, last));
+    let [own, other] = [21, 22].map(|last| IpAddr::from([10, 99, 0, last]));
     ProxyNode {
         name: "n1".to_owned(),
         cluster_networks: ["10.42.0.0/16", "10.43.0.0/16"]
             .map(|text| text.parse().expect("a network"))
             .into(),
-        own_addresses: [own, Ipv4Addr::LOCALHOST].into(),
+        own_addresses: [own, IpAddr::from([127, 0, 0, 1])].into(),
         node_addresses: [own, other].into(),
         ..ProxyNode::default()
     }

@@ -1,7 +1,7 @@
 //! Tests of the whole server on real sockets, from API objects to responses.
 
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, SocketAddrV4, TcpStream, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
@@ -32,7 +32,7 @@ fn service(name: &str, address: &str) -> Object {
         "spec": {"clusterIP": address, "ports": [{"port": 80}]}}))
 }
 
-fn query_udp(server: SocketAddrV4, question: &str) -> Option<String> {
+fn query_udp(server: SocketAddr, question: &str) -> Option<String> {
     let socket = UdpSocket::bind("127.0.0.1:0").expect("a port");
     socket.set_read_timeout(Some(Duration::from_millis(200))).expect("set");
     socket.send_to(&bytes(&query(question)), server).ok()?;
@@ -43,7 +43,7 @@ fn query_udp(server: SocketAddrV4, question: &str) -> Option<String> {
 }
 
 /// Sends several queries in one write on one connection.
-fn query_tcp(server: SocketAddrV4, questions: &[&str]) -> std::io::Result<Vec<String>> {
+fn query_tcp(server: SocketAddr, questions: &[&str]) -> std::io::Result<Vec<String>> {
     let mut stream = TcpStream::connect(server)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     let mut sent = Vec::new();

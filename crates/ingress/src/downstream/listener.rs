@@ -67,6 +67,8 @@ impl Listener {
         while let Some(accepted) = stop.run_until_cancelled(next()).await {
             match accepted {
                 Ok(((stream, peer), slot)) => {
+                    // An IPv6 socket shows IPv4 clients in another form.
+                    let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
                     let (tls, context, abort) = (self.tls.clone(), self.context.clone(), self.abort.clone());
                     self.connections.spawn(async move {
                         let connection = async {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::Value;
 use xebec_api::error::FieldError;
 use xebec_api::name;
 use xebec_api::object::Object;
@@ -64,7 +65,7 @@ impl Strategy for Node {
             node::spec::PROVIDER_ID.untyped(),
         ] {
             let (new, old) = (FieldRef::in_object(new, field), FieldRef::in_object(old, field));
-            if !old.is_empty() && new.value != old.value {
+            if !old.is_empty() && new.value != old.value && !gains_family(new.value, old.value) {
                 let why = "node updates may not change it except from \"\" to valid";
                 errors.push(new.forbidden(why));
             }
@@ -91,6 +92,13 @@ impl Strategy for Node {
             Column::wide("CONTAINER-RUNTIME", info(info::CONTAINER_RUNTIME_VERSION)),
         ]
     }
+}
+
+/// Unlike in Kubernetes, a node may get a range of the other IP family later.
+fn gains_family(new: &Value, old: &Value) -> bool {
+    let is_ipv6 = |range: &Value| range.as_str().is_some_and(|text| text.contains(':'));
+    let [new, old] = [new, old].map(|ranges| ranges.as_array().map(Vec::as_slice));
+    matches!((new, old), (Some([kept, added]), Some([first])) if kept == first && is_ipv6(added) != is_ipv6(first))
 }
 
 /// Validates that an IP range is in canonical form.

@@ -1,4 +1,4 @@
-//! Services: defaults and validation. The API server allocates ClusterIPs and node ports.
+//! Services: defaults and validation. The API server chooses IP families, and allocates ClusterIPs and node ports.
 
 mod columns;
 mod update;
@@ -109,8 +109,7 @@ fn default_addresses(service: &mut Object) {
     if spec::TYPE.is(service, ServiceType::ExternalName) {
         return;
     }
-    spec::IP_FAMILY_POLICY.set_default(service, "SingleStack");
-    spec::IP_FAMILIES.set_default(service, ["IPv4"]);
+
     match (spec::CLUSTER_IP.non_empty(service), spec::CLUSTER_IPS.get(service).next()) {
         (None, Some(first)) => spec::CLUSTER_IP.set(service, first.to_owned()),
         (Some(cluster_ip), None) => spec::CLUSTER_IPS.set(service, [cluster_ip.to_owned()]),

@@ -71,13 +71,11 @@ pub(super) const ROWS: &[TypeSupport] = &[
         supported: "\
             clusterIP clusterIPs externalIPs externalName externalTrafficPolicy internalTrafficPolicy \
             loadBalancerClass loadBalancerIP loadBalancerSourceRanges publishNotReadyAddresses selector \
-            sessionAffinity sessionAffinityConfig type",
+            ipFamilies ipFamilyPolicy sessionAffinity sessionAffinityConfig type",
         partial: "ports",
         unsupported: &[
             ignored("allocateLoadBalancerNodePorts", Only("false"), "the Service still gets node ports"),
             ignored("healthCheckNodePort", NonZero, "nodes do not serve health checks on this port"),
-            ignored("ipFamilies", AllBut("IPv4"), "Services have IPv4 addresses only"),
-            ignored("ipFamilyPolicy", Only("RequireDualStack"), "Services have IPv4 addresses only"),
             ignored("trafficDistribution", NonZero, "traffic is spread evenly over all endpoints"),
         ],
     },

@@ -1,6 +1,6 @@
 //! The cluster's settings as the store keeps them, and how a master's `[cluster]` changes them.
 //!
-//! The networks never change. Every other key has the value of the master that last started with it,
+//! The networks only ever gain a second IP family. Every other key has the value of the master that last started with it,
 //! until that master starts without it.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +50,10 @@ impl SettingsRecord {
         self.settings.retain(|_, setting| setting.owner != Some(master));
         for (key, value) in to_fields(configured).into_iter().filter(|(_, value)| !value.is_null()) {
             let owner = (!NETWORK_KEYS.contains(&key.as_str())).then_some(master);
+            let is_dual_stack = |value: &Value| value.as_str().is_some_and(|text| text.contains(','));
+            if owner.is_none() && self.settings.get(&key).is_some_and(|stored| is_dual_stack(&stored.value)) {
+                continue;
+            }
             self.settings.insert(key, StoredSetting { value, owner });
         }
         Ok(self)

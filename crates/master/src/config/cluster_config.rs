@@ -1,9 +1,11 @@
 //! The section `[cluster]`: settings of the whole cluster, their defaults and their rules.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use xebec_api::ip::{DualStackCidr, IpFamily};
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
 use xebec_controllers::ClusterSettings;
 
@@ -19,9 +21,9 @@ const NODE_MASK_SIZES: RangeInclusive<u8> = 16..=28;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ClusterConfig {
-    /// The address range of pods. It is fixed when the cluster is created.
+    /// The address range of pods, or one of each IP family. A range never changes.
     pub pod_cidr: Option<String>,
-    /// The address range of Services, a /16. It is fixed when the cluster is created.
+    /// The same for Services: a /16 of IPv4, or a /64 to /112 of IPv6.
     pub service_cidr: Option<String>,
     /// The prefix length of the pod range that each new node gets.
     pub node_cidr_mask_size: Option<u8>,
@@ -72,42 +74,79 @@ impl ClusterConfig {
             ));
         }
         self.external_ip_ranges().map_err(|why| format!("cluster.external_ip_ranges: {why}"))?;
-        let (pods, services) = (self.pod_cidr(), self.service_cidr());
-        let Some([first, second]) = self.service_prefix() else {
+        let [pods, services] = self.networks()?;
+        let has_size =
+            |range: IpNet| IpFamily::of(range.addr()).pick(16..=16, 64..=112).contains(&range.prefix_len());
+        if !services.ranges().all(has_size) {
             return Err(format!(
-                "cluster.service_cidr = {services:?}: expected a /16, such as \"10.43.0.0/16\""
-            ));
-        };
-        let Some((address, length)) = parse_cidr(pods) else {
-            return Err(format!("cluster.pod_cidr = {pods:?}: expected a CIDR, such as \"10.42.0.0/16\""));
-        };
-        // Compare by the shorter prefix.
-        let bits = 32 - length.min(16);
-        if address.to_bits() >> bits == Ipv4Addr::new(first, second, 0, 0).to_bits() >> bits {
-            return Err(format!(
-                "cluster.pod_cidr = {pods:?} overlaps cluster.service_cidr = {services:?}: choose another range"
+                "cluster.service_cidr = \"{services}\": expected a /16 of IPv4, or a /64 to /112 of IPv6"
             ));
         }
-        Ok(())
+        if !pods.families().eq(services.families()) {
+            return Err(
+                "cluster.pod_cidr and cluster.service_cidr must have the same IP families in the same order"
+                    .into(),
+            );
+        }
+        if services.ranges().any(|range| pods.overlaps(range)) {
+            return Err(format!(
+                "cluster.pod_cidr = \"{pods}\" overlaps cluster.service_cidr = \"{services}\": choose another range"
+            ));
+        }
+        match pods.range(IpFamily::V6) {
+            Some(range) if range.prefix_len() > ClusterSettings::IPV6_NODE_PREFIX => {
+                Err(too_small(pods, ClusterSettings::IPV6_NODE_PREFIX))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The networks of pods and Services.
+    pub(crate) fn networks(&self) -> Result<[DualStackCidr; 2], String> {
+        let parse =
+            |key: &str, text: &str| text.parse().map_err(|why| format!("cluster.{key} = {text:?}: {why}"));
+        Ok([parse("pod_cidr", self.pod_cidr())?, parse("service_cidr", self.service_cidr())?])
+    }
+
+    /// Whether release 0.2.0 could not read the networks.
+    pub(crate) fn has_ipv6(&self) -> bool {
+        self.pod_cidr().contains(':')
     }
 
     /// Checks that the pod network of a new cluster has room for a node, since it cannot grow later.
     pub(crate) fn check_room_for_nodes(&self) -> Result<(), String> {
-        let (pods, node_prefix) = (self.pod_cidr(), self.node_cidr_mask_size());
-        if parse_cidr(pods).is_some_and(|(_, length)| length <= node_prefix) {
-            return Ok(());
+        let ([pods, _], node_prefix) = (self.networks()?, self.node_cidr_mask_size());
+        match pods.range(IpFamily::V4) {
+            Some(range) if range.prefix_len() > node_prefix => Err(too_small(pods, node_prefix)),
+            _ => Ok(()),
         }
-        Err(format!("cluster.pod_cidr = {pods:?}: each node needs a /{node_prefix}: choose a larger range"))
     }
 
-    /// Checks that the networks that are set here are those of the cluster.
+    /// Completes the settings of a new cluster. The Service `kubernetes` must have the family of the masters.
+    pub(crate) fn for_founder(mut self, master: IpAddr) -> Result<Self, String> {
+        if master.is_ipv6() {
+            self.pod_cidr.get_or_insert_with(|| "fd42::/48".to_owned());
+            self.service_cidr.get_or_insert_with(|| "fd43::/112".to_owned());
+        }
+        let (networks, family) = (self.networks()?, IpFamily::of(master));
+        if networks.iter().all(|network| family.has(network.primary().addr())) {
+            return Ok(self);
+        }
+        let (name, example) =
+            (family.name(), family.pick("10.42.0.0/16 and 10.43.0.0/16", "fd42::/48 and fd43::/112"));
+        Err(format!(
+            "this master has an {name} address: begin cluster.pod_cidr and cluster.service_cidr with {name} \
+             ranges, such as {example}"
+        ))
+    }
+
+    /// Checks that the networks that are set here are those of the cluster. Either side may have a second family.
     pub(crate) fn check_networks_match(&self, cluster: &Self) -> Result<(), String> {
-        for (key, own, actual) in [
-            ("pod_cidr", &self.pod_cidr, cluster.pod_cidr()),
-            ("service_cidr", &self.service_cidr, cluster.service_cidr()),
-        ] {
-            let range = |text: &str| text.parse::<AddressRange>().ok();
-            if let Some(own) = own.as_deref().filter(|own| range(own) != range(actual)) {
+        let settings = [("pod_cidr", &self.pod_cidr), ("service_cidr", &self.service_cidr)];
+        for ((key, own), actual) in settings.into_iter().zip(cluster.networks()?) {
+            let agrees =
+                |own: DualStackCidr| own.ranges().zip(actual.ranges()).all(|(own, actual)| own == actual);
+            if let Some(own) = own.as_deref().filter(|own| !own.parse().is_ok_and(agrees)) {
                 return Err(format!(
                     "cluster.{key} = {own:?}: this cluster uses {actual}, and its networks cannot change: \
                      remove the setting"
@@ -129,13 +168,6 @@ impl ClusterConfig {
         })
     }
 
-    /// The first two bytes of the Service address range.
-    pub(crate) fn service_prefix(&self) -> Option<[u8; 2]> {
-        let (address, length) = parse_cidr(self.service_cidr())?;
-        let ([first, second, 0, 0], 16) = (address.octets(), length) else { return None };
-        Some([first, second])
-    }
-
     /// The ranges that `externalIPs` may use, or `None` for any address.
     pub(crate) fn external_ip_ranges(&self) -> Result<Option<Vec<AddressRange>>, AddressRangeError> {
         let ranges = self.external_ip_ranges.as_ref();
@@ -143,9 +175,6 @@ impl ClusterConfig {
     }
 }
 
-fn parse_cidr(text: &str) -> Option<(Ipv4Addr, u8)> {
-    // Its parser is stricter than that of integers, and the API server uses it later.
-    text.parse::<AddressRange>().ok()?;
-    let (address, length) = text.split_once('/')?;
-    Some((address.parse().ok()?, length.parse().ok().filter(|length| (1..=32).contains(length))?))
+fn too_small(pods: DualStackCidr, node_prefix: u8) -> String {
+    format!("cluster.pod_cidr = \"{pods}\": each node needs a /{node_prefix}: choose a larger range")
 }

@@ -87,7 +87,8 @@ async fn wait_for_state(
         let (identity, cipher) = (&membership.identity, SealingKey::new(&membership.sealing_key)?);
         node.bootstrap(bootstrap::member_from_config(config)).await?;
         let mut transaction = keys.bootstrap_transaction(&identity.cluster_id, &cipher)?;
-        transaction.operations.push(cluster_settings::initial_record(identity.raft_id, &config.cluster)?);
+        let settings = config.founding_settings().map_err(MasterError::Refused)?;
+        transaction.operations.push(cluster_settings::initial_record(identity.raft_id, &settings)?);
         node.propose(&transaction).await?;
     }
     let was_rebuilding = node.is_rebuilding();

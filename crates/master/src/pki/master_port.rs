@@ -2,6 +2,8 @@
 
 use std::net::SocketAddr;
 
+use xebec_api::ip::{DualStackCidr, address_at};
+
 use super::{CertificatePurpose, PkiFiles};
 use crate::config::MasterConfig;
 use crate::error::MasterError;
@@ -31,9 +33,13 @@ impl MasterPort {
         let name = config.name.clone();
         match self {
             Self::Client => {
-                let [first, second] = config.cluster.service_prefix().unwrap_or([10, 43]);
-                let addresses =
-                    [host(&config.client_address), "127.0.0.1".to_owned(), format!("{first}.{second}.0.1")];
+                let services =
+                    config.cluster.service_cidr().parse().unwrap_or(DualStackCidr::DEFAULT_SERVICES);
+                let addresses = [
+                    host(&config.client_address),
+                    "127.0.0.1".to_owned(),
+                    address_at(services.primary(), 1).to_string(),
+                ];
                 let names = addresses.into_iter().chain(API_NAMES.map(str::to_owned)).chain([name.clone()]);
                 CertificatePurpose::Serving { names: names.collect(), name }
             }

@@ -5,21 +5,17 @@
 use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
+use xebec_api::ip::DualStackCidr;
 
 /// The addresses at which clients expect a master, a Service or a pod.
 pub(crate) struct ReservedAddresses(Vec<IpNet>);
 
 impl ReservedAddresses {
     /// Takes the masters' ports as `host:port`, and the cluster's networks.
-    pub(crate) fn new(ports: &[String], networks: &[&str]) -> Self {
+    pub(crate) fn new(ports: &[String], networks: &[DualStackCidr]) -> Self {
         let hosts =
             ports.iter().filter_map(|port| Some(port.parse::<SocketAddr>().ok()?.ip().to_canonical()));
-        Self(
-            hosts
-                .map(IpNet::from)
-                .chain(networks.iter().filter_map(|network| network.parse().ok()))
-                .collect(),
-        )
+        Self(hosts.map(IpNet::from).chain(networks.iter().flat_map(|network| network.ranges())).collect())
     }
 
     pub(super) fn contains(&self, address: IpAddr) -> bool {

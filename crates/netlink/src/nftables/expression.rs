@@ -3,18 +3,21 @@
 //! The numbers are from `linux/netfilter/nf_tables.h`. A register holds four bytes; numbering
 //! starts at 8.
 
-use crate::message::Attributes;
+use std::net::SocketAddr;
+
+use xebec_api::ip::{IpFamily, octets};
+
+use super::{NftSet, PacketField};
+use crate::message::{Attributes, family_number};
 
 /// A register.
 #[derive(Clone, Copy)]
 pub struct Register(u32);
 
-/// The first of three consecutive registers, which together hold a concatenated key.
+/// The first register. An address or a key goes on into the next ones.
 pub const R0: Register = Register(8);
-/// The second register.
-pub const R1: Register = Register(9);
-/// The third register.
-pub const R2: Register = Register(10);
+/// The first register behind an address in [`R0`].
+const R4: Register = Register(12);
 
 /// The packet metadata that `meta` reads.
 #[derive(Clone, Copy)]
@@ -40,17 +43,26 @@ pub enum Header {
 
 /// The expressions of a rule, evaluated in order.
 #[derive(Clone, Default)]
-pub struct Expressions(Attributes);
+pub struct Expressions {
+    list: Attributes,
+    /// Says where a packet has its addresses.
+    family: IpFamily,
+}
 
 impl Expressions {
+    /// Matches the packets of an IP family.
+    pub fn for_family(family: IpFamily) -> Self {
+        Self { family, ..Self::default() }.meta(Meta::Family, R0).equals(R0, &[family_number(family)])
+    }
+
     /// Ends the rule.
     pub fn into_attributes(self) -> Attributes {
-        self.0
+        self.list
     }
 
     fn push(self, name: &str, data: Attributes) -> Self {
         let expression = Attributes::default().text(1, name).nested(2, &data);
-        Self(self.0.nested(1, &expression))
+        Self { list: self.list.nested(1, &expression), ..self }
     }
 
     /// Loads metadata of the packet.
@@ -81,6 +93,22 @@ impl Expressions {
         self.push("payload", data)
     }
 
+    /// Loads fields into [`R0`] and the registers behind it.
+    pub fn load_fields(mut self, fields: &[PacketField]) -> Self {
+        let (family, mut to) = (self.family, R0);
+        for field in fields {
+            let bytes = field.key_bytes(family);
+            self = match field {
+                PacketField::Source => self.payload(Header::Network, family.pick(12, 8), bytes, to),
+                PacketField::Destination => self.payload(Header::Network, family.pick(16, 24), bytes, to),
+                PacketField::TransportProtocol => self.meta(Meta::Protocol, to),
+                PacketField::DestinationPort => self.payload(Header::Transport, 2, 2, to),
+            };
+            to.0 += bytes / 4;
+        }
+        self
+    }
+
     /// Matches if the register starts with the value.
     pub fn equals(self, register: Register, value: &[u8]) -> Self {
         self.compare(register, 0, value)
@@ -105,31 +133,36 @@ impl Expressions {
     }
 
     /// `register = (register & mask) ^ xor`.
-    pub fn bitwise<const N: usize>(self, register: Register, mask: [u8; N], xor: [u8; N]) -> Self {
-        let value = |bytes: [u8; N]| Attributes::default().bytes(1, &bytes);
-        let data = Attributes::default().be32(1, register.0).be32(2, register.0).be32(3, N as u32);
+    pub fn bitwise<B: AsRef<[u8]>>(self, register: Register, mask: B, xor: B) -> Self {
+        let value = |bytes: B| Attributes::default().bytes(1, bytes.as_ref());
+        let data =
+            Attributes::default().be32(1, register.0).be32(2, register.0).be32(3, mask.as_ref().len() as u32);
         self.push("bitwise", data.nested(4, &value(mask)).nested(5, &value(xor)))
     }
 
-    /// Matches if the set contains the key that starts at `from`.
-    pub fn lookup(self, set: &str, id: u32, from: Register) -> Self {
-        self.push("lookup", Attributes::default().text(1, set).be32(2, from.0).be32(4, id))
+    /// Matches if the set has the packet's key.
+    pub fn lookup(self, set: NftSet<'_>) -> Self {
+        self.lookup_with(set, Attributes::default())
     }
 
-    /// Matches if the set does not contain the key.
-    pub fn lookup_absent(self, set: &str, id: u32, from: Register) -> Self {
-        let data = Attributes::default().text(1, set).be32(2, from.0).be32(4, id);
-        self.push("lookup", data.be32(5, 1))
+    /// Matches unless the set has the packet's key.
+    pub fn lookup_absent(self, set: NftSet<'_>) -> Self {
+        self.lookup_with(set, Attributes::default().be32(5, 1))
     }
 
-    /// Runs the chain that a map has for the key, if any.
-    pub fn jump_by_map(self, map: &str, from: Register) -> Self {
-        self.push("lookup", Attributes::default().text(1, map).be32(2, from.0).be32(3, 0))
+    /// Runs the chain that a map has for the packet's key, if any.
+    pub fn jump_by_map(self, map: NftSet<'_>) -> Self {
+        self.lookup_with(map, Attributes::default().be32(3, 0))
     }
 
-    /// Adds the key to an expiring set. One that is there keeps its time.
-    pub fn add_to_set(self, set: &str, from: Register) -> Self {
-        self.push("dynset", Attributes::default().text(1, set).be32(3, 0).be32(4, from.0))
+    fn lookup_with(self, set: NftSet<'_>, options: Attributes) -> Self {
+        self.load_fields(set.key).push("lookup", options.text(1, set.name).be32(2, R0.0))
+    }
+
+    /// Adds the packet's key to an expiring set. One that is there keeps its time.
+    pub fn add_to_set(self, set: NftSet<'_>) -> Self {
+        self.load_fields(set.key)
+            .push("dynset", Attributes::default().text(1, set.name).be32(3, 0).be32(4, R0.0))
     }
 
     /// Sends a copy of the packet to a [`PacketLog`](crate::PacketLog).
@@ -160,14 +193,19 @@ impl Expressions {
     }
 
     /// Loads a constant.
-    pub fn load(self, to: Register, value: &[u8]) -> Self {
+    fn load(self, to: Register, value: &[u8]) -> Self {
         let value = Attributes::default().bytes(1, value);
         self.push("immediate", Attributes::default().be32(1, to.0).nested(2, &value))
     }
 
-    /// Delivers an IPv4 packet to the socket at this address and port.
-    pub fn tproxy(self, address: Register, port: Register) -> Self {
-        self.push("tproxy", Attributes::default().be32(1, 2).be32(2, address.0).be32(3, port.0))
+    fn load_socket_address(self, address: SocketAddr) -> Self {
+        self.load(R0, &octets(address.ip())).load(R4, &address.port().to_be_bytes())
+    }
+
+    /// Delivers the packet to a socket.
+    pub fn tproxy(self, socket: SocketAddr) -> Self {
+        let data = Attributes::default().be32(1, family_number(self.family).into());
+        self.load_socket_address(socket).push("tproxy", data.be32(2, R0.0).be32(3, R4.0))
     }
 
     /// Exempts the packet from connection tracking.

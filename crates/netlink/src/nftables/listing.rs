@@ -78,6 +78,32 @@ impl ListedRule {
     }
 }
 
+/// Tells a table from what a firewall's restart leaves: it deletes the table, flushes it, or loads an outdated copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TableVersion {
+    table: NftTable<'static>,
+    handle: Option<u64>,
+    rule_count: usize,
+}
+
+impl TableVersion {
+    /// Notes a table that was just written with this many rules.
+    ///
+    /// # Errors
+    /// The kernel refused the request.
+    pub fn record(table: NftTable<'static>, rule_count: usize) -> Result<Self, NetlinkError> {
+        Ok(Self { table, handle: find_table(table)?.map(|listed| listed.handle), rule_count })
+    }
+
+    /// Whether the kernel still has this version.
+    ///
+    /// # Errors
+    /// The kernel refused the request.
+    pub fn is_intact(self) -> Result<bool, NetlinkError> {
+        Ok(Self::record(self.table, list_rules(self.table, None)?.len())? == self)
+    }
+}
+
 /// Finds a table.
 ///
 /// # Errors
@@ -90,13 +116,13 @@ pub fn find_table(table: NftTable<'_>) -> Result<Option<ListedTable>, NetlinkErr
     }))
 }
 
-/// Lists the base chains of all tables that see IPv4 packets.
+/// Lists the base chains of all tables that see IP packets.
 ///
 /// # Errors
 /// The kernel refused the request.
 pub fn list_base_chains() -> Result<Vec<ListedChain>, NetlinkError> {
     let mut chains = Vec::new();
-    for family in [Family::Ip, Family::Inet] {
+    for family in [Family::Ip, Family::Ip6, Family::Inet] {
         let listed = dump("list nftables chains", GET_CHAIN, family, &Attributes::default())?;
         chains.extend(listed.iter().filter_map(|chain| ListedChain::parse(family, chain)));
     }

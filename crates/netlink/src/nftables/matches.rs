@@ -1,36 +1,38 @@
-//! Matches on IPv4 packets that several tables use.
+//! Matches on IP packets that several tables use.
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::{IpFamily, octets};
 use xebec_api::pod_tunnel;
 
+use super::PacketField::{self, Destination, DestinationPort, Source};
 use super::expression::{Expressions, Header, Meta, R0};
 use crate::policy_routing::PACKET_MARK;
 
-/// The offset of the source address in the IPv4 header.
-pub const SOURCE: u32 = 12;
-/// The offset of the destination address in the IPv4 header.
-pub const DESTINATION: u32 = 16;
+/// The protocol number of TCP.
+pub const TCP: u8 = 6;
+/// The protocol number of UDP.
+pub const UDP: u8 = 17;
 
-/// Matches IPv4 packets.
-pub fn ipv4() -> Expressions {
-    Expressions::default().meta(Meta::Family, R0).equals(R0, &[2])
+/// Matches the packets of a transport protocol.
+pub fn transport(family: IpFamily, protocol: u8) -> Expressions {
+    Expressions::for_family(family).meta(Meta::Protocol, R0).equals(R0, &[protocol])
 }
 
-/// Matches IPv4 packets of a transport protocol.
-pub fn ipv4_protocol(protocol: u8) -> Expressions {
-    ipv4().meta(Meta::Protocol, R0).equals(R0, &[protocol])
+/// Matches packets to a port.
+pub fn to_port(rule: Expressions, port: u16) -> Expressions {
+    rule.load_fields(&[DestinationPort]).equals(R0, &port.to_be_bytes())
 }
 
 /// Matches the first packet of a TCP connection.
-pub fn tcp_syn() -> Expressions {
+pub fn tcp_syn(family: IpFamily) -> Expressions {
     let (syn, ack) = (0x02, 0x10);
-    let flags = ipv4_protocol(nix::libc::IPPROTO_TCP as u8).payload(Header::Transport, 13, 1, R0);
+    let flags = transport(family, TCP).payload(Header::Transport, 13, 1, R0);
     flags.bitwise(R0, [syn | ack], [0]).equals(R0, &[syn])
 }
 
 /// Matches the packets by which the proxy asks whether policies allow a connection. Their source port is 0.
-pub fn policy_query(protocol: u8) -> Expressions {
-    ipv4_protocol(protocol).has_mark(PACKET_MARK).payload(Header::Transport, 0, 2, R0).equals(R0, &[0; 2])
+pub fn policy_query(family: IpFamily, protocol: u8) -> Expressions {
+    transport(family, protocol).has_mark(PACKET_MARK).payload(Header::Transport, 0, 2, R0).equals(R0, &[0; 2])
 }
 
 /// Matches packets of a transparent socket.
@@ -39,31 +41,36 @@ pub fn has_proxy_socket(rule: Expressions) -> Expressions {
 }
 
 /// Matches packets from a network.
-pub fn source(rule: Expressions, network: Ipv4Net) -> Expressions {
-    masked(rule, SOURCE, network).equals(R0, &network.network().octets())
+pub fn source(rule: Expressions, network: IpNet) -> Expressions {
+    masked(rule, Source, network).equals(R0, &octets(network.network()))
 }
 
 /// Matches packets to a network.
-pub fn destination(rule: Expressions, network: Ipv4Net) -> Expressions {
-    masked(rule, DESTINATION, network).equals(R0, &network.network().octets())
+pub fn destination(rule: Expressions, network: IpNet) -> Expressions {
+    masked(rule, Destination, network).equals(R0, &octets(network.network()))
 }
 
 /// Matches packets from a network to an address outside of it.
-pub fn leaves_network(rule: Expressions, network: Ipv4Net) -> Expressions {
-    masked(source(rule, network), DESTINATION, network).differs(R0, &network.network().octets())
+pub fn leaves_network(rule: Expressions, network: IpNet) -> Expressions {
+    outside(source(rule, network), Destination, network)
 }
 
-/// Loads the address at `offset` into [`R0`], without the host bits of `network`.
-pub fn masked(rule: Expressions, offset: u32, network: Ipv4Net) -> Expressions {
-    rule.payload(Header::Network, offset, 4, R0).bitwise(R0, network.netmask().octets(), [0; 4])
+/// Matches if an address is not in the network.
+pub fn outside(rule: Expressions, address: PacketField, network: IpNet) -> Expressions {
+    masked(rule, address, network).differs(R0, &octets(network.network()))
+}
+
+/// Loads an address without the host bits of `network`.
+fn masked(rule: Expressions, address: PacketField, network: IpNet) -> Expressions {
+    let mask = octets(network.netmask());
+    rule.load_fields(&[address]).bitwise(R0, &mask, &vec![0; mask.len()])
 }
 
 /// Matches the outer packets of the tunnel between nodes. Other tunnels may share the port; the
 /// network identifier, three bytes behind the UDP header and the VXLAN flags, identifies ours.
-pub fn pod_tunnel_packet() -> Expressions {
+pub fn pod_tunnel_packet(family: IpFamily) -> Expressions {
     let [_, network @ ..] = pod_tunnel::NETWORK_ID.to_be_bytes();
-    let port = ipv4_protocol(nix::libc::IPPROTO_UDP as u8).payload(Header::Transport, 2, 2, R0);
-    port.equals(R0, &pod_tunnel::PORT.to_be_bytes())
+    to_port(transport(family, UDP), pod_tunnel::PORT)
         .payload(Header::Transport, 12, 3, R0)
         .equals(R0, &network)
 }

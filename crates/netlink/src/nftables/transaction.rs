@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use netlink_sys::protocols::NETLINK_NETFILTER;
+use xebec_api::ip::IpFamily;
 
 use super::expression::jump_verdict;
 use super::{Chain, NftSet, NftTable, SUBSYSTEM, message_kind, nfgenmsg};
@@ -40,7 +41,13 @@ impl<'a> NftTransaction<'a> {
     /// Begins a transaction.
     pub fn new(table: NftTable<'a>) -> Self {
         let mut messages = MessageBatch::default();
-        messages.add_without_ack("begin an nftables batch", BATCH_BEGIN, &nfgenmsg(0, SUBSYSTEM));
+        messages.push(
+            "begin an nftables batch",
+            BATCH_BEGIN,
+            0,
+            &nfgenmsg(0, SUBSYSTEM),
+            &Attributes::default(),
+        );
         Self { table, messages, empty: true }
     }
 
@@ -50,33 +57,36 @@ impl<'a> NftTransaction<'a> {
         self.add("delete the nftables table", DELETE_TABLE, 0, &self.in_table());
     }
 
-    /// Replaces the table by one with these empty sets and chains.
-    pub fn replace_table(&mut self, sets: &[&NftSet], chains: &[Chain]) {
+    /// Replaces the table by one with these empty chains.
+    pub fn replace_table(&mut self, chains: &[Chain]) {
         self.delete_table();
         self.add("create the nftables table", NEW_TABLE, NLM_F_CREATE, &self.in_table());
-        sets.iter().for_each(|set| self.add_set(set));
+
         chains.iter().for_each(|chain| self.add_base_chain(chain));
     }
 
     /// Adds an empty set.
-    pub fn add_set(&mut self, set: &NftSet) {
-        self.add_set_with(set, self.in_table());
+    pub fn add_set(&mut self, set: NftSet<'_>, family: IpFamily) {
+        self.add_set_with(set, family, self.in_table());
     }
 
     /// Adds an empty map from keys to chains.
-    pub fn add_jump_map(&mut self, map: &NftSet) {
-        self.add_set_with(map, self.in_table().be32(3, SET_IS_MAP).be32(6, VERDICT_TYPE));
+    pub fn add_jump_map(&mut self, map: NftSet<'_>, family: IpFamily) {
+        self.add_set_with(map, family, self.in_table().be32(3, SET_IS_MAP).be32(6, VERDICT_TYPE));
     }
 
     /// Adds a set that rules fill with up to 65,535 keys, each for this long.
-    pub fn add_expiring_set(&mut self, set: &NftSet, lifetime: Duration) {
+    pub fn add_expiring_set(&mut self, set: NftSet<'_>, family: IpFamily, lifetime: Duration) {
         let lifetime_ms = u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX);
         let flags = self.in_table().be32(3, SET_HAS_TIMEOUT | SET_IS_DYNAMIC);
-        self.add_set_with(set, flags.bytes(11, &lifetime_ms.to_be_bytes()));
+        self.add_set_with(set, family, flags.bytes(11, &lifetime_ms.to_be_bytes()));
     }
 
-    fn add_set_with(&mut self, set: &NftSet, options: Attributes) {
-        let set = options.text(2, set.name).be32(4, set.key_type).be32(5, set.key_bytes).be32(10, set.id);
+    fn add_set_with(&mut self, set: NftSet<'_>, family: IpFamily, options: Attributes) {
+        let key_type = set.key.iter().fold(0, |all, field| (all << 6) | field.data_type(family));
+        let key_bytes = set.key.iter().map(|field| field.key_bytes(family)).sum();
+        // The kernel demands an ID, but finds a set by its name.
+        let set = options.text(2, set.name).be32(4, key_type).be32(5, key_bytes).be32(10, 1);
         self.add("create an nftables set", NEW_SET, NLM_F_CREATE, &set);
     }
 
@@ -157,7 +167,13 @@ impl<'a> NftTransaction<'a> {
         if self.empty {
             return Ok(());
         }
-        self.messages.add_without_ack("commit an nftables batch", BATCH_END, &nfgenmsg(0, SUBSYSTEM));
+        self.messages.push(
+            "commit an nftables batch",
+            BATCH_END,
+            0,
+            &nfgenmsg(0, SUBSYSTEM),
+            &Attributes::default(),
+        );
         self.messages.send(NETLINK_NETFILTER)
     }
 

@@ -12,14 +12,14 @@ mod test_network;
 mod udp;
 
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Ipv4Addr, Shutdown, SocketAddrV4};
+use std::net::{IpAddr, Shutdown, SocketAddr};
 
 use xebec_dataplane::Endpoint;
 
 use super::*;
 use test_network::TestNetwork;
 
-fn address(text: &str) -> SocketAddrV4 {
+fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
 }
 
@@ -203,7 +203,7 @@ fn a_flushed_table_is_rebuilt() {
     let local_pod = net.serve("pod1", "10.42.0.2:8080");
     let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[1..])]);
-    net.in_namespace("node", || nft::remove_table().expect("removed"));
+    net.in_namespace("node", || proxy_table(IpFamily::V4).delete().expect("removed"));
     engine.apply(&[web(&ENDPOINTS[..1]), ServicePort { node_port: Some(30081), ..web(&ENDPOINTS[..1]) }]);
     assert_eq!(net.request("outside", "10.99.0.1:30081"), "10.42.0.2:8080 from 10.99.0.9");
     engine.stop();
@@ -336,12 +336,8 @@ fn ten_thousand_services_fit() {
     let engine = net.engine();
     let many: Vec<ServicePort> = (1..=10_000_u32)
         .map(|number| {
-            let ip = Ipv4Addr::from(u32::from(Ipv4Addr::new(10, 43, 64, 0)) + number);
-            ServicePort {
-                addresses: vec![SocketAddrV4::new(ip, 80)],
-                node_port: None,
-                ..web(&ENDPOINTS[..1])
-            }
+            let ip = IpAddr::from((u32::from_be_bytes([10, 43, 64, 0]) + number).to_be_bytes());
+            ServicePort { addresses: vec![SocketAddr::new(ip, 80)], node_port: None, ..web(&ENDPOINTS[..1]) }
         })
         .collect();
     engine.apply(&many);

@@ -8,10 +8,13 @@ use std::time::Duration;
 
 use nix::sys::socket::{setsockopt, sockopt};
 use rand::Rng as _;
+use socket2::Type;
 use tokio::net::{TcpSocket, TcpStream};
+use xebec_api::ip::IpFamily;
 
 use super::SourceAddress;
 use crate::routes::Backend;
+use crate::transparent_socket::open_socket;
 
 /// How long to wait for an endpoint when others remain to be tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -45,7 +48,7 @@ pub(super) async fn connect(
     is_allowed: impl FnOnce() -> bool,
     connect_timeout: Duration,
 ) -> io::Result<TcpStream> {
-    let connecting = connect_from(SocketAddr::V4(backend.endpoint.address), source, is_allowed);
+    let connecting = connect_from(backend.endpoint.address, source, is_allowed);
     let stream = tokio::time::timeout(connect_timeout, connecting).await.map_err(io::Error::from)??;
     set_tcp_options(&stream, IDLE_SECONDS);
     Ok(stream)
@@ -59,7 +62,7 @@ async fn connect_from(
     if let SourceAddress::Client(address) = source {
         for _ in 0..MAX_PORT_ATTEMPTS {
             let port = rand::rng().random_range(CLIENT_SOURCE_PORTS);
-            let connected = match open_from_client_address(SocketAddr::new(address.into(), port)) {
+            let connected = match open_from_client_address(SocketAddr::new(address, port)) {
                 Ok(socket) => socket.connect(endpoint).await,
                 Err(error) => Err(error),
             };
@@ -75,18 +78,18 @@ async fn connect_from(
     if !is_allowed() {
         return Err(ErrorKind::PermissionDenied.into());
     }
-    open(source.is_transparent())?.connect(endpoint).await
+    open(endpoint, source.is_transparent())?.connect(endpoint).await
 }
 
-fn open(transparent: bool) -> io::Result<TcpSocket> {
-    let socket = TcpSocket::new_v4()?;
-    setsockopt(&socket, sockopt::IpTransparent, &transparent)?;
-    Ok(socket)
+fn open(address: SocketAddr, is_transparent: bool) -> io::Result<TcpSocket> {
+    Ok(TcpSocket::from_std_stream(
+        open_socket(IpFamily::of(address.ip()), Type::STREAM, is_transparent)?.into(),
+    ))
 }
 
 /// A socket bound to a client's address. Others may share the port if they connect elsewhere.
 fn open_from_client_address(source: SocketAddr) -> io::Result<TcpSocket> {
-    let socket = open(true)?;
+    let socket = open(source, true)?;
     socket.set_reuseaddr(true)?;
     socket.bind(source)?;
     Ok(socket)
@@ -114,7 +117,7 @@ pub(super) fn millis(duration: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::net::{Ipv4Addr, SocketAddrV4};
+    use std::net::{IpAddr, SocketAddr};
 
     use nix::sys::socket::getsockopt;
     use tokio::net::TcpListener;
@@ -131,7 +134,7 @@ mod tests {
         }
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let port = listener.local_addr().expect("bound").port();
-        let address = SocketAddrV4::new(Ipv4Addr::LOCALHOST, port);
+        let address = SocketAddr::new(IpAddr::from([127, 0, 0, 1]), port);
         let backend = Backend::new(Endpoint { address, local: true });
         let stream =
             connect(&backend, SourceAddress::Node, || true, CONNECT_TIMEOUT).await.expect("connected");

@@ -49,44 +49,18 @@
 //!   pod network are tracked too.
 //! - **The masquerade** is also in the agent's table, but an agent of version 0.1.0 has none.
 
-use ipnet::Ipv4Net;
-use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0, R1, R2};
+use ipnet::IpNet;
+use xebec_netlink::nftables::PacketField::Source;
+use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    DESTINATION, RTN_LOCAL, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
-    masked, pod_tunnel_packet, policy_query, to_local_address,
+    RTN_LOCAL, TCP, UDP, destination, has_proxy_socket, leaves_network, outside, pod_tunnel_packet,
+    policy_query, to_local_address, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
-use super::{EXTERNAL, ICMP, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{FURTHER, TCP, TableSettings, UDP};
-
-pub(super) const ADDRESS: u32 = 7;
-const PROTOCOL: u32 = 12;
-pub(super) const PORT: u32 = 13;
-
-const SERVICE: u32 = (ADDRESS << 12) | (PROTOCOL << 6) | PORT;
-
-const SERVICES_SET: NftSet = NftSet { name: SERVICES, id: 1, key_type: SERVICE, key_bytes: 12 };
-const NODE_PORT: u32 = (PROTOCOL << 6) | PORT;
-const NODE_PORTS_SET: NftSet = NftSet { name: NODE_PORTS, id: 2, key_type: NODE_PORT, key_bytes: 8 };
-const EXTERNAL_SET: NftSet = NftSet { name: EXTERNAL, id: 3, key_type: SERVICE, key_bytes: 12 };
-const NODES_SET: NftSet = NftSet { name: NODES, id: 4, key_type: ADDRESS, key_bytes: 4 };
-const INSIDE_ONLY_EXTERNAL_SET: NftSet =
-    NftSet { name: INSIDE_ONLY_EXTERNAL, id: 5, key_type: SERVICE, key_bytes: 12 };
-const INSIDE_ONLY_NODE_PORTS_SET: NftSet =
-    NftSet { name: INSIDE_ONLY_NODE_PORTS, id: 6, key_type: NODE_PORT, key_bytes: 8 };
-const FURTHER_SET: NftSet = NftSet { name: FURTHER, id: 7, key_type: ADDRESS, key_bytes: 4 };
-
-pub(super) const SETS: [&NftSet; 7] = [
-    &SERVICES_SET,
-    &NODE_PORTS_SET,
-    &EXTERNAL_SET,
-    &NODES_SET,
-    &INSIDE_ONLY_EXTERNAL_SET,
-    &INSIDE_ONLY_NODE_PORTS_SET,
-    &FURTHER_SET,
-];
+use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
+use super::{FURTHER, TableSettings};
 
 const PREROUTING: &str = "prerouting";
 const OUTPUT: &str = "output";
@@ -103,30 +77,32 @@ pub(super) const CHAINS: [Chain; 3] = [
 
 /// Every rule with its chain, in order.
 pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 22] {
-    let (services, pods) = (settings.services, settings.pods);
+    let (family, services, pods) = (settings.family(), settings.services, settings.pods);
+    let in_set = |set: NftSet<'_>| Expressions::for_family(family).lookup(set);
+    let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
     [
-        (PREROUTING, policy_query(TCP).drop()),
-        (PREROUTING, policy_query(UDP).drop()),
-        (PREROUTING, redirect(service(&SERVICES_SET), TCP, settings)),
-        (PREROUTING, redirect(service(&SERVICES_SET), UDP, settings)),
-        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(TCP)))),
-        (PREROUTING, destination(ipv4_protocol(TCP), services).reject_with_reset()),
-        (PREROUTING, destination(ipv4(), services).reject_with_icmp()),
-        (PREROUTING, to_further_address(ipv4_protocol(TCP)).reject_with_reset()),
-        (PREROUTING, to_further_address(ipv4()).reject_with_icmp()),
-        (PREROUTING, tunnel_from_unknown_node().drop()),
-        (PREROUTING, has_host_socket(to_local_address(service(&EXTERNAL_SET))).accept()),
-        (PREROUTING, from_outside(service(&INSIDE_ONLY_EXTERNAL_SET), pods).drop()),
-        (PREROUTING, redirect(service(&EXTERNAL_SET), TCP, settings)),
-        (PREROUTING, redirect(service(&EXTERNAL_SET), UDP, settings)),
-        (PREROUTING, has_host_socket(to_local_address(node_port(&NODE_PORTS_SET))).accept()),
-        (PREROUTING, from_outside(to_local_address(node_port(&INSIDE_ONLY_NODE_PORTS_SET)), pods).drop()),
-        (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), TCP, settings)),
-        (PREROUTING, redirect(to_local_address(node_port(&NODE_PORTS_SET)), UDP, settings)),
-        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(UDP)))),
-        (PREROUTING, deliver_locally(has_proxy_socket(ipv4_protocol(ICMP)))),
-        (OUTPUT, has_proxy_socket(ipv4()).notrack()),
-        (POSTROUTING, leaves_network(ipv4(), pods).masquerade()),
+        (PREROUTING, policy_query(family, TCP).drop()),
+        (PREROUTING, policy_query(family, UDP).drop()),
+        (PREROUTING, redirect(in_set(SERVICES), TCP, settings)),
+        (PREROUTING, redirect(in_set(SERVICES), UDP, settings)),
+        (PREROUTING, deliver_locally(has_proxy_socket(transport(family, TCP)))),
+        (PREROUTING, destination(transport(family, TCP), services).reject_with_reset()),
+        (PREROUTING, destination(Expressions::for_family(family), services).reject_with_icmp()),
+        (PREROUTING, transport(family, TCP).lookup(FURTHER).reject_with_reset()),
+        (PREROUTING, in_set(FURTHER).reject_with_icmp()),
+        (PREROUTING, to_local_address(pod_tunnel_packet(family).lookup_absent(NODES)).drop()),
+        (PREROUTING, has_host_socket(to_local_address(in_set(EXTERNAL))).accept()),
+        (PREROUTING, from_outside(in_set(INSIDE_ONLY_EXTERNAL), pods).drop()),
+        (PREROUTING, redirect(in_set(EXTERNAL), TCP, settings)),
+        (PREROUTING, redirect(in_set(EXTERNAL), UDP, settings)),
+        (PREROUTING, has_host_socket(to_local_address(in_set(NODE_PORTS))).accept()),
+        (PREROUTING, from_outside(to_local_address(in_set(INSIDE_ONLY_NODE_PORTS)), pods).drop()),
+        (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), TCP, settings)),
+        (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), UDP, settings)),
+        (PREROUTING, deliver_locally(has_proxy_socket(transport(family, UDP)))),
+        (PREROUTING, deliver_locally(has_proxy_socket(transport(family, icmp)))),
+        (OUTPUT, has_proxy_socket(Expressions::for_family(family)).notrack()),
+        (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()),
     ]
 }
 
@@ -135,41 +111,16 @@ fn has_host_socket(rule: Expressions) -> Expressions {
     rule.socket_is_transparent(R0).equals(R0, &[0])
 }
 
-/// Matches a destination in a set of addresses and ports.
-fn service(set: &NftSet) -> Expressions {
-    let key = ipv4().payload(Header::Network, DESTINATION, 4, R0).meta(Meta::Protocol, R1);
-    key.payload(Header::Transport, 2, 2, R2).lookup(set.name, set.id, R0)
-}
-
-fn to_further_address(rule: Expressions) -> Expressions {
-    rule.payload(Header::Network, DESTINATION, 4, R0).lookup(FURTHER, FURTHER_SET.id, R0)
-}
-
-fn node_port(set: &NftSet) -> Expressions {
-    let key = ipv4().meta(Meta::Protocol, R0).payload(Header::Transport, 2, 2, R1);
-    key.lookup(set.name, set.id, R0)
-}
-
 /// Matches packets that come from outside the cluster: not from a pod, a node or this host.
-fn from_outside(rule: Expressions, pods: Ipv4Net) -> Expressions {
-    let rule = masked(rule, SOURCE, pods).differs(R0, &pods.network().octets());
-    let rule = rule.payload(Header::Network, SOURCE, 4, R0).lookup_absent(NODES, NODES_SET.id, R0);
-    rule.source_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes())
-}
-
-/// Matches packets to this node's tunnel that do not come from a node.
-fn tunnel_from_unknown_node() -> Expressions {
-    let source = pod_tunnel_packet().payload(Header::Network, SOURCE, 4, R0);
-    to_local_address(source.lookup_absent(NODES, NODES_SET.id, R0))
+fn from_outside(rule: Expressions, pods: IpNet) -> Expressions {
+    outside(rule, Source, pods).lookup_absent(NODES).source_type(R0).differs(R0, &RTN_LOCAL.to_ne_bytes())
 }
 
 /// The kernel needs no match on the protocol. But without one, `nft` refuses a saved ruleset, and the host
 /// would boot without its firewall.
 fn redirect(rule: Expressions, protocol: u8, settings: &TableSettings) -> Expressions {
     let rule = rule.meta(Meta::Protocol, R0).equals(R0, &[protocol]);
-    let address = settings.listener.ip().octets();
-    let rule = rule.load(R0, &address).load(R1, &settings.listener.port().to_be_bytes());
-    deliver_locally(rule.tproxy(R0, R1))
+    deliver_locally(rule.tproxy(settings.listener))
 }
 
 /// The mark makes the kernel deliver a packet locally, whatever its destination.

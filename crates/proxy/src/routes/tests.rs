@@ -6,7 +6,7 @@ use expect_test::expect;
 
 use super::*;
 
-fn address(text: &str) -> SocketAddrV4 {
+fn address(text: &str) -> SocketAddr {
     text.parse().expect("an address")
 }
 
@@ -163,12 +163,11 @@ fn seeded_draw(seed: usize) -> impl FnMut(usize) -> usize {
 fn picks_are_even_and_avoid_busy_failed_and_tried_endpoints() {
     let routes = build(&[port("10.43.0.5:80", None, &["10.42.0.2:1", "10.42.0.3:1", "10.42.0.4:1"])]);
     let route = find(&routes, "10.43.0.5:80");
-    let addresses: Vec<SocketAddrV4> =
-        route.backends.iter().map(|backend| backend.endpoint.address).collect();
-    let pick = |preferred, tried: &[SocketAddrV4], seed| {
+    let addresses: Vec<SocketAddr> = route.backends.iter().map(|backend| backend.endpoint.address).collect();
+    let pick = |preferred, tried: &[SocketAddr], seed| {
         route.pick(preferred, tried, 100, &mut seeded_draw(seed)).map(|backend| backend.endpoint.address)
     };
-    let picked = |preferred, tried: &[SocketAddrV4]| -> HashSet<Option<SocketAddrV4>> {
+    let picked = |preferred, tried: &[SocketAddr]| -> HashSet<Option<SocketAddr>> {
         (0..64).map(|seed| pick(preferred, tried, seed)).collect()
     };
     let mut draw = seeded_draw(1);

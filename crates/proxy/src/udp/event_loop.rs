@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 use std::io::{self, ErrorKind};
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::os::fd::OwnedFd;
@@ -43,7 +43,7 @@ pub(super) struct EventLoop {
     routes: Arc<Routes>,
     flows: FlowTable<EndpointSocket>,
     /// Sockets that reply from a Service's address.
-    reply_sockets: HashMap<SocketAddrV4, OwnedFd>,
+    reply_sockets: HashMap<SocketAddr, OwnedFd>,
     batch: DatagramBatch,
     swept_ms: u64,
 }
@@ -157,13 +157,13 @@ impl EventLoop {
         let route: Arc<Route> = Arc::clone(find_route(&self.routes, &self.forwarder, key)?);
         let mut tried = Vec::new();
         while tried.len() < MAX_ATTEMPTS {
-            let backend = self.forwarder.pick(&route, *key.client.ip(), &tried)?;
+            let backend = self.forwarder.pick(&route, key.client.ip(), &tried)?;
             let endpoint = backend.endpoint.address;
             tried.push(endpoint);
-            if !self.forwarder.is_allowed(Protocol::Udp, *key.client.ip(), endpoint) {
+            if !self.forwarder.is_allowed(Protocol::Udp, key.client.ip(), endpoint) {
                 continue;
             }
-            let source = self.forwarder.source_address(&backend, *key.client.ip());
+            let source = self.forwarder.source_address(&backend, key.client.ip());
             match sockets::upstream(endpoint, source) {
                 Ok(socket) => {
                     return self.add(
@@ -224,14 +224,11 @@ impl EventLoop {
 
 /// The route of a flow.
 fn find_route<'r>(routes: &'r Routes, forwarder: &Forwarder, key: FlowKey) -> Option<&'r Arc<Route>> {
-    routes.find(Protocol::Udp, key.destination, forwarder.origin(*key.client.ip(), key.destination))
+    routes.find(Protocol::Udp, key.destination, forwarder.origin(key.client.ip(), key.destination))
 }
 
 /// The socket that replies from an address, opened on first use.
-fn reply_socket(
-    by_address: &mut HashMap<SocketAddrV4, OwnedFd>,
-    address: SocketAddrV4,
-) -> io::Result<&OwnedFd> {
+fn reply_socket(by_address: &mut HashMap<SocketAddr, OwnedFd>, address: SocketAddr) -> io::Result<&OwnedFd> {
     match by_address.entry(address) {
         std::collections::hash_map::Entry::Occupied(entry) => Ok(entry.into_mut()),
         std::collections::hash_map::Entry::Vacant(entry) => Ok(entry.insert(sockets::reply_socket(address)?)),

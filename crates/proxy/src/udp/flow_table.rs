@@ -5,7 +5,7 @@
 //! long-lived ones. When the table is full, each kind keeps at least half of it, so that neither can
 //! evict the other.
 
-use std::net::SocketAddrV4;
+use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 
 use lru::LruCache;
@@ -19,8 +19,8 @@ pub(super) const LONG_LIVED_IDLE_MS: u64 = 120_000;
 /// A client and its original destination.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct FlowKey {
-    pub(super) client: SocketAddrV4,
-    pub(super) destination: SocketAddrV4,
+    pub(super) client: SocketAddr,
+    pub(super) destination: SocketAddr,
 }
 
 /// Flows by key, and by a number that is valid while the flow exists.

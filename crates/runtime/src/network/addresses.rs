@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use xebec_files::write_without_sync;
 
@@ -19,16 +19,16 @@ use crate::RuntimeError;
 
 pub(super) struct PodAddresses {
     path: PathBuf,
-    ranges: Vec<Ipv4Net>,
+    ranges: Vec<IpNet>,
     assigned: AssignedAddresses,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct AssignedAddresses {
     /// The address of each pod, by its uid.
-    pods: BTreeMap<String, Ipv4Addr>,
+    pods: BTreeMap<String, IpAddr>,
     /// The most recently assigned address.
-    last: Option<Ipv4Addr>,
+    last: Option<IpAddr>,
 }
 
 impl PodAddresses {
@@ -44,16 +44,16 @@ impl PodAddresses {
         PodAddresses { path: path.to_owned(), ranges: Vec::new(), assigned }
     }
 
-    pub(super) fn set_ranges(&mut self, ranges: Vec<Ipv4Net>) {
+    pub(super) fn set_ranges(&mut self, ranges: Vec<IpNet>) {
         self.ranges = ranges;
     }
 
     /// The address of each pod, by its uid.
-    pub(super) fn assigned(&self) -> BTreeMap<String, Ipv4Addr> {
+    pub(super) fn assigned(&self) -> BTreeMap<String, IpAddr> {
         self.assigned.pods.clone()
     }
 
-    pub(super) fn allocate(&mut self, pod_uid: &str) -> Result<Ipv4Addr, RuntimeError> {
+    pub(super) fn allocate(&mut self, pod_uid: &str) -> Result<IpAddr, RuntimeError> {
         if self.ranges.is_empty() {
             return Err(RuntimeError::Network("this node has no pod range yet".into()));
         }
@@ -62,7 +62,7 @@ impl PodAddresses {
         {
             return Ok(*ip);
         }
-        let used: BTreeSet<Ipv4Addr> = self.assigned.pods.values().copied().collect();
+        let used: BTreeSet<IpAddr> = self.assigned.pods.values().copied().collect();
         let all = || self.ranges.iter().flat_map(|range| pod_addresses(*range));
         let last = self.assigned.last;
         let after =
@@ -83,10 +83,7 @@ impl PodAddresses {
     }
 
     /// Replaces the assignments with those of the existing sandboxes.
-    pub(super) fn adopt(
-        &mut self,
-        sandboxes: &BTreeMap<String, Option<Ipv4Addr>>,
-    ) -> Result<(), RuntimeError> {
+    pub(super) fn adopt(&mut self, sandboxes: &BTreeMap<String, Option<IpAddr>>) -> Result<(), RuntimeError> {
         let before = self.assigned.clone();
         self.assigned.pods.retain(|uid, _| sandboxes.contains_key(uid));
         let held = sandboxes.iter().filter_map(|(uid, ip)| Some((uid.clone(), (*ip)?)));
@@ -104,6 +101,8 @@ impl PodAddresses {
 
 #[cfg(test)]
 mod tests {
+    use xebec_api::ip::octets;
+
     use super::*;
 
     fn open(dir: &Path, range: &str) -> PodAddresses {
@@ -116,13 +115,13 @@ mod tests {
     fn addresses_rotate_and_survive_a_restart() {
         let dir = tempfile::tempdir().expect("tempdir");
         let mut addresses = open(dir.path(), "10.42.1.0/29");
-        let mut allocate = |uid: &str| addresses.allocate(uid).map(|ip| ip.octets()[3]);
+        let mut allocate = |uid: &str| addresses.allocate(uid).map(|ip| octets(ip)[3]);
         assert_eq!(allocate("a").expect("free"), 2);
         assert_eq!(allocate("b").expect("free"), 3);
         assert_eq!(allocate("a").expect("the pod keeps its address"), 2);
         addresses.release("a").expect("releases");
         let mut addresses = open(dir.path(), "10.42.1.0/29");
-        let mut allocate = |uid: &str| addresses.allocate(uid).map(|ip| ip.octets()[3]);
+        let mut allocate = |uid: &str| addresses.allocate(uid).map(|ip| octets(ip)[3]);
         assert_eq!(allocate("b").expect("the pod keeps its address"), 3);
         assert_eq!(
             [allocate("c"), allocate("d"), allocate("e"), allocate("f")].map(|ip| ip.expect("free")),
@@ -133,14 +132,14 @@ mod tests {
             "pod network: no free pod address on this node"
         );
         addresses.adopt(&BTreeMap::from([("b".into(), None)])).expect("saves");
-        assert_eq!(addresses.allocate("g").expect("free again").octets()[3], 4);
+        assert_eq!(octets(addresses.allocate("g").expect("free again"))[3], 4);
     }
 
     #[test]
     fn damaged_file_is_restored_from_sandboxes() {
         let dir = tempfile::tempdir().expect("tempdir");
         let path = dir.path().join("addresses.json");
-        let ip: Ipv4Addr = "10.42.1.2".parse().expect("an address");
+        let ip: IpAddr = "10.42.1.2".parse().expect("an address");
         for damaged in ["", "{\"pods\":{\"a\":", "[]"] {
             fs::write(&path, damaged).expect("writes");
             let mut addresses = open(dir.path(), "10.42.1.0/29");
@@ -148,7 +147,7 @@ mod tests {
             addresses.adopt(&BTreeMap::from(running)).expect("saves");
             let mut again = open(dir.path(), "10.42.1.0/29");
             assert_eq!(again.allocate("a").expect("the pod keeps its address"), ip);
-            assert_eq!(again.allocate("b").expect("free").octets()[3], 3);
+            assert_eq!(octets(again.allocate("b").expect("free"))[3], 3);
         }
     }
 }

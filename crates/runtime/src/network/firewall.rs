@@ -11,8 +11,9 @@ mod host_program;
 mod legacy_iptables;
 mod node_table;
 
+use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
-use xebec_netlink::nftables::POLICY_TABLE;
+use xebec_netlink::nftables::{NftTable, policy_table};
 
 use self::node_table::InstalledTable;
 pub(super) use self::node_table::TableSettings;
@@ -27,19 +28,28 @@ const RULE_COMMENT: &str = "xebec-cluster-traffic";
 /// The node's part of the host's firewall.
 #[derive(Default)]
 pub(super) struct HostFirewall {
-    table: Option<InstalledTable>,
+    tables: [Option<InstalledTable>; 2],
 }
 
 impl HostFirewall {
     /// Writes what is missing. Adds to `warnings` what an administrator must do.
     pub(super) async fn sync(
         &mut self,
-        settings: TableSettings,
+        settings: [TableSettings; 2],
         warnings: &mut Vec<String>,
     ) -> Result<(), RuntimeError> {
-        let (installed, accept) = (self.table.take(), settings.manage_firewall);
-        self.table = run_netlink(move || node_table::sync(installed, settings)).await?;
-        sync_foreign_rules(accept, warnings).await
+        if !settings.iter().any(TableSettings::is_needed) {
+            return Ok(());
+        }
+        let mut accepted = Vec::new();
+        for (table, settings) in
+            self.tables.iter_mut().zip(settings).filter(|(_, settings)| settings.is_needed())
+        {
+            accepted.extend(settings.manage_firewall.then_some(settings.family));
+            let installed = table.take();
+            *table = Some(run_netlink(move || node_table::sync(installed, settings)).await?);
+        }
+        sync_foreign_rules(&accepted, warnings).await
     }
 }
 
@@ -48,15 +58,21 @@ impl HostFirewall {
 /// # Errors
 /// The kernel or a firewall's program refused.
 pub async fn remove_firewall_rules() -> Result<(), RuntimeError> {
-    let tables = run_netlink(|| node_table::remove().and(POLICY_TABLE.delete())).await;
-    tables.and(sync_foreign_rules(false, &mut Vec::new()).await)
+    let all = [node_table::table, policy_table].into_iter().flat_map(|table| IpFamily::BOTH.map(table));
+    let tables = run_netlink(|| all.map(NftTable::delete).fold(Ok(()), Result::and)).await;
+    tables.and(sync_foreign_rules(&[], &mut Vec::new()).await)
 }
 
-/// Adds the accepts to every firewall, or removes them.
-async fn sync_foreign_rules(accept: bool, warnings: &mut Vec<String>) -> Result<(), RuntimeError> {
+/// Adds the accepts to every firewall of these families, and removes them from the others.
+async fn sync_foreign_rules(accepted: &[IpFamily], warnings: &mut Vec<String>) -> Result<(), RuntimeError> {
+    let families = accepted.to_vec();
     let nftables =
-        run_netlink(move || foreign_chains::sync(accept)).await.map(|locked| warnings.extend(locked));
-    nftables.and(firewalld::sync(accept, warnings).await).and(legacy_iptables::sync(accept, warnings).await)
+        run_netlink(move || foreign_chains::sync(&families)).await.map(|locked| warnings.extend(locked));
+    let mut outcome = nftables.and(firewalld::sync(!accepted.is_empty(), warnings).await);
+    for family in IpFamily::BOTH {
+        outcome = outcome.and(legacy_iptables::sync(family, accepted.contains(&family), warnings).await);
+    }
+    outcome
 }
 
 /// Runs netlink requests outside of the async tasks: a commit may wait for the kernel.

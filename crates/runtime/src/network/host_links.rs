@@ -1,9 +1,11 @@
 //! Reads and deletes the host's network interfaces.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use futures::TryStreamExt;
+use ipnet::IpNet;
+use netlink_packet_route::address::{AddressAttribute, AddressFlags};
 use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage};
 use rtnetlink::Handle;
 
@@ -29,7 +31,7 @@ pub(super) struct HostLink {
     pub(super) is_up: bool,
     pub(super) is_loopback: bool,
     /// The source address of a VXLAN device.
-    pub(super) tunnel_source: Option<Ipv4Addr>,
+    pub(super) tunnel_source: Option<IpAddr>,
 }
 
 impl HostLink {
@@ -49,18 +51,24 @@ impl HostLink {
         link
     }
 
-    /// Whether this runtime made the interface.
     pub(super) fn leads_to_pods(&self) -> bool {
-        let is_hash =
-            |text: &str| text.len() == POD_LINK_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        self.name == TUNNEL_NAME || self.name.strip_prefix(POD_LINK_PREFIX).is_some_and(is_hash)
+        is_cluster_interface(&self.name)
     }
 }
 
-fn tunnel_source(info: &LinkInfo) -> Option<Ipv4Addr> {
+/// Whether this runtime made the interface.
+#[must_use]
+pub fn is_cluster_interface(name: &str) -> bool {
+    let is_hash =
+        |text: &str| text.len() == POD_LINK_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    name == TUNNEL_NAME || name.strip_prefix(POD_LINK_PREFIX).is_some_and(is_hash)
+}
+
+fn tunnel_source(info: &LinkInfo) -> Option<IpAddr> {
     let LinkInfo::Data(InfoData::Vxlan(settings)) = info else { return None };
     settings.iter().find_map(|setting| match setting {
-        InfoVxlan::Local(address) => Some(*address),
+        InfoVxlan::Local(address) => Some((*address).into()),
+        InfoVxlan::Local6(address) => Some((*address).into()),
         _ => None,
     })
 }
@@ -79,6 +87,22 @@ pub(super) fn find<'a>(links: &'a HostLinks, name: &str) -> Option<(u32, &'a Hos
 pub(super) fn index_by_name(name: &str) -> Result<u32, RuntimeError> {
     nix::net::if_::if_nametoindex(name)
         .map_err(|error| RuntimeError::Network(format!("finding {name}: {error}")))
+}
+
+/// Gives an interface a single address that is usable at once, unless it has it.
+pub(super) async fn add_address(
+    handle: &Handle,
+    index: u32,
+    address: IpAddr,
+) -> Result<(), rtnetlink::Error> {
+    let mut request = handle.address().add(index, address, IpNet::from(address).prefix_len());
+    if address.is_ipv6() {
+        request
+            .message_mut()
+            .attributes
+            .push(AddressAttribute::Flags(AddressFlags::Nodad | AddressFlags::Noprefixroute));
+    }
+    ignore_errno(request.execute().await, libc::EEXIST)
 }
 
 /// Deletes an interface with its routes and neighbor entries, if it still exists.

@@ -1,9 +1,9 @@
-//! Reads the kernel's IPv4 routes.
+//! Reads the kernel's routes, and describes new ones.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 use futures::TryStreamExt;
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use netlink_packet_route::route::{
     RouteAddress, RouteAttribute, RouteMessage, RouteMetric, RouteProtocol, RouteType,
 };
@@ -18,9 +18,9 @@ pub(super) const PROTOCOL: RouteProtocol = RouteProtocol::Other(118);
 /// A route in the kernel.
 #[derive(Default)]
 pub(super) struct HostRoute {
-    pub(super) destination: Ipv4Net,
-    pub(super) gateway: Option<Ipv4Addr>,
-    pub(super) source: Option<Ipv4Addr>,
+    pub(super) destination: IpNet,
+    pub(super) gateway: Option<IpAddr>,
+    pub(super) source: Option<IpAddr>,
     pub(super) interface: Option<u32>,
     /// The route's own MTU, or the one that the kernel has discovered for the path.
     pub(super) mtu: Option<u32>,
@@ -32,12 +32,14 @@ impl HostRoute {
         let mut route = Self::default();
         for attribute in &message.attributes {
             match attribute {
-                RouteAttribute::Destination(RouteAddress::Inet(address)) => {
+                RouteAttribute::Destination(address) => {
                     let prefix = message.header.destination_prefix_length;
-                    route.destination = Ipv4Net::new(*address, prefix).unwrap_or_default();
+                    route.destination = to_ip(address)
+                        .and_then(|address| IpNet::new(address, prefix).ok())
+                        .unwrap_or_default();
                 }
-                RouteAttribute::Gateway(RouteAddress::Inet(address)) => route.gateway = Some(*address),
-                RouteAttribute::PrefSource(RouteAddress::Inet(address)) => route.source = Some(*address),
+                RouteAttribute::Gateway(address) => route.gateway = to_ip(address),
+                RouteAttribute::PrefSource(address) => route.source = to_ip(address),
                 RouteAttribute::Oif(index) => route.interface = Some(*index),
                 RouteAttribute::Metrics(metrics) => {
                     route.mtu = metrics.iter().find_map(|metric| match metric {
@@ -60,7 +62,7 @@ impl HostRoute {
     pub(super) fn leads_to_services(&self) -> bool {
         self.is_local()
             && self.message.header.protocol == RouteProtocol::Static
-            && self.source == Some(Ipv4Addr::LOCALHOST)
+            && self.source.is_some_and(|source| source.is_loopback())
     }
 
     /// Whether the destination is this host.
@@ -69,14 +71,34 @@ impl HostRoute {
     }
 }
 
+fn to_ip(address: &RouteAddress) -> Option<IpAddr> {
+    match address {
+        RouteAddress::Inet(address) => Some((*address).into()),
+        RouteAddress::Inet6(address) => Some((*address).into()),
+        _ => None,
+    }
+}
+
+/// Begins a route. The gateway must have the family of the destination.
+pub(super) fn route_to(destination: IpNet, gateway: Option<IpAddr>) -> RouteMessageBuilder<IpAddr> {
+    let route = RouteMessageBuilder::<IpAddr>::new()
+        .destination_prefix(destination.network(), destination.prefix_len());
+    route
+        .and_then(|route| match gateway {
+            Some(gateway) => route.gateway(gateway),
+            None => Ok(route),
+        })
+        .expect("the route has one family")
+}
+
 /// Lists the routes of all routing tables.
 pub(super) async fn list(handle: &Handle) -> Result<Vec<HostRoute>, RuntimeError> {
-    let routes = handle.route().get(RouteMessageBuilder::<Ipv4Addr>::new().build()).execute();
+    let routes = handle.route().get(RouteMessageBuilder::<IpAddr>::new().build()).execute();
     routes.map_ok(HostRoute::parse).try_collect().await.map_err(network_error("listing routes"))
 }
 
 /// The route that a packet to this address takes; `None` if the address is unreachable.
-pub(super) async fn lookup(handle: &Handle, address: Ipv4Addr) -> Option<HostRoute> {
-    let query = RouteMessageBuilder::<Ipv4Addr>::new().destination_prefix(address, 32).build();
+pub(super) async fn lookup(handle: &Handle, address: IpAddr) -> Option<HostRoute> {
+    let query = route_to(address.into(), None).build();
     handle.route().get(query).execute().try_next().await.ok()?.map(HostRoute::parse)
 }

@@ -1,14 +1,15 @@
 //! The host's interfaces and routes at one moment, and what they say about the way to other nodes.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use rtnetlink::Handle;
+use xebec_api::ip::IpFamily;
 
 use super::connect;
 use super::host_links::{self, HostLink, HostLinks};
 use super::host_routes::{self, HostRoute};
-use super::route_plan::{PeerPath, RoutePlan, plan_routes};
+use super::route_plan::{MIN_IPV6_MTU, PeerPath, RoutePlan, plan_routes};
 use crate::{NodeNetwork, RuntimeError};
 
 /// A snapshot, and the connection that read it.
@@ -33,12 +34,17 @@ impl HostState {
 
     /// The route that makes an address local; `None` if the host lacks the address, as behind NAT.
     pub(super) fn local_route(&self, address: Option<IpAddr>) -> Option<&HostRoute> {
-        let IpAddr::V4(address) = address? else { return None };
+        let address = address?;
         self.routes.iter().find(|route| route.is_local() && route.destination == address.into())
     }
 
     /// Measures the path to each other node, and plans the routes.
-    pub(super) async fn plan(&self, network: &NodeNetwork, peers: &[(Ipv4Net, Ipv4Addr)]) -> RoutePlan {
+    pub(super) async fn plan(
+        &self,
+        network: &NodeNetwork,
+        own: &[IpNet],
+        peers: &[(IpNet, IpAddr)],
+    ) -> RoutePlan {
         let asks_for_tunnel = |node: IpAddr| network.tunnel_nodes.contains(&node);
         let mut paths = Vec::new();
         for &(range, node) in peers {
@@ -46,14 +52,20 @@ impl HostState {
             paths.push(PeerPath {
                 range,
                 node,
-                asks_for_tunnel: asks_for_tunnel(node.into()),
+                asks_for_tunnel: asks_for_tunnel(node),
                 is_behind_router: route.gateway.is_some(),
                 mtu: self.path_mtu(&route),
             });
         }
         let own_mtu = self.local_route(network.address).and_then(|route| self.path_mtu(route));
+
+        let family = network.address.map(IpFamily::of).unwrap_or_default();
         // Until the Node has an address, new pods leave room for the tunnel.
-        plan_routes(network.address.is_none_or(asks_for_tunnel), own_mtu, &paths)
+        let mut plan = plan_routes(network.address.is_none_or(asks_for_tunnel), family, own_mtu, &paths);
+        if own.iter().any(|range| range.addr().is_ipv6()) {
+            plan.mtu = plan.mtu.max(MIN_IPV6_MTU);
+        }
+        plan
     }
 
     fn path_mtu(&self, route: &HostRoute) -> Option<u32> {

@@ -1,13 +1,14 @@
 //! Finds networks of the host that the cluster's networks would cut off, and proposes free ones.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use netlink_packet_route::route::{RouteProtocol, RouteType};
+use xebec_api::ip::{DualStackCidr, overlaps};
 
 use super::host_routes::HostRoute;
 use super::host_state::HostState;
-use super::pod_range::overlaps;
+
 use crate::RuntimeError;
 
 const POD_KEY: &str = "cluster.pod_cidr";
@@ -17,27 +18,35 @@ const MIN_PREFIX: u8 = 8;
 
 /// A network that the host reaches.
 struct HostNetwork {
-    range: Ipv4Net,
+    range: IpNet,
     interface: String,
     /// The host has an address in it.
     is_attached: bool,
 }
 
-/// Checks the networks of a cluster that this host is about to found or join. Text that is no IPv4
+/// Checks the networks of a cluster that this host is about to found or join. Text that is no
 /// network overlaps nothing.
 ///
 /// # Errors
 /// [`RuntimeError::NetworkOverlap`] names each overlapping setting and a free network for it.
 pub async fn check_cluster_networks(pod_cidr: &str, service_cidr: &str) -> Result<(), RuntimeError> {
     let host = host_networks(&HostState::read().await?);
-    let found = describe_overlaps(pod_cidr.parse().ok(), service_cidr.parse().ok(), &host);
+    let found = describe_overlaps(&ranges(pod_cidr.parse().ok()), &ranges(service_cidr.parse().ok()), &host);
     if found.is_empty() { Ok(()) } else { Err(RuntimeError::NetworkOverlap(found.join("; "))) }
 }
 
 /// Describes the overlaps on a node that already runs.
-pub(super) fn warnings(host: &HostState, pods: Option<Ipv4Net>) -> Vec<String> {
-    let services = host.routes.iter().find(|route| route.leads_to_services());
-    describe_overlaps(pods, services.map(|route| route.destination), &host_networks(host))
+pub(super) fn warnings(host: &HostState, pods: Option<DualStackCidr>) -> Vec<String> {
+    let services = host.routes.iter().filter(|route| route.leads_to_services());
+    describe_overlaps(
+        &ranges(pods),
+        &Vec::from_iter(services.map(|route| route.destination)),
+        &host_networks(host),
+    )
+}
+
+fn ranges(network: Option<DualStackCidr>) -> Vec<IpNet> {
+    network.into_iter().flat_map(DualStackCidr::ranges).collect()
 }
 
 fn host_networks(host: &HostState) -> Vec<HostNetwork> {
@@ -55,24 +64,32 @@ fn host_networks(host: &HostState) -> Vec<HostNetwork> {
     host.routes.iter().filter_map(network).collect()
 }
 
-fn describe_overlaps(pods: Option<Ipv4Net>, services: Option<Ipv4Net>, host: &[HostNetwork]) -> Vec<String> {
-    let taken: Vec<Ipv4Net> = host.iter().map(|network| network.range).chain(pods).chain(services).collect();
+fn describe_overlaps(pods: &[IpNet], services: &[IpNet], host: &[HostNetwork]) -> Vec<String> {
+    let taken: Vec<IpNet> =
+        host.iter().map(|network| network.range).chain(pods.iter().chain(services).copied()).collect();
     let mut free = private_networks().filter(|range| !taken.iter().any(|other| overlaps(*range, *other)));
-    let describe = |(key, cluster): (&str, Option<Ipv4Net>)| {
-        let cluster = cluster?;
+    let describe = |(key, cluster): (&str, IpNet)| {
         let HostNetwork { range, interface, .. } = find_overlap(cluster, host)?;
-        let example = free.next().map(|range| format!(", such as \"{range}\"")).unwrap_or_default();
+        let example = free
+            .next()
+            .filter(|_| cluster.addr().is_ipv4())
+            .map(|range| format!(", such as \"{range}\""))
+            .unwrap_or_default();
         Some(format!(
             "{key} = \"{cluster}\" overlaps this host's network {range} on {interface}: \
              create the cluster with a free network{example}"
         ))
     };
-    [(POD_KEY, pods), (SERVICE_KEY, services)].into_iter().filter_map(describe).collect()
+    pods.iter()
+        .map(|range| (POD_KEY, *range))
+        .chain(services.iter().map(|range| (SERVICE_KEY, *range)))
+        .filter_map(describe)
+        .collect()
 }
 
 /// A wider route through a gateway or a VPN does not count: it is a summary, such as 10.0.0.0/8,
 /// and says nothing about where hosts are.
-fn find_overlap(cluster: Ipv4Net, host: &[HostNetwork]) -> Option<&HostNetwork> {
+fn find_overlap(cluster: IpNet, host: &[HostNetwork]) -> Option<&HostNetwork> {
     host.iter()
         .filter(|network| {
             cluster.contains(&network.range) || (network.is_attached && network.range.contains(&cluster))
@@ -81,8 +98,8 @@ fn find_overlap(cluster: Ipv4Net, host: &[HostNetwork]) -> Option<&HostNetwork> 
 }
 
 /// The /16 networks to propose. Docker takes those of 172.16.0.0/12 from the bottom.
-fn private_networks() -> impl Iterator<Item = Ipv4Net> {
-    let network = |first, second| Ipv4Net::new_assert(Ipv4Addr::new(first, second, 0, 0), 16);
+fn private_networks() -> impl Iterator<Item = IpNet> {
+    let network = |first: u8, second: u8| IpNet::new_assert(IpAddr::from([first, second, 0, 0]), 16);
     (44..=255)
         .map(move |second| network(10, second))
         .chain((16..=30).rev().map(move |second| network(172, second)))
@@ -102,7 +119,7 @@ mod tests {
             is_attached,
         });
         let (pods, services) = ("10.42.0.0/16".parse().ok(), "10.43.0.0/16".parse().ok());
-        describe_overlaps(pods, services, &host.collect::<Vec<_>>()).join("\n")
+        describe_overlaps(&ranges(pods), &ranges(services), &host.collect::<Vec<_>>()).join("\n")
     }
 
     #[test]

@@ -1,36 +1,32 @@
 //! A node's pod CIDR, such as `10.42.1.0/24`.
 
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::{address_at, to_bits};
+
+/// Pods use no more of a range.
+const MAX_OFFSET: u32 = 0xffff;
 
 /// Parses a CIDR. Rejects host bits, since the kernel would reject the route.
-pub(super) fn parse(text: &str) -> Result<Ipv4Net, String> {
-    let range =
-        text.parse::<Ipv4Net>().map_err(|_| format!("{text:?} is not an IPv4 range such as 10.42.1.0/24"))?;
+pub(super) fn parse(text: &str) -> Result<IpNet, String> {
+    let range = text.parse::<IpNet>().map_err(|_| format!("{text:?} is not a range such as 10.42.1.0/24"))?;
     if range != range.trunc() {
         return Err(format!("{text:?} has host bits set"));
     }
     Ok(range)
 }
 
-/// Whether two ranges share an address.
-pub(super) fn overlaps(one: Ipv4Net, other: Ipv4Net) -> bool {
-    one.contains(&other) || other.contains(&one)
-}
-
 /// The smallest range that contains both.
-pub(super) fn common_supernet(one: Ipv4Net, other: Ipv4Net) -> Ipv4Net {
-    std::iter::successors(Some(one), Ipv4Net::supernet)
-        .find(|range| range.contains(&other))
-        .unwrap_or_default()
+pub(super) fn common_supernet(one: IpNet, other: IpNet) -> IpNet {
+    std::iter::successors(Some(one), IpNet::supernet).find(|range| range.contains(&other)).unwrap_or_default()
 }
 
 /// The addresses for pods: all except the first, the last, and the second, which is reserved for
 /// the node.
-pub(super) fn pod_addresses(range: Ipv4Net) -> impl ExactSizeIterator<Item = Ipv4Addr> {
-    let (first, last) = (u32::from(range.network()), u32::from(range.broadcast()));
-    (first.saturating_add(2)..last).map(Ipv4Addr::from)
+pub(super) fn pod_addresses(range: IpNet) -> impl ExactSizeIterator<Item = IpAddr> {
+    let last = u32::try_from(to_bits(range.hostmask())).unwrap_or(u32::MAX).min(MAX_OFFSET);
+    (2..last).map(move |offset| address_at(range, offset))
 }
 
 /// The number of addresses for pods in a node's range. `None` if the node cannot use the range.
@@ -54,8 +50,8 @@ mod tests {
             10.42.1.0/24
             0.0.0.0/0
             "10.42.1.1/24" has host bits set
-            "10.42.1.0/33" is not an IPv4 range such as 10.42.1.0/24
-            "x" is not an IPv4 range such as 10.42.1.0/24
+            "10.42.1.0/33" is not a range such as 10.42.1.0/24
+            "x" is not a range such as 10.42.1.0/24
         "#]]
         .assert_eq(&(output.join("\n") + "\n"));
     }

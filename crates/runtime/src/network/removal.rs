@@ -1,7 +1,10 @@
 //! Removes all that a node and its proxy added to the host's network. It finds everything by names
 //! and protocol numbers, so it needs no configuration.
 
-use xebec_netlink::nftables::PROXY_TABLE;
+use std::path::Path;
+
+use xebec_api::ip::IpFamily;
+use xebec_netlink::nftables::proxy_table;
 use xebec_netlink::policy_routing;
 
 use super::firewall::{remove_firewall_rules, run_netlink};
@@ -16,7 +19,15 @@ use crate::RuntimeError;
 /// # Errors
 /// The first failure. The other steps still run.
 pub async fn remove_host_network() -> Result<(), RuntimeError> {
-    let proxy = run_netlink(|| PROXY_TABLE.delete().and(policy_routing::remove_mark_routing()));
+    // A kernel without IPv6 refuses every request about it.
+    let families = IpFamily::BOTH
+        .into_iter()
+        .filter(|family| *family == IpFamily::V4 || Path::new("/proc/sys/net/ipv6").exists());
+    let proxy = run_netlink(|| {
+        families
+            .map(|family| proxy_table(family).delete().and(policy_routing::remove_mark_routing(family)))
+            .fold(Ok(()), Result::and)
+    });
     let mut outcome = proxy.await.and(remove_firewall_rules().await);
     let host = HostState::read().await?;
     for route in host.routes.iter().filter(|route| route.leads_to_pods() || route.leads_to_services()) {

@@ -1,13 +1,13 @@
-//! The host's routes to the pods of other nodes, and the sysctls for forwarding.
+//! The host's routes to the pods of other nodes.
 
 use std::collections::BTreeMap;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use netlink_packet_route::route::{RouteMessage, RouteType};
-use rtnetlink::{Handle, RouteMessageBuilder};
+use rtnetlink::Handle;
 
-use super::host_routes::{HostRoute, PROTOCOL};
+use super::host_routes::{HostRoute, PROTOCOL, route_to};
 use super::host_state::HostState;
 use super::route_plan::RoutePlan;
 use super::{ignore_errno, network_error, tunnel};
@@ -16,7 +16,7 @@ use crate::RuntimeError;
 /// The target of a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RouteTarget {
-    Via(Ipv4Addr),
+    Via(IpAddr),
     /// Through the tunnel, to the endpoint with the first address of the CIDR.
     Tunnel {
         device: u32,
@@ -26,38 +26,17 @@ enum RouteTarget {
     Unreachable,
 }
 
-/// Enables forwarding and loose reverse path filtering in the agent's network namespace. If the
-/// values are already set, /proc/sys may be read-only. Returns a warning for each failure.
-pub(super) fn enable_forwarding() -> Vec<String> {
-    let mut warnings = Vec::new();
-    for (name, value) in [
-        ("net/ipv4/ip_forward", "1"),
-        ("net/ipv4/conf/all/rp_filter", "2"),
-        ("net/ipv4/conf/default/rp_filter", "2"),
-    ] {
-        let path = format!("/proc/sys/{name}");
-        let current = std::fs::read_to_string(&path).unwrap_or_default();
-        if current.trim() != value
-            && let Err(error) = std::fs::write(&path, value)
-        {
-            warnings
-                .push(format!("cannot set {path} to {value}, so pods may not reach other nodes: {error}"));
-        }
-    }
-    warnings
-}
-
 /// Synchronizes the tunnel and the routes. `source` is the node's address, if the host has it.
 pub(super) async fn set(
     host: &HostState,
-    own: &[Ipv4Net],
-    source: Option<Ipv4Addr>,
+    own: &[IpNet],
+    source: Option<IpAddr>,
     plan: &RoutePlan,
 ) -> Result<(), RuntimeError> {
-    let mut desired: BTreeMap<Ipv4Net, RouteTarget> =
+    let mut desired: BTreeMap<IpNet, RouteTarget> =
         own.iter().map(|range| (*range, RouteTarget::Unreachable)).collect();
     desired.extend(plan.direct.iter().map(|(range, node)| (*range, RouteTarget::Via(*node))));
-    let tunnel = tunnel::set(host, own.first().copied(), source, plan).await;
+    let tunnel = tunnel::set(host, own, source, plan).await;
     for (range, _) in &plan.tunneled {
         let target = match tunnel {
             Ok(Some(device)) => Some(RouteTarget::Tunnel { device }),
@@ -72,7 +51,7 @@ pub(super) async fn set(
 
 /// Adds missing routes, replaces changed ones and removes obsolete ones. If the kernel rejects one,
 /// the others are still set.
-async fn apply(host: &HostState, mut desired: BTreeMap<Ipv4Net, RouteTarget>) -> Result<(), RuntimeError> {
+async fn apply(host: &HostState, mut desired: BTreeMap<IpNet, RouteTarget>) -> Result<(), RuntimeError> {
     let mut outcome = Ok(());
     for route in range_routes(host) {
         if desired.get(&route.destination) == Some(&target_of(route)) {
@@ -95,22 +74,22 @@ pub(super) async fn delete(handle: &Handle, route: &HostRoute) -> Result<(), Run
     ignore_errno(deleted, libc::ESRCH).map_err(network_error("removing a route"))
 }
 
-/// Our routes, without the /32 routes of local pods.
+/// Our routes, without the routes of local pods.
 fn range_routes(host: &HostState) -> impl Iterator<Item = &HostRoute> {
-    host.routes.iter().filter(|route| route.leads_to_pods() && route.destination.prefix_len() < 32)
+    host.routes.iter().filter(|route| {
+        route.leads_to_pods() && route.destination.prefix_len() < route.destination.max_prefix_len()
+    })
 }
 
-fn route_message(range: Ipv4Net, target: RouteTarget) -> RouteMessage {
-    let builder = RouteMessageBuilder::<Ipv4Addr>::new()
-        .destination_prefix(range.network(), range.prefix_len())
-        .protocol(PROTOCOL);
-    match target {
-        RouteTarget::Via(node) => builder.gateway(node).build(),
+fn route_message(range: IpNet, target: RouteTarget) -> RouteMessage {
+    let route = match target {
+        RouteTarget::Via(node) => route_to(range, Some(node)),
         RouteTarget::Tunnel { device } => {
-            builder.gateway(range.network()).output_interface(device).onlink().build()
+            route_to(range, Some(range.network())).output_interface(device).onlink()
         }
-        RouteTarget::Unreachable => builder.kind(RouteType::Unreachable).build(),
-    }
+        RouteTarget::Unreachable => route_to(range, None).kind(RouteType::Unreachable),
+    };
+    route.protocol(PROTOCOL).build()
 }
 
 fn target_of(route: &HostRoute) -> RouteTarget {

@@ -5,47 +5,64 @@
 //! permanent neighbor and forwarding entries. No discovery or learning takes place. The node's
 //! firewall rules drop packets to the tunnel port from addresses that belong to no node.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
 use netlink_packet_route::link::InfoVxlan;
 use netlink_packet_route::neighbour::NeighbourFlags;
 use rtnetlink::{LinkUnspec, LinkVxlan};
+use xebec_api::ip::{IpFamily, to_bits};
 use xebec_api::pod_tunnel::{NETWORK_ID, PORT};
 
 use super::host_links::{self, TUNNEL_NAME};
 use super::host_state::HostState;
+use super::network_error;
 use super::route_plan::RoutePlan;
-use super::{ignore_errno, network_error};
 use crate::RuntimeError;
 
 /// Sets the endpoints of the tunnel. Returns the index of the device, or `None` if no tunnel is
 /// needed.
 ///
-/// `own` is this node's pod CIDR; without one, it has no endpoint and no pods. Packets leave from
+/// `own` are this node's pod CIDRs; without one, it has no endpoint and no pods. Packets leave from
 /// `source`, since other nodes drop those from any other address of this host.
 pub(super) async fn set(
     host: &HostState,
-    own: Option<Ipv4Net>,
-    source: Option<Ipv4Addr>,
+    own: &[IpNet],
+    source: Option<IpAddr>,
     plan: &RoutePlan,
 ) -> Result<Option<u32>, RuntimeError> {
-    let (Some(own), false) = (own, plan.tunneled.is_empty()) else {
+    let (Some(primary), Some((_, peer))) = (own.first(), plan.tunneled.first()) else {
         remove(host).await?;
         return Ok(None);
     };
-    let (handle, index) = (&host.handle, device(host, own, source).await?);
+    let source = source.unwrap_or(IpFamily::of(*peer).unspecified());
+    let (handle, index) = (&host.handle, device(host, *primary, source).await?);
     if !host.links.get(&index).is_some_and(|link| link.is_up && link.mtu == plan.mtu) {
         let up = handle.link().set(LinkUnspec::new_with_index(index).mtu(plan.mtu).up().build()).execute();
         up.await.map_err(network_error(&format!("starting the tunnel on UDP port {PORT}")))?;
     }
-    let added = handle.address().add(index, IpAddr::V4(own.network()), 32).execute().await;
-    ignore_errno(added, libc::EEXIST).map_err(network_error("adding the tunnel's address"))?;
+    for range in own {
+        host_links::add_address(handle, index, range.network())
+            .await
+            .map_err(network_error("adding the tunnel's address"))?;
+    }
+    let is_primary = |range: IpNet| range.addr().is_ipv4() == primary.addr().is_ipv4();
+    let all = plan.direct.iter().chain(&plan.tunneled);
+    let primary_ranges: BTreeMap<IpAddr, IpNet> =
+        all.filter(|(range, _)| is_primary(*range)).map(|(range, node)| (*node, *range)).collect();
     for (range, node) in &plan.tunneled {
-        let end = IpAddr::V4(range.network());
-        let entry = handle.neighbours().add(index, end).link_layer_address(&mac(*range));
+        let (end, mac) = (
+            range.network(),
+            mac(if is_primary(*range) {
+                *range
+            } else {
+                primary_ranges.get(node).copied().unwrap_or(*range)
+            }),
+        );
+        let entry = handle.neighbours().add(index, end).link_layer_address(&mac);
         entry.replace().execute().await.map_err(network_error("adding a tunnel's neighbor entry"))?;
-        let entry = handle.neighbours().add_bridge(index, &mac(*range)).destination(IpAddr::V4(*node));
+        let entry = handle.neighbours().add_bridge(index, &mac).destination(*node);
         let entry = entry.flags(NeighbourFlags::Own).replace().execute();
         entry.await.map_err(network_error("adding a tunnel's forwarding entry"))?;
     }
@@ -53,17 +70,20 @@ pub(super) async fn set(
 }
 
 /// Returns the device for this pod CIDR, and creates or replaces it if necessary.
-async fn device(host: &HostState, own: Ipv4Net, source: Option<Ipv4Addr>) -> Result<u32, RuntimeError> {
+async fn device(host: &HostState, own: IpNet, source: IpAddr) -> Result<u32, RuntimeError> {
     if let Some((index, link)) = host_links::find(&host.links, TUNNEL_NAME)
         && link.mac == mac(own)
-        && link.tunnel_source == source
+        && link.tunnel_source == Some(source).filter(|source| !source.is_unspecified())
     {
         return Ok(index);
     }
     remove(host).await?;
     let link = LinkVxlan::new(TUNNEL_NAME, NETWORK_ID)
         .port(PORT)
-        .local(source.unwrap_or(Ipv4Addr::UNSPECIFIED))
+        .append_info_data(match source {
+            IpAddr::V4(source) => InfoVxlan::Local(source),
+            IpAddr::V6(source) => InfoVxlan::Local6(source),
+        })
         .append_info_data(InfoVxlan::Learning(false))
         .address(mac(own).to_vec())
         .build();
@@ -77,8 +97,9 @@ async fn remove(host: &HostState) -> Result<(), RuntimeError> {
     host_links::delete(&host.handle, index).await
 }
 
-/// The locally administered hardware address of an endpoint, derived from its CIDR.
-fn mac(range: Ipv4Net) -> [u8; 6] {
-    let [a, b, c, d] = range.network().octets();
+/// The locally administered hardware address of an endpoint, derived from its first CIDR.
+fn mac(range: IpNet) -> [u8; 6] {
+    let host_bits = IpFamily::of(range.addr()).pick(0, 128 - u32::from(range.prefix_len()));
+    let [.., a, b, c, d] = to_bits(range.network()).unbounded_shr(host_bits).to_be_bytes();
     [0x0a, 0x59, a, b, c, d]
 }

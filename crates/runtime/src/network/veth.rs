@@ -3,15 +3,17 @@
 //! The hardware addresses of both ends are known in advance, and both sides have permanent
 //! neighbor entries. No ARP is necessary.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use ipnet::IpNet;
 use netlink_packet_route::link::{InfoData, InfoVeth, LinkMessage};
 use netlink_packet_route::route::RouteScope;
 use nix::sched::{CloneFlags, setns};
-use rtnetlink::{Handle, LinkMessageBuilder, LinkUnspec, LinkVeth, RouteMessageBuilder};
+use rtnetlink::{Handle, LinkMessageBuilder, LinkUnspec, LinkVeth};
+use xebec_api::ip::{IpFamily, to_bits};
 
 use super::host_links::{self, POD_LINK_DIGITS, POD_LINK_PREFIX};
-use super::host_routes::PROTOCOL;
+use super::host_routes::{PROTOCOL, route_to};
 use super::host_state::HostState;
 use super::{connect, ignore_errno, network_error};
 use crate::RuntimeError;
@@ -20,8 +22,9 @@ use crate::image::Digest;
 /// The hardware address of all host ends. They are separate links, so the address need not be
 /// unique.
 const HOST_MAC: [u8; 6] = [0xee; 6];
-/// The gateway of every pod. No interface has this address.
-const GATEWAY: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
+/// The gateways of every pod. No interface has these addresses.
+const IPV4_GATEWAY: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
+const IPV6_GATEWAY: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1);
 /// The name of the interface in the pod.
 const POD_NAME: &str = "eth0";
 
@@ -31,63 +34,79 @@ pub(super) fn host_name(pod_uid: &str) -> String {
 }
 
 /// The hardware address of the pod end, derived from its IP address as in CNI plugins.
-fn pod_mac(ip: Ipv4Addr) -> [u8; 6] {
-    let [a, b, c, d] = ip.octets();
+fn pod_mac(ips: &[IpAddr]) -> [u8; 6] {
+    let [.., a, b, c, d] = ips.iter().copied().min().map_or(0, to_bits).to_be_bytes();
     [0x0a, 0x58, a, b, c, d]
 }
 
 /// Creates the pair with one end in the network namespace of the process, and configures both
 /// sides.
-pub(super) async fn attach(name: &str, pid: i32, ip: Ipv4Addr, mtu: u32) -> Result<(), RuntimeError> {
+pub(super) async fn attach(
+    name: &str,
+    pid: i32,
+    ips: &[IpAddr],
+    ranges: &[IpNet],
+    mtu: u32,
+) -> Result<(), RuntimeError> {
     detach(name).await?;
     let (handle, _connection) = connect()?;
     handle
         .link()
-        .add(pair(name, pid, ip, mtu))
+        .add(pair(name, pid, ips, mtu))
         .execute()
         .await
         .map_err(network_error("creating the veth pair"))?;
     // Nobody else uses this name.
-    let routed = route_to_pod(&handle, host_links::index_by_name(name)?, ip).await;
+    let routed = route_to_pod(&handle, host_links::index_by_name(name)?, ips, ranges).await;
     routed.map_err(network_error("adding the route to the pod"))?;
-    configure_pod_end(pid, ip).await
+    configure_pod_end(pid, ips.to_vec()).await
 }
 
 /// Restores the host's route to a pod, if another program removed it or took the link down.
-pub(super) async fn restore_host_end(host: &HostState, name: &str, ip: Ipv4Addr) -> Result<(), RuntimeError> {
+pub(super) async fn restore_host_end(
+    host: &HostState,
+    name: &str,
+    ips: &[IpAddr],
+    ranges: &[IpNet],
+) -> Result<(), RuntimeError> {
     let Some((index, _)) = host_links::find(&host.links, name) else { return Ok(()) };
-    if host.routes.iter().any(|route| route.interface == Some(index) && route.destination == ip.into()) {
+    let is_routed = |ip: &IpAddr| {
+        host.routes.iter().any(|route| route.interface == Some(index) && route.destination == (*ip).into())
+    };
+    if ips.iter().all(is_routed) {
         return Ok(());
     }
     let restored = async {
         host.handle.link().set(LinkUnspec::new_with_index(index).up().build()).execute().await?;
-        route_to_pod(&host.handle, index, ip).await
+        route_to_pod(&host.handle, index, ips, ranges).await
     };
     // The pod may have ended in the meantime.
     ignore_errno(restored.await, libc::ENODEV).map_err(network_error("restoring the route to a pod"))
 }
 
-async fn route_to_pod(handle: &Handle, index: u32, ip: Ipv4Addr) -> Result<(), rtnetlink::Error> {
-    handle
-        .neighbours()
-        .add(index, IpAddr::V4(ip))
-        .link_layer_address(&pod_mac(ip))
-        .replace()
-        .execute()
-        .await?;
-    let route = RouteMessageBuilder::<Ipv4Addr>::new()
-        .destination_prefix(ip, 32)
-        .output_interface(index)
-        .scope(RouteScope::Link)
-        .protocol(PROTOCOL)
-        .build();
-    handle.route().add(route).replace().execute().await
+async fn route_to_pod(
+    handle: &Handle,
+    index: u32,
+    ips: &[IpAddr],
+    ranges: &[IpNet],
+) -> Result<(), rtnetlink::Error> {
+    // A host without another IPv6 address still needs one to call its pods from.
+    for range in ranges.iter().filter(|range| range.addr().is_ipv6()) {
+        host_links::add_address(handle, index, range.network()).await?;
+    }
+    for &ip in ips {
+        handle.neighbours().add(index, ip).link_layer_address(&pod_mac(ips)).replace().execute().await?;
+        let route =
+            route_to(ip.into(), None).output_interface(index).scope(RouteScope::Link).protocol(PROTOCOL);
+        handle.route().add(route.build()).replace().execute().await?;
+    }
+    Ok(())
 }
 
-fn pair(name: &str, pid: i32, ip: Ipv4Addr, mtu: u32) -> LinkMessage {
+fn pair(name: &str, pid: i32, ips: &[IpAddr], mtu: u32) -> LinkMessage {
     let peer = LinkMessageBuilder::<LinkUnspec>::new()
         .name(POD_NAME)
-        .address(pod_mac(ip).to_vec())
+        .address(pod_mac(ips).to_vec())
         .mtu(mtu)
         .setns_by_pid(pid as u32)
         .build();
@@ -108,45 +127,49 @@ pub(super) async fn detach(name: &str) -> Result<(), RuntimeError> {
 }
 
 /// Configures the pod end on a separate thread, which stays in the pod's network namespace.
-async fn configure_pod_end(pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
+async fn configure_pod_end(pid: i32, ips: Vec<IpAddr>) -> Result<(), RuntimeError> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let thread = std::thread::Builder::new().name("pod-network".into()).spawn(move || {
         // The caller may have been canceled.
-        let _ = sender.send(enter_and_set_up(pid, ip));
+        let _ = sender.send(enter_and_set_up(pid, &ips));
     });
     thread.map_err(|error| RuntimeError::io("starting a thread", error))?;
     receiver.await.unwrap_or_else(|_| Err(RuntimeError::Network("the setup thread panicked".into())))
 }
 
-fn enter_and_set_up(pid: i32, ip: Ipv4Addr) -> Result<(), RuntimeError> {
+fn enter_and_set_up(pid: i32, ips: &[IpAddr]) -> Result<(), RuntimeError> {
     let fail = |error: std::io::Error| RuntimeError::Network(format!("entering the pod's network: {error}"));
     let namespace = std::fs::File::open(format!("/proc/{pid}/ns/net")).map_err(fail)?;
     setns(namespace, CloneFlags::CLONE_NEWNET).map_err(|errno| fail(errno.into()))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().map_err(fail)?;
-    runtime.block_on(set_up(ip))
+    runtime.block_on(set_up(ips))
 }
 
-async fn set_up(ip: Ipv4Addr) -> Result<(), RuntimeError> {
+async fn set_up(ips: &[IpAddr]) -> Result<(), RuntimeError> {
     let (handle, _connection) = connect()?;
     let index = host_links::index_by_name(POD_NAME)?;
-    let add = handle.address().add(index, IpAddr::V4(ip), 32).execute();
-    add.await.map_err(network_error("adding the pod's address"))?;
+
     let up = LinkUnspec::new_with_index(index).up().build();
     handle.link().set(up).execute().await.map_err(network_error("bringing the pod's link up"))?;
-    handle
-        .neighbours()
-        .add(index, IpAddr::V4(GATEWAY))
-        .link_layer_address(&HOST_MAC)
-        .execute()
-        .await
-        .map_err(network_error("adding the pod's neighbor entry"))?;
-    let to_gateway = RouteMessageBuilder::<Ipv4Addr>::new()
-        .destination_prefix(GATEWAY, 32)
-        .output_interface(index)
-        .scope(RouteScope::Link)
-        .build();
-    handle.route().add(to_gateway).execute().await.map_err(network_error("adding the pod's route"))?;
-    let default = RouteMessageBuilder::<Ipv4Addr>::new().gateway(GATEWAY).output_interface(index).build();
-    handle.route().add(default).execute().await.map_err(network_error("adding the pod's default route"))?;
+    for &ip in ips {
+        let family = IpFamily::of(ip);
+        let gateway = family.pick(IpAddr::V4(IPV4_GATEWAY), IpAddr::V6(IPV6_GATEWAY));
+        host_links::add_address(&handle, index, ip)
+            .await
+            .map_err(network_error("adding the pod's address"))?;
+        let neighbor = handle.neighbours().add(index, gateway).link_layer_address(&HOST_MAC).execute();
+        neighbor.await.map_err(network_error("adding the pod's neighbor entry"))?;
+        let everything = IpNet::new_assert(family.unspecified(), 0);
+        for route in
+            [route_to(gateway.into(), None).scope(RouteScope::Link), route_to(everything, Some(gateway))]
+        {
+            handle
+                .route()
+                .add(route.output_interface(index).build())
+                .execute()
+                .await
+                .map_err(network_error("adding the pod's route"))?;
+        }
+    }
     Ok(())
 }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io;
-use std::net::IpAddr;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -33,9 +32,9 @@ impl NodeRuntime {
         let uid = spec.pod_uid.clone();
         spec.selinux_level =
             spec.selinux_level.take().map(|level| self.reserve_level(&uid, level)).transpose()?;
-        let ip = if spec.host_network { None } else { Some(self.shared.network.allocate(&uid).await?) };
+        let ips = if spec.host_network { Vec::new() } else { self.shared.network.allocate(&uid).await? };
         let config = ShimConfig {
-            ips: ip.map(IpAddr::V4).into_iter().collect(),
+            ips,
             cgroup: self.cgroup(&uid),
             run_dir: self.run_dir(&uid),
             work_dir: self.work_dir(&uid),
@@ -49,7 +48,9 @@ impl NodeRuntime {
         self.spawn_shim(&config).await?;
         let identity =
             live_identity(&config.run_dir).ok_or_else(|| shim_error(&uid, "exited right after its start"))?;
-        let attach = OptionFuture::from(ip.map(|ip| self.shared.network.attach(&uid, identity.pid, ip)));
+        let attach = OptionFuture::from(
+            (!config.ips.is_empty()).then(|| self.shared.network.attach(&uid, identity.pid, &config.ips)),
+        );
         tokio::join!(self.move_shim(&uid, identity.pid), attach).1.transpose()?;
         fs::write(config.run_dir.join(READY), "")
             .map_err(|error| RuntimeError::io("marking the sandbox as ready", error))?;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -58,11 +58,8 @@ impl NodeRuntime {
         Ok(())
     }
 
-    fn held_addresses(&self) -> BTreeMap<String, Option<Ipv4Addr>> {
-        let held = |sandbox: &Sandbox| {
-            let ips = sandbox.ips.iter().filter(|_| !sandbox.stopped);
-            ips.filter_map(|ip| if let IpAddr::V4(ip) = ip { Some(*ip) } else { None }).next()
-        };
+    fn held_addresses(&self) -> BTreeMap<String, Vec<IpAddr>> {
+        let held = |sandbox: &Sandbox| if sandbox.stopped { Vec::new() } else { sandbox.ips.clone() };
         self.sandboxes().iter().map(|(uid, entry)| (uid.clone(), held(&entry.sandbox))).collect()
     }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use xebec_agent::AgentConfig;
+use xebec_api::ip::join_host_port;
 use xebec_master::MasterConfig;
 
 use crate::config_file::{ConfigParser, MASTER_CONFIG, NODE_CONFIG};
@@ -59,8 +60,8 @@ impl HostRole for MasterConfig {
 
     fn address_keys(address: &str, masters: Vec<String>) -> Vec<(&'static str, toml::Value)> {
         vec![
-            ("client_address", format!("{address}:{CLIENT_PORT}").into()),
-            ("peer_address", format!("{address}:{PEER_PORT}").into()),
+            ("client_address", join_host_port(address, CLIENT_PORT).into()),
+            ("peer_address", join_host_port(address, PEER_PORT).into()),
             ("join", masters.into()),
         ]
     }

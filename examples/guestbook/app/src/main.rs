@@ -3,7 +3,7 @@
 //!
 //! | variable | meaning |
 //! |---|---|
-//! | `LISTEN` | the listen address, by default `0.0.0.0:8080` |
+//! | `LISTEN` | the listen address, by default port 8080 of every address |
 //! | `GREETING` | the page's heading |
 //! | `REDIS_HOST`, `REDIS_PORT` | the Redis server, by default `REDIS_SERVICE_HOST` and `REDIS_SERVICE_PORT` |
 //! | `REDIS_PASSWORD` | the Redis password |
@@ -46,7 +46,10 @@ struct NewEntry {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
     let app = if env::args().nth(1).as_deref() == Some("api") { api::router() } else { guestbook_router() };
-    let address = first_env_var(&["LISTEN"]).unwrap_or_else(|| "0.0.0.0:8080".to_owned());
+    // An IPv6 socket takes IPv4 too.
+    let everywhere =
+        if std::path::Path::new("/proc/net/if_inet6").exists() { "[::]:8080" } else { "0.0.0.0:8080" };
+    let address = first_env_var(&["LISTEN"]).unwrap_or_else(|| everywhere.to_owned());
     let listener = tokio::net::TcpListener::bind(&address)
         .await
         .with_context(|| format!("cannot listen on {address}"))?;

@@ -32,11 +32,11 @@ fn listing() -> BTreeSet<String> {
 }
 
 fn handle() -> u64 {
-    find_table(POLICY_TABLE).expect("a list").expect("the table").handle
+    find_table(policy_table(IpFamily::V4)).expect("a list").expect("the table").handle
 }
 
-fn pod(namespace: u32, number: u32, app: u32) -> (Ipv4Addr, Arc<PodIdentity>) {
-    let address = Ipv4Addr::from((10 << 24) + number);
+fn pod(namespace: u32, number: u32, app: u32) -> (IpAddr, Arc<PodIdentity>) {
+    let address = IpAddr::from(((10 << 24) + number).to_be_bytes());
     let pod = json!({
         "metadata": {"namespace": format!("n{namespace}"), "name": number.to_string(), "labels": {"app": app.to_string()}},
         "spec": {"containers": [{"ports": [{"name": "web", "containerPort": 80 + app}]}]}, "status": {"podIP": address}});
@@ -99,7 +99,7 @@ fn a_firewall_can_save_and_load_the_table_and_its_damage_is_repaired() {
             table.sync(&rules, true).expect("repaired");
             assert_eq!(listing(), before, "{damage}");
         }
-        remove().and_then(|()| remove()).expect("removed");
+        remove(IpFamily::V4).and_then(|()| remove(IpFamily::V4)).expect("removed");
         assert_eq!(shell("nft list ruleset"), "");
     });
 }
@@ -114,6 +114,9 @@ fn a_thousand_policies_for_five_thousand_pods_fit_into_one_transaction() {
         table.sync(&Arc::new(compiler.compile()), false).expect("written");
         compiler.remove_policy(&policy(0, 7, 7));
         table.sync(&Arc::new(compiler.compile()), false).expect("changed");
-        assert_eq!(list_rules(POLICY_TABLE, Some("ingress/n0")).expect("a list").len(), 999 + 1);
+        assert_eq!(
+            list_rules(policy_table(IpFamily::V4), Some("ingress/n0")).expect("a list").len(),
+            999 + 1
+        );
     });
 }

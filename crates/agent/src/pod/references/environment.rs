@@ -17,6 +17,7 @@ use super::service_links::service_variables;
 use super::source_reader::{SourceReader, SourceRef};
 use super::{downward_api, env_file};
 use crate::data_dir::DataDir;
+use crate::node::addresses::NodeAddresses;
 use crate::node::capacity::CapacityReader;
 use crate::pod::model::BoundPod;
 use crate::pod::static_pods::is_static_uid;
@@ -45,7 +46,7 @@ pub(crate) enum EnvError {
 /// Resolves the environment variables of containers.
 pub(crate) struct EnvResolver {
     pub(crate) node_name: String,
-    pub(crate) node_address: IpAddr,
+    pub(crate) node_addresses: NodeAddresses,
     pub(crate) data_dir: DataDir,
     /// All Services of the cluster.
     pub(crate) services: Arc<Cache>,
@@ -62,10 +63,10 @@ impl EnvResolver {
         &self,
         bound: &BoundPod,
         container: &Container,
-        pod_ip: &str,
+        pod_ips: &[IpAddr],
         sources: &mut SourceReader<'_>,
     ) -> Result<ContainerEnvironment, EnvError> {
-        match self.resolve_references(bound, container, pod_ip, sources).await {
+        match self.resolve_references(bound, container, pod_ips, sources).await {
             Err(error @ (EnvError::ServicesNotListed | EnvError::Source(SourceError::NoMaster(_)))) => {
                 let recorded = self
                     .records
@@ -83,7 +84,7 @@ impl EnvResolver {
         &self,
         bound: &BoundPod,
         container: &Container,
-        pod_ip: &str,
+        pod_ips: &[IpAddr],
         sources: &mut SourceReader<'_>,
     ) -> Result<ContainerEnvironment, EnvError> {
         let variables = container::ENV.get(container);
@@ -108,7 +109,7 @@ impl EnvResolver {
             };
             let value = match SourceRef::from_value_from(source) {
                 Some((reference, key)) => read_key(&bound.object, sources, reference, key).await?,
-                None => self.local_value(bound, container, source, pod_ip).await?,
+                None => self.local_value(bound, container, source, pod_ips).await?,
             };
             if let Some(value) = value {
                 env.set(name, &value)?;
@@ -136,14 +137,14 @@ impl EnvResolver {
         bound: &BoundPod,
         container: &Container,
         source: &EnvVarSource,
-        pod_ip: &str,
+        pod_ips: &[IpAddr],
     ) -> Result<Option<String>, EnvError> {
         // Some of these read files, so other pods get their turn in between.
         tokio::task::yield_now().await;
         let value = if let Some(selector) = env_var_source::FILE_KEY_REF.find(source) {
             env_file::read_variable(&self.data_dir, bound, selector)
         } else if let Some(field) = env_var_source::FIELD_REF.find(source) {
-            self.field_value(&bound.object, object_field_selector::FIELD_PATH.get(field), pod_ip).map(Some)
+            self.field_value(&bound.object, object_field_selector::FIELD_PATH.get(field), pod_ips).map(Some)
         } else if let Some(field) = env_var_source::RESOURCE_FIELD_REF.find(source) {
             let limits = self.resources.allocatable();
             downward_api::resource_field(&bound.object, container::NAME.get(container), field, limits)
@@ -154,13 +155,17 @@ impl EnvResolver {
         value.map_err(EnvError::InvalidReference)
     }
 
-    fn field_value(&self, object: &Object, path: &str, pod_ip: &str) -> Result<String, String> {
-        let address = || if pod_ip.is_empty() { self.node_address.to_string() } else { pod_ip.to_owned() };
+    fn field_value(&self, object: &Object, path: &str, pod_ips: &[IpAddr]) -> Result<String, String> {
+        let host_ips = self.node_addresses.all();
+        let pod_ips = if pod_ips.is_empty() { &host_ips } else { pod_ips };
+        let join = |ips: &[IpAddr]| Vec::from_iter(ips.iter().map(ToString::to_string)).join(",");
         match path {
             "spec.nodeName" => Ok(self.node_name.clone()),
             "spec.serviceAccountName" => Ok(pod::spec::SERVICE_ACCOUNT_NAME.get(object).to_owned()),
-            "status.hostIP" | "status.hostIPs" => Ok(self.node_address.to_string()),
-            "status.podIP" | "status.podIPs" => Ok(address()),
+            "status.hostIP" => Ok(join(&host_ips[..1])),
+            "status.hostIPs" => Ok(join(&host_ips)),
+            "status.podIP" => Ok(join(&pod_ips[..1])),
+            "status.podIPs" => Ok(join(pod_ips)),
             // These maps are only available in volumes.
             "metadata.labels" | "metadata.annotations" => Err(unsupported_field(path)),
             _ => downward_api::metadata_field(object, path).ok_or_else(|| unsupported_field(path)),

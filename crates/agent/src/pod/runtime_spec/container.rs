@@ -59,9 +59,8 @@ impl ContainerSpecBuilder {
             .set_up_container(bound, container, sources)
             .await
             .map_err(StartError::volume_not_ready)?;
-        let pod_ip =
-            sandbox.and_then(|sandbox| sandbox.ips.first()).map(ToString::to_string).unwrap_or_default();
-        let env = self.environment.resolve(bound, container, &pod_ip, sources).await;
+        let pod_ips = sandbox.map_or(&[][..], |sandbox| &sandbox.ips);
+        let env = self.environment.resolve(bound, container, pod_ips, sources).await;
         let mut env = env.map_err(StartError::invalid_config)?;
         let mut mounts =
             self.volumes.mounts(bound, container, &mut env).map_err(StartError::invalid_config)?;

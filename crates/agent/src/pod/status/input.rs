@@ -1,5 +1,7 @@
 //! The facts from which a pod's status is built.
 
+use std::net::IpAddr;
+
 use xebec_api::object::Object;
 use xebec_runtime::Sandbox;
 
@@ -13,5 +15,5 @@ pub(crate) struct StatusInput<'a> {
     pub(crate) sandbox: Option<&'a Sandbox>,
     pub(crate) history: &'a PodHistory,
     pub(crate) sizing: &'a PodSizing,
-    pub(crate) host_ip: String,
+    pub(crate) host_ips: Vec<IpAddr>,
 }

@@ -1,7 +1,7 @@
 //! Creates pod workers, so that the supervisor need not know what a worker depends on.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, watch};
@@ -15,6 +15,7 @@ use crate::clock::Clock;
 use crate::data_dir::DataDir;
 use crate::events::EventRecorder;
 use crate::network_policy::start_gate::StartGate;
+use crate::node::addresses::NodeAddresses;
 use crate::node::drain_order::DrainOrder;
 use crate::node::pressure::NodePressure;
 use crate::node::start_permit::StartPermit;
@@ -33,7 +34,7 @@ use crate::pod::volumes::VolumeStore;
 /// Gives each new worker its own handles to the API, the runtime and the volumes.
 #[derive(Clone)]
 pub(crate) struct WorkerFactory {
-    pub(crate) node_address: IpAddr,
+    pub(crate) node_addresses: NodeAddresses,
     pub(crate) data_dir: DataDir,
     pub(crate) client: Client,
     pub(crate) runtime: Arc<dyn Runtime>,

@@ -40,7 +40,7 @@ impl PodWorker {
             stored: self.stored.clone(),
             sandbox,
             now: self.node.clock.now(),
-            node_address: self.node.node_address,
+            node_address: self.node.node_addresses.primary,
             pressure: *self.node.pressure.borrow(),
             lacks_lists: self.lacks_lists(),
             drain_order: *self.node.drain_orders.borrow(),

@@ -1,24 +1,25 @@
 //! What ServiceCIDRs and IPAddresses mean for the allocation of ClusterIPs.
 
+use ipnet::IpNet;
 use xebec_api::object::Object;
 use xebec_model::well_known::{IP_ALLOCATOR, IP_MANAGED_BY};
 use xebec_model::{condition, object, service_cidr};
 use xebec_state::State;
 
+use crate::ApiServerSettings;
 use crate::store::lookup;
-use crate::{ApiServerSettings, ServiceRange};
 
 /// The configured range, and then those of the ServiceCIDRs that are ready. These are decoded only
 /// when the iterator gets to them.
-pub(super) fn usable(state: &State, settings: &ApiServerSettings) -> impl Iterator<Item = ServiceRange> {
+pub(super) fn usable(state: &State, settings: &ApiServerSettings) -> impl Iterator<Item = IpNet> {
     let further =
-        lookup::list(state, "networking.k8s.io/servicecidrs", None).filter_map(|cidr| ready_range(&cidr));
-    std::iter::once(settings.service_cidr).chain(further)
+        lookup::list(state, "networking.k8s.io/servicecidrs", None).flat_map(|cidr| ready_ranges(&cidr));
+    settings.service_cidr.ranges().chain(further)
 }
 
-fn ready_range(cidr: &Object) -> Option<ServiceRange> {
+fn ready_ranges(cidr: &Object) -> Vec<IpNet> {
     let is_ready = !cidr.is_terminating() && condition::is_true(cidr, "Ready");
-    service_cidr::spec::CIDRS.get(cidr).find_map(|text| text.parse().ok()).filter(|_| is_ready)
+    service_cidr::spec::CIDRS.get(cidr).filter_map(|text| text.parse().ok()).filter(|_| is_ready).collect()
 }
 
 /// Whether someone has set an address aside with an IPAddress of their own.

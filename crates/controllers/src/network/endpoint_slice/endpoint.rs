@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_model::{Endpoint, endpoint, pod, pod_ip, service};
+use xebec_model::{Endpoint, endpoint, pod, service};
 
 use super::IpFamily;
 
@@ -11,7 +11,7 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: IpFamily)
     if pod::is_terminal(pod) {
         return None;
     }
-    let address = pod_address(pod, family)?;
+    let address = pod::addresses(pod).find(|address| family.has(*address))?;
     let publishes_not_ready = service::spec::PUBLISH_NOT_READY_ADDRESSES.get(service);
     let (serving, terminating) = (pod::is_ready(pod), pod.is_terminating());
     let ready = publishes_not_ready || (serving && !terminating);
@@ -28,10 +28,4 @@ pub(crate) fn endpoint_for_pod(service: &Object, pod: &Object, family: IpFamily)
         endpoint::HOSTNAME.set(&mut endpoint, hostname);
     }
     Some(endpoint)
-}
-
-fn pod_address(pod: &Object, family: IpFamily) -> Option<String> {
-    let listed = pod::status::POD_IPS.get(pod).map(|entry| pod_ip::IP.get(entry));
-    let mut addresses = listed.chain([pod::status::POD_IP.get(pod)]);
-    addresses.find(|address| IpFamily::from_address(address) == Some(family)).map(str::to_owned)
 }

@@ -80,7 +80,7 @@ fn slice_contents(endpoints: &Object) -> SliceContents {
             [(endpoint_subset::ADDRESSES, true), (endpoint_subset::NOT_READY_ADDRESSES, false)]
         {
             for address in field.get(subset) {
-                let Some(family) = IpFamily::from_address(endpoint_address::IP.get(address)) else {
+                let Ok(family) = endpoint_address::IP.get(address).parse().map(IpFamily::of) else {
                     continue;
                 };
                 by_family.entry(family).or_default().push(to_endpoint(address, ready));

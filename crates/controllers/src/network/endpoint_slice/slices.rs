@@ -10,7 +10,7 @@ use xebec_api::json_size::{object_tree_bytes, tree_bytes};
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
-use xebec_model::{Endpoint, endpoint, endpoint_slice};
+use xebec_model::{AddressType, Endpoint, endpoint, endpoint_slice};
 
 use super::{IpFamily, MANAGED_BY, PortGroup};
 use crate::hash::{Fnv, suffix};
@@ -73,7 +73,7 @@ impl SliceSet<'_> {
                 let name = name(index);
                 let old = stored.remove(&name);
                 let mut new = self.slice_metadata(old.as_ref(), &name);
-                endpoint_slice::ADDRESS_TYPE.set(&mut new, family.address_type());
+                endpoint_slice::ADDRESS_TYPE.set(&mut new, family.pick(AddressType::IPv4, AddressType::IPv6));
                 endpoint_slice::PORTS.set(&mut new, ports.clone());
                 endpoint_slice::ENDPOINTS.set(&mut new, endpoints);
                 match old {
@@ -94,7 +94,7 @@ impl SliceSet<'_> {
 
     fn name(&self, family: IpFamily, ports: &str, index: usize) -> String {
         let mut hash = Fnv::default();
-        for part in [self.owner.uid(), family.as_str(), ports, &index.to_string()] {
+        for part in [self.owner.uid(), family.name(), ports, &index.to_string()] {
             hash.write(part.as_bytes());
             hash.write(&[0]);
         }

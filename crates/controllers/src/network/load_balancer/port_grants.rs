@@ -12,6 +12,7 @@ use xebec_dataplane::ingress::is_ingress_service;
 use xebec_dataplane::load_balancer::{IN_USE_SINCE, TransportPort, declared_ports, granted_ports};
 
 use crate::network::edge_nodes::{EdgeNode, describe_service};
+use crate::network::endpoint_slice::ip_families;
 
 /// What a Service gets.
 pub(super) struct PortGrant<'a> {
@@ -57,7 +58,10 @@ impl<'a> PortOwners<'a> {
 
     /// Grants a Service those of its ports that are free. Call this for the oldest Service first.
     pub(super) fn grant(&mut self, service: &'a Object, nodes: &'a [EdgeNode<'a>]) -> PortGrant<'a> {
-        let mut grant = PortGrant { ports: Vec::new(), nodes: nodes.iter().collect(), conflict: None };
+        let families = ip_families(service);
+        let nodes =
+            nodes.iter().filter(|node| families.iter().any(|family| family.has(node.address))).collect();
+        let mut grant = PortGrant { ports: Vec::new(), nodes, conflict: None };
         for (port, _) in declared_ports(service) {
             if let Some(owner) = self.other_owner(port, service, &grant.nodes) {
                 grant.conflict.get_or_insert_with(|| self.conflict_message(port, &owner));

@@ -33,7 +33,7 @@ fn each_node_gets_and_keeps_its_own_cidr() {
 #[test]
 fn exhausted_network_is_reported() {
     let mut cluster = TestCluster::new();
-    cluster.settings.pod_cidr = "10.42.0.0/24".to_owned();
+    cluster.settings.pod_cidr = "10.42.0.0/24".parse().expect("a network");
     cluster.put_node("n1");
     cluster.put_node("n2");
     let key = ObjectKey::new(NODES, "", "*");
@@ -60,7 +60,7 @@ fn exhausted_network_is_reported() {
 #[test]
 fn host_bits_of_the_pod_network_are_ignored() {
     let mut cluster = TestCluster::new();
-    cluster.settings.pod_cidr = "10.42.7.9/22".to_owned();
+    cluster.settings.pod_cidr = "10.42.7.9/22".parse().expect("a network");
     for name in ["n1", "n2", "n3", "n4"] {
         cluster.put_node(name);
     }
@@ -78,7 +78,7 @@ fn host_bits_of_the_pod_network_are_ignored() {
 fn invalid_or_too_small_network_has_no_cidrs() {
     for pod_cidr in ["10.0.0.0/33", "10.0.0/8", "x/8", "10.0.0.0", "10.42.0.0/25"] {
         let mut cluster = TestCluster::new();
-        cluster.settings.pod_cidr = pod_cidr.to_owned();
+        cluster.settings.pod_cidr = pod_cidr.parse().expect("a network");
         cluster.put_node("n1");
         cluster.reconcile(&NodeIpam, &ObjectKey::new(NODES, "", "*"));
         assert_eq!(assigned_cidrs(&cluster), "n1 \n", "{pod_cidr}");

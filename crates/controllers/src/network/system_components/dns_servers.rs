@@ -2,9 +2,9 @@
 //! Service has the tenth address of the Service network, which is the nameserver in every pod's
 //! resolv.conf.
 
-use ipnet::{IpAdd as _, Ipv4Net};
 use jiff::Timestamp;
 use serde_json::json;
+use xebec_api::ip::address_at;
 use xebec_api::object::Object;
 
 use super::manifests::{KUBE_SYSTEM, account, metrics_port, spread_deployment};
@@ -31,20 +31,16 @@ pub(super) fn is_managed(object: &Object) -> bool {
 /// Creates missing objects and corrects changed ones.
 pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan) {
     let settings = view.settings();
-    if let Some(service) = service(settings) {
-        ensure(view, SERVICES, service, plan);
-    }
+    ensure(view, SERVICES, service(settings), plan);
     // The built-in role `system:kube-dns` is bound to it.
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
     ensure(view, DEPLOYMENTS, deployment(settings), plan);
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
 }
 
-/// Returns `None` if the settings are invalid.
-fn service(settings: &ClusterSettings) -> Option<Object> {
-    let network: Ipv4Net = settings.service_cidr.parse().ok()?;
-    let address = network.network().saturating_add(ADDRESS_OFFSET).to_string();
-    Some(object(json!({
+fn service(settings: &ClusterSettings) -> Object {
+    let address = address_at(settings.service_cidr.primary(), ADDRESS_OFFSET);
+    object(json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"namespace": KUBE_SYSTEM, "name": NAME,
             "labels": {"k8s-app": NAME, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "Xebec"}},
@@ -55,7 +51,7 @@ fn service(settings: &ClusterSettings) -> Option<Object> {
                 {"name": "dns-tcp", "port": 53, "protocol": "TCP", "targetPort": 53},
                 metrics_port(METRICS_PORT),
             ]},
-    })))
+    }))
 }
 
 /// The pods reach the masters through the Service `kubernetes`, so that a change of the masters
@@ -66,8 +62,8 @@ fn deployment(settings: &ClusterSettings) -> Object {
         "name": "dns", "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
         "command": ["/xebec", "dns"],
         "env": [
-            {"name": "XEBEC_SERVICE_CIDR", "value": settings.service_cidr},
-            {"name": "XEBEC_POD_CIDR", "value": settings.pod_cidr},
+            {"name": "XEBEC_SERVICE_CIDR", "value": settings.service_cidr.to_string()},
+            {"name": "XEBEC_POD_CIDR", "value": settings.pod_cidr.to_string()},
             {"name": "POD_IP", "valueFrom": {"fieldRef": {"apiVersion": "v1", "fieldPath": "status.podIP"}}},
         ],
         "ports": [

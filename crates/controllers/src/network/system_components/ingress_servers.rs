@@ -9,7 +9,7 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
-use xebec_model::{PodSpec, pod_spec};
+use xebec_model::{Container, PodSpec, container, pod_spec};
 
 use super::manifests::{KUBE_SYSTEM, account, metrics_service, spread_deployment};
 use super::{node_spread, privileges};
@@ -47,7 +47,7 @@ pub(super) fn is_managed(resource: &str, object: &Object) -> bool {
 pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan) {
     ensure(view, INGRESS_CLASSES, class(), plan);
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
-    ensure(view, SERVICES, service(), plan);
+    ensure(view, SERVICES, service(view.settings()), plan);
     ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
     ensure(
         view,
@@ -76,13 +76,15 @@ fn class() -> Object {
     }))
 }
 
-fn service() -> Object {
+fn service(settings: &ClusterSettings) -> Object {
+    let policy = if settings.service_cidr.ranges().count() > 1 { "PreferDualStack" } else { "SingleStack" };
     let port = |name: &str, port: u16, node_port: u16| json!({"name": name, "port": port, "protocol": "TCP", "targetPort": name, "nodePort": node_port});
     object(json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {"namespace": KUBE_SYSTEM, "name": NAME, "labels": {"k8s-app": NAME}},
         "spec": {
-            "type": "NodePort", "selector": {"k8s-app": NAME},
+            "type": "NodePort",
+            "ipFamilyPolicy": policy, "selector": {"k8s-app": NAME},
             "ports": [port("http", 80, HTTP_NODE_PORT), port("https", 443, HTTPS_NODE_PORT)],
         },
     }))
@@ -107,7 +109,7 @@ fn daemon_set(settings: &ClusterSettings) -> Object {
 /// The pods reach the masters through the Service `kubernetes`, so that a change of the masters
 /// does not restart them.
 fn server_spec(settings: &ClusterSettings) -> PodSpec {
-    let container = json!({
+    let mut container = Container::from(json!({
         "name": NAME, "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
         "command": ["/xebec", "ingress"],
         "ports": [
@@ -119,7 +121,12 @@ fn server_spec(settings: &ClusterSettings) -> PodSpec {
         // The memory for the maximum number of connections.
         "resources": {"requests": {"cpu": "50m", "memory": "32Mi"}, "limits": {"memory": format!("{MEMORY_LIMIT_GIB}Gi")}},
         "securityContext": privileges::server_container_context(),
-    });
+    }));
+    if settings.pod_cidr.wildcard().is_ipv6() {
+        let addresses = [("XEBEC_INGRESS_HTTP", "[::]:8080"), ("XEBEC_INGRESS_HTTPS", "[::]:8443")];
+        container::ENV
+            .set(&mut container, addresses.map(|(name, value)| json!({"name": name, "value": value})));
+    }
     json!({
         "serviceAccountName": NAME, "priorityClassName": "system-cluster-critical",
         "terminationGracePeriodSeconds": GRACE_SECONDS, "securityContext": privileges::server_pod_context(),

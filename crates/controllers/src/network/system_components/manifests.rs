@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use ipnet::{IpAdd as _, Ipv4Net};
 use serde_json::{Value, json};
+use xebec_api::ip::{IpFamily, address_at};
 use xebec_api::object::Object;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{PodSpec, pod_spec};
@@ -28,11 +28,9 @@ pub(super) fn namespace(name: &str) -> Object {
     object(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
 }
 
-/// `default/kubernetes`, with the first address of the Service network. `None` if the settings are
-/// invalid.
+/// `default/kubernetes`, with the first address of the Service network. `None` without masters.
 pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String]) -> Option<Object> {
-    let network: Ipv4Net = settings.service_cidr.parse().ok()?;
-    let address = network.network().saturating_add(1).to_string();
+    let address = address_at(settings.service_cidr.primary(), 1);
     let port = masters.iter().filter_map(|master| split_host_port(master)).map(|(_, port)| port).min()?;
     Some(object(json!({
         "apiVersion": "v1", "kind": "Service",
@@ -44,7 +42,7 @@ pub(super) fn kubernetes_service(settings: &ClusterSettings, masters: &[String])
 }
 
 /// One slice per port. The first one has the name of the Service.
-pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
+pub(super) fn kubernetes_slices(masters: &[String], family: IpFamily) -> Vec<Object> {
     let ports = group_by_port(
         masters,
         |host| json!({"addresses": [host], "conditions": {"ready": true, "serving": true, "terminating": false}}),
@@ -59,7 +57,7 @@ pub(super) fn kubernetes_slices(masters: &[String]) -> Vec<Object> {
                 "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
                 "metadata": {"namespace": "default", "name": name(port),
                     "labels": {SERVICE_NAME: KUBERNETES, MANAGED_BY: "xebec-system-components"}},
-                "addressType": "IPv4",
+                "addressType": family.name(),
                 "ports": [{"name": "https", "port": port, "protocol": "TCP"}],
                 "endpoints": endpoints,
             }))
@@ -83,7 +81,7 @@ pub(super) fn kubernetes_endpoints(masters: &[String]) -> Object {
 pub(super) fn service_cidr(settings: &ClusterSettings) -> Object {
     object(json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR",
-        "metadata": {"name": KUBERNETES}, "spec": {"cidrs": [settings.service_cidr]},
+        "metadata": {"name": KUBERNETES}, "spec": {"cidrs": Vec::from_iter(settings.service_cidr.ranges().map(|range| range.to_string()))},
     }))
 }
 
@@ -97,7 +95,7 @@ fn group_by_port(masters: &[String], describe: fn(&str) -> Value) -> BTreeMap<u1
 
 fn split_host_port(master: &str) -> Option<(&str, u16)> {
     let (host, port) = master.rsplit_once(':')?;
-    Some((host, port.parse().ok()?))
+    Some((host.trim_matches(['[', ']']), port.parse().ok()?))
 }
 
 /// The port that a ServiceMonitor names. Its target is a number: a new port in a pod template would restart
@@ -165,8 +163,8 @@ pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
         "command": ["/xebec", "proxy"],
         "env": [
             {"name": "XEBEC_SERVERS", "valueFrom": {"configMapKeyRef": {"name": MASTERS, "key": SERVERS}}},
-            {"name": "XEBEC_SERVICE_CIDR", "value": settings.service_cidr},
-            {"name": "XEBEC_POD_CIDR", "value": settings.pod_cidr},
+            {"name": "XEBEC_SERVICE_CIDR", "value": settings.service_cidr.to_string()},
+            {"name": "XEBEC_POD_CIDR", "value": settings.pod_cidr.to_string()},
             {"name": "NODE_NAME", "valueFrom": field("spec.nodeName")},
         ],
         // No memory limit: exceeding it would interrupt all connections of the node.

@@ -121,7 +121,8 @@ async fn signed_certificate_is_a_client_and_never_a_master() {
 fn serving_certificate_is_valid_for_one_address_that_is_not_reserved() {
     let (now, key) = (SystemClock.now(), KeyPair::generate().expect("a key"));
     let ca = CertificateAuthority::create("c-1", now).expect("a CA");
-    let reserved = ReservedAddresses::new(&["192.0.2.1:6443".to_owned()], &["10.43.0.0/16"]);
+    let reserved =
+        ReservedAddresses::new(&["192.0.2.1:6443".to_owned()], &["10.43.0.0/16".parse().expect("a network")]);
     let sign = |user: &str, names: &str| {
         let mut params =
             CertificateParams::new(names.split(' ').map(str::to_owned).collect::<Vec<_>>()).expect("names");

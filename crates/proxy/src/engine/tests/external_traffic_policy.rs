@@ -72,7 +72,7 @@ fn a_local_external_policy_applies_to_outside_connections_only() {
     assert_eq!(answer, "10.42.0.2:8080 from 10.99.0.9");
 
     // Clients on other nodes, and pods that use the address of their node, count as inside.
-    engine.apply_with_nodes(&[web_with_local_policy(&[])], &[Ipv4Addr::new(10, 99, 0, 9)]);
+    engine.apply_with_nodes(&[web_with_local_policy(&[])], &[IpAddr::from([10, 99, 0, 9])]);
     assert!(net.request("outside", "10.99.0.1:30080").starts_with("10.42.1.2:8080 "));
 
     // A Service without any endpoint refuses all clients at once.

@@ -53,7 +53,7 @@ fn a_burst_of_clients_is_served() {
 fn without_the_log_group_clients_are_accepted_first() {
     let Some(net) = TestNetwork::new() else { return };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime");
-    let bind = async { PacketLog::bind(nft::LOG_GROUP).expect("the group is free") };
+    let bind = async { PacketLog::bind(nft::log_group(IpFamily::V4)).expect("the group is free") };
     let _other_reader = net.in_namespace("node", || runtime.block_on(bind));
     let (_server, engine) = (net.serve("pod1", "10.42.0.2:8080"), net.engine());
     engine.apply(&[web(&ENDPOINTS[..1])]);

@@ -100,7 +100,7 @@ fn the_tunnel_accepts_packets_from_nodes_only() {
     tunnel.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
     let sender = net.in_namespace("outside", || UdpSocket::bind("10.99.0.9:0").expect("bound"));
     let send = |network, payload| {
-        let to = (Ipv4Addr::new(10, 99, 0, 1), pod_tunnel::PORT);
+        let to = (IpAddr::from([10, 99, 0, 1]), pod_tunnel::PORT);
         sender.send_to(&tunnel_packet(network, payload), to).expect("sent");
     };
     let receive = || {
@@ -109,12 +109,12 @@ fn the_tunnel_accepts_packets_from_nodes_only() {
         String::from_utf8_lossy(&packet[8..length]).into_owned()
     };
     let engine = net.engine();
-    engine.apply_with_nodes(&[], &[Ipv4Addr::new(10, 99, 0, 7)]);
+    engine.apply_with_nodes(&[], &[IpAddr::from([10, 99, 0, 7])]);
     send(pod_tunnel::NETWORK_ID, "from an unknown host");
     // Packets arrive in order: the first one was dropped.
     send(1, "for another tunnel");
     assert_eq!(receive(), "for another tunnel");
-    engine.apply_with_nodes(&[], &[Ipv4Addr::new(10, 99, 0, 9)]);
+    engine.apply_with_nodes(&[], &[IpAddr::from([10, 99, 0, 9])]);
     send(pod_tunnel::NETWORK_ID, "from a node");
     assert_eq!(receive(), "from a node");
     engine.stop();

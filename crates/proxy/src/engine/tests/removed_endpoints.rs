@@ -2,8 +2,10 @@
 
 use super::*;
 
-const REMOTE_ENDPOINT: Endpoint =
-    Endpoint { address: SocketAddrV4::new(std::net::Ipv4Addr::new(10, 42, 1, 2), 8080), local: false };
+const REMOTE_ENDPOINT: Endpoint = Endpoint {
+    address: SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::new(10, 42, 1, 2)), 8080),
+    local: false,
+};
 
 #[test]
 fn a_connection_to_a_terminating_endpoint_ends_with_it() {

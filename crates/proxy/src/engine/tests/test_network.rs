@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpListener, TcpStream, UdpSocket};
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, mpsc};
@@ -114,7 +114,7 @@ impl TestNetwork {
         let table = self.in_namespace("node", || {
             let change =
                 crate::nft::SetElements { node_ports: [(Protocol::Tcp, 1)].into(), ..Default::default() };
-            crate::nft::update_sets(&Default::default(), &change).is_ok()
+            crate::nft::update_sets(Default::default(), &Default::default(), &change).is_ok()
         });
         format!("{}{routes}table: {table}", self.ip_in("node", "rule show"))
     }
@@ -256,7 +256,7 @@ impl Drop for TestNetwork {
 }
 
 fn connect_here(to: &str) -> io::Result<TcpStream> {
-    let to: SocketAddr = to.parse::<SocketAddrV4>().expect("an address").into();
+    let to: SocketAddr = to.parse().expect("an address");
     let stream = TcpStream::connect_timeout(&to, TIMEOUT)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
     Ok(stream)
@@ -285,7 +285,7 @@ pub(super) struct EngineHandle {
 }
 
 enum EngineCommand {
-    Apply(Vec<ServicePort>, BTreeSet<Ipv4Addr>),
+    Apply(Vec<ServicePort>, BTreeSet<IpAddr>),
     RestoreKernelState,
 }
 
@@ -294,7 +294,7 @@ impl EngineHandle {
         self.apply_with_nodes(ports, &[]);
     }
 
-    pub(super) fn apply_with_nodes(&self, ports: &[ServicePort], nodes: &[Ipv4Addr]) {
+    pub(super) fn apply_with_nodes(&self, ports: &[ServicePort], nodes: &[IpAddr]) {
         self.send(EngineCommand::Apply(ports.to_vec(), nodes.iter().copied().collect()));
     }
 

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::*;
 
 fn key(client: u16) -> FlowKey {
-    let address = |text: &str, port| SocketAddrV4::new(text.parse().expect("an address"), port);
+    let address = |text: &str, port| SocketAddr::new(text.parse().expect("an address"), port);
     FlowKey { client: address("10.42.0.3", client), destination: address("10.43.0.10", 53) }
 }
 

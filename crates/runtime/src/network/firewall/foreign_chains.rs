@@ -3,25 +3,33 @@
 //!
 //! The rule goes to the start of a chain, and stays where it is if somebody puts others before it.
 
+use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::expression::Expressions;
-use xebec_netlink::nftables::{self, Hook, ListedChain, NftTransaction, PROXY_TABLE};
+use xebec_netlink::nftables::{self, Family, Hook, ListedChain, NftTransaction, proxy_table};
 
 use super::firewalld::FIREWALLD_TABLE;
-use super::node_table::NODE_TABLE;
-use super::{ACCEPT_MARK, RULE_COMMENT};
+
+use super::{ACCEPT_MARK, RULE_COMMENT, node_table};
 
 /// Adds the rule to every chain that needs it, or removes it from all. Returns a warning for each
 /// chain that needs it and is locked.
-pub(super) fn sync(accept: bool) -> Result<Vec<String>, NetlinkError> {
+pub(super) fn sync(accepted: &[IpFamily]) -> Result<Vec<String>, NetlinkError> {
     let mut chains = nftables::list_base_chains()?;
     chains.retain(|chain| {
         chain.kind == "filter"
             && matches!(chain.hook, Hook::Input | Hook::Forward | Hook::Output)
-            && ![NODE_TABLE, PROXY_TABLE].contains(&chain.table())
+            && ![node_table::table, proxy_table]
+                .iter()
+                .any(|own| IpFamily::BOTH.map(own).contains(&chain.table()))
     });
+    let is_accepted = |chain: &ListedChain| {
+        accepted.iter().any(|family| {
+            [Family::Inet, family.pick(Family::Ip, Family::Ip6)].contains(&chain.table().family)
+        })
+    };
     // A chain that fails does not hold up the others.
-    let outcomes: Vec<_> = chains.iter().map(|chain| sync_chain(chain, accept)).collect();
+    let outcomes: Vec<_> = chains.iter().map(|chain| sync_chain(chain, is_accepted(chain))).collect();
     outcomes.into_iter().filter_map(Result::transpose).collect()
 }
 

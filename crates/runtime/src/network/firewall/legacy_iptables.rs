@@ -1,25 +1,31 @@
 //! Keeps our rule in the `filter` table of iptables-legacy, which nftables does not see.
 
+use xebec_api::ip::IpFamily;
+
 use super::{ACCEPT_MARK, RULE_COMMENT, host_program};
 use crate::RuntimeError;
 
-const PROGRAM: &str = "iptables-legacy";
-/// Lists the tables in use. Asking the program instead would create the table.
-const TABLE_NAMES: &str = "/proc/thread-self/net/ip_tables_names";
 const CHAINS: [&str; 3] = ["INPUT", "FORWARD", "OUTPUT"];
 
 /// Adds the rule to every chain that needs it, or removes it from all.
-pub(super) async fn sync(accept: bool, warnings: &mut Vec<String>) -> Result<(), RuntimeError> {
-    if !std::fs::read_to_string(TABLE_NAMES).unwrap_or_default().lines().any(|name| name == "filter") {
+pub(super) async fn sync(
+    family: IpFamily,
+    accept: bool,
+    warnings: &mut Vec<String>,
+) -> Result<(), RuntimeError> {
+    let program = family.pick("iptables-legacy", "ip6tables-legacy");
+    // The tables in use. Asking the program instead would create the table.
+    let table_names = format!("/proc/thread-self/net/{}_tables_names", family.pick("ip", "ip6"));
+    if !std::fs::read_to_string(table_names).unwrap_or_default().lines().any(|name| name == "filter") {
         return Ok(());
     }
     let rule = format!(
         "-m mark --mark {ACCEPT_MARK:#x}/{ACCEPT_MARK:#x} -m comment --comment {RULE_COMMENT} -j ACCEPT"
     );
-    let Some(listing) = host_program::run(PROGRAM, &["--wait", "-S"]).await? else {
+    let Some(listing) = host_program::run(program, &["--wait", "-S"]).await? else {
         if accept {
             warnings.push(format!(
-                "this host has legacy iptables rules, which may drop the cluster's traffic: install {PROGRAM}, \
+                "this host has legacy iptables rules, which may drop the cluster's traffic: install {program}, \
                  or start INPUT, FORWARD and OUTPUT with `{rule}`"
             ));
         }
@@ -28,7 +34,7 @@ pub(super) async fn sync(accept: bool, warnings: &mut Vec<String>) -> Result<(),
     for chain in CHAINS {
         for action in plan_chain(&listing, chain, accept) {
             let arguments: Vec<&str> = ["--wait", action, chain].into_iter().chain(rule.split(' ')).collect();
-            host_program::run(PROGRAM, &arguments).await?;
+            host_program::run(program, &arguments).await?;
         }
     }
     Ok(())

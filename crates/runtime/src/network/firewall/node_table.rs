@@ -1,4 +1,5 @@
-//! The nftables table `inet xebec-node`. Like the pods, it outlives the agent and the proxy.
+//! The nftables table `inet xebec-node`, and `inet xebec-node6` for IPv6.
+//! Like the pods, it outlives the agent and the proxy.
 //!
 //! In nft syntax, where TUNNEL is an outer packet of the tunnel, and MARK sets the bit that foreign
 //! chains accept:
@@ -24,25 +25,25 @@
 //! them. The tunnel's are not either: each inner connection would take two more entries.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
-use ipnet::Ipv4Net;
+use ipnet::IpNet;
+use xebec_api::ip::{IpFamily, octets};
 use xebec_netlink::NetlinkError;
-use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0};
+use xebec_netlink::nftables::PacketField::{Destination, Source};
+use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    DESTINATION, SOURCE, destination, has_proxy_socket, ipv4, ipv4_protocol, leaves_network,
-    pod_tunnel_packet, source, to_local_address,
+    TCP, destination, has_proxy_socket, leaves_network, pod_tunnel_packet, source, to_local_address, to_port,
+    transport,
 };
-use xebec_netlink::nftables::{self, Chain, Family, Hook, NftSet, NftTable, NftTransaction};
+use xebec_netlink::nftables::{Chain, Family, Hook, NftSet, NftTable, NftTransaction, TableVersion};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::ACCEPT_MARK;
 use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME};
 
-pub(super) const NODE_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-node" };
-
-const IPV4_ADDRESS: u32 = 7;
-const NODES: NftSet = NftSet { name: "nodes", id: 1, key_type: IPV4_ADDRESS, key_bytes: 4 };
+const FROM_NODES: NftSet = NftSet { name: "nodes", key: &[Source] };
+const TO_NODES: NftSet = NftSet { key: &[Destination], ..FROM_NODES };
 
 /// After defragmentation, and before connection tracking and every usual chain.
 const EARLY: i32 = -350;
@@ -56,105 +57,112 @@ const POSTROUTING: Chain = Chain { name: "postrouting", kind: "nat", hook: Hook:
 /// What the table depends on.
 #[derive(PartialEq, Eq)]
 pub(crate) struct TableSettings {
-    pub(crate) pods: Ipv4Net,
+    pub(crate) family: IpFamily,
+    /// `None` if pods have only the other family.
+    pub(crate) pods: Option<IpNet>,
     /// The addresses of the other nodes.
-    pub(crate) nodes: BTreeSet<Ipv4Addr>,
+    pub(crate) nodes: BTreeSet<IpAddr>,
     /// Packets of pods arrive on the host's own interfaces too.
     pub(crate) has_direct_routes: bool,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
 }
 
+impl TableSettings {
+    pub(super) fn is_needed(&self) -> bool {
+        self.pods.is_some() || !self.nodes.is_empty()
+    }
+}
+
 /// The table as this process wrote it.
 pub(super) struct InstalledTable {
     settings: TableSettings,
-    /// Tells the table from an outdated copy that a firewall saved and loaded again.
-    handle: u64,
+    version: TableVersion,
 }
 
-/// Replaces the table unless it is current. Returns `None` if it is already gone again.
+pub(super) fn table(family: IpFamily) -> NftTable<'static> {
+    NftTable { family: Family::Inet, name: family.pick("xebec-node", "xebec-node6") }
+}
+
+/// Replaces the table unless it is current.
 pub(super) fn sync(
     installed: Option<InstalledTable>,
     settings: TableSettings,
-) -> Result<Option<InstalledTable>, NetlinkError> {
-    let rules = rules(&settings);
+) -> Result<InstalledTable, NetlinkError> {
+    let table = table(settings.family);
     if let Some(installed) = installed.filter(|installed| installed.settings == settings) {
-        if find_handle()? == Some(installed.handle)
-            && nftables::list_rules(NODE_TABLE, None)?.len() == rules.len()
-        {
-            return Ok(Some(installed));
+        if installed.version.is_intact()? {
+            return Ok(installed);
         }
-        tracing::warn!(table = NODE_TABLE.name, "another program changed the nftables table; restoring it");
+        tracing::warn!(table = table.name, "another program changed the nftables table; restoring it");
     }
-    let mut transaction = NftTransaction::new(NODE_TABLE);
-    transaction.replace_table(&[&NODES], &[PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING]);
+    let (mut transaction, rules) = (NftTransaction::new(table), rules(&settings));
+    let rule_count = rules.len();
+    transaction.replace_table(&[PREROUTING, INPUT, FORWARD, OUTPUT, POSTROUTING]);
+    transaction.add_set(FROM_NODES, settings.family);
     for (chain, rule) in rules {
         transaction.append_rule(chain.name, &rule.into_attributes());
     }
-    let nodes: Vec<Vec<u8>> = settings.nodes.iter().map(|node| node.octets().to_vec()).collect();
-    transaction.add_elements(NODES.name, &nodes);
+    transaction.add_elements(FROM_NODES.name, &Vec::from_iter(settings.nodes.iter().copied().map(octets)));
     transaction.commit()?;
-    Ok(find_handle()?.map(|handle| InstalledTable { settings, handle }))
-}
-
-pub(super) fn remove() -> Result<(), NetlinkError> {
-    NODE_TABLE.delete()
-}
-
-fn find_handle() -> Result<Option<u64>, NetlinkError> {
-    Ok(nftables::find_table(NODE_TABLE)?.map(|table| table.handle))
+    Ok(InstalledTable { settings, version: TableVersion::record(table, rule_count)? })
 }
 
 fn rules(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
-    let tunnel_source = pod_tunnel_packet().payload(Header::Network, SOURCE, 4, R0);
-    let mut rules = vec![
-        (POSTROUTING, leaves_network(ipv4(), settings.pods).masquerade()),
-        (INPUT, tunnel_source.lookup_absent(NODES.name, NODES.id, R0).drop()),
-    ];
+    let family = settings.family;
+    let mut rules = vec![(INPUT, pod_tunnel_packet(family).lookup_absent(FROM_NODES).drop())];
+    rules.extend(
+        settings
+            .pods
+            .map(|pods| (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade())),
+    );
     if settings.manage_firewall {
+        let of_pods = settings.pods.into_iter().flat_map(|pods| pod_traffic(settings, pods));
         rules.extend(
-            cluster_traffic(settings).into_iter().map(|(chain, rule)| (chain, rule.add_mark(ACCEPT_MARK))),
+            node_traffic(settings)
+                .into_iter()
+                .chain(of_pods)
+                .map(|(chain, rule)| (chain, rule.add_mark(ACCEPT_MARK))),
         );
     }
     rules
 }
 
-fn cluster_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
-    let to_pods = || destination(ipv4(), settings.pods);
+fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
+    let family = settings.family;
     let mut matches = vec![
-        (PREROUTING, is_node(pod_tunnel_packet(), SOURCE).notrack()),
-        (INPUT, ipv4().has_mark(PACKET_MARK)),
-        (FORWARD, to_pods().established_or_related()),
-        (OUTPUT, is_node(pod_tunnel_packet(), DESTINATION).notrack()),
-        (OUTPUT, to_pods()),
-        (OUTPUT, has_proxy_socket(ipv4())),
+        (PREROUTING, pod_tunnel_packet(family).lookup(FROM_NODES).notrack()),
+        (OUTPUT, pod_tunnel_packet(family).lookup(TO_NODES).notrack()),
     ];
-    // A name without its final NUL matches as a prefix.
-    for name in [POD_LINK_PREFIX, &format!("{TUNNEL_NAME:\0<16}")] {
-        let arrives = || ipv4().meta(Meta::InputName, R0).equals(R0, name.as_bytes());
-        matches.extend([(INPUT, arrives()), (FORWARD, arrives())]);
-    }
     // A pod that connects to another node's address arrives masqueraded.
     for port in &settings.metrics_ports {
-        let tcp_port = ipv4_protocol(libc::IPPROTO_TCP as u8).payload(Header::Transport, 2, 2, R0);
         matches.push((
             PREROUTING,
-            is_node(to_local_address(tcp_port.equals(R0, &port.to_be_bytes())), SOURCE).has_reverse_path(),
+            to_local_address(to_port(transport(family, TCP), *port)).lookup(FROM_NODES).has_reverse_path(),
         ));
-    }
-    if settings.has_direct_routes {
-        let by_source = [
-            source(to_local_address(ipv4()), settings.pods),
-            source(to_pods(), settings.pods),
-            is_node(to_pods(), SOURCE),
-        ];
-        // On another interface, such as a public one, these addresses are forged.
-        matches.extend(by_source.map(|rule| (PREROUTING, rule.has_reverse_path())));
     }
     matches
 }
 
-/// Matches if the address at `offset` belongs to another node.
-fn is_node(rule: Expressions, offset: u32) -> Expressions {
-    rule.payload(Header::Network, offset, 4, R0).lookup(NODES.name, NODES.id, R0)
+fn pod_traffic(settings: &TableSettings, pods: IpNet) -> Vec<(Chain, Expressions)> {
+    let any = || Expressions::for_family(settings.family);
+    let to_pods = || destination(any(), pods);
+    let mut matches = vec![
+        (INPUT, any().has_mark(PACKET_MARK)),
+        (FORWARD, to_pods().established_or_related()),
+        (OUTPUT, to_pods()),
+        (OUTPUT, has_proxy_socket(any())),
+    ];
+    // A name without its final NUL matches as a prefix.
+    for name in [POD_LINK_PREFIX, &format!("{TUNNEL_NAME:\0<16}")] {
+        let arrives = || any().meta(Meta::InputName, R0).equals(R0, name.as_bytes());
+        matches.extend([(INPUT, arrives()), (FORWARD, arrives())]);
+    }
+    if settings.has_direct_routes {
+        let by_source =
+            [source(to_local_address(any()), pods), source(to_pods(), pods), to_pods().lookup(FROM_NODES)];
+        // On another interface, such as a public one, these addresses are forged.
+        matches.extend(by_source.map(|rule| (PREROUTING, rule.has_reverse_path())));
+    }
+    matches
 }
