@@ -20,12 +20,14 @@ pub(crate) fn ensure(view: &dyn ClusterView, resource: &str, desired: Object, pl
     match view.get(resource, desired.namespace(), desired.name()) {
         None => plan.create(desired),
         Some(stored) if stored.is_terminating() => {}
-        Some(stored) => {
-            let mut value = stored.clone().into_value();
-            merge_value(&mut value, desired.into_value());
-            plan.update(&stored, object(value));
-        }
+        Some(stored) => plan.update(&stored, merged(&stored, desired)),
     }
+}
+
+pub(crate) fn merged(stored: &Object, desired: Object) -> Object {
+    let mut value = stored.clone().into_value();
+    merge_value(&mut value, desired.into_value());
+    object(value)
 }
 
 /// Merges maps by key, and lists of equal length by element, so that defaults in them are kept.

@@ -45,7 +45,7 @@ impl Protocol {
 }
 
 /// An address and port that serves a Service.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Endpoint {
     /// The pod's address and port.
     pub address: SocketAddr,
@@ -138,8 +138,12 @@ impl<'a> SlicesByPort<'a> {
     }
 }
 
+pub(crate) fn is_ready(conditions: &EndpointConditions) -> bool {
+    READY.find(conditions).unwrap_or(true)
+}
+
 fn endpoint_state(conditions: &EndpointConditions) -> EndpointState {
-    if READY.find(conditions).unwrap_or(true) {
+    if is_ready(conditions) {
         EndpointState::Ready
     } else if TERMINATING.get(conditions) && SERVING.get(conditions) {
         EndpointState::Terminating

@@ -13,12 +13,16 @@ pub mod ingress;
 pub mod load_balancer;
 pub mod policy;
 mod proxy_node;
+mod proxy_pod;
 pub mod route_budget;
 mod route_table;
+mod service_pods;
 mod source_ranges;
 pub mod trimming;
 
 pub use endpoints::{Endpoint, Protocol};
 pub use host_port_routes::{HOST_PORTS, HostPortRoute};
 pub use proxy_node::{NodeNetwork, ProxyNode};
-pub use route_table::{ServicePort, build_route_table};
+pub use proxy_pod::is_proxy_pod;
+pub use route_table::{HealthReport, ServicePort, build_route_table};
+pub use service_pods::ZONE_LABEL;

@@ -10,7 +10,8 @@ use xebec_api::object::Object;
 use xebec_model::service::spec;
 use xebec_model::service::status::load_balancer;
 use xebec_model::{
-    ServicePort, ServiceType, condition, load_balancer_ingress, object, port_status, service_port,
+    ServicePort, ServiceType, TrafficPolicy, condition, load_balancer_ingress, object, port_status,
+    service_port,
 };
 
 use crate::endpoints::{Protocol, port_number};
@@ -54,6 +55,19 @@ pub fn declared_ports(service: &Object) -> impl Iterator<Item = (TransportPort, 
         let node_port = port_number(service_port::NODE_PORT.get(port));
         Some((declared, node_port.map(|number| TransportPort { number, ..declared })))
     })
+}
+
+/// Whether the load balancer of a Service must know which nodes have its pods.
+#[must_use]
+pub fn needs_health_check(service: &Object) -> bool {
+    spec::TYPE.is(service, ServiceType::LoadBalancer)
+        && spec::EXTERNAL_TRAFFIC_POLICY.is(service, TrafficPolicy::Local)
+}
+
+/// The node port on which the nodes tell it.
+#[must_use]
+pub fn health_check_port(service: &Object) -> Option<u16> {
+    port_number(spec::HEALTH_CHECK_NODE_PORT.get(service)).filter(|_| needs_health_check(service))
 }
 
 /// Whether a Service asks for a load balancer, and no other controller provides it.

@@ -11,12 +11,15 @@ use xebec_model::field::{Field, Json};
 use xebec_model::{node, node_address, object};
 
 use crate::host_port_routes::HostPortRoute;
+use crate::service_pods::ZONE_LABEL;
 
 /// What a proxy knows of its node and cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProxyNode {
     /// The name of the Node. If it is empty, no endpoint counts as local.
     pub name: String,
+    /// Its zone, or nothing.
+    pub zone: String,
     /// The family of all addresses here, and of the routes.
     pub family: IpFamily,
     /// The networks of pods and ClusterIPs.
@@ -42,6 +45,8 @@ impl ProxyNode {
 /// The parts of a Node that proxies use.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeNetwork {
+    /// Its zone, or nothing.
+    pub zone: String,
     /// The addresses in its status.
     pub addresses: BTreeSet<IpAddr>,
     /// The networks of its pods.
@@ -52,7 +57,8 @@ pub struct NodeNetwork {
 
 impl NodeNetwork {
     /// The fields that [`Self::from_node`] reads.
-    pub const FIELDS: [Field<Object, Json>; 4] = [
+    pub const FIELDS: [Field<Object, Json>; 5] = [
+        object::metadata::LABELS.untyped(),
         object::metadata::ANNOTATIONS.untyped(),
         node::spec::POD_CIDR.untyped(),
         node::spec::POD_CIDRS.untyped(),
@@ -71,6 +77,7 @@ impl NodeNetwork {
                 .collect(),
             pod_ranges: ranges.filter_map(|text| text.parse().ok()).collect(),
             host_ports: HostPortRoute::for_node(node),
+            zone: object::metadata::LABELS.get(node).text(ZONE_LABEL).to_owned(),
         }
     }
 }
@@ -91,6 +98,7 @@ mod tests {
         };
         let network = NodeNetwork {
             addresses: [IpAddr::from([192, 0, 2, 1])].into(),
+            zone: String::new(),
             pod_ranges: vec!["10.42.1.0/24".parse().expect("a network")],
             host_ports: vec![route],
         };

@@ -25,10 +25,11 @@ use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, port_n
 use crate::host_port_routes::HostPortRoute;
 use crate::ingress::{is_ingress_service, needs_true_peers};
 use crate::load_balancer::{
-    TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses,
+    TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses, health_check_port,
 };
 use crate::proxy_node::ProxyNode;
 use crate::route_budget::services_over_budget;
+use crate::service_pods::ServicePods;
 use crate::source_ranges::source_ranges;
 
 /// The affinity timeout of a Service that sets none.
@@ -53,7 +54,8 @@ pub struct ServicePort {
     pub node_port: Option<u16>,
     /// The timeout of client affinity (`sessionAffinity: ClientIP`).
     pub affinity: Option<Duration>,
-    /// Whether to try the endpoints of this node first, because they see every client's address.
+    /// Whether to try the endpoints of this node first: the ingress sees every client's address there, and DNS
+    /// needs no other node.
     pub prefers_local: bool,
     /// Endpoints for connections to `addresses`.
     pub endpoints: Vec<Endpoint>,
@@ -64,6 +66,21 @@ pub struct ServicePort {
     /// Endpoints that get no new connections but still exist, so that open connections may
     /// continue.
     pub retired: Vec<Endpoint>,
+    /// The pods among all endpoints that are deleted.
+    pub terminating: Vec<IpAddr>,
+    /// Set if `node_port` is the Service's `healthCheckNodePort`, which the proxy answers itself.
+    pub health: Option<HealthReport>,
+}
+
+/// What a node tells a load balancer about a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HealthReport {
+    /// The Service's namespace.
+    pub namespace: String,
+    /// Its name.
+    pub service: String,
+    /// The number of its ready pods on this node.
+    pub local_endpoints: usize,
 }
 
 /// Compiles the host ports of `node`, then the ports of every Service with a ClusterIP, the oldest
@@ -89,13 +106,22 @@ pub fn build_route_table<O: Borrow<Object>>(
         if addresses.cluster.is_empty() || over_budget.contains(&(service.namespace(), service.name())) {
             continue;
         }
-        let slices = SlicesByPort::new(by_service.for_service(service.namespace(), service.name()));
+        let pods = ServicePods(by_service.for_service(service.namespace(), service.name()));
+        let (slices, preferred, terminating) =
+            (SlicesByPort::new(pods.0), pods.preferred_by(node), pods.terminating());
+        ports.extend(compile_health_check(service, &pods, &node.name));
         let open_on_node = ports_on_node(service, &granted);
         for declared in spec::PORTS.get(service) {
             let on_node = TransportPort::declared(declared).filter(|port| open_on_node.contains(port));
-            let Some(mut port) = compile_port(service, declared, &addresses, &slices, &node.name) else {
+            let Some(mut port) = compile_port(service, declared, &addresses, &slices, &preferred, &node.name)
+            else {
                 continue;
             };
+            let all = [&port.endpoints, &port.outside_endpoints, &port.inside_endpoints, &port.retired]
+                .into_iter()
+                .flatten();
+            port.terminating =
+                all.map(|it| it.address.ip()).filter(|pod| terminating.contains(pod)).collect();
             claims.claim(&mut port);
             if let Some(TransportPort { number, protocol }) = on_node {
                 let everywhere = SocketAddr::new(node.family.unspecified(), number);
@@ -114,6 +140,20 @@ fn ports_on_node(service: &Object, granted: &BTreeSet<TransportPort>) -> BTreeSe
         return granted_ports(service);
     }
     declared_ports(service).map(|(port, _)| port).filter(|port| !granted.contains(port)).collect()
+}
+
+fn compile_health_check(service: &Object, pods: &ServicePods<'_>, node: &str) -> Option<ServicePort> {
+    let (port, namespace, name) = (health_check_port(service)?, service.namespace(), service.name());
+    Some(ServicePort {
+        name: format!("{namespace}/{name} health"),
+        node_port: Some(port),
+        health: Some(HealthReport {
+            namespace: namespace.to_owned(),
+            service: name.to_owned(),
+            local_endpoints: pods.count_ready_on(node),
+        }),
+        ..ServicePort::default()
+    })
 }
 
 fn compile_host_port(route: &HostPortRoute, claims: &mut AddressClaims<'_>) -> ServicePort {
@@ -194,6 +234,7 @@ fn compile_port(
     port: &xebec_model::ServicePort,
     addresses: &ServiceAddresses,
     slices: &SlicesByPort<'_>,
+    preferred: &BTreeSet<IpAddr>,
     node: &str,
 ) -> Option<ServicePort> {
     let TransportPort { number, protocol } = TransportPort::declared(port)?;
@@ -203,9 +244,13 @@ fn compile_port(
         matches!(spec::TYPE.find(service), Some(ServiceType::NodePort | ServiceType::LoadBalancer));
     let node_port = port_number(service_port::NODE_PORT.get(port)).filter(|_| has_node_port);
     let has_outside_clients = has_node_port || addresses.has_external_addresses();
-    let select = |needed: bool, local_only| match needed {
-        true => select_endpoints(&endpoints, local_only),
-        false => Vec::new(),
+    let select = |needed: bool, local_only: bool| {
+        let mut selected = if needed { select_endpoints(&endpoints, local_only) } else { Vec::new() };
+        let is_preferred = |endpoint: &Endpoint| preferred.contains(&endpoint.address.ip());
+        if !local_only && selected.iter().any(is_preferred) {
+            selected.retain(is_preferred);
+        }
+        selected
     };
     let internal = select(true, is_local_policy(spec::INTERNAL_TRAFFIC_POLICY));
     let outside = select(
@@ -230,11 +275,13 @@ fn compile_port(
         source_ranges: addresses.source_ranges.clone(),
         node_port,
         affinity: affinity(service),
-        prefers_local: is_ingress_service(service),
+        prefers_local: is_ingress_service(service)
+            || (service.namespace(), service.name()) == ("kube-system", "kube-dns"),
         retired,
         endpoints: internal,
         outside_endpoints: outside,
         inside_endpoints: inside,
+        ..ServicePort::default()
     })
 }
 

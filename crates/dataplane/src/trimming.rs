@@ -30,7 +30,12 @@ pub fn trim_service(mut service: Object) -> Object {
 pub fn trim_slice(mut slice: Object) -> Object {
     let labels = to_map(slice.labels().filter(|(key, _)| *key == SERVICE_NAME));
     replace_metadata(&mut slice, object_meta::LABELS, labels);
-    let kept = [endpoint::ADDRESSES.name(), endpoint::CONDITIONS.name(), endpoint::NODE_NAME.name()];
+    let kept = [
+        endpoint::ADDRESSES.name(),
+        endpoint::CONDITIONS.name(),
+        endpoint::HINTS.name(),
+        endpoint::NODE_NAME.name(),
+    ];
     for endpoint in endpoint_slice::ENDPOINTS.items_mut(&mut slice) {
         endpoint.entries_mut().retain(|field, _| kept.contains(&field.as_str()));
     }

@@ -3,6 +3,7 @@
 //! The numbers are from `linux/netfilter/nfnetlink_log.h`.
 
 use std::io;
+use std::os::fd::{AsFd as _, FromRawFd as _, IntoRawFd as _, OwnedFd};
 
 use netlink_sys::Socket;
 use netlink_sys::protocols::NETLINK_NETFILTER;
@@ -28,11 +29,11 @@ const BUFFER_BYTES: usize = 16 << 20;
 pub struct PacketLog(AsyncFd<Socket>);
 
 impl PacketLog {
-    /// Reads a group on the current runtime.
+    /// Opens the socket of a group. Packets wait in it for a reader.
     ///
     /// # Errors
     /// The kernel lacks `nfnetlink_log`, or the group has a reader.
-    pub fn bind(group: u16) -> Result<Self, NetlinkError> {
+    pub fn bind(group: u16) -> Result<OwnedFd, NetlinkError> {
         let (socket, mut request) = (connect(NETLINK_NETFILTER)?, MessageBatch::default());
         let settings = Attributes::default().bytes(COMMAND, &BIND).bytes(MODE, &COPY_WHOLE_PACKETS);
         request.add(
@@ -46,7 +47,17 @@ impl PacketLog {
         socket.set_no_enobufs(true)?;
         // In a user namespace, the default size stays.
         let _ = setsockopt(&socket, sockopt::RcvBufForce, &BUFFER_BYTES);
-        Ok(Self(register(socket)?))
+        Ok(socket.as_fd().try_clone_to_owned()?)
+    }
+
+    /// Reads a socket from [`Self::bind`] on the current runtime.
+    ///
+    /// # Errors
+    /// The runtime cannot watch it.
+    #[allow(unsafe_code, reason = "netlink-sys takes no owned descriptor")]
+    pub fn new(socket: OwnedFd) -> io::Result<Self> {
+        // SAFETY: the descriptor is open, and its owner has just given it up.
+        Ok(Self(register(unsafe { Socket::from_raw_fd(socket.into_raw_fd()) })?))
     }
 
     /// Waits for packets. Each starts with its IP header.

@@ -48,6 +48,11 @@ impl AffinityTable {
         (elapsed < timeout.as_millis()).then_some(assignment.endpoint)
     }
 
+    /// Each client with its endpoint and its time, the least recent first.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (AffinityKey, SocketAddr, u64)> {
+        self.assignments.iter().rev().map(|(client, it)| (client.clone(), it.endpoint, it.at_ms))
+    }
+
     /// Records that the client uses this endpoint now.
     pub(crate) fn assign(&mut self, client: AffinityKey, endpoint: SocketAddr, now_ms: u64) {
         self.assignments.put(client, Assignment { endpoint, at_ms: now_ms });

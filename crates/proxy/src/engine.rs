@@ -4,9 +4,12 @@
 //! passes them to [`Engine::apply`]. [`Engine::stop`] removes the engine's state from the kernel;
 //! dropping the engine does not.
 
+mod state;
+
 use std::collections::BTreeSet;
 use std::io;
-use std::net::IpAddr;
+use std::mem::take;
+use std::net::{IpAddr, TcpListener};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
@@ -16,26 +19,25 @@ use xebec_dataplane::{ProxyNode, ServicePort};
 use xebec_netlink::nftables::{TableVersion, find_table, proxy_table};
 use xebec_netlink::{NetlinkError, PacketLog, policy_routing};
 
+pub(crate) use self::state::EngineState;
 use crate::forward::Forwarder;
 use crate::nft::{self, SetElements};
 use crate::raw_packets::RawSender;
 use crate::routes::Routes;
 use crate::time_wait_reuse::{self, TimeWaitReuse};
-use crate::udp::{self, UdpWorker};
-use crate::workers::{Listeners, Workers};
+use crate::udp::UdpWorker;
+use crate::workers::Workers;
 use crate::{handshake, host_networks};
 
 /// The maximum number of UDP flows at once. Each takes a file descriptor.
 const MAX_FLOWS: usize = 1 << 14;
-/// How many ports to try. The TCP and UDP sockets need the same port number.
-const MAX_PORT_ATTEMPTS: usize = 16;
 
 /// Why the engine cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum EngineError {
     /// A transparent socket did not open.
     #[error("cannot open the transparent listener (is CAP_NET_ADMIN missing?): {0}")]
-    Listener(#[source] io::Error),
+    Listener(#[from] io::Error),
     /// A network of the node lies inside the Service network.
     #[error(
         "network {network} of interface {interface} is inside the Service network {services} and would become \
@@ -68,6 +70,8 @@ pub(crate) struct Engine {
     workers: Workers,
     udp_worker: UdpWorker,
     time_wait_reuse: TimeWaitReuse,
+    /// The threads have copies of the listeners, and the rest of it.
+    state: EngineState,
 }
 
 impl Engine {
@@ -82,22 +86,72 @@ impl Engine {
             }
             Err(error) => tracing::warn!(%error, "cannot list the node's networks"),
         }
-        let family = IpFamily::of(services.addr());
-        let (listeners, udp_socket) = open_sockets(family).map_err(EngineError::Listener)?;
-        let listener = listeners.address;
+        let state = EngineState::open(IpFamily::of(services.addr()))?;
         run_blocking(move || policy_routing::install_routes(services)).await?;
+        Self::resume(services, pods, limit, state, Routes::default()).await
+    }
+
+    /// Goes on where another engine has paused. Clients may be waiting, so it needs its routes at once.
+    pub(crate) async fn resume(
+        services: IpNet,
+        pods: IpNet,
+        limit: usize,
+        mut state: EngineState,
+        routes: Routes,
+    ) -> Result<Self, EngineError> {
+        let family = IpFamily::of(services.addr());
         let raw_sender = open_raw_sender(family);
         let forwarder = Arc::new(Forwarder::new(pods, raw_sender.clone()));
-        let worker_forwarder = Arc::clone(&forwarder);
-        let workers = tokio::task::spawn_blocking(move || Workers::start(listeners, worker_forwarder, limit));
-        let workers = workers.await?.map_err(EngineError::Listener)?;
-        let holds_handshakes =
-            raw_sender.is_some_and(|sender| hold_handshakes(family, &workers, sender, &forwarder));
-        let settings = nft::TableSettings { listener, services, pods, holds_handshakes };
-        let udp_worker = UdpWorker::start(udp_socket, Arc::clone(&forwarder), limit.min(MAX_FLOWS));
-        let udp_worker = udp_worker.map_err(EngineError::Listener)?;
-        let time_wait_reuse = TimeWaitReuse::enable();
-        Ok(Self { forwarder, elements: None, table: None, settings, workers, udp_worker, time_wait_reuse })
+        forwarder.set_routes(Arc::new(routes));
+        for (client, endpoint, at_ms) in take(&mut state.affinities) {
+            forwarder.affinities().assign(client, endpoint, at_ms);
+        }
+        let listeners = state.tcp_listeners.iter().map(TcpListener::try_clone).collect::<Result<_, _>>()?;
+        let (for_workers, connections) = (forwarder.clone(), take(&mut state.connections));
+        let workers =
+            tokio::task::spawn_blocking(move || Workers::start(listeners, for_workers, limit, connections))
+                .await??;
+        state.syn_log = state.syn_log.or_else(|| open_syn_log(family)).filter(|_| raw_sender.is_some());
+        if let Some((log, sender)) = state.syn_log.as_ref().zip(raw_sender) {
+            let _on_worker = workers.enter_first();
+            tokio::spawn(handshake::run(PacketLog::new(log.try_clone()?)?, sender, forwarder.clone()));
+        }
+        let settings = nft::TableSettings {
+            listener: state.address,
+            services,
+            pods,
+            holds_handshakes: state.syn_log.is_some(),
+        };
+        let udp_worker = UdpWorker::start(
+            state.udp_listener.try_clone()?,
+            forwarder.clone(),
+            limit.min(MAX_FLOWS),
+            take(&mut state.flows),
+        )?;
+        let mut time_wait_reuse = TimeWaitReuse::enable();
+        time_wait_reuse.changed |= state.has_changed_port_reuse;
+        Ok(Self {
+            forwarder,
+            elements: None,
+            table: None,
+            settings,
+            workers,
+            udp_worker,
+            time_wait_reuse,
+            state,
+        })
+    }
+
+    /// Joins the threads, and leaves every socket and the kernel's state as they are.
+    pub(crate) fn pause(mut self) -> EngineState {
+        self.workers.stop();
+        EngineState {
+            flows: self.udp_worker.stop(),
+            connections: take(&mut self.forwarder.detached.lock().expect("lock is not poisoned")),
+            affinities: self.forwarder.affinities().entries().collect(),
+            has_changed_port_reuse: take(&mut self.time_wait_reuse.changed),
+            ..self.state
+        }
     }
 
     pub(crate) fn family(&self) -> IpFamily {
@@ -108,14 +162,13 @@ impl Engine {
     /// sets; if that fails, rebuilds the table.
     pub(crate) async fn apply(&mut self, ports: &[ServicePort], node: &ProxyNode) -> Result<(), EngineError> {
         let previous = self.forwarder.routes();
-        let routes = Routes::build(&previous, ports).with_nodes(&node.host_addresses());
-        let routes = Arc::new(routes.with_pod_range(node.pod_range));
+        let routes = Arc::new(Routes::build(&previous, ports).on_node(node));
         let further = self.further_addresses(ports, node);
         let (old, new) = (self.elements.take(), SetElements { further, ..routes.elements() });
         // Routes come first, so that the sets never redirect a packet that has no route.
         self.forwarder.set_routes(Arc::clone(&routes));
         self.udp_worker.wake();
-        previous.abort_removed_endpoints(&routes);
+        previous.update_backends(&routes);
         let (new_elements, settings) = (new.clone(), self.settings);
         let table = self.table;
         self.table = run_blocking(move || {
@@ -170,11 +223,11 @@ impl Engine {
     /// Closes every connection, then removes the proxy's state from the kernel. There is no
     /// draining: connections cannot outlive the rules that deliver their packets.
     pub(crate) async fn stop(self) -> Result<(), EngineError> {
-        let Self { settings, workers, udp_worker, time_wait_reuse, .. } = self;
+        let settings = self.settings;
         run_blocking(move || {
-            workers.stop();
-            udp_worker.stop();
-            drop(time_wait_reuse);
+            if self.pause().has_changed_port_reuse {
+                time_wait_reuse::restore_default();
+            }
             remove_kernel_state(settings.services)
         })
         .await
@@ -217,31 +270,11 @@ fn open_raw_sender(family: IpFamily) -> Option<Arc<RawSender>> {
     opened.ok().map(Arc::new)
 }
 
-/// Starts [`handshake::run`] on a worker. Returns whether it could.
-fn hold_handshakes(
-    family: IpFamily,
-    workers: &Workers,
-    sender: Arc<RawSender>,
-    forwarder: &Arc<Forwarder>,
-) -> bool {
-    let _on_worker = workers.enter_first();
+fn open_syn_log(family: IpFamily) -> Option<OwnedFd> {
     let log = PacketLog::bind(nft::log_group(family)).inspect_err(|error| {
         tracing::warn!(%error, "cannot hold handshakes: load the kernel module nfnetlink_log");
     });
-    log.map(|log| tokio::spawn(handshake::run(log, sender, forwarder.clone()))).is_ok()
-}
-
-/// Opens the TCP and UDP sockets on one port, so that one nftables rule serves both.
-fn open_sockets(family: IpFamily) -> io::Result<(Listeners, OwnedFd)> {
-    let mut failure = io::Error::other("no port was tried");
-    for _ in 0..MAX_PORT_ATTEMPTS {
-        let listeners = Listeners::open(family)?;
-        match udp::listener(listeners.address) {
-            Ok(udp_socket) => return Ok((listeners, udp_socket)),
-            Err(error) => failure = error,
-        }
-    }
-    Err(failure)
+    log.ok()
 }
 
 #[cfg(test)]

@@ -3,25 +3,28 @@
 
 pub(crate) mod upstream;
 
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::os::fd::AsFd as _;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 
-use futures::future::{Abortable, Aborted};
+use futures::future::{Abortable, Aborted, OptionFuture};
 use ipnet::IpNet;
 use nix::sys::socket::{setsockopt, sockopt};
 use rand::Rng as _;
+use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
-use tokio::time::Instant;
 use xebec_dataplane::Protocol;
 
 use crate::affinity::AffinityTable;
+use crate::connection::{DetachedConnection, ProxiedConnection};
 use crate::handshake::HeldHandshakes;
+use crate::health_check;
 use crate::pipe_pool::PipePool;
 use crate::raw_packets::RawSender;
-use crate::relay::relay;
-use crate::routes::{Backend, BackendConnection, ClientOrigin, Route, Routes};
+use crate::relay::{UnsentBytes, dead_peer, relay};
+use crate::routes::{Backend, BackendConnection, BackendState, ClientOrigin, Route, Routes};
 
 /// The maximum number of endpoints to try for one connection or flow.
 pub(crate) const MAX_ATTEMPTS: usize = 4;
@@ -51,11 +54,12 @@ impl SourceAddress {
 pub(crate) struct Forwarder {
     routes: RwLock<Arc<Routes>>,
     affinities: Mutex<AffinityTable>,
+    /// The connections of workers that have stopped.
+    pub(crate) detached: Mutex<Vec<DetachedConnection>>,
     pods: IpNet,
     pub(crate) handshakes: HeldHandshakes,
     raw_sender: Option<Arc<RawSender>>,
     pipes: PipePool,
-    started: Instant,
 }
 
 impl Forwarder {
@@ -63,11 +67,11 @@ impl Forwarder {
         Self {
             routes: RwLock::default(),
             affinities: Mutex::default(),
+            detached: Mutex::default(),
             pods,
             handshakes: HeldHandshakes::default(),
             raw_sender,
             pipes: PipePool::default(),
-            started: Instant::now(),
         }
     }
 
@@ -81,32 +85,61 @@ impl Forwarder {
     }
 
     /// Serves one connection to its end. Resets a client that has no reachable endpoint. Resets
-    /// both sides when the endpoint is removed.
-    pub(crate) async fn serve(&self, mut client: TcpStream, peer: SocketAddr) {
-        let Ok(destination) = client.local_addr() else {
-            return;
-        };
-        let connected = match self.handshakes.take((peer, destination)) {
-            Some(held) => held.upstream().await,
-            None => self.connect(peer.ip(), destination).await,
-        };
-        let Some((mut upstream, backend)) = connected else {
-            tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
-            return reset(&client);
-        };
-        let (_relay_guard, registration) = backend.register_relay();
-        let relayed = relay(&mut client, &mut upstream, &self.pipes);
-        match Abortable::new(relayed, registration).await {
-            Ok(Ok(())) => return,
-            Ok(Err(error)) => {
-                tracing::debug!(%destination, %peer, %error, "the connection failed")
+    /// both sides when the endpoint is gone. Cancel safe.
+    pub(crate) async fn serve(&self, connection: &mut ProxiedConnection) {
+        let ProxiedConnection { client, peer, upstream, unsent } = connection;
+        let Ok(destination) = client.local_addr() else { return };
+        if upstream.is_none() {
+            *upstream = match self.handshakes.take((*peer, destination)) {
+                Some(held) => held.upstream().await,
+                None => self.connect(peer.ip(), destination).await,
+            };
+        }
+        let Some((upstream, backend)) = upstream else {
+            if let Some(report) = self.routes().health_report(destination) {
+                return Box::pin(health_check::answer(client, &report)).await;
             }
-            Err(Aborted) => {
-                tracing::debug!(%destination, %peer, "aborted a connection to a removed endpoint")
+            tracing::debug!(%destination, %peer, "no endpoint accepted the connection");
+            return reset(client);
+        };
+        if let Err(error) = self.relay_while_alive(client, upstream, unsent, backend).await {
+            tracing::debug!(%destination, %peer, %error, "the connection failed");
+            reset(client);
+            reset(upstream);
+        }
+    }
+
+    async fn relay_while_alive(
+        &self,
+        client: &mut TcpStream,
+        upstream: &mut TcpStream,
+        unsent: &mut [UnsentBytes; 2],
+        backend: &BackendConnection,
+    ) -> io::Result<()> {
+        loop {
+            let (_relay_guard, registration) = backend.register_relay();
+            let probed = match backend.state() {
+                BackendState::Listed => None,
+                // A pod that has closed its side left all its bytes here, and a slow client still gets them.
+                BackendState::Gone if dead_peer::has_closed(upstream) => {
+                    return Box::pin(relay(client, upstream, unsent, &self.pipes)).await;
+                }
+                BackendState::Gone => return Err(ErrorKind::HostUnreachable.into()),
+                BackendState::Terminating | BackendState::Unlisted => {
+                    upstream.as_fd().try_clone_to_owned().ok()
+                }
+            };
+            let probe = OptionFuture::from(probed.map(|socket| Box::pin(dead_peer::is_dead(socket))));
+            tokio::select! {
+                biased;
+                relayed = Abortable::new(relay(client, upstream, unsent, &self.pipes), registration) => {
+                    if let Ok(outcome) = relayed {
+                        return outcome;
+                    }
+                }
+                Some(Ok(true)) = probe => return Err(ErrorKind::TimedOut.into()),
             }
         }
-        reset(&client);
-        reset(&upstream);
     }
 
     /// Connects to an endpoint for a client.
@@ -146,7 +179,11 @@ impl Forwarder {
                     failed.extend((error.kind() != ErrorKind::PermissionDenied).then_some(picked));
                 }
                 Err(Aborted) => {
-                    tracing::debug!(%destination, endpoint = %backend.endpoint.address, "the endpoint was removed while connecting");
+                    tracing::debug!(%destination, endpoint = %backend.endpoint.address, "the endpoint changed while connecting");
+                    // The last pods of a Service serve while they terminate.
+                    if backend.state() == BackendState::Terminating {
+                        continue;
+                    }
                 }
             }
             tried.push(backend.endpoint.address);
@@ -157,13 +194,13 @@ impl Forwarder {
     /// Picks an endpoint that is not in `tried`. A Service with client affinity prefers the
     /// client's last endpoint.
     pub(crate) fn pick(&self, route: &Route, client: IpAddr, tried: &[SocketAddr]) -> Option<Arc<Backend>> {
-        let now_ms = self.now_ms();
+        let now_ms = now_ms();
         let mut draw = |limit: usize| rand::rng().random_range(0..limit);
         let Some(timeout) = route.affinity else {
             return route.pick(None, tried, now_ms, &mut draw).cloned();
         };
         let client = (client, Arc::clone(&route.name));
-        let mut affinities = self.affinities.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut affinities = self.affinities();
         let preferred = affinities.endpoint_for(&client, timeout, now_ms);
         let backend = route.pick(preferred, tried, now_ms, &mut draw).cloned()?;
         affinities.assign(client, backend.endpoint.address, now_ms);
@@ -185,7 +222,7 @@ impl Forwarder {
 
     /// Deprioritizes this endpoint for [`SUSPECT_TIME`].
     pub(crate) fn mark_suspect(&self, backend: &Backend) {
-        backend.mark_suspect(self.now_ms() + upstream::millis(SUSPECT_TIME));
+        backend.mark_suspect(now_ms() + upstream::millis(SUSPECT_TIME));
     }
 
     /// The source address for a connection to an endpoint. The client's address is preserved if the
@@ -204,10 +241,23 @@ impl Forwarder {
         }
     }
 
-    /// Milliseconds since the proxy started.
-    pub(crate) fn now_ms(&self) -> u64 {
-        upstream::millis(self.started.elapsed())
+    pub(crate) fn affinities(&self) -> MutexGuard<'_, AffinityTable> {
+        self.affinities.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    /// Tells a UDP client that nobody listens.
+    pub(crate) fn refuse_datagram(&self, client: SocketAddr, destination: SocketAddr) {
+        if let Some(Err(error)) =
+            self.raw_sender.as_ref().map(|sender| sender.refuse_datagram(client, destination))
+        {
+            tracing::debug!(%error, %client, "cannot pass on a refusal");
+        }
+    }
+}
+
+/// Milliseconds on a clock that all processes of the host share.
+pub(crate) fn now_ms() -> u64 {
+    upstream::millis(clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default())
 }
 
 /// How many endpoints remain to be tried after the next one.

@@ -74,39 +74,52 @@ pub(crate) async fn run(log: PacketLog, sender: Arc<RawSender>, forwarder: Arc<F
             }
         };
         for syn in packets.iter().filter_map(|packet| SynPacket::parse(packet)) {
-            let Ok(slot) = slots.clone().try_acquire_owned() else {
-                log_failure(sender.pass_on(&syn));
-                continue;
-            };
-            let (sender, forwarder) = (sender.clone(), forwarder.clone());
+            let syn = UnansweredSyn { packet: Some(syn), sender: sender.clone() };
+            let Ok(slot) = slots.clone().try_acquire_owned() else { continue };
+            let forwarder = forwarder.clone();
             tokio::spawn(async move {
-                hold(&syn, &sender, &forwarder).await;
+                hold(syn, &forwarder).await;
                 drop(slot);
             });
         }
     }
 }
 
-async fn hold(syn: &SynPacket, sender: &RawSender, forwarder: &Forwarder) {
-    let (held, key) = (&forwarder.handshakes, (syn.client, syn.destination));
+/// Dropping it passes the SYN on to the listener, also when the workers stop for a successor.
+struct UnansweredSyn {
+    packet: Option<SynPacket>,
+    sender: Arc<RawSender>,
+}
+
+impl Drop for UnansweredSyn {
+    fn drop(&mut self) {
+        self.packet.iter().for_each(|packet| log_failure(self.sender.pass_on(packet)));
+    }
+}
+
+async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
+    let Some(SynPacket { client, destination, .. }) = syn.packet else { return };
+    if forwarder.routes().health_report(destination).is_some() {
+        return;
+    }
+    let (held, key) = (&forwarder.handshakes, (client, destination));
     let ((connected, upstream), (_waiting, taken)) = (oneshot::channel(), oneshot::channel());
     match held.lock().entry(key) {
         // The client has repeated its SYN.
-        Entry::Occupied(_) => return,
+        Entry::Occupied(_) => return syn.packet = None,
         Entry::Vacant(entry) => entry.insert(HeldHandshake { upstream, _waiting }),
     };
-    let upstream = forwarder.connect(syn.client.ip(), syn.destination).await;
+    let upstream = forwarder.connect(client.ip(), destination).await;
     let Some(upstream) = upstream.and_then(|(stream, backend)| Some((stream.into_std().ok()?, backend)))
     else {
         held.take(key);
-        return log_failure(sender.refuse(syn));
+        return syn.packet.take().iter().for_each(|packet| log_failure(syn.sender.refuse(packet)));
     };
     // It fails only while the workers stop.
     let _ = connected.send(upstream);
     // A repeated SYN may have passed meanwhile.
-    if held.lock().contains_key(&key) {
-        log_failure(sender.pass_on(syn));
-    }
+    syn.packet.take_if(|_| !held.lock().contains_key(&key));
+    drop(syn);
     if tokio::time::timeout(ACCEPT_TIMEOUT, taken).await.is_err() {
         held.take(key);
     }

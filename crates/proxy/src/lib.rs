@@ -12,9 +12,12 @@
 
 mod affinity;
 mod config;
+mod connection;
 mod engine;
 mod forward;
+mod handover;
 mod handshake;
+mod health_check;
 mod host_networks;
 mod master_list;
 mod metrics;

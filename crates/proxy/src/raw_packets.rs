@@ -3,7 +3,11 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use etherparse::{IpHeaders, IpNumber, IpSlice, PacketBuilder, PacketBuilderStep, TcpHeader};
+use etherparse::icmpv4::DestUnreachableHeader;
+use etherparse::icmpv6::DestUnreachableCode;
+use etherparse::{
+    Icmpv4Type, Icmpv6Type, IpHeaders, IpNumber, IpSlice, PacketBuilder, PacketBuilderStep, TcpHeader,
+};
 use socket2::{Socket, Type};
 use xebec_api::ip::{IpFamily, to_bits};
 use xebec_dataplane::Protocol;
@@ -65,20 +69,29 @@ impl RawSender {
         send(&self.to_clients, &tcp_packet(*destination, *client, reset), *client)
     }
 
+    /// Answers a datagram as a closed port does.
+    pub(crate) fn refuse_datagram(&self, client: SocketAddr, destination: SocketAddr) -> io::Result<()> {
+        let (header, refused, mut packet) =
+            (ip_header(destination, client), udp_packet(client, destination), Vec::new());
+        let written = match client {
+            SocketAddr::V4(_) => header
+                .icmpv4(Icmpv4Type::DestinationUnreachable(DestUnreachableHeader::Port))
+                .write(&mut packet, &refused),
+            SocketAddr::V6(_) => header
+                .icmpv6(Icmpv6Type::DestinationUnreachable(DestUnreachableCode::Port))
+                .write(&mut packet, &refused),
+        };
+        written.map_err(io::Error::other)?;
+        send(&self.to_clients, &packet, client)
+    }
+
     /// Asks the node's policy table about a connection. The table drops the packet if policies forbid it, which fails
     /// the call. Otherwise the proxy's own table drops it on arrival.
     pub(crate) fn is_allowed(&self, protocol: Protocol, client: IpAddr, endpoint: SocketAddr) -> bool {
         let source = SocketAddr::new(client, 0);
         let query = match protocol {
             Protocol::Tcp => tcp_packet(source, endpoint, TcpHeader::new(0, endpoint.port(), 0, 0)),
-            Protocol::Udp => {
-                let mut packet = Vec::new();
-                ip_header(source, endpoint)
-                    .udp(0, endpoint.port())
-                    .write(&mut packet, &[])
-                    .expect("it has no payload");
-                packet
-            }
+            Protocol::Udp => udp_packet(source, endpoint),
         };
         let sent = send(&self.to_host, &query, endpoint);
         if let Err(error) = &sent
@@ -104,6 +117,15 @@ fn ip_header(source: SocketAddr, destination: SocketAddr) -> PacketBuilderStep<I
 fn tcp_packet(source: SocketAddr, destination: SocketAddr, header: TcpHeader) -> Vec<u8> {
     let mut packet = Vec::new();
     ip_header(source, destination).tcp_header(header).write(&mut packet, &[]).expect("it has no payload");
+    packet
+}
+
+fn udp_packet(source: SocketAddr, destination: SocketAddr) -> Vec<u8> {
+    let mut packet = Vec::new();
+    ip_header(source, destination)
+        .udp(source.port(), destination.port())
+        .write(&mut packet, &[])
+        .expect("it has no payload");
     packet
 }
 

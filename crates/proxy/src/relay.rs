@@ -4,51 +4,61 @@
 //! switches to `splice(2)`, which copies nothing, until a burst is small again. An idle connection
 //! holds no buffer.
 
-mod dead_peer;
+pub(crate) mod dead_peer;
+mod unsent_bytes;
 
 use std::io::{self, ErrorKind};
 use std::mem::MaybeUninit;
 use std::os::fd::AsRawFd;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Poll, ready};
+use std::time::Duration;
 
+use futures::future::{Either, select};
 use nix::fcntl::{SpliceFFlags, splice};
 use nix::sys::socket::{Shutdown, shutdown};
 use tokio::io::{AsyncRead, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
 
+pub(crate) use self::unsent_bytes::UnsentBytes;
 use crate::pipe_pool::{PIPE_BYTES, PipePool};
 
 /// Up to this size data is copied, above it is spliced.
 const COPY_BYTES: usize = 8 * 1024;
 /// How many splices to do before other tasks may run.
 const SPLICES_PER_TURN: usize = 32;
+const SPLICE_FLAGS: SpliceFFlags = SpliceFFlags::SPLICE_F_MOVE.union(SpliceFFlags::SPLICE_F_NONBLOCK);
+/// How long the last bytes of a side that has reset may wait for the other.
+const LAST_BYTES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Relays until both sides have closed their direction. The end of one direction is forwarded as a
-/// half-close and leaves the other open.
+/// half-close and leaves the other open. Cancel safe: a later call goes on with the same `unsent`.
 ///
 /// # Errors
-/// The first failure, including that the endpoint is dead. Neither connection is usable then.
+/// The first failure. Neither connection is usable then.
 pub(crate) async fn relay(
     client: &mut TcpStream,
     endpoint: &mut TcpStream,
+    unsent: &mut [UnsentBytes; 2],
     pipes: &PipePool,
 ) -> io::Result<()> {
     let ((from_client, to_client), (from_endpoint, to_endpoint)) = (client.split(), endpoint.split());
-    let ended = AtomicBool::new(false);
-    let both = async {
-        tokio::try_join!(
-            relay_direction(from_client, to_endpoint.as_ref(), pipes, &ended),
-            relay_direction(from_endpoint, to_client.as_ref(), pipes, &ended)
-        )
+    let ([for_endpoint, for_client], ended) = (unsent, AtomicBool::new(false));
+    let requests = pin!(relay_direction(from_client, to_endpoint.as_ref(), for_endpoint, pipes, &ended));
+    let responses = pin!(relay_direction(from_endpoint, to_client.as_ref(), for_client, pipes, &ended));
+    let (first, receiver, other) = match select(requests, responses).await {
+        Either::Left((outcome, other)) => (outcome, to_endpoint.as_ref(), other),
+        Either::Right((outcome, other)) => (outcome, to_client.as_ref(), other),
     };
-    tokio::select! {
-        biased;
-        outcome = both => outcome.map(|_| ()),
-        () = dead_peer::wait_until_dead(to_endpoint.as_ref()) => Err(ErrorKind::TimedOut.into()),
+    let Err(error) = first else { return other.await };
+    // A server that refuses an upload answers and then resets. The answer must come first.
+    if receiver.peer_addr().is_err() {
+        ended.store(true, Ordering::Relaxed);
+        let _ = Box::pin(tokio::time::timeout(LAST_BYTES_TIMEOUT, other)).await;
     }
+    Err(error)
 }
 
 /// `ended` is set when one direction has ended. The end of the second needs no half-close, as both
@@ -56,14 +66,17 @@ pub(crate) async fn relay(
 async fn relay_direction(
     mut from: ReadHalf<'_>,
     to: &TcpStream,
+    unsent: &mut UnsentBytes,
     pipes: &PipePool,
     ended: &AtomicBool,
 ) -> io::Result<()> {
+    unsent.flush(to).await?;
+    unsent.pipe = None;
     let mut bulk = false;
     loop {
         let closed = if bulk {
             from.as_ref().readable().await?;
-            let burst = splice_burst(from.as_ref(), to, pipes).await?;
+            let burst = splice_burst(from.as_ref(), to, unsent, pipes).await?;
             bulk = burst.moved > COPY_BYTES;
             burst.closed
         } else {
@@ -71,11 +84,12 @@ async fn relay_direction(
                 CopyOutcome::Complete => false,
                 CopyOutcome::Closed => true,
                 CopyOutcome::Partial(rest) => {
-                    write_all(to, &rest).await?;
+                    *unsent = rest.into();
+                    unsent.flush(to).await?;
                     false
                 }
                 CopyOutcome::Burst => {
-                    let burst = splice_burst(from.as_ref(), to, pipes).await?;
+                    let burst = splice_burst(from.as_ref(), to, unsent, pipes).await?;
                     bulk = burst.moved > COPY_BYTES;
                     burst.closed
                 }
@@ -135,18 +149,6 @@ fn forward(bytes: &[u8], to: &TcpStream) -> io::Result<CopyOutcome> {
     })
 }
 
-async fn write_all(to: &TcpStream, mut rest: &[u8]) -> io::Result<()> {
-    while !rest.is_empty() {
-        to.writable().await?;
-        match to.try_write(rest) {
-            Ok(written) => rest = &rest[written..],
-            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
-}
-
 /// What one burst moved.
 #[derive(Clone, Copy, Debug, Default)]
 struct SpliceOutcome {
@@ -156,13 +158,18 @@ struct SpliceOutcome {
 
 /// Splices until the sender has nothing more for now. Without a pipe, when no file descriptors are
 /// left, it moves nothing and the caller copies instead.
-async fn splice_burst(from: &TcpStream, to: &TcpStream, pipes: &PipePool) -> io::Result<SpliceOutcome> {
-    let flags = SpliceFFlags::SPLICE_F_MOVE | SpliceFFlags::SPLICE_F_NONBLOCK;
+async fn splice_burst(
+    from: &TcpStream,
+    to: &TcpStream,
+    unsent: &mut UnsentBytes,
+    pipes: &PipePool,
+) -> io::Result<SpliceOutcome> {
     let mut burst = SpliceOutcome::default();
-    let Ok(mut pipe) = pipes.take() else { return Ok(burst) };
+    unsent.pipe = pipes.take().ok();
     for turn in 1.. {
+        let Some(pipe) = &mut unsent.pipe else { break };
         let filled = from.try_io(Interest::READABLE, || {
-            Ok(splice(from, None, pipe.write_end(), None, PIPE_BYTES, flags)?)
+            Ok(splice(from, None, pipe.write_end(), None, PIPE_BYTES, SPLICE_FLAGS)?)
         });
         match filled {
             Ok(0) => {
@@ -176,20 +183,12 @@ async fn splice_burst(from: &TcpStream, to: &TcpStream, pipes: &PipePool) -> io:
             Err(error) if error.kind() == ErrorKind::WouldBlock => break,
             Err(error) => return Err(error),
         }
-        while pipe.pending > 0 {
-            let drained = to.try_io(Interest::WRITABLE, || {
-                Ok(splice(pipe.read_end(), None, to, None, pipe.pending, flags)?)
-            });
-            match drained {
-                Ok(moved) => pipe.pending -= moved,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => to.writable().await?,
-                Err(error) => return Err(error),
-            }
-        }
+        unsent.flush(to).await?;
         if turn % SPLICES_PER_TURN == 0 {
             tokio::task::yield_now().await;
         }
     }
+    unsent.pipe = None;
     Ok(burst)
 }
 
@@ -221,7 +220,8 @@ mod tests {
 
     async fn check_relay(pipes: PipePool) {
         let ((client, mut a), (mut b, server)) = (pair().await, pair().await);
-        let relayed = tokio::spawn(async move { relay(&mut a, &mut b, &pipes).await });
+        let relayed =
+            tokio::spawn(async move { relay(&mut a, &mut b, &mut Default::default(), &pipes).await });
         let data: Vec<u8> = (0..3 << 20).map(|i: u32| i.to_le_bytes()[1]).collect();
         let answer: Vec<u8> = data.iter().rev().copied().collect();
         let (mut client_read, mut client_write) = client.into_split();

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
-use xebec_dataplane::NodeNetwork;
 use xebec_dataplane::trimming::{trim_service, trim_slice};
+use xebec_dataplane::{NodeNetwork, ProxyNode, ServicePort, build_route_table};
 
 /// The caches of Services, EndpointSlices and Nodes.
 pub(crate) struct RouteSource {
@@ -24,5 +24,9 @@ impl RouteSource {
             nodes: group.start_with(client, nodes, |node| NodeNetwork::from_node(&node)),
             group,
         }
+    }
+
+    pub(crate) fn compile(&self, node: &ProxyNode) -> Vec<ServicePort> {
+        build_route_table(&self.services.list(), &self.slices.list(), node)
     }
 }

@@ -1,7 +1,7 @@
 //! The routing table: which endpoints serve an address and port.
 //!
 //! A new table keeps the state of endpoints that remain (their connection counts and failures) and
-//! aborts the connections to endpoints that are removed.
+//! tells the connections to the others.
 
 mod backend;
 
@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use xebec_dataplane::{Endpoint, Protocol, ServicePort};
+use xebec_dataplane::{Endpoint, HealthReport, Protocol, ProxyNode, ServicePort};
 
-pub(crate) use backend::{Backend, BackendConnection};
+pub(crate) use backend::{Backend, BackendConnection, BackendState};
 
 use crate::nft::SetElements;
 
@@ -78,6 +78,9 @@ type Backends = HashMap<Endpoint, Arc<Backend>>;
 pub(crate) struct Routes {
     addresses: HashMap<(Protocol, SocketAddr), AddressRoute>,
     node_ports: HashMap<(Protocol, u16), Arc<ExternalRoute>>,
+    health_checks: HashMap<u16, HealthReport>,
+    /// The pods that are deleted.
+    terminating: HashSet<IpAddr>,
     /// Every endpoint, including those that get no new connections.
     backends: Backends,
     /// The endpoints of each port, by the port's name.
@@ -104,6 +107,8 @@ impl Routes {
             }
             routes.endpoints_by_port.insert(Arc::clone(&name), all);
             routes.add(port, &name);
+            routes.terminating.extend(&port.terminating);
+            routes.health_checks.extend(port.node_port.zip(port.health.clone()));
         }
         routes
     }
@@ -113,9 +118,9 @@ impl Routes {
         Self { nodes: nodes.clone(), ..self }
     }
 
-    /// Sets the network of this node's pods.
-    pub(crate) fn with_pod_range(self, pod_range: Option<IpNet>) -> Self {
-        Self { pod_range, ..self }
+    /// Sets the addresses of all hosts, and the network of this node's pods.
+    pub(crate) fn on_node(self, node: &ProxyNode) -> Self {
+        Self { pod_range: node.pod_range, ..self.with_nodes(&node.host_addresses()) }
     }
 
     /// Whether an address belongs to a pod of this node.
@@ -124,7 +129,7 @@ impl Routes {
     }
 
     /// The existing state of an endpoint, such as its connection count, or a new one.
-    fn backend(&self, endpoint: Endpoint) -> Arc<Backend> {
+    pub(crate) fn backend(&self, endpoint: Endpoint) -> Arc<Backend> {
         self.backends.get(&endpoint).cloned().unwrap_or_else(|| Arc::new(Backend::new(endpoint)))
     }
 
@@ -162,20 +167,33 @@ impl Routes {
         }
     }
 
-    /// Aborts connections to endpoints whose address is in no slice of their Service anymore.
-    /// Their pod is gone, and may never close the connections itself. If the whole Service was
-    /// deleted, its connections continue.
-    pub(crate) fn abort_removed_endpoints(&self, next: &Self) {
-        let present: HashSet<IpAddr> = next.backends.keys().map(|endpoint| endpoint.address.ip()).collect();
-        let ports =
-            self.endpoints_by_port.iter().filter(|(name, _)| next.endpoints_by_port.contains_key(*name));
-        for endpoint in ports.flat_map(|(_, endpoints)| endpoints) {
-            if !present.contains(&endpoint.address.ip())
-                && let Some(backend) = self.backends.get(endpoint)
-            {
-                backend.abort_relays();
+    /// Updates the state of every endpoint. A pod whose whole Service was deleted is not known to be gone.
+    pub(crate) fn update_backends(&self, next: &Self) {
+        for (endpoint, backend) in &next.backends {
+            let is_terminating = next.terminating.contains(&endpoint.address.ip());
+            backend.set_state(if is_terminating { BackendState::Terminating } else { BackendState::Listed });
+        }
+        for (name, endpoints) in &self.endpoints_by_port {
+            for endpoint in endpoints.iter().filter(|endpoint| !next.backends.contains_key(endpoint)) {
+                let pod = endpoint.address.ip();
+                let is_gone = self.terminating.contains(&pod)
+                    && !next.terminating.contains(&pod)
+                    && next.endpoints_by_port.contains_key(name);
+                self.backend(*endpoint).set_state(if is_gone {
+                    BackendState::Gone
+                } else {
+                    BackendState::Unlisted
+                });
             }
         }
+    }
+
+    /// The answer of a `healthCheckNodePort`.
+    pub(crate) fn health_report(&self, destination: SocketAddr) -> Option<HealthReport> {
+        self.health_checks
+            .get(&destination.port())
+            .filter(|_| !self.serves(Protocol::Tcp, destination))
+            .cloned()
     }
 
     /// Finds the route of a client by its original destination.
@@ -211,7 +229,12 @@ impl Routes {
             inside_only_external: addresses(
                 |route| matches!(route, AddressRoute::External(external) if external.is_inside_only()),
             ),
-            node_ports: self.node_ports.keys().copied().collect(),
+            node_ports: self
+                .node_ports
+                .keys()
+                .copied()
+                .chain(self.health_checks.keys().map(|port| (Protocol::Tcp, *port)))
+                .collect(),
             inside_only_node_ports: inside_only_node_ports.map(|(port, _)| *port).collect(),
             nodes: self.nodes.clone(),
             ..SetElements::default()

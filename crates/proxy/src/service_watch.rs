@@ -3,23 +3,26 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use nix::sys::resource::{Resource, getrlimit};
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheGroup, Client, InClusterError};
-use xebec_dataplane::{NodeNetwork, ProxyNode, build_route_table};
+use xebec_dataplane::{NodeNetwork, ProxyNode};
 use xebec_netlink::NetworkWatch;
 
 use crate::config::ProxyConfig;
-use crate::engine::{Engine, EngineError};
+use crate::engine::{Engine, EngineError, EngineState};
 use crate::metrics::SyncMetrics;
 use crate::route_source::RouteSource;
-use crate::{host_networks, master_list};
+use crate::routes::Routes;
+use crate::{handover, host_networks, master_list};
 
 /// How long to wait after the kernel refused a change.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -37,7 +40,8 @@ pub enum ProxyError {
     Engine(#[from] EngineError),
 }
 
-/// Serves this node's Services until `cancel`, then removes the proxy's state from the kernel.
+/// Serves this node's Services until `cancel`, then removes the proxy's state from the kernel. Returns
+/// earlier if a successor has taken over.
 ///
 /// # Errors
 /// [`ProxyError`], if it cannot start or clean up. Unreachable masters are not an error: the proxy
@@ -73,24 +77,80 @@ async fn serve(
     if !source.group.synced(cancel).await {
         return Ok(());
     }
+    let mut inherited = spawn_blocking(handover::receive).await?.unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot take over the connections of the running proxy");
+        Vec::new()
+    });
+    let metrics = Arc::new(SyncMetrics::default());
+    loop {
+        let connections: usize = inherited.iter().map(|state| state.connections.len()).sum();
+        let mut engines = start_engines(source, config, inherited).await?;
+        tracing::info!(node = %config.node_name, connections, "serving Services");
+        let (metrics_server, stop) =
+            (metrics.clone().serve(config.pod_cidr, source.nodes.clone()), cancel.child_token());
+        let successor = async {
+            let _stop = stop.drop_guard_ref();
+            cancel.run_until_cancelled(handover::wait_for_successor()).await
+        };
+        let (successor, ()) =
+            tokio::join!(successor, follow_cluster(&mut engines, source, config, &metrics, &stop));
+        let Some(successor) = successor else {
+            return join_all(engines.into_iter().map(Engine::stop)).await.into_iter().collect();
+        };
+        // The successor needs the port.
+        metrics_server.abort();
+        let _ = metrics_server.await;
+        let Some(kept) = spawn_blocking(|| hand_over(successor, engines)).await? else { return Ok(()) };
+        inherited = kept;
+    }
+}
+
+async fn start_engines(
+    source: &RouteSource,
+    config: &ProxyConfig,
+    mut inherited: Vec<EngineState>,
+) -> Result<Vec<Engine>, EngineError> {
     let (mut engines, limit) = (Vec::new(), connection_limit() / config.networks().count().max(1));
     for (services, pods) in config.networks() {
-        engines.push(Engine::start(services, pods, limit).await?);
+        let family = IpFamily::of(services.addr());
+        let state = inherited.extract_if(.., |state| family.has(state.address.ip())).next();
+        engines.push(match state {
+            None => Engine::start(services, pods, limit).await?,
+            Some(state) => {
+                let node = proxy_node(config, family, &own_addresses(), &source.nodes);
+                let routes = Routes::build(&Routes::default(), &source.compile(&node)).on_node(&node);
+                Engine::resume(services, pods, limit, state, routes).await?
+            }
+        });
     }
-    tracing::info!(node = %config.node_name, "serving Services");
-    let metrics = Arc::new(SyncMetrics::default());
-    let _metrics_server = metrics.clone().serve(config.pod_cidr, source.nodes.clone());
+    Ok(engines)
+}
+
+/// Returns the state of the engines if the successor has not taken it.
+fn hand_over(successor: UnixStream, engines: Vec<Engine>) -> Option<Vec<EngineState>> {
+    let states: Vec<EngineState> = engines.into_iter().map(Engine::pause).collect();
+    let error = handover::send(successor, &states)
+        .inspect(|()| tracing::info!("a successor has taken over"))
+        .err()?;
+    tracing::warn!(%error, "a successor did not take the connections; going on");
+    Some(states)
+}
+
+async fn follow_cluster(
+    engines: &mut [Engine],
+    source: &mut RouteSource,
+    config: &ProxyConfig,
+    metrics: &SyncMetrics,
+    stop: &CancellationToken,
+) {
     let mut host = NetworkWatch::start();
-    while !cancel.is_cancelled() {
-        if let Err(error) =
-            apply_until_changed(&mut engines, &mut host, source, config, &metrics, cancel).await
-        {
+    while !stop.is_cancelled() {
+        if let Err(error) = apply_until_changed(engines, &mut host, source, config, metrics, stop).await {
             metrics.failures.inc();
             tracing::error!(%error, "cannot update the kernel's tables; retrying");
-            cancel.run_until_cancelled(sleep(RETRY_DELAY)).await;
+            stop.run_until_cancelled(sleep(RETRY_DELAY)).await;
         }
     }
-    join_all(engines.into_iter().map(Engine::stop)).await.into_iter().collect()
 }
 
 /// Applies the current routes, then keeps the kernel's state intact until the cluster or the node's
@@ -106,9 +166,7 @@ async fn apply_until_changed(
     let (started, addresses) = (Instant::now(), own_addresses());
     for engine in &mut *engines {
         let node = proxy_node(config, engine.family(), &addresses, &source.nodes);
-        engine
-            .apply(&build_route_table(&source.services.list(), &source.slices.list(), &node), &node)
-            .await?;
+        engine.apply(&source.compile(&node), &node).await?;
     }
     metrics.record(started.elapsed());
     let mut changed = std::pin::pin!(source.group.changed(cancel));
@@ -136,6 +194,7 @@ fn proxy_node(
     let own = nodes.get("", &config.node_name).unwrap_or_default();
     ProxyNode {
         name: config.node_name.clone(),
+        zone: own.zone.clone(),
         family,
         cluster_networks: config.pod_cidr.ranges().chain(config.service_cidr.ranges()).collect(),
         own_addresses: own_addresses.iter().copied().filter(|address| family.has(*address)).collect(),

@@ -21,7 +21,8 @@ const EVERYWHERE: &str = "1";
 /// Enables the reuse of ports until it is dropped.
 #[derive(Debug)]
 pub(crate) struct TimeWaitReuse {
-    changed: bool,
+    /// Whether this proxy or a predecessor has changed the value.
+    pub(crate) changed: bool,
 }
 
 impl TimeWaitReuse {

@@ -18,15 +18,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use nix::sys::eventfd::{EfdFlags, EventFd};
+use xebec_dataplane::Endpoint;
 
 use crate::forward::Forwarder;
 use event_loop::EventLoop;
+pub(crate) use flow_table::FlowKey;
 pub(crate) use sockets::listener;
 
 /// The running thread.
 pub(crate) struct UdpWorker {
     signals: Arc<WorkerSignals>,
-    thread: JoinHandle<()>,
+    thread: JoinHandle<Vec<DetachedFlow>>,
+}
+
+/// A flow that belongs to no thread.
+pub(crate) struct DetachedFlow {
+    pub(crate) key: FlowKey,
+    pub(crate) endpoint: Endpoint,
+    pub(crate) is_long_lived: bool,
+    pub(crate) socket: OwnedFd,
 }
 
 /// Signals to the thread.
@@ -40,10 +50,16 @@ impl UdpWorker {
     ///
     /// # Errors
     /// The kernel refuses an epoll instance, an eventfd or a thread.
-    pub(crate) fn start(listener: OwnedFd, forwarder: Arc<Forwarder>, limit: usize) -> io::Result<Self> {
+    pub(crate) fn start(
+        listener: OwnedFd,
+        forwarder: Arc<Forwarder>,
+        limit: usize,
+        flows: Vec<DetachedFlow>,
+    ) -> io::Result<Self> {
         let wake = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?;
         let signals = Arc::new(WorkerSignals { wake, stop: AtomicBool::new(false) });
         let mut event_loop = EventLoop::new(listener, forwarder, Arc::clone(&signals), limit)?;
+        flows.into_iter().for_each(|flow| event_loop.attach(flow));
         let thread = std::thread::Builder::new().name("datagrams".to_owned());
         let thread = thread.spawn(move || event_loop.run())?;
         Ok(Self { signals, thread })
@@ -56,12 +72,10 @@ impl UdpWorker {
         }
     }
 
-    /// Closes every flow and joins the thread, which takes at most one batch.
-    pub(crate) fn stop(self) {
+    /// Joins the thread, which takes at most one batch.
+    pub(crate) fn stop(self) -> Vec<DetachedFlow> {
         self.signals.stop.store(true, Ordering::Relaxed);
         self.wake();
-        if self.thread.join().is_err() {
-            tracing::error!("the UDP thread panicked");
-        }
+        self.thread.join().inspect_err(|_| tracing::error!("the UDP thread panicked")).unwrap_or_default()
     }
 }

@@ -20,6 +20,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use xebec_api::ip::IpFamily;
 
+use crate::connection::{DetachedConnection, ProxiedConnection};
 use crate::forward::{Forwarder, upstream};
 use crate::transparent_socket::open_socket;
 
@@ -33,12 +34,6 @@ const MAX_WORKERS: usize = 8;
 const MAX_IMBALANCE: usize = 4;
 /// The maximum number of connections on their way to one worker.
 const INBOX_CAPACITY: usize = 256;
-
-/// Bound listeners that do not accept yet.
-pub(crate) struct Listeners {
-    sockets: Vec<std::net::TcpListener>,
-    pub(crate) address: SocketAddr,
-}
 
 /// The running threads.
 pub(crate) struct Workers {
@@ -69,17 +64,19 @@ struct WorkerContext {
 
 /// A worker as the others see it: how many connections it has, and where to hand over more.
 struct WorkerInbox {
+    /// Each connection polls it, so workers do not share one.
+    stop: CancellationToken,
     connections: Arc<AtomicUsize>,
     inbox: mpsc::Sender<HandedOverConnection>,
 }
 
-/// Counts a connection for its worker until it is dropped.
-struct CountedConnection(Arc<AtomicUsize>);
+/// Counts a connection for its worker until it is dropped. The token is that worker's.
+struct CountedConnection(Arc<AtomicUsize>, CancellationToken);
 
 impl WorkerInbox {
     fn count(&self) -> CountedConnection {
         self.connections.fetch_add(1, Ordering::Relaxed);
-        CountedConnection(Arc::clone(&self.connections))
+        CountedConnection(Arc::clone(&self.connections), self.stop.clone())
     }
 }
 
@@ -89,20 +86,17 @@ impl Drop for CountedConnection {
     }
 }
 
-impl Listeners {
-    /// Opens transparent listeners on one port of loopback, which clients reach only through the
-    /// redirect.
-    ///
-    /// # Errors
-    /// The process lacks `CAP_NET_ADMIN`.
-    pub(crate) fn open(family: IpFamily) -> io::Result<Self> {
-        let count = thread::available_parallelism().map_or(1, NonZeroUsize::get).min(MAX_WORKERS);
-        let first = listener(SocketAddr::new(family.loopback(), 0))?;
-        let address = first.local_addr()?;
-        let more = (1..count).map(|_| listener(address));
-        let sockets = std::iter::once(Ok(first)).chain(more).collect::<io::Result<_>>()?;
-        Ok(Self { sockets, address })
-    }
+/// Opens transparent listeners on one port of loopback, which clients reach only through the
+/// redirect.
+///
+/// # Errors
+/// The process lacks `CAP_NET_ADMIN`.
+pub(crate) fn open_listeners(family: IpFamily) -> io::Result<Vec<std::net::TcpListener>> {
+    let count = thread::available_parallelism().map_or(1, NonZeroUsize::get).min(MAX_WORKERS);
+    let first = listener(SocketAddr::new(family.loopback(), 0))?;
+    let address = first.local_addr()?;
+    let more = (1..count).map(|_| listener(address));
+    std::iter::once(Ok(first)).chain(more).collect()
 }
 
 fn listener(address: SocketAddr) -> io::Result<std::net::TcpListener> {
@@ -114,7 +108,7 @@ fn listener(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     // Accepted sockets inherit these options.
-    upstream::set_tcp_options(&socket, upstream::CLIENT_IDLE_SECONDS);
+    upstream::set_tcp_options(&socket);
     socket.listen(BACKLOG)?.into_std()
 }
 
@@ -124,18 +118,35 @@ impl Workers {
     ///
     /// # Errors
     /// The kernel refuses a thread or an epoll instance.
-    pub(crate) fn start(listeners: Listeners, forwarder: Arc<Forwarder>, limit: usize) -> io::Result<Self> {
-        let (worker_inboxes, inboxes): (Vec<_>, Vec<_>) =
-            listeners.sockets.iter().map(|_| worker_inbox()).unzip();
-        let (cancel, slots) = (CancellationToken::new(), Arc::new(Semaphore::new(limit)));
+    pub(crate) fn start(
+        listeners: Vec<std::net::TcpListener>,
+        forwarder: Arc<Forwarder>,
+        limit: usize,
+        mut inherited: Vec<DetachedConnection>,
+    ) -> io::Result<Self> {
+        let (worker_inboxes, inboxes): (Vec<_>, Vec<_>) = listeners.iter().map(|_| worker_inbox()).unzip();
+        let (cancel, slots) =
+            (CancellationToken::new(), Arc::new(Semaphore::new(limit.max(inherited.len()))));
+        let share = inherited.len().div_ceil(listeners.len().max(1));
         let shared =
             Arc::new(WorkerContext { forwarder, cancel: cancel.clone(), slots, workers: worker_inboxes });
         // From here on an early return stops the workers that have started.
         let mut workers = Self { cancel, threads: Vec::new(), first_runtime: None };
-        for (number, (socket, inbox)) in listeners.sockets.into_iter().zip(inboxes).enumerate() {
+        for (number, (socket, inbox)) in listeners.into_iter().zip(inboxes).enumerate() {
             let runtime = Builder::new_current_thread().enable_all().build()?;
             workers.first_runtime.get_or_insert_with(|| runtime.handle().clone());
             let listener = runtime.block_on(async { TcpListener::from_std(socket) })?;
+            for connection in inherited.split_off(inherited.len().saturating_sub(share)) {
+                let _on_worker = runtime.enter();
+                // A worker that runs already may have taken the last slot.
+                let slot = shared.slots.clone().try_acquire_owned().ok();
+                spawn_connection(
+                    connection.attach(&shared.forwarder.routes())?,
+                    slot,
+                    shared.workers[number].count(),
+                    &shared,
+                );
+            }
             let shared = Arc::clone(&shared);
             let thread = thread::Builder::new().name(format!("connections-{number}"));
             workers
@@ -150,7 +161,7 @@ impl Workers {
         self.first_runtime.as_ref().map(Handle::enter)
     }
 
-    /// Closes every connection and joins the threads.
+    /// Joins the threads. They leave their connections with the forwarder.
     pub(crate) fn stop(mut self) {
         self.cancel.cancel();
         for thread in self.threads.drain(..) {
@@ -169,11 +180,10 @@ impl Drop for Workers {
 
 fn worker_inbox() -> (WorkerInbox, mpsc::Receiver<HandedOverConnection>) {
     let (inbox, receiver) = mpsc::channel(INBOX_CAPACITY);
-    (WorkerInbox { connections: Arc::default(), inbox }, receiver)
+    (WorkerInbox { stop: CancellationToken::new(), connections: Arc::default(), inbox }, receiver)
 }
 
-/// Runs a worker until it is canceled. Connections that are still open are dropped with the
-/// runtime.
+/// Runs a worker until it is canceled. Then it detaches its connections.
 fn run_worker(
     runtime: &Runtime,
     number: usize,
@@ -183,6 +193,11 @@ fn run_worker(
 ) {
     runtime.block_on(async {
         tokio::join!(accept(number, listener, shared), serve_handed_over(inbox, shared));
+        let own = &shared.workers[number];
+        own.stop.cancel();
+        while own.connections.load(Ordering::Relaxed) > 0 {
+            tokio::task::yield_now().await;
+        }
     });
 }
 
@@ -218,9 +233,15 @@ fn assign(accepted: AcceptedConnection, number: usize, shared: &WorkerContext) -
 }
 
 async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shared: &WorkerContext) {
-    while let Some(Some((AcceptedConnection { client, peer, slot }, counted))) =
-        shared.cancel.run_until_cancelled(inbox.recv()).await
-    {
+    loop {
+        let next = match shared.cancel.run_until_cancelled(inbox.recv()).await {
+            Some(next) => next,
+            None => {
+                inbox.close();
+                inbox.recv().await
+            }
+        };
+        let Some((AcceptedConnection { client, peer, slot }, counted)) = next else { return };
         match TcpStream::from_std(client) {
             Ok(client) => serve(AcceptedConnection { client, peer, slot }, counted, shared),
             Err(error) => tracing::warn!(%error, "cannot register a connection from another worker"),
@@ -228,14 +249,33 @@ async fn serve_handed_over(mut inbox: mpsc::Receiver<HandedOverConnection>, shar
     }
 }
 
+fn serve(
+    AcceptedConnection { client, peer, slot }: AcceptedConnection,
+    counted: CountedConnection,
+    shared: &WorkerContext,
+) {
+    spawn_connection(ProxiedConnection::new(client, peer), Some(slot), counted, shared);
+}
+
 /// Serves a connection on this thread, at the latest until the worker stops.
-fn serve(accepted: AcceptedConnection, counted: CountedConnection, shared: &WorkerContext) {
+fn spawn_connection(
+    mut connection: ProxiedConnection,
+    slot: Option<OwnedSemaphorePermit>,
+    counted: CountedConnection,
+    shared: &WorkerContext,
+) {
     let forwarder = Arc::clone(&shared.forwarder);
     tokio::spawn(async move {
-        // The slot is released last, also when serving panics.
-        let AcceptedConnection { client, peer, slot: _slot } = accepted;
-        let _counted = counted;
-        forwarder.serve(client, peer).await;
+        let (_slot, counted) = (slot, counted);
+        tokio::select! {
+            biased;
+            () = forwarder.serve(&mut connection) => return,
+            () = counted.1.cancelled() => {}
+        }
+        match connection.detach() {
+            Ok(detached) => forwarder.detached.lock().expect("lock is not poisoned").push(detached),
+            Err(error) => tracing::warn!(%error, "cannot keep a connection"),
+        }
     });
 }
 

@@ -14,7 +14,7 @@ use crate::commands::read_output;
 const MAX_MESSAGE_WORDS: usize = 60;
 
 /// Optional parts of Kubernetes that Xebec has.
-const FEATURES: [&str; 2] = ["[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
+const FEATURES: [&str; 3] = ["] Traffic Distribution ", "[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
 
 /// The result of each test that ran, by name.
 pub(super) type TestResults = BTreeMap<String, Result<(), String>>;
@@ -70,7 +70,12 @@ impl ConformanceSuite {
             .args(names.iter().map(|name| format!(r"--focus=\Q{name}\E")))
             .arg(format!("--json-report={}", report.display()))
             .arg(self.programs.join("e2e.test"))
-            .args(["--", "--provider=skeleton", &format!("--kubeconfig={}", kubeconfig.display())])
+            .args([
+                "--",
+                "--provider=skeleton",
+                "--num-nodes=2",
+                &format!("--kubeconfig={}", kubeconfig.display()),
+            ])
             .arg(format!("--kubectl-path={}", self.programs.join("kubectl").display()))
             .stderr(log_file.try_clone()?)
             .stdout(log_file)

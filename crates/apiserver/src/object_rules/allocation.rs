@@ -14,6 +14,7 @@ use std::net::IpAddr;
 use serde_json::{Value, json};
 use xebec_api::error::{ApiError, FieldError};
 use xebec_api::object::Object;
+use xebec_dataplane::load_balancer::{health_check_port, needs_health_check};
 use xebec_model::service::spec;
 use xebec_model::{Protocol, ServicePort, ServiceType, service_port};
 use xebec_state::{Key, Operation, Precondition, State};
@@ -39,17 +40,25 @@ pub(crate) fn plan(
     new: Option<&mut Object>,
     seed: u64,
 ) -> Result<Allocation, ApiError> {
-    let allocated = old.map(allocated_keys).unwrap_or_default();
+    let mut allocated = old.map(allocated_keys).unwrap_or_default();
+    // Earlier releases stored a health check port without allocating it.
+    if let Some(old) = old
+        && let Some(key) = health_check_key(old)
+        && state.get(&key).is_none_or(|entry| entry.value != owner_record(old).as_bytes())
+    {
+        allocated.remove(&key);
+    }
     let mut requested = BTreeSet::new();
     let mut owner = String::new();
     if let Some(new) = new {
-        owner = format!("{}/{}", new.namespace(), new.name());
+        owner = owner_record(new);
         let mut planner =
             AllocationPlanner { state, settings, allocated: &allocated, seed, errors: Vec::new() };
         if let Err(error) = planner.cluster_ips(new, old) {
             planner.errors.push(error);
         }
         planner.node_ports(new, old);
+        planner.health_check_port(new, old);
         if !planner.errors.is_empty() {
             return Err(ApiError::invalid("", "Service", new.name(), planner.errors));
         }
@@ -58,8 +67,8 @@ pub(crate) fn plan(
     let mut allocation = Allocation::default();
     for key in requested.difference(&allocated) {
         allocation.preconditions.push(Precondition::Absent(key.clone()));
-        let value = json!({"owner": owner}).to_string();
-        allocation.operations.push(Operation::Put(key.clone(), value.into()));
+
+        allocation.operations.push(Operation::Put(key.clone(), owner.clone().into()));
     }
     allocation.operations.extend(allocated.difference(&requested).cloned().map(Operation::Delete));
     Ok(allocation)
@@ -69,8 +78,16 @@ pub(crate) fn plan(
 fn allocated_keys(service: &Object) -> BTreeSet<Key> {
     let mut keys: BTreeSet<Key> = spec::PORTS.get(service).filter_map(node_port).map(port_key).collect();
     let ips = spec::CLUSTER_IPS.get(service).chain([spec::CLUSTER_IP.get(service)]);
-    keys.extend(ips.filter_map(|ip| ip.parse().ok()).map(address_key));
+    keys.extend(ips.filter_map(|ip| ip.parse().ok()).map(address_key).chain(health_check_key(service)));
     keys
+}
+
+fn owner_record(service: &Object) -> String {
+    json!({"owner": format!("{}/{}", service.namespace(), service.name())}).to_string()
+}
+
+fn health_check_key(service: &Object) -> Option<Key> {
+    health_check_port(service).map(|port| port_key(port.into()))
 }
 
 fn address_key(address: IpAddr) -> Key {
@@ -155,12 +172,14 @@ impl AllocationPlanner<'_> {
             .flat_map(|old| spec::PORTS.get(old))
             .filter_map(|port| Some((port_identity(port), node_port(port)?)))
             .collect();
-        let mut candidates = self.port_candidates();
+        let health_check = health_check_port(new).map(u64::from);
+        let mut candidates = self.port_candidates().filter(|port| Some(*port) != health_check);
+        let only_requested = spec::TYPE.is(new, ServiceType::LoadBalancer)
+            && spec::ALLOCATE_LOAD_BALANCER_NODE_PORTS.find(new) == Some(false);
         let mut list: Vec<ServicePort> = spec::PORTS.get(new).cloned().collect();
         let mut assigned = NodePorts::from_ports(&list);
         for (index, port) in list.iter_mut().enumerate() {
-            if !with_ports {
-                // A NodePort Service became a ClusterIP Service.
+            if !with_ports || only_requested && node_port(port).is_none() {
                 service_port::NODE_PORT.remove(port);
                 continue;
             }
@@ -180,6 +199,33 @@ impl AllocationPlanner<'_> {
         }
         if !list.is_empty() {
             spec::PORTS.set(new, list);
+        }
+    }
+
+    fn health_check_port(&mut self, new: &mut Object, old: Option<&Object>) {
+        let (field, requested) = (spec::HEALTH_CHECK_NODE_PORT, spec::HEALTH_CHECK_NODE_PORT.get(new));
+        if !needs_health_check(new) {
+            if requested != 0 && old.is_none_or(|old| field.get(old) != requested) {
+                let detail =
+                    "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
+                self.refuse(&field.to_string(), format!("Invalid value: {requested}: {detail}"));
+            }
+            field.remove(new);
+            return;
+        }
+        let assigned = NodePorts::from_ports(&Vec::from_iter(spec::PORTS.get(new).cloned()));
+        let number = Some(requested.cast_unsigned())
+            .filter(|port| *port != 0)
+            .or_else(|| self.free_port(&mut self.port_candidates(), &assigned));
+        let Some(number) = number else {
+            return self.refuse(&field.to_string(), "the node port range has no free port".into());
+        };
+        let shared = assigned
+            .has(number)
+            .then(|| format!("Invalid value: {number}: it is a node port of this Service"));
+        match shared.or_else(|| self.port_violation(number)) {
+            Some(detail) => self.refuse(&field.to_string(), detail),
+            None => field.set(new, number),
         }
     }
 

@@ -7,6 +7,7 @@ mod endpoint;
 pub(crate) mod mirroring;
 mod port_groups;
 mod slices;
+mod traffic_hints;
 
 use jiff::Timestamp;
 use xebec_api::ip::IpFamily;
@@ -23,7 +24,7 @@ use slices::{SliceContents, SliceSet};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
-use crate::resources::{ENDPOINT_SLICES, PODS, SERVICES};
+use crate::resources::{ENDPOINT_SLICES, NODES, PODS, SERVICES};
 use crate::view::ClusterView;
 
 /// The label that names the controller of a slice.
@@ -43,6 +44,7 @@ impl Controller for EndpointSlice {
             SERVICES => vec![ObjectKey::from_object(SERVICES, object)],
             ENDPOINT_SLICES => service_key(object).into_iter().collect(),
             PODS => affected_services(view, object),
+            NODES => traffic_hints::affected_services(view, object),
             _ => Vec::new(),
         }
     }
@@ -98,7 +100,9 @@ fn sync(view: &dyn ClusterView, service: &Object, selector: &LabelSelector, plan
     let mut contents = SliceContents::new();
     for family in ip_families(service) {
         let pods = view.selected_pods(service.namespace(), selector);
-        let members = pods.filter_map(|pod| Some((endpoint_for_pod(service, &pod, family)?, pod)));
+        let members = pods.filter_map(|pod| {
+            Some((traffic_hints::with_hints(view, service, endpoint_for_pod(service, &pod, family)?), pod))
+        });
         let PortGroups { by_ports, is_truncated } = PortGroups::new(service, members);
         if is_truncated {
             slices.warn_of_omissions(view, plan);

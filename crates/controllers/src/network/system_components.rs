@@ -8,6 +8,7 @@ mod dns_servers;
 mod ingress_servers;
 mod manifests;
 mod node_spread;
+mod pod_templates;
 mod privileges;
 
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 
+use self::pod_templates::ensure_workload;
 use crate::controller::{Controller, ObjectKey};
 use crate::ensure::ensure;
 use crate::plan::Plan;
@@ -76,7 +78,7 @@ impl Controller for SystemComponents {
         ensure(view, SERVICE_CIDRS, manifests::service_cidr(settings), &mut plan);
         ensure(view, CONFIG_MAPS, manifests::masters_config_map(&masters), &mut plan);
         ensure(view, SERVICE_ACCOUNTS, manifests::account(manifests::PROXY), &mut plan);
-        ensure(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
+        ensure_workload(view, DAEMON_SETS, manifests::proxy_daemon_set(settings), &mut plan);
         let proxy_metrics = manifests::metrics_service(manifests::PROXY, manifests::PROXY_METRICS_PORT);
         ensure(view, SERVICES, proxy_metrics, &mut plan);
         dns_servers::ensure_all(view, now, &mut plan);

@@ -38,7 +38,7 @@ fn query_udp(server: SocketAddr, question: &str) -> Option<String> {
     socket.send_to(&bytes(&query(question)), server).ok()?;
     let mut buffer = [0; 2048];
     let (length, from) = socket.recv_from(&mut buffer).ok()?;
-    assert_eq!(from, server.into());
+    assert_eq!(from, server);
     Some(format_response(&buffer[..length]))
 }
 

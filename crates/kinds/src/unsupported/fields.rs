@@ -1,6 +1,6 @@
 //! The fields of partly supported kinds, except pods and volumes.
 
-use super::ReportedValues::{AllBut, Never, NonZero, Only};
+use super::ReportedValues::{AllBut, Never, NonZero};
 use super::{TypeSupport, dropped, ignored, refused};
 
 pub(super) const ROWS: &[TypeSupport] = &[
@@ -71,13 +71,14 @@ pub(super) const ROWS: &[TypeSupport] = &[
         supported: "\
             clusterIP clusterIPs externalIPs externalName externalTrafficPolicy internalTrafficPolicy \
             loadBalancerClass loadBalancerIP loadBalancerSourceRanges publishNotReadyAddresses selector \
-            ipFamilies ipFamilyPolicy sessionAffinity sessionAffinityConfig type",
+            ipFamilies ipFamilyPolicy sessionAffinity sessionAffinityConfig type \
+            allocateLoadBalancerNodePorts healthCheckNodePort",
         partial: "ports",
-        unsupported: &[
-            ignored("allocateLoadBalancerNodePorts", Only("false"), "the Service still gets node ports"),
-            ignored("healthCheckNodePort", NonZero, "nodes do not serve health checks on this port"),
-            ignored("trafficDistribution", NonZero, "traffic is spread evenly over all endpoints"),
-        ],
+        unsupported: &[ignored(
+            "trafficDistribution",
+            AllBut("PreferClose PreferSameNode PreferSameZone"),
+            "traffic is spread evenly over all endpoints",
+        )],
     },
     TypeSupport {
         types: "core.v1.ServicePort",

@@ -2,8 +2,10 @@
 //! a client outside the cluster each have a network namespace.
 
 mod cluster_changes;
+mod dnat_comparison;
 mod external_traffic_policy;
 mod further_ranges;
+mod handovers;
 mod handshakes;
 mod host_ports;
 mod load_balancing;

@@ -22,18 +22,17 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 /// kernel retransmits after one, three and seven seconds.
 const LAST_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long an endpoint may be idle before the kernel sends keepalive probes.
-const IDLE_SECONDS: u32 = 10;
-/// How long a client may be idle before the kernel sends keepalive probes.
-pub(crate) const CLIENT_IDLE_SECONDS: u32 = 120;
+/// How long a peer may be idle before the kernel sends keepalive probes.
+const IDLE_SECONDS: u32 = 120;
 /// Source ports for connections that use a client's address. They lie below the ports that the
 /// client's own kernel picks (`ip_local_port_range`): neither kernel knows the other's connections,
 /// and two with the same port and endpoint would break each other.
 const CLIENT_SOURCE_PORTS: Range<u16> = 1024..30_000;
 /// How many source ports to try.
 const MAX_PORT_ATTEMPTS: usize = 8;
-const PROBE_SECONDS: u32 = 2;
-const PROBES: u32 = 3;
+/// A silent peer has 15 minutes, as long as the kernel repeats data.
+const PROBE_SECONDS: u32 = 30;
+const PROBES: u32 = 30;
 
 /// How long to wait for an endpoint, given how many remain to be tried after it.
 pub(super) fn connect_timeout(remaining_attempts: usize) -> Duration {
@@ -50,7 +49,7 @@ pub(super) async fn connect(
 ) -> io::Result<TcpStream> {
     let connecting = connect_from(backend.endpoint.address, source, is_allowed);
     let stream = tokio::time::timeout(connect_timeout, connecting).await.map_err(io::Error::from)??;
-    set_tcp_options(&stream, IDLE_SECONDS);
+    set_tcp_options(&stream);
     Ok(stream)
 }
 
@@ -97,11 +96,11 @@ fn open_from_client_address(source: SocketAddr) -> io::Result<TcpSocket> {
 
 /// Disables Nagle's algorithm and enables keepalive probes. Accepted sockets inherit both from
 /// their listener.
-pub(crate) fn set_tcp_options(stream: &impl AsFd, idle_seconds: u32) {
+pub(crate) fn set_tcp_options(stream: &impl AsFd) {
     let set = || {
         setsockopt(stream, sockopt::TcpNoDelay, &true)?;
         setsockopt(stream, sockopt::KeepAlive, &true)?;
-        setsockopt(stream, sockopt::TcpKeepIdle, &idle_seconds)?;
+        setsockopt(stream, sockopt::TcpKeepIdle, &IDLE_SECONDS)?;
         setsockopt(stream, sockopt::TcpKeepInterval, &PROBE_SECONDS)?;
         setsockopt(stream, sockopt::TcpKeepCount, &PROBES)
     };

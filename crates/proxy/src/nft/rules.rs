@@ -10,6 +10,7 @@
 //!   meta l4proto { tcp, udp } meta mark & MARK == MARK th sport 0 drop
 //!   ip daddr . meta l4proto . th dport @services tproxy to LISTENER TAKE
 //!   meta l4proto tcp socket transparent 1 TAKE
+//!   ip daddr . meta l4proto . th dport @services drop
 //!   ip daddr SERVICES meta l4proto tcp reject with tcp reset
 //!   ip daddr SERVICES reject
 //!   ip daddr @further meta l4proto tcp reject with tcp reset
@@ -21,6 +22,7 @@
 //!   meta l4proto . th dport @nodeports fib daddr type local socket transparent 0 accept
 //!   meta l4proto . th dport @innernodeports fib daddr type local OUTSIDE drop
 //!   meta l4proto . th dport @nodeports fib daddr type local tproxy to LISTENER TAKE
+//!   a SYN for @external or @nodeports: drop
 //!   meta l4proto udp socket transparent 1 TAKE
 //!   meta l4proto icmp socket transparent 1 TAKE }
 //! chain output { type filter hook output priority raw
@@ -35,6 +37,7 @@
 //!   the rest: connections whose Service was deleted, replies of endpoints to a client's own
 //!   address, and ICMP errors. The UDP rule comes late, because the sockets that reply from a
 //!   Service's address are transparent too and must not receive requests.
+//! - **After a crash,** `tproxy` finds no socket. The packets are dropped, so that clients repeat them to the next proxy.
 //! - **Ports of the host.** A socket that is not transparent belongs to the host, and keeps its
 //!   port whatever a Service declares.
 //! - **The tunnel between nodes** accepts packets from nodes only. Any other host could send to pods
@@ -54,7 +57,7 @@ use xebec_netlink::nftables::PacketField::Source;
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
     RTN_LOCAL, TCP, UDP, destination, has_proxy_socket, leaves_network, outside, pod_tunnel_packet,
-    policy_query, to_local_address, transport,
+    policy_query, tcp_syn, to_local_address, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
 use xebec_netlink::policy_routing::PACKET_MARK;
@@ -76,7 +79,7 @@ pub(super) const CHAINS: [Chain; 3] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 22] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 25] {
     let (family, services, pods) = (settings.family(), settings.services, settings.pods);
     let in_set = |set: NftSet<'_>| Expressions::for_family(family).lookup(set);
     let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
@@ -86,6 +89,7 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 2
         (PREROUTING, redirect(in_set(SERVICES), TCP, settings)),
         (PREROUTING, redirect(in_set(SERVICES), UDP, settings)),
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, TCP)))),
+        (PREROUTING, in_set(SERVICES).drop()),
         (PREROUTING, destination(transport(family, TCP), services).reject_with_reset()),
         (PREROUTING, destination(Expressions::for_family(family), services).reject_with_icmp()),
         (PREROUTING, transport(family, TCP).lookup(FURTHER).reject_with_reset()),
@@ -99,6 +103,8 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 2
         (PREROUTING, from_outside(to_local_address(in_set(INSIDE_ONLY_NODE_PORTS)), pods).drop()),
         (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), TCP, settings)),
         (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), UDP, settings)),
+        (PREROUTING, tcp_syn(family).lookup(EXTERNAL).drop()),
+        (PREROUTING, to_local_address(tcp_syn(family).lookup(NODE_PORTS)).drop()),
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, UDP)))),
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, icmp)))),
         (OUTPUT, has_proxy_socket(Expressions::for_family(family)).notrack()),

@@ -1,4 +1,5 @@
-//! Detects an endpoint that died without closing its connection while data is on its way to it.
+//! Finds out whether an endpoint still lives, once the cluster has begun to give it up. Before that, lost packets end
+//! a connection no sooner than without a proxy.
 //!
 //! `TCP_USER_TIMEOUT` does not fit: it also closes connections to an endpoint that is alive but
 //! keeps its window closed. Such an endpoint answers window probes, and may keep its window closed
@@ -6,16 +7,21 @@
 #![allow(unsafe_code, reason = "nix has no TCP_INFO")]
 
 use std::io;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsFd, AsRawFd as _, OwnedFd};
 use std::time::Duration;
 
 use nix::libc;
-use tokio::net::TcpStream;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::socket::{setsockopt, sockopt};
+
+use crate::forward::upstream::set_tcp_options;
 
 /// How often a connection is checked.
-const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// After this many checks, the endpoint counts as alive.
+const CHECKS: usize = 12;
 /// The minimum time without an acknowledgment before an endpoint counts as dead.
-const DEAD_AFTER_MS: u32 = 15_000;
+const DEAD_AFTER_MS: u32 = 2_000;
 /// The minimum number of unanswered retransmissions or window probes for a dead endpoint.
 const MIN_UNANSWERED: u8 = 3;
 
@@ -31,11 +37,11 @@ struct ConnectionHealth {
 }
 
 impl ConnectionHealth {
-    fn from_socket(stream: &TcpStream) -> io::Result<Self> {
+    fn from_socket(stream: &impl AsFd) -> io::Result<Self> {
         // SAFETY: the structure is plain integers, for which zero is valid.
         let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
         let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-        let (socket, into) = (stream.as_raw_fd(), (&raw mut info).cast());
+        let (socket, into) = (stream.as_fd().as_raw_fd(), (&raw mut info).cast());
         // SAFETY: the kernel writes no more than `length` bytes into the structure.
         let outcome =
             unsafe { libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, into, &raw mut length) };
@@ -51,21 +57,38 @@ impl ConnectionHealth {
     }
 }
 
-/// Waits until the peer is dead.
-pub(super) async fn wait_until_dead(stream: &TcpStream) {
-    loop {
+/// Whether the peer has sent its last byte.
+pub(crate) fn has_closed(socket: &impl AsFd) -> bool {
+    let mut polled = [PollFd::new(socket.as_fd(), PollFlags::from_bits_retain(libc::POLLRDHUP))];
+    poll(&mut polled, PollTimeout::ZERO) == Ok(1)
+}
+
+/// Probes the peer every second for a while.
+pub(crate) async fn is_dead(socket: OwnedFd) -> io::Result<bool> {
+    let socket = ProbingSocket(socket);
+    setsockopt(&socket.0, sockopt::TcpKeepInterval, &1)?;
+    setsockopt(&socket.0, sockopt::TcpKeepIdle, &1)?;
+    for _ in 0..CHECKS {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        match ConnectionHealth::from_socket(stream) {
-            Ok(health) if health.is_dead() => return,
-            Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "cannot read TCP_INFO"),
+        if ConnectionHealth::from_socket(&socket.0)?.is_dead() {
+            return Ok(true);
         }
+    }
+    Ok(false)
+}
+
+/// Returns to the usual probes when it is dropped.
+struct ProbingSocket(OwnedFd);
+
+impl Drop for ProbingSocket {
+    fn drop(&mut self) {
+        set_tcp_options(&self.0);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
+    use tokio::net::{TcpListener, TcpStream};
 
     use super::*;
 
@@ -75,7 +98,7 @@ mod tests {
             ("an idle peer", 3_600_000, 0, 0, false),
             ("the first probe after a long pause", 60_000, 0, 1, false),
             ("a closed window with answered probes", 100, 0, 0, false),
-            ("a lossy path", 14_000, 5, 0, false),
+            ("a lossy path", 1_900, 5, 0, false),
             ("unacknowledged retransmissions", 15_000, 3, 0, true),
             ("a closed window with unanswered probes", 15_000, 0, 3, true),
         ];

@@ -17,12 +17,26 @@ pub(crate) struct Backend {
     active_relays: Mutex<ActiveRelays>,
 }
 
-/// The relays that end with the endpoint. Each has an abort handle, so that it need not check a
+/// The relays to the endpoint. Each has an abort handle, so that it need not check a
 /// flag whenever it moves bytes.
 #[derive(Debug, Default)]
 struct ActiveRelays {
-    removed: bool,
+    state: BackendState,
     relays: Slab<AbortHandle>,
+}
+
+/// What the cluster says of an endpoint's pod.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum BackendState {
+    /// It is in a slice, ready or not.
+    #[default]
+    Listed,
+    /// It is deleted. It may finish its work, or its node may have died.
+    Terminating,
+    /// It is in no slice. A selector may have moved, or the pod was deleted by force.
+    Unlisted,
+    /// It has left the slices while terminating.
+    Gone,
 }
 
 impl Backend {
@@ -46,17 +60,16 @@ impl Backend {
         BackendConnection(self)
     }
 
-    /// The pod is gone: aborts all relays to it, and any that start later.
-    pub(crate) fn abort_relays(&self) {
+    /// Interrupts all relays if the new state raises a doubt. Once the pod is gone, no relay starts.
+    pub(crate) fn set_state(&self, state: BackendState) {
         let mut active_relays = self.active_relays();
-        active_relays.removed = true;
-        active_relays.relays.iter().for_each(|(_, relay)| relay.abort());
+        if std::mem::replace(&mut active_relays.state, state) != state && state != BackendState::Listed {
+            active_relays.relays.iter().for_each(|(_, relay)| relay.abort());
+        }
     }
 
-    /// Whether the pod is gone.
-    #[cfg(test)]
-    pub(crate) fn is_removed(&self) -> bool {
-        self.active_relays().removed
+    pub(crate) fn state(&self) -> BackendState {
+        self.active_relays().state
     }
 
     /// Deprioritizes the endpoint until `until_ms`, after a failed connection.
@@ -77,11 +90,11 @@ impl Backend {
 pub(crate) struct BackendConnection(Arc<Backend>);
 
 impl BackendConnection {
-    /// Registers a relay, which is aborted when the endpoint is removed. The guard unregisters it.
+    /// Registers a relay, which [`Backend::set_state`] interrupts. The guard unregisters it.
     pub(crate) fn register_relay(&self) -> (RelayGuard<'_>, AbortRegistration) {
         let (handle, registration) = AbortHandle::new_pair();
         let mut active_relays = self.active_relays();
-        if active_relays.removed {
+        if active_relays.state == BackendState::Gone {
             handle.abort();
         }
         let key = active_relays.relays.insert(handle);

@@ -121,33 +121,20 @@ fn remaining_endpoints_keep_their_state() {
     assert_eq!(backend.connections(), 0);
 }
 
-/// Connections to an endpoint continue while any slice contains its address, also with another
-/// port, and when the whole Service is deleted.
 #[test]
-fn only_connections_to_removed_endpoints_are_aborted() {
-    let service_with = |list: &[&str]| port("10.43.0.5:80", None, list);
-    let retired = ServicePort { retired: endpoints(&["10.42.0.2:1"]), ..service_with(&["10.42.0.3:1"]) };
-    let other_port = service_with(&["10.42.0.2:9"]);
-    let cases: [(&str, Vec<ServicePort>, bool); 4] = [
-        ("the endpoint is retired", vec![retired], false),
-        ("its Service changed its port", vec![other_port], false),
-        ("its Service is gone", vec![], false),
-        ("its pod is gone", vec![service_with(&["10.42.0.3:1"])], true),
-    ];
-    for (case, next, is_aborted) in cases {
-        let old = build(&[service_with(&["10.42.0.2:1", "10.42.0.3:1"])]);
-        let backend = Arc::clone(&find(&old, "10.43.0.5:80").backends[0]);
-        let next = Routes::build(&old, &next);
-        old.abort_removed_endpoints(&next);
-        assert_eq!(backend.is_removed(), is_aborted, "{case}");
-        // The endpoint was retired first, and is removed now.
-        let last = Routes::build(&next, &[service_with(&["10.42.0.4:1"])]);
-        next.abort_removed_endpoints(&last);
-        assert_eq!(
-            backend.is_removed(),
-            is_aborted || case == "the endpoint is retired",
-            "{case}, then gone"
-        );
+fn a_pod_is_gone_only_if_it_leaves_its_service_while_terminating() {
+    let web = |endpoint: &str| port("10.43.0.5:80", None, &[endpoint]);
+    let terminating = ServicePort { terminating: vec![[10, 42, 0, 2].into()], ..web("10.42.0.2:1") };
+    for (before, after, expected) in [
+        (web("10.42.0.2:1"), vec![web("10.42.0.2:1")], BackendState::Listed),
+        (web("10.42.0.2:1"), vec![terminating.clone()], BackendState::Terminating),
+        (web("10.42.0.2:1"), vec![web("10.42.0.3:1")], BackendState::Unlisted),
+        (terminating.clone(), vec![], BackendState::Unlisted),
+        (terminating, vec![web("10.42.0.3:1")], BackendState::Gone),
+    ] {
+        let old = build(&[before]);
+        old.update_backends(&Routes::build(&old, &after));
+        assert_eq!(find(&old, "10.43.0.5:80").backends[0].state(), expected);
     }
 }
 

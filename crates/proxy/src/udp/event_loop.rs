@@ -16,10 +16,10 @@ use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags, EpollTime
 use xebec_datagram::DatagramBatch;
 use xebec_dataplane::Protocol;
 
-use super::WorkerSignals;
 use super::flow_table::{FlowKey, FlowTable};
 use super::sockets;
-use crate::forward::{Forwarder, MAX_ATTEMPTS};
+use super::{DetachedFlow, WorkerSignals};
+use crate::forward::{Forwarder, MAX_ATTEMPTS, now_ms};
 use crate::routes::{BackendConnection, Route, Routes};
 
 /// The maximum number of ready sockets per iteration.
@@ -70,13 +70,33 @@ impl EventLoop {
         Ok(Self { epoll, signals, listener, forwarder, routes, flows, reply_sockets, batch, swept_ms: 0 })
     }
 
-    pub(super) fn run(&mut self) {
+    pub(super) fn attach(&mut self, DetachedFlow { key, endpoint, is_long_lived, socket }: DetachedFlow) {
+        let (flow, now_ms) =
+            (EndpointSocket { socket, backend: self.routes.backend(endpoint).track_connection() }, now_ms());
+        if let Some(number) = self.add(key, flow, now_ms)
+            && is_long_lived
+        {
+            self.flows.find_by_endpoint(number, now_ms);
+            self.flows.find_by_client(key, now_ms);
+        }
+    }
+
+    pub(super) fn run(mut self) -> Vec<DetachedFlow> {
         while !self.signals.stop.load(Ordering::Relaxed) {
             if let Err(error) = self.poll_once() {
                 tracing::warn!(%error, "the UDP event loop failed; retrying");
                 std::thread::sleep(ERROR_PAUSE);
             }
         }
+        self.flows
+            .into_flows()
+            .map(|(key, EndpointSocket { socket, backend }, is_long_lived)| DetachedFlow {
+                key,
+                endpoint: backend.endpoint,
+                is_long_lived,
+                socket,
+            })
+            .collect()
     }
 
     fn poll_once(&mut self) -> io::Result<()> {
@@ -86,7 +106,7 @@ impl EventLoop {
             Err(Errno::EINTR) => return Ok(()),
             outcome => outcome?,
         };
-        let now_ms = self.forwarder.now_ms();
+        let now_ms = now_ms();
         for event in &events[..count] {
             match event.data() {
                 WAKE_TOKEN => self.update_routes(),
@@ -207,8 +227,13 @@ impl EventLoop {
         let received = match self.batch.try_receive(&flow.socket) {
             Ok(received) => received,
             Err(error) if error.kind() == ErrorKind::WouldBlock => return,
+            // The kernel has learned the size of the path, and fragments from now on.
+            Err(error) if error.raw_os_error() == Some(nix::libc::EMSGSIZE) => return,
             Err(error) => {
                 tracing::debug!(%error, endpoint = %flow.backend.endpoint.address, "cannot receive from an endpoint; dropping the flow");
+                if error.kind() == ErrorKind::ConnectionRefused {
+                    self.forwarder.refuse_datagram(key.client, key.destination);
+                }
                 return self.drop_refused_flow(number);
             }
         };

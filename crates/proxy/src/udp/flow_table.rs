@@ -9,6 +9,7 @@ use std::net::SocketAddr;
 use std::num::NonZeroUsize;
 
 use lru::LruCache;
+use serde::{Deserialize, Serialize};
 use slab::Slab;
 
 /// The idle timeout of a flow with one request and its reply, such as a DNS query.
@@ -17,8 +18,8 @@ pub(super) const SHORT_IDLE_MS: u64 = 30_000;
 pub(super) const LONG_LIVED_IDLE_MS: u64 = 120_000;
 
 /// A client and its original destination.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct FlowKey {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct FlowKey {
     pub(super) client: SocketAddr,
     pub(super) destination: SocketAddr,
 }
@@ -110,6 +111,11 @@ impl<T> FlowTable<T> {
             let same_kind = if entry.long_lived { &mut self.long_lived } else { &mut self.short };
             same_kind.pop(&entry.key);
         }
+    }
+
+    /// Each flow, and whether it is long-lived.
+    pub(super) fn into_flows(self) -> impl Iterator<Item = (FlowKey, T, bool)> {
+        self.entries.into_iter().map(|(_, entry)| (entry.key, entry.flow, entry.long_lived))
     }
 
     /// Removes flows that were idle for too long.

@@ -3,10 +3,14 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use xebec_api::object::Object;
+use xebec_dataplane::is_proxy_pod;
 
 /// The first pause before a restart or another pull, and the longest.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(10);
 const MAX_BACKOFF: Duration = Duration::from_secs(300);
+/// How many short runs of the proxy make a crash loop.
+const PROXY_RESTARTS: u32 = 10;
 /// A run of this length resets the back-off.
 pub(super) const BACKOFF_RESET_AFTER: Duration = Duration::from_secs(600);
 /// The pause before a start is retried that lacked an input: an image, a ConfigMap, a volume.
@@ -18,6 +22,11 @@ pub(crate) fn backoff(n: u32) -> Duration {
         0 => Duration::ZERO,
         n => MAX_BACKOFF.min(INITIAL_BACKOFF * 2_u32.saturating_pow((n - 1).min(10))),
     }
+}
+
+/// The pause before a container's restart. The proxy carries all Services of the node, so it waits only in a crash loop.
+pub(super) fn restart_pause(pod: &Object, n: u32) -> Duration {
+    backoff(if is_proxy_pod(pod) { (n >= PROXY_RESTARTS).into() } else { n })
 }
 
 /// Adds a delay to a time. Returns the time unchanged on overflow.

@@ -7,7 +7,7 @@ use xebec_api::object::Object;
 use xebec_model::{Container, RestartPolicy, container, container_status};
 use xebec_runtime::{ContainerPhase, Sandbox};
 
-use super::backoff::{backoff, time_after};
+use super::backoff::{restart_pause, time_after};
 use super::history::{PendingStop, PodHistory};
 use super::lost_sandbox;
 use super::plan::{PodPlan, PodStep};
@@ -58,7 +58,7 @@ pub(super) fn plan_container(container: &Container, context: &ContainerContext<'
     if context.history.replaced.contains(&state.id) {
         plan.steps.push(start(attempt + 1));
     } else if restarts(*code) || context.history.restarting.contains(&state.id) {
-        let pause = backoff(context.history.backoff_count(name));
+        let pause = restart_pause(context.pod, context.history.backoff_count(name));
         plan.push_at(time_after(*finished_at, pause), context.now, start(attempt + 1));
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_api::selector::LabelSelector;
 use xebec_client::Cache;
+use xebec_dataplane::is_proxy_pod;
 use xebec_model::service;
 
 use crate::pod::machine::deletion_grace_seconds;
@@ -20,6 +21,10 @@ const PROXY_UPDATE_TIME: Duration = Duration::from_millis(500);
 /// the grace period.
 pub(super) fn drain_delay(services: &Cache, bound: &BoundPod, history: &PodHistory) -> Duration {
     let grace = deletion_grace_seconds(&bound.object);
+    if bound.object.is_terminating() && is_proxy_pod(&bound.object) && !history.is_stopped_by_drain() {
+        // It exits by itself once its successor has its sockets.
+        return Duration::from_secs(grace.max(0).unsigned_abs()) / 2;
+    }
     let is_leaving = bound.object.is_terminating() || history.is_stopped_by_drain();
     let is_selected = || services.list().iter().any(|service| service_selects(service, &bound.object));
     if !is_leaving || grace <= 0 || !is_selected() {

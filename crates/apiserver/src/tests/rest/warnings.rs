@@ -12,7 +12,7 @@ fn headers(response: &TestResponse) -> Vec<String> {
 #[tokio::test]
 async fn complete_manifests_apply_with_warnings() {
     let rest = RestFixture::new().await;
-    let spec = json!({"ports": [{"port": 80}], "trafficDistribution": "PreferSameZone"});
+    let spec = json!({"ports": [{"port": 80}], "trafficDistribution": "PreferSameRack"});
     let path = "/api/v1/namespaces/default/services";
     let created = rest.send("POST", path, &json!({"metadata": {"name": "db"}, "spec": spec})).await;
     assert_eq!(created.code, 201);

@@ -75,14 +75,12 @@ fn host_bits_of_the_pod_network_are_ignored() {
 }
 
 #[test]
-fn invalid_or_too_small_network_has_no_cidrs() {
-    for pod_cidr in ["10.0.0.0/33", "10.0.0/8", "x/8", "10.0.0.0", "10.42.0.0/25"] {
-        let mut cluster = TestCluster::new();
-        cluster.settings.pod_cidr = pod_cidr.parse().expect("a network");
-        cluster.put_node("n1");
-        cluster.reconcile(&NodeIpam, &ObjectKey::new(NODES, "", "*"));
-        assert_eq!(assigned_cidrs(&cluster), "n1 \n", "{pod_cidr}");
-    }
+fn too_small_network_has_no_cidrs() {
+    let mut cluster = TestCluster::new();
+    cluster.settings.pod_cidr = "10.42.0.0/25".parse().expect("a network");
+    cluster.put_node("n1");
+    cluster.reconcile(&NodeIpam, &ObjectKey::new(NODES, "", "*"));
+    assert_eq!(assigned_cidrs(&cluster), "n1 \n");
 }
 
 #[test]

@@ -1,21 +1,26 @@
 //! The cluster's DNS servers: a Deployment with two replicas behind the Service `kube-dns`. The
 //! Service has the tenth address of the Service network, which is the nameserver in every pod's
 //! resolv.conf.
+//!
+//! Each node asks its own server first. With more nodes than replicas, a DaemonSet gives each one.
 
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::ip::address_at;
 use xebec_api::object::Object;
+use xebec_model::PodSpec;
 
-use super::manifests::{KUBE_SYSTEM, account, metrics_port, spread_deployment};
+use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_port, spread_deployment};
+use super::pod_templates::ensure_workload;
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
-use crate::resources::{DEPLOYMENTS, SERVICE_ACCOUNTS, SERVICES};
+use crate::resources::{DAEMON_SETS, DEPLOYMENTS, NODES, SERVICE_ACCOUNTS, SERVICES};
 use crate::view::{ClusterSettings, ClusterView};
 
 /// The name of all these objects, as in Kubernetes.
 const NAME: &str = "kube-dns";
+const PER_NODE: &str = "kube-dns-per-node";
 /// The offset of the Service's address in the Service network. The allocator reserves it.
 const ADDRESS_OFFSET: u32 = 10;
 /// Two, so that DNS works while one pod is replaced.
@@ -34,7 +39,17 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     ensure(view, SERVICES, service(settings), plan);
     // The built-in role `system:kube-dns` is bound to it.
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
-    ensure(view, DEPLOYMENTS, deployment(settings), plan);
+    ensure_workload(
+        view,
+        DEPLOYMENTS,
+        spread_deployment(NAME, REPLICAS, &json!("25%"), server_spec(settings)),
+        plan,
+    );
+    if view.names(NODES).len() > REPLICAS as usize {
+        ensure_workload(view, DAEMON_SETS, daemon_set_beside(NAME, PER_NODE, server_spec(settings)), plan);
+    } else if let Some(stored) = view.get(DAEMON_SETS, KUBE_SYSTEM, PER_NODE) {
+        plan.delete(DAEMON_SETS, &stored);
+    }
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
 }
 
@@ -56,7 +71,7 @@ fn service(settings: &ClusterSettings) -> Object {
 
 /// The pods reach the masters through the Service `kubernetes`, so that a change of the masters
 /// does not restart them.
-fn deployment(settings: &ClusterSettings) -> Object {
+fn server_spec(settings: &ClusterSettings) -> PodSpec {
     let probe = |path: &str| json!({"path": path, "port": HEALTH_PORT, "scheme": "HTTP"});
     let container = json!({
         "name": "dns", "image": settings.system_image, "imagePullPolicy": "IfNotPresent",
@@ -84,5 +99,5 @@ fn deployment(settings: &ClusterSettings) -> Object {
         ],
         "containers": [container],
     });
-    spread_deployment(NAME, REPLICAS, &json!("25%"), spec.into())
+    spec.into()
 }

@@ -9,9 +9,10 @@ use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
-use xebec_model::{Container, PodSpec, container, pod_spec};
+use xebec_model::{Container, PodSpec, container};
 
-use super::manifests::{KUBE_SYSTEM, account, metrics_service, spread_deployment};
+use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_service, spread_deployment};
+use super::pod_templates::ensure_workload;
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
 use crate::plan::Plan;
@@ -49,7 +50,7 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
     ensure(view, SERVICES, service(view.settings()), plan);
     ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
-    ensure(
+    ensure_workload(
         view,
         DEPLOYMENTS,
         spread_deployment(NAME, REPLICAS, &json!(1), server_spec(view.settings())),
@@ -57,7 +58,12 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
     );
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
     if ingress_service(view).is_some_and(|service| needs_true_peers(&service)) {
-        ensure(view, DAEMON_SETS, daemon_set(view.settings()), plan);
+        ensure_workload(
+            view,
+            DAEMON_SETS,
+            daemon_set_beside(NAME, PER_NODE, server_spec(view.settings())),
+            plan,
+        );
     } else if let Some(stored) = view.get(DAEMON_SETS, KUBE_SYSTEM, PER_NODE) {
         plan.delete(DAEMON_SETS, &stored);
     }
@@ -86,22 +92,6 @@ fn service(settings: &ClusterSettings) -> Object {
             "type": "NodePort",
             "ipFamilyPolicy": policy, "selector": {"k8s-app": NAME},
             "ports": [port("http", 80, HTTP_NODE_PORT), port("https", 443, HTTPS_NODE_PORT)],
-        },
-    }))
-}
-
-/// A pod on every node. An update starts the new pod first, as no other node can stand in.
-fn daemon_set(settings: &ClusterSettings) -> Object {
-    let labels = json!({"k8s-app": NAME, "component": PER_NODE});
-    let mut spec = server_spec(settings);
-    pod_spec::TOLERATIONS.push(&mut spec, json!({"operator": "Exists"}));
-    object(json!({
-        "apiVersion": "apps/v1", "kind": "DaemonSet",
-        "metadata": {"namespace": KUBE_SYSTEM, "name": PER_NODE, "labels": labels},
-        "spec": {
-            "selector": {"matchLabels": labels},
-            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": "10%"}},
-            "template": {"metadata": {"labels": labels}, "spec": spec},
         },
     }))
 }

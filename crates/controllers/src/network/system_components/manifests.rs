@@ -141,6 +141,21 @@ pub(super) fn spread_deployment(
     }))
 }
 
+/// Adds a pod on every node to a component's Deployment. An update starts the new pod first.
+pub(super) fn daemon_set_beside(component: &str, name: &str, mut spec: PodSpec) -> Object {
+    let labels = json!({"k8s-app": component, "component": name});
+    pod_spec::TOLERATIONS.push(&mut spec, json!({"operator": "Exists"}));
+    object(json!({
+        "apiVersion": "apps/v1", "kind": "DaemonSet",
+        "metadata": {"namespace": KUBE_SYSTEM, "name": name, "labels": labels},
+        "spec": {
+            "selector": {"matchLabels": labels},
+            "updateStrategy": {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 0, "maxSurge": "10%"}},
+            "template": {"metadata": {"labels": labels}, "spec": spec},
+        },
+    }))
+}
+
 /// The addresses of the masters, for the proxy, which starts before the Service `kubernetes` works.
 pub(super) fn masters_config_map(masters: &[String]) -> Object {
     let mut masters = masters.to_vec();
@@ -153,8 +168,7 @@ pub(super) fn masters_config_map(masters: &[String]) -> Object {
 
 /// The proxy on every node. It starts with the addresses of the masters, since the Service
 /// `kubernetes` needs a running proxy, and reads later changes from a volume. The template refers
-/// to a ConfigMap instead of the addresses: a change of the template would restart all proxies and
-/// interrupt connections.
+/// to a ConfigMap instead of the addresses: a change of the template would replace all proxies.
 pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
     let labels = json!({"k8s-app": PROXY});
     let field = |path: &str| json!({"fieldRef": {"apiVersion": "v1", "fieldPath": path}});
@@ -185,7 +199,7 @@ pub(super) fn proxy_daemon_set(settings: &ClusterSettings) -> Object {
                 "metadata": {"labels": labels},
                 "spec": {
                     "hostNetwork": true, "serviceAccountName": PROXY, "priorityClassName": "system-node-critical",
-                    "terminationGracePeriodSeconds": 5,
+                    "terminationGracePeriodSeconds": 30,
                     "tolerations": [{"operator": "Exists"}],
                     "containers": [container],
                     "volumes": [

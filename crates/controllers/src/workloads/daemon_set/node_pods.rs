@@ -3,6 +3,7 @@
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_dataplane::is_proxy_pod;
 use xebec_model::object::metadata;
 use xebec_model::pod;
 
@@ -81,7 +82,8 @@ pub(super) fn sync(
     let mut node_pods = NodePods::new(PlacementRules::new(set).for_node(node), owned);
     delete_failed_pods(&rollout, node.name(), &node_pods, plan);
     node_pods.take_surplus(&rollout).iter().for_each(|pod| delete_pod(COMPONENT, set, pod, plan));
-    if node_pods.placement == Placement::Run && node_pods.pods.is_empty() {
+    let waits_for_successor = |pod: &Object| pod.is_terminating() && is_proxy_pod(pod);
+    if node_pods.placement == Placement::Run && node_pods.pods.iter().all(waits_for_successor) {
         create_pods(view, key, &rollout, &[node.name().to_owned()], plan);
     }
 }

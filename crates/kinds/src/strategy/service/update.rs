@@ -39,7 +39,9 @@ pub(super) fn restore_omitted_fields(new: &mut Object, old: &Object) {
         (false, false) => ADDRESS_FIELDS.into_iter().for_each(|field| keep_if_omitted(new, old, field)),
     }
     if has_node_ports(new) && has_node_ports(old) {
-        keep_node_ports(new, old);
+        if !is_load_balancer || spec::ALLOCATE_LOAD_BALANCER_NODE_PORTS.find(new) != Some(false) {
+            keep_node_ports(new, old);
+        }
         if is_load_balancer {
             keep_if_omitted(new, old, spec::HEALTH_CHECK_NODE_PORT);
         }

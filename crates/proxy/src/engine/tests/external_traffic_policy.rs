@@ -31,8 +31,7 @@ fn network_with_external_address() -> Option<TestNetwork> {
 
 /// Whether a SYN from outside is dropped, so that the health check of a load balancer fails.
 fn is_dropped(net: &TestNetwork, to: &str) -> bool {
-    let connected =
-        net.in_namespace("outside", || TcpStream::connect_timeout(&address(to).into(), REPLY_TIMEOUT));
+    let connected = net.in_namespace("outside", || TcpStream::connect_timeout(&address(to), REPLY_TIMEOUT));
     connected.is_err_and(|error| error.kind() == ErrorKind::TimedOut)
 }
 

@@ -52,9 +52,8 @@ fn a_burst_of_clients_is_served() {
 #[test]
 fn without_the_log_group_clients_are_accepted_first() {
     let Some(net) = TestNetwork::new() else { return };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().expect("a runtime");
-    let bind = async { PacketLog::bind(nft::log_group(IpFamily::V4)).expect("the group is free") };
-    let _other_reader = net.in_namespace("node", || runtime.block_on(bind));
+    let _other_reader = net
+        .in_namespace("node", || PacketLog::bind(nft::log_group(IpFamily::V4)).expect("the group is free"));
     let (_server, engine) = (net.serve("pod1", "10.42.0.2:8080"), net.engine());
     engine.apply(&[web(&ENDPOINTS[..1])]);
     assert_eq!(net.request("pod2", "10.43.0.5:80"), "10.42.0.2:8080 from 10.42.0.3");

@@ -15,7 +15,11 @@ fn a_connection_to_a_terminating_endpoint_ends_with_it() {
     engine.apply(&[web(&ENDPOINTS[1..])]);
     let [mut drained, mut aborted] =
         [(); 2].map(|()| net.connect_to_server("outside", "10.99.0.1:30080", &remote_pod));
-    engine.apply(&[ServicePort { retired: vec![REMOTE_ENDPOINT], ..web(&ENDPOINTS[..1]) }]);
+    engine.apply(&[ServicePort {
+        retired: vec![REMOTE_ENDPOINT],
+        terminating: vec![REMOTE_ENDPOINT.address.ip()],
+        ..web(&ENDPOINTS[..1])
+    }]);
     assert!(
         net.request("outside", "10.99.0.1:30080").starts_with("10.42.0.2:8080"),
         "new connections use the ready endpoint"
@@ -49,4 +53,21 @@ fn a_pending_connect_moves_on_when_its_endpoint_is_removed() {
     assert_eq!(answer, "10.42.0.2:8080 from 10.99.0.9");
     engine.stop();
     drop(local_pod);
+}
+
+#[test]
+fn after_a_selector_has_moved_only_the_connections_to_a_dead_pod_end() {
+    let Some(net) = TestNetwork::new() else { return };
+    let (blue, dead, engine) =
+        (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"), net.engine());
+    engine.apply(&[web(&ENDPOINTS[..1])]);
+    let to_blue = net.connect_to_server("pod2", "10.43.0.5:80", &blue);
+    engine.apply(&[web(&ENDPOINTS[1..])]);
+    let mut to_dead = net.connect_to_server("pod2", "10.43.0.5:80", &dead);
+    net.ip_in("pod3", "route replace blackhole default");
+    engine.apply(&[web(&[])]);
+    assert_eq!(to_dead.read(&mut [0]).expect_err("reset").kind(), ErrorKind::ConnectionReset);
+    to_blue.shutdown(Shutdown::Write).expect("half-closed");
+    assert_eq!(io::read_to_string(to_blue).expect("answered"), "10.42.0.2:8080 from 10.42.0.3");
+    engine.stop();
 }

@@ -227,12 +227,17 @@ impl TestNetwork {
             let start = Engine::start(network("10.43.0.0/16"), network("10.42.0.0/16"), 100);
             let mut engine = start.await.expect("started");
             done.send(()).expect("the test is waiting");
+            let mut applied = (Vec::new(), ProxyNode::default());
             while let Some(command) = inbox.recv().await {
                 match command {
                     EngineCommand::Apply(ports, node_addresses) => {
                         let pod_range = Some(network("10.42.0.0/24"));
                         let node = ProxyNode { node_addresses, pod_range, ..ProxyNode::default() };
-                        engine.apply(&ports, &node).await.expect("applied")
+                        engine.apply(&ports, &node).await.expect("applied");
+                        applied = (ports, node);
+                    }
+                    EngineCommand::Replace => {
+                        engine = super::handovers::replace(engine, &applied.0, &applied.1).await
                     }
                     EngineCommand::RestoreKernelState => {
                         engine.restore_kernel_state().await.expect("restored")
@@ -287,6 +292,7 @@ pub(super) struct EngineHandle {
 enum EngineCommand {
     Apply(Vec<ServicePort>, BTreeSet<IpAddr>),
     RestoreKernelState,
+    Replace,
 }
 
 impl EngineHandle {
@@ -300,6 +306,10 @@ impl EngineHandle {
 
     pub(super) fn restore_kernel_state(&self) {
         self.send(EngineCommand::RestoreKernelState);
+    }
+
+    pub(super) fn replace(&self) {
+        self.send(EngineCommand::Replace);
     }
 
     fn send(&self, command: EngineCommand) {
