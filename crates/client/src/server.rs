@@ -16,6 +16,8 @@ pub struct Server {
     host: String,
     port: u16,
     plain: bool,
+    /// The name that its certificate must have, instead of `host`.
+    pub(crate) tls_name: Option<String>,
 }
 
 /// Why an address is invalid.
@@ -48,7 +50,7 @@ impl FromStr for Server {
         if plain && !is_loopback(&host) {
             return Err(ServerError::PlainBeyondLoopback(text.to_owned()));
         }
-        Ok(Self { host, port: uri.port_u16().unwrap_or(DEFAULT_PORT), plain })
+        Ok(Self { host, port: uri.port_u16().unwrap_or(DEFAULT_PORT), plain, tls_name: None })
     }
 }
 

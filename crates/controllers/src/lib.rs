@@ -37,6 +37,7 @@ mod view;
 mod workloads;
 
 pub use controller::{Controller, ObjectKey};
+pub use network::load_balancer::address_pool::AddressPool;
 pub use nodes::node_health::is_ready as is_node_ready;
 pub use object_link::ObjectLink;
 pub use plan::{Action, EventRecord, EventType, InvolvedObject, MAX_PLAN_BYTES, Plan};

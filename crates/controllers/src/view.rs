@@ -12,6 +12,7 @@ use xebec_kinds::registry::KindRegistry;
 use xebec_kinds::remaining_content::RemainingContent;
 use xebec_model::well_known::{SYSTEM_IMAGE_PREFIX, SYSTEM_IMAGE_TAG};
 
+use crate::AddressPool;
 use crate::controller::ObjectKey;
 use crate::object_link::ObjectLink;
 use crate::storage::storage_link::StorageLink;
@@ -150,6 +151,10 @@ pub struct ClusterSettings {
     pub service_cidr: DualStackCidr,
     /// The prefix length of a node's IPv4 pod CIDR.
     pub node_prefix: u8,
+    /// The addresses for Services of type LoadBalancer.
+    pub load_balancer_pool: AddressPool,
+    /// The names and addresses that all masters answer to.
+    pub api_names: Vec<String>,
     /// The time without heartbeat after which a node is not ready.
     pub node_timeout: Duration,
     /// The time without heartbeat after which a node's pods are replaced.
@@ -171,6 +176,8 @@ impl Default for ClusterSettings {
             pod_cidr: DualStackCidr::DEFAULT_PODS,
             service_cidr: DualStackCidr::DEFAULT_SERVICES,
             node_prefix: 24,
+            load_balancer_pool: AddressPool::default(),
+            api_names: Vec::new(),
             node_timeout: Duration::from_secs(5),
             eviction_timeout: Duration::from_secs(10),
             ca_pem: String::new(),

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::net::IpAddr;
 
 use xebec_api::object::Object;
 use xebec_model::service::spec;
@@ -19,6 +20,8 @@ use crate::ingress::is_ingress_service;
 
 /// The condition of a Service whose addresses the leader wrote. Its message names them.
 pub const SERVED_BY_NODES: &str = "xebec.io/ServedByNodes";
+/// The condition of a Service whose addresses are of the pool, so that nodes announce them.
+pub const ADDRESS_FROM_POOL: &str = "xebec.io/AddressFromPool";
 /// The annotation of the ingress's Service with the time since which it has had Ingresses to serve.
 pub const IN_USE_SINCE: &str = "ingress.xebec.io/in-use-since";
 
@@ -78,7 +81,20 @@ pub fn wants_node_addresses(service: &Object) -> bool {
         && !has_foreign_addresses(service)
 }
 
-/// Whether the status has an address that the leader did not write.
+/// The addresses that a load balancer has from the pool.
+#[must_use]
+pub fn pool_addresses(service: &Object) -> Vec<IpAddr> {
+    let is_of_pool = condition::is_true(service, ADDRESS_FROM_POOL)
+        && spec::TYPE.is(service, ServiceType::LoadBalancer)
+        && spec::LOAD_BALANCER_CLASS.get(service).is_empty();
+    load_balancer::INGRESS
+        .get(service)
+        .filter(|_| is_of_pool)
+        .filter_map(|entry| load_balancer_ingress::IP.get(entry).parse().ok())
+        .collect()
+}
+
+/// Whether the status has an address that the leader did not write as one of a node.
 #[must_use]
 pub fn has_foreign_addresses(service: &Object) -> bool {
     let message = condition::MESSAGE.get(condition::get(service, SERVED_BY_NODES));

@@ -26,6 +26,7 @@ use crate::host_port_routes::HostPortRoute;
 use crate::ingress::{is_ingress_service, needs_true_peers};
 use crate::load_balancer::{
     TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses, health_check_port,
+    pool_addresses,
 };
 use crate::proxy_node::ProxyNode;
 use crate::route_budget::services_over_budget;
@@ -48,6 +49,8 @@ pub struct ServicePort {
     pub external_addresses: Vec<SocketAddr>,
     /// Load balancer addresses that reach the node unchanged, with the Service's port.
     pub load_balancer_addresses: Vec<SocketAddr>,
+    /// Those of them that the nodes announce.
+    pub pool_addresses: Vec<SocketAddr>,
     /// The client networks that may use `load_balancer_addresses`. Empty allows all.
     pub source_ranges: Vec<IpNet>,
     /// The node port.
@@ -110,6 +113,7 @@ pub fn build_route_table<O: Borrow<Object>>(
         let (slices, preferred, terminating) =
             (SlicesByPort::new(pods.0), pods.preferred_by(node), pods.terminating());
         ports.extend(compile_health_check(service, &pods, &node.name));
+        let is_of_pool = !pool_addresses(service).is_empty();
         let open_on_node = ports_on_node(service, &granted);
         for declared in spec::PORTS.get(service) {
             let on_node = TransportPort::declared(declared).filter(|port| open_on_node.contains(port));
@@ -123,6 +127,9 @@ pub fn build_route_table<O: Borrow<Object>>(
             port.terminating =
                 all.map(|it| it.address.ip()).filter(|pod| terminating.contains(pod)).collect();
             claims.claim(&mut port);
+            if is_of_pool {
+                port.pool_addresses.clone_from(&port.load_balancer_addresses);
+            }
             if let Some(TransportPort { number, protocol }) = on_node {
                 let everywhere = SocketAddr::new(node.family.unspecified(), number);
                 port.load_balancer_addresses.extend(claims.claim_on_node(protocol, everywhere));

@@ -10,7 +10,7 @@ use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, ingress, object, object_meta, service};
 
 use crate::ingress::{is_ingress_service, routing_annotations};
-use crate::load_balancer::SERVED_BY_NODES;
+use crate::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES};
 use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
 
 /// The part of a Service that the proxy and the ingress read.
@@ -18,7 +18,11 @@ use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
 pub fn trim_service(mut service: Object) -> Object {
     let is_read = |(key, _): &(&str, &str)| *key == SOURCE_RANGES_ANNOTATION || is_ingress_service(&service);
     let annotations = to_map(service.annotations().filter(is_read));
-    let conditions: Vec<_> = condition::find(&service, SERVED_BY_NODES).into_iter().cloned().collect();
+    let conditions: Vec<_> = [SERVED_BY_NODES, ADDRESS_FROM_POOL]
+        .into_iter()
+        .filter_map(|kind| condition::find(&service, kind))
+        .cloned()
+        .collect();
     replace_metadata(&mut service, object_meta::ANNOTATIONS, annotations);
     service::status::CONDITIONS.set(&mut service, conditions);
     service::spec::SELECTOR.remove(&mut service);

@@ -46,7 +46,9 @@ pub(crate) fn issue_kubeconfig(
     now: Timestamp,
 ) -> Result<(), MasterError> {
     let (key, certificate) = keys.authority().issue(&certificate_purpose(), now)?;
-    let text = AdminKubeconfig::new(servers, &keys.client_bundle(), &certificate, &key).to_string();
+    let text =
+        AdminKubeconfig::new(&config.kubeconfig_servers(servers), &keys.client_bundle(), &certificate, &key)
+            .to_string();
     store_kubeconfig(&kubeconfig_path(config), &text)
 }
 
@@ -63,7 +65,7 @@ pub(crate) fn refresh_kubeconfig(
         (std::fs::read_to_string(&path).unwrap_or_default(), keys.port_bundle(MasterPort::Client));
     let is_own = |file: &AdminKubeconfig| pem_certificates(&file.ca()).iter().any(|ca| known.contains(ca));
     let Some(mut file) = AdminKubeconfig::parse(&old).filter(is_own) else { return Ok(()) };
-    file.set_cluster(servers, &keys.client_bundle());
+    file.set_cluster(&config.kubeconfig_servers(servers), &keys.client_bundle());
     if needs_new_certificate(&file.certificate(), keys, state) {
         let (key, certificate) =
             keys.published_authority().issue(&certificate_purpose(), SystemClock.now())?;

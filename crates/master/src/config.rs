@@ -73,6 +73,17 @@ impl MasterConfig {
                 format!("{field} = {address:?}: expected an IP address and a port, such as \"10.0.0.1:6443\"")
             })?;
         }
+        if let Some(shared) = self.virtual_address()
+            && self
+                .client_address
+                .parse()
+                .is_ok_and(|own: SocketAddr| own == shared || own.is_ipv4() != shared.is_ipv4())
+        {
+            return Err(format!(
+                "cluster.virtual_ip = \"{}\": choose a free address in the masters' network",
+                shared.ip()
+            ));
+        }
         self.cluster.check()
     }
 
@@ -81,6 +92,23 @@ impl MasterConfig {
         let address = self.client_address.parse::<SocketAddr>().map_err(|error| error.to_string())?;
         self.cluster.check_room_for_nodes()?;
         self.cluster.clone().for_founder(address.ip())
+    }
+
+    /// The virtual IP with this master's port.
+    pub(crate) fn virtual_address(&self) -> Option<SocketAddr> {
+        Some(SocketAddr::new(
+            self.cluster.virtual_ip?,
+            self.client_address.parse::<SocketAddr>().ok()?.port(),
+        ))
+    }
+
+    /// The servers of a kubeconfig. kubectl uses only the first.
+    pub(crate) fn kubeconfig_servers(&self, masters: &[String]) -> Vec<String> {
+        self.virtual_address()
+            .map(|address| address.to_string())
+            .into_iter()
+            .chain(masters.iter().cloned())
+            .collect()
     }
 
     /// The IP addresses in `join`.

@@ -125,6 +125,9 @@ impl LeaderContext {
         let settings = ClusterSettings {
             pod_cidr,
             service_cidr,
+            api_names: shared.config.cluster.api_names(),
+            // The master that stored it has checked it.
+            load_balancer_pool: shared.config.cluster.load_balancer_pool().unwrap_or_default(),
             node_prefix: shared.config.cluster.node_cidr_mask_size(),
             node_timeout,
             eviction_timeout,

@@ -15,6 +15,7 @@ mod key_upkeep;
 mod replica;
 mod store_adapter;
 mod store_metrics;
+mod virtual_ip;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -246,6 +247,7 @@ async fn start(
     tasks.spawn(until_stopped(&stop, address_publisher::warn_if_unrecorded(shared.clone())));
     tasks.spawn(until_stopped(&stop, cluster_settings::publish(shared.clone(), own_id, configured)));
     tasks.spawn(until_stopped(&stop, webhook_failures::record(shared.api.clone())));
+    tasks.spawn_on(virtual_ip::run(shared.clone()), node_threads);
     tasks.spawn_on(heartbeat_reports::run(shared.clone()), node_threads);
     tasks.spawn(leader::run(shared.clone(), OwnThreads::start("xebec-leader", leader::THREADS)?));
     tracing::info!(name = shared.config.name, address = shared.config.client_address, "ready");
@@ -312,6 +314,7 @@ fn create_api_server(
     let settings = ApiServerSettings {
         service_cidr: parse_setting(config.cluster.service_cidr().parse())?,
         pod_cidr: parse_setting(config.cluster.pod_cidr().parse())?,
+        virtual_ip: config.cluster.virtual_ip,
         external_ip_ranges: parse_setting(config.cluster.external_ip_ranges())?,
         pod_security: config.cluster.pod_security.clone().unwrap_or_default(),
         token_keys: Some(keys.token_keys()?),

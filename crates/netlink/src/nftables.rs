@@ -17,6 +17,9 @@ pub use transaction::NftTransaction;
 
 const SUBSYSTEM: u16 = 10;
 
+/// The table that leads the API's virtual IP to a master.
+pub const VIRTUAL_IP_TABLE: NftTable<'static> = NftTable { family: Family::Inet, name: "xebec-api" };
+
 /// The Service proxy's table for one IP family.
 pub fn proxy_table(family: IpFamily) -> NftTable<'static> {
     NftTable { family: Family::Inet, name: family.pick("xebec", "xebec6") }
@@ -104,7 +107,7 @@ impl PacketField {
 pub struct Chain {
     /// The name, unique in the table.
     pub name: &'static str,
-    /// `filter` or `nat`.
+    /// `filter`, `nat` or `route`.
     pub kind: &'static str,
     /// Where the chain sees packets.
     pub hook: Hook,

@@ -9,11 +9,12 @@ mod state;
 use std::collections::BTreeSet;
 use std::io;
 use std::mem::take;
-use std::net::{IpAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr, TcpListener};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 
 use ipnet::IpNet;
+use xebec_announcer::AddressAnnouncer;
 use xebec_api::ip::{DualStackCidr, IpFamily};
 use xebec_dataplane::{ProxyNode, ServicePort};
 use xebec_netlink::nftables::{TableVersion, find_table, proxy_table};
@@ -69,6 +70,7 @@ pub(crate) struct Engine {
     settings: nft::TableSettings,
     workers: Workers,
     udp_worker: UdpWorker,
+    announcer: AddressAnnouncer,
     time_wait_reuse: TimeWaitReuse,
     /// The threads have copies of the listeners, and the rest of it.
     state: EngineState,
@@ -139,6 +141,7 @@ impl Engine {
             udp_worker,
             time_wait_reuse,
             state,
+            announcer: AddressAnnouncer::start(),
         })
     }
 
@@ -164,7 +167,11 @@ impl Engine {
         let previous = self.forwarder.routes();
         let routes = Arc::new(Routes::build(&previous, ports).on_node(node));
         let further = self.further_addresses(ports, node);
-        let (old, new) = (self.elements.take(), SetElements { further, ..routes.elements() });
+        let of_pool = |port: &ServicePort| {
+            Vec::from_iter(port.pool_addresses.iter().map(|address| (port.protocol, *address)))
+        };
+        let pool = ports.iter().filter(|port| !port.inside_endpoints.is_empty()).flat_map(of_pool).collect();
+        let (old, new) = (self.elements.take(), SetElements { further, pool, ..routes.elements() });
         // Routes come first, so that the sets never redirect a packet that has no route.
         self.forwarder.set_routes(Arc::clone(&routes));
         self.udp_worker.wake();
@@ -186,6 +193,9 @@ impl Engine {
         })
         .await?;
         self.elements = Some(new_elements);
+        let served = ports.iter().filter(|port| !port.outside_endpoints.is_empty());
+        self.announcer
+            .set_addresses(served.flat_map(|port| &port.pool_addresses).map(SocketAddr::ip).collect());
         Ok(())
     }
 

@@ -21,6 +21,7 @@ pub(crate) use self::held_syns::log_group;
 const SERVICES: NftSet = NftSet { name: "services", key: &[Destination, TransportProtocol, DestinationPort] };
 const EXTERNAL: NftSet = NftSet { name: "external", ..SERVICES };
 const INSIDE_ONLY_EXTERNAL: NftSet = NftSet { name: "innerexternal", ..SERVICES };
+const POOL: NftSet = NftSet { name: "pool", ..SERVICES };
 const NODE_PORTS: NftSet = NftSet { name: "nodeports", key: &[TransportProtocol, DestinationPort] };
 const INSIDE_ONLY_NODE_PORTS: NftSet = NftSet { name: "innernodeports", ..NODE_PORTS };
 const FURTHER: NftSet = NftSet { name: "further", key: &[Destination] };
@@ -57,6 +58,8 @@ pub(crate) struct SetElements {
     pub(crate) external: BTreeSet<(Protocol, SocketAddr)>,
     /// The part of `external` that has no endpoint for clients outside the cluster.
     pub(crate) inside_only_external: BTreeSet<(Protocol, SocketAddr)>,
+    /// The part of `external` that the nodes announce.
+    pub(crate) pool: BTreeSet<(Protocol, SocketAddr)>,
     /// Node ports, on every address of this node. A socket of the host takes precedence.
     pub(crate) node_ports: BTreeSet<(Protocol, u16)>,
     /// The part of `node_ports` that has no endpoint for clients outside the cluster.
@@ -123,7 +126,7 @@ fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
     [&[protocol, 0, 0, 0][..], &port.to_be_bytes(), &[0, 0]].concat()
 }
 
-fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 7] {
+fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 8] {
     let service = |(protocol, address): &(Protocol, SocketAddr)| service_key(*protocol, *address);
     let port = |(protocol, port): &(Protocol, u16)| port_key(*protocol, *port);
     let node = |address: &IpAddr| octets(*address);
@@ -135,6 +138,7 @@ fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<
             INSIDE_ONLY_EXTERNAL,
             from.inside_only_external.difference(&to.inside_only_external).map(service).collect(),
         ),
+        (POOL, from.pool.difference(&to.pool).map(service).collect()),
         (NODE_PORTS, from.node_ports.difference(&to.node_ports).map(port).collect()),
         (
             INSIDE_ONLY_NODE_PORTS,

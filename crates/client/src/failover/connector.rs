@@ -68,7 +68,7 @@ async fn connect_stream(
     if server.is_plain() {
         return Ok(TokioIo::new(Box::new(SilenceGuard::new(tcp, limit))));
     }
-    let name = ServerName::try_from(server.host().to_owned())
+    let name = ServerName::try_from(server.tls_name.as_deref().unwrap_or(server.host()).to_owned())
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
     let tls = limit.wait_for(TlsConnector::from(tls).connect(name, tcp)).await?;
     Ok(TokioIo::new(Box::new(SilenceGuard::new(tls, limit))))

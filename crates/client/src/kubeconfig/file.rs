@@ -38,6 +38,8 @@ struct NamedCluster {
 struct Cluster {
     server: String,
     #[serde(skip_serializing_if = "Option::is_none")]
+    tls_server_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     certificate_authority: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     certificate_authority_data: Option<String>,
@@ -144,7 +146,8 @@ impl Cluster {
         let additional = additional.flat_map(|extension| &extension.extension.servers);
         let mut servers = Vec::new();
         for text in std::iter::once(&self.server).chain(additional) {
-            let server: Server = text.parse().map_err(|error| format!("clusters[{name}]: {error}"))?;
+            let mut server: Server = text.parse().map_err(|error| format!("clusters[{name}]: {error}"))?;
+            server.tls_name = self.tls_server_name.clone().filter(|name| !name.is_empty());
             if !servers.contains(&server) {
                 servers.push(server);
             }
@@ -177,6 +180,7 @@ impl Cluster {
         };
         Self {
             server,
+            tls_server_name: config.servers.first().and_then(|server| server.tls_name.clone()),
             certificate_authority: None,
             certificate_authority_data: ca,
             extensions: if config.servers.len() > 1 { vec![extension] } else { Vec::new() },

@@ -1,8 +1,10 @@
-//! Gives Services of type LoadBalancer the addresses of the nodes, where the proxies serve them.
+//! Gives Services of type LoadBalancer an address of the pool, or else those of the nodes.
 //!
 //! All of them compete for the same ports, so a single key stands for all. A Service with a
 //! `loadBalancerClass`, or with an address that somebody else wrote, belongs to another controller.
 
+pub(crate) mod address_pool;
+mod pool_grants;
 mod port_grants;
 mod service_status;
 
@@ -11,7 +13,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::is_ingress_service;
-use xebec_dataplane::load_balancer::{claim_order, declared_ports, wants_node_addresses};
+use xebec_dataplane::load_balancer::{claim_order, declared_ports, pool_addresses, wants_node_addresses};
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{TrafficPolicy, service};
@@ -22,11 +24,13 @@ use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
 use crate::view::ClusterView;
+use pool_grants::{PoolGrants, requested_address};
 use port_grants::PortOwners;
 
 const COMPONENT: &str = "service-controller";
 /// The reason of events and conditions about a port that is taken.
 pub(crate) const PORT_CONFLICT: &str = "PortConflict";
+const ADDRESS_UNAVAILABLE: &str = "AddressUnavailable";
 /// Masters and other Services take and release ports without an event for this controller.
 const RESYNC_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -53,8 +57,9 @@ impl Controller for LoadBalancer {
     fn reconcile(&self, view: &dyn ClusterView, _key: &ObjectKey, now: Timestamp) -> Plan {
         let mut plan = Plan::empty();
         let services = view.related(&ObjectLink::EdgeServices);
-        let (mut balanced, others): (Vec<&Object>, Vec<&Object>) =
-            services.iter().partition(|service| wants_node_addresses(service));
+        let (mut balanced, others): (Vec<&Object>, Vec<&Object>) = services
+            .iter()
+            .partition(|service| wants_node_addresses(service) || !pool_addresses(service).is_empty());
         for service in others.into_iter().filter(|service| service_status::is_written(service)) {
             plan.update_status(service, service_status::without_grant(service));
         }
@@ -65,8 +70,34 @@ impl Controller for LoadBalancer {
         balanced.sort_by_key(|service| claim_order(service));
         let nodes = EdgeNode::list(view, &services);
         let mut owners = PortOwners::new(&services, &view.masters());
+        let mut pool = PoolGrants::new(
+            view.settings().load_balancer_pool.clone().without(nodes.iter().map(|node| node.address)),
+            &services,
+        );
         for service in balanced {
-            let grant = owners.grant(service, &nodes);
+            match pool.grant(service) {
+                Ok(addresses) if addresses.is_empty() => {}
+                Ok(addresses) => {
+                    plan.update_status(
+                        service,
+                        service_status::with_pool_addresses(service, &addresses, now),
+                    );
+                    continue;
+                }
+                Err(refusal) => {
+                    plan.warn_once(view, COMPONENT, service, ADDRESS_UNAVAILABLE, refusal.to_string());
+                    continue;
+                }
+            }
+            let (mut grant, requested) = (owners.grant(service, &nodes), requested_address(service));
+            if let Some(node) = grant.nodes.iter().find(|node| Some(node.address) == requested) {
+                grant.nodes = vec![node];
+            } else if let Some(text) = service::spec::LOAD_BALANCER_IP.non_empty(service) {
+                let message = format!(
+                    "spec.loadBalancerIP {text:?} has no effect: add it to cluster.load_balancer_pool"
+                );
+                plan.warn_once(view, COMPONENT, service, ADDRESS_UNAVAILABLE, message);
+            }
             plan.update_status(service, service_status::with_grant(view, service, &grant, now));
             if let Some(message) = grant.conflict {
                 plan.warn_once(view, COMPONENT, service, PORT_CONFLICT, message);

@@ -5,9 +5,10 @@ use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
-use xebec_api::ip::{DualStackCidr, IpFamily};
+use xebec_api::ip::{DualStackCidr, IpFamily, is_special};
+use xebec_api::name::dns_subdomain;
 use xebec_apiserver::{AddressRange, AddressRangeError, PodSecurityDefaults};
-use xebec_controllers::ClusterSettings;
+use xebec_controllers::{AddressPool, ClusterSettings};
 
 /// A master takes a few times the size of its objects in memory, and twice that while it receives a snapshot.
 const MEMORY_PER_QUOTA_BYTE: u64 = 8;
@@ -38,6 +39,12 @@ pub struct ClusterConfig {
     pub pod_security: Option<PodSecurityDefaults>,
     /// The size of all objects from which the cluster refuses growth, such as `2Gi`.
     pub store_quota: Option<String>,
+    /// An address of the masters' network at which one healthy master answers.
+    pub virtual_ip: Option<IpAddr>,
+    /// More names and addresses for the API's certificate.
+    pub tls_sans: Option<Vec<String>>,
+    /// Addresses of the nodes' network for Services of type LoadBalancer.
+    pub load_balancer_pool: Option<Vec<String>>,
 }
 
 impl ClusterConfig {
@@ -75,6 +82,7 @@ impl ClusterConfig {
         }
         self.external_ip_ranges().map_err(|why| format!("cluster.external_ip_ranges: {why}"))?;
         let [pods, services] = self.networks()?;
+        self.check_shared_addresses([pods, services])?;
         let has_size =
             |range: IpNet| IpFamily::of(range.addr()).pick(16..=16, 64..=112).contains(&range.prefix_len());
         if !services.ranges().all(has_size) {
@@ -99,6 +107,41 @@ impl ClusterConfig {
             }
             _ => Ok(()),
         }
+    }
+
+    fn check_shared_addresses(&self, networks: [DualStackCidr; 2]) -> Result<(), String> {
+        for name in self.tls_sans.iter().flatten().filter(|name| name.parse::<IpAddr>().is_err()) {
+            dns_subdomain(name.strip_prefix("*.").unwrap_or(name))
+                .map_err(|_| format!("cluster.tls_sans: {name:?} is no IP address or lowercase DNS name"))?;
+        }
+        let is_internal =
+            |address: IpAddr| is_special(address) || networks.iter().any(|network| network.contains(address));
+        let pool = self.load_balancer_pool()?;
+        for (key, refused) in [
+            ("virtual_ip", self.virtual_ip.filter(|it| is_internal(*it))),
+            ("load_balancer_pool", pool.addresses().find(|it| is_internal(*it))),
+        ] {
+            if let Some(address) = refused {
+                return Err(format!(
+                    "cluster.{key}: {address} is not of the hosts' network: choose one that is"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn load_balancer_pool(&self) -> Result<AddressPool, String> {
+        let pool = AddressPool::parse(self.load_balancer_pool.as_deref().unwrap_or_default());
+        Ok(pool.map_err(|why| format!("cluster.load_balancer_pool: {why}"))?.without(self.virtual_ip))
+    }
+
+    /// The names and addresses that all masters answer to.
+    pub(crate) fn api_names(&self) -> Vec<String> {
+        self.virtual_ip
+            .map(|address| address.to_string())
+            .into_iter()
+            .chain(self.tls_sans.iter().flatten().cloned())
+            .collect()
     }
 
     /// The networks of pods and Services.

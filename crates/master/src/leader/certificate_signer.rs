@@ -65,7 +65,8 @@ fn is_due(request: &Object) -> bool {
 /// The request with its certificate, or with the condition `Failed`.
 fn answer(mut request: Object, leader: &LeaderContext) -> Object {
     let ports = [(leader.masters)(), (leader.peers)()].concat();
-    let reserved = ReservedAddresses::new(&ports, &[leader.settings.service_cidr, leader.settings.pod_cidr]);
+    let reserved = ReservedAddresses::new(&ports, &[leader.settings.service_cidr, leader.settings.pod_cidr])
+        .with_api_names(&leader.settings.api_names);
     let keys = leader.keys.borrow().clone();
     let is_server = spec::SIGNER_NAME.get(&request) == NODE_SERVING_SIGNER;
     let authority = if is_server { keys.server_authority() } else { keys.authority() };

@@ -41,7 +41,7 @@ impl MasterPort {
                     address_at(services.primary(), 1).to_string(),
                 ];
                 let names = addresses.into_iter().chain(API_NAMES.map(str::to_owned)).chain([name.clone()]);
-                CertificatePurpose::Serving { names: names.collect(), name }
+                CertificatePurpose::Serving { names: names.chain(config.cluster.api_names()).collect(), name }
             }
             Self::Peer => {
                 CertificatePurpose::Peer { names: vec![host(&config.peer_address), name.clone()], name }

@@ -18,6 +18,12 @@ impl ReservedAddresses {
         Self(hosts.map(IpNet::from).chain(networks.iter().flat_map(|network| network.ranges())).collect())
     }
 
+    /// Adds the addresses among the further names in the API's certificate.
+    pub(crate) fn with_api_names(mut self, names: &[String]) -> Self {
+        self.0.extend(names.iter().filter_map(|name| name.parse::<IpAddr>().ok()).map(IpNet::from));
+        self
+    }
+
     pub(super) fn contains(&self, address: IpAddr) -> bool {
         address.is_loopback()
             || address.is_unspecified()

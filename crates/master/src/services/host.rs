@@ -34,7 +34,8 @@ impl v1::host_server::Host for HostService {
         let issued = keys.authority().sign(&request.csr, &admin::certificate_purpose(), shared.now());
         let certificate = issued.map_err(|error| Status::invalid_argument(error.to_string()))?;
         tracing::info!(?from, "issued an admin certificate");
-        let (client_addresses, ca_certificate) = (shared.master_addresses(), keys.client_bundle());
+        let (client_addresses, ca_certificate) =
+            (shared.config.kubeconfig_servers(&shared.master_addresses()), keys.client_bundle());
         Ok(Response::new(v1::IssueAdminResponse { certificate, client_addresses, ca_certificate }))
     }
 

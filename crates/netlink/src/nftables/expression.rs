@@ -208,6 +208,18 @@ impl Expressions {
         self.load_socket_address(socket).push("tproxy", data.be32(2, R0.0).be32(3, R4.0))
     }
 
+    /// Gives the connection another destination.
+    pub fn dnat(self, to: SocketAddr) -> Self {
+        let data = Attributes::default().be32(1, 1).be32(2, family_number(self.family).into());
+        self.load_socket_address(to).push("nat", data.be32(3, R0.0).be32(5, R4.0))
+    }
+
+    /// `ct status dnat`.
+    pub fn has_dnat(self) -> Self {
+        let status = self.push("ct", Attributes::default().be32(1, R0.0).be32(2, 2));
+        status.bitwise(R0, 0x20_u32.to_ne_bytes(), [0; 4]).differs(R0, &[0; 4])
+    }
+
     /// Exempts the packet from connection tracking.
     pub fn notrack(self) -> Self {
         self.push("notrack", Attributes::default())

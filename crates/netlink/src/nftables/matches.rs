@@ -35,6 +35,11 @@ pub fn policy_query(family: IpFamily, protocol: u8) -> Expressions {
     transport(family, protocol).has_mark(PACKET_MARK).payload(Header::Transport, 0, 2, R0).equals(R0, &[0; 2])
 }
 
+/// Matches if an ordinary socket listens there or has the connection.
+pub fn has_host_socket(rule: Expressions) -> Expressions {
+    rule.socket_is_transparent(R0).equals(R0, &[0])
+}
+
 /// Matches packets of a transparent socket.
 pub fn has_proxy_socket(rule: Expressions) -> Expressions {
     rule.socket_is_transparent(R0).equals(R0, &[1])

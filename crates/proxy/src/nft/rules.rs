@@ -27,6 +27,8 @@
 //!   meta l4proto icmp socket transparent 1 TAKE }
 //! chain output { type filter hook output priority raw
 //!   socket transparent 1 notrack }
+//! chain reroute { type route hook output priority mangle
+//!   ip daddr . meta l4proto . th dport @pool meta mark set mark }
 //! chain postrouting { type nat hook postrouting priority srcnat
 //!   ip saddr PODS ip daddr != PODS masquerade }
 //! ```
@@ -38,6 +40,7 @@
 //!   address, and ICMP errors. The UDP rule comes late, because the sockets that reply from a
 //!   Service's address are transparent too and must not receive requests.
 //! - **After a crash,** `tproxy` finds no socket. The packets are dropped, so that clients repeat them to the next proxy.
+//! - **Addresses of the pool** are served locally for the node itself, which cannot hear its own announcements.
 //! - **Ports of the host.** A socket that is not transparent belongs to the host, and keeps its
 //!   port whatever a Service declares.
 //! - **The tunnel between nodes** accepts packets from nodes only. Any other host could send to pods
@@ -56,30 +59,32 @@ use ipnet::IpNet;
 use xebec_netlink::nftables::PacketField::Source;
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    RTN_LOCAL, TCP, UDP, destination, has_proxy_socket, leaves_network, outside, pod_tunnel_packet,
-    policy_query, tcp_syn, to_local_address, transport,
+    RTN_LOCAL, TCP, UDP, destination, has_host_socket, has_proxy_socket, leaves_network, outside,
+    pod_tunnel_packet, policy_query, tcp_syn, to_local_address, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{FURTHER, TableSettings};
+use super::{FURTHER, POOL, TableSettings};
 
 const PREROUTING: &str = "prerouting";
 const OUTPUT: &str = "output";
+const REROUTE: &str = "reroute";
 const POSTROUTING: &str = "postrouting";
 
 /// The priority before connection tracking.
 pub(super) const RAW: i32 = -300;
 
-pub(super) const CHAINS: [Chain; 3] = [
+pub(super) const CHAINS: [Chain; 4] = [
+    Chain { name: REROUTE, kind: "route", hook: Hook::Output, priority: -150 },
     Chain { name: PREROUTING, kind: "filter", hook: Hook::Prerouting, priority: RAW },
     Chain { name: OUTPUT, kind: "filter", hook: Hook::Output, priority: RAW },
     Chain { name: POSTROUTING, kind: "nat", hook: Hook::Postrouting, priority: 100 },
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 25] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 26] {
     let (family, services, pods) = (settings.family(), settings.services, settings.pods);
     let in_set = |set: NftSet<'_>| Expressions::for_family(family).lookup(set);
     let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
@@ -108,13 +113,9 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 2
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, UDP)))),
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, icmp)))),
         (OUTPUT, has_proxy_socket(Expressions::for_family(family)).notrack()),
+        (REROUTE, in_set(POOL).add_mark(PACKET_MARK)),
         (POSTROUTING, leaves_network(Expressions::for_family(family), pods).masquerade()),
     ]
-}
-
-/// Matches if a socket of the host listens there or has the connection.
-fn has_host_socket(rule: Expressions) -> Expressions {
-    rule.socket_is_transparent(R0).equals(R0, &[0])
 }
 
 /// Matches packets that come from outside the cluster: not from a pod, a node or this host.

@@ -13,7 +13,7 @@ mod node_table;
 
 use xebec_api::ip::IpFamily;
 use xebec_netlink::NetlinkError;
-use xebec_netlink::nftables::{NftTable, policy_table};
+use xebec_netlink::nftables::{NftTable, VIRTUAL_IP_TABLE, policy_table};
 
 use self::node_table::InstalledTable;
 pub(super) use self::node_table::TableSettings;
@@ -59,7 +59,8 @@ impl HostFirewall {
 /// The kernel or a firewall's program refused.
 pub async fn remove_firewall_rules() -> Result<(), RuntimeError> {
     let all = [node_table::table, policy_table].into_iter().flat_map(|table| IpFamily::BOTH.map(table));
-    let tables = run_netlink(|| all.map(NftTable::delete).fold(Ok(()), Result::and)).await;
+    let tables =
+        run_netlink(|| all.chain([VIRTUAL_IP_TABLE]).map(NftTable::delete).fold(Ok(()), Result::and)).await;
     tables.and(sync_foreign_rules(&[], &mut Vec::new()).await)
 }
 

@@ -1,11 +1,12 @@
 //! Records a grant in the status of a Service, and removes it. What others wrote there stays.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::load_balancer::{SERVED_BY_NODES, has_foreign_addresses};
+use xebec_dataplane::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES, has_foreign_addresses};
 use xebec_model::ConditionStatus::True;
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{condition, endpoint, endpoint_slice, service};
@@ -16,12 +17,15 @@ use crate::conditions::{self, NewCondition};
 use crate::network::edge_nodes::{EdgeNode, port_status};
 use crate::view::ClusterView;
 
+const ASSIGNED: &str = "Assigned";
 /// The limit for addresses times ports in a status. Nodes that it leaves out answer all the same.
 const MAX_STATUS_PORTS: usize = 1024;
 
 /// Whether the status has anything that this controller wrote.
 pub(super) fn is_written(service: &Object) -> bool {
-    condition::find(service, SERVED_BY_NODES).is_some() || has_conflict(service)
+    condition::find(service, SERVED_BY_NODES).is_some()
+        || has_conflict(service)
+        || condition::is_true(service, ADDRESS_FROM_POOL)
 }
 
 fn has_conflict(service: &Object) -> bool {
@@ -31,13 +35,30 @@ fn has_conflict(service: &Object) -> bool {
 /// The Service without what this controller wrote.
 pub(super) fn without_grant(service: &Object) -> Object {
     let mut new = service.clone();
-    if !has_foreign_addresses(service) {
+    if !has_foreign_addresses(service) || condition::is_true(service, ADDRESS_FROM_POOL) {
         service::status::load_balancer::INGRESS.remove(&mut new);
     }
     if has_conflict(service) {
         conditions::remove(&mut new, LOAD_BALANCER_PORTS_ERROR);
     }
     conditions::remove(&mut new, SERVED_BY_NODES);
+    conditions::remove(&mut new, ADDRESS_FROM_POOL);
+    new
+}
+
+pub(super) fn with_pool_addresses(service: &Object, addresses: &[IpAddr], now: Timestamp) -> Object {
+    let mut new =
+        if condition::is_true(service, ADDRESS_FROM_POOL) { service.clone() } else { without_grant(service) };
+    service::status::load_balancer::INGRESS.set(
+        &mut new,
+        Vec::from_iter(addresses.iter().map(|address| json!({"ip": address, "ipMode": "VIP"}))),
+    );
+    let message = "a node in its network announces it while the Service has a ready pod".to_owned();
+    conditions::replace(
+        &mut new,
+        &NewCondition { kind: ADDRESS_FROM_POOL, status: True, reason: ASSIGNED, message },
+        now,
+    );
     new
 }
 
@@ -61,6 +82,7 @@ pub(super) fn with_grant(
         None => {}
     };
     let served = (!addresses.is_empty()).then(|| format!("the nodes answer at {}", addresses.join(", ")));
+    set_condition(ADDRESS_FROM_POOL, ASSIGNED, None);
     set_condition(SERVED_BY_NODES, "PortsGranted", served);
     set_condition(LOAD_BALANCER_PORTS_ERROR, PORT_CONFLICT, grant.conflict.clone());
     new

@@ -154,3 +154,30 @@ fn services_of_other_controllers_are_left_alone_and_hold_no_port() {
     let summaries = ["foreign", "classed", "web"].map(|name| summary(&cluster, SERVICES, name));
     assert_eq!(summaries, ["203.0.113.1[81]", "", "10.0.0.1[81] 10.0.0.2[81]"]);
 }
+
+#[test]
+fn new_services_get_addresses_of_the_pool_and_keep_them() {
+    let mut cluster = cluster();
+    put_service(&mut cluster, "old", &[81]);
+    cluster.settings.load_balancer_pool =
+        crate::AddressPool::parse(&["10.0.0.2-10.0.0.4".to_owned()]).expect("a pool");
+    ["a", "b", "c"].into_iter().for_each(|name| put_service(&mut cluster, name, &[80]));
+    let address = |cluster: &TestCluster, name: &str| {
+        format!("{:?}", pool_addresses(&cluster.get(SERVICES, "default", name).expect("a Service")))
+    };
+    let addresses =
+        |cluster: &TestCluster| ["old", "a", "b", "c"].map(|name| address(cluster, name)).join(" ");
+    assert_eq!(addresses(&cluster), "[] [10.0.0.3] [10.0.0.4] []");
+    assert!(settle(&mut cluster).contains(ADDRESS_UNAVAILABLE));
+
+    for name in ["old", "c"] {
+        change(&mut cluster, SERVICES, name, &["spec", "loadBalancerIP"], json!("10.0.0.3"));
+    }
+    assert_eq!(addresses(&cluster), "[10.0.0.3] [10.0.0.3] [10.0.0.4] []");
+    assert!(settle(&mut cluster).contains(ADDRESS_UNAVAILABLE));
+
+    change(&mut cluster, SERVICES, "a", &["spec", "type"], json!("ClusterIP"));
+    cluster.settings.load_balancer_pool = Default::default();
+    assert_eq!(settle(&mut cluster), "");
+    assert_eq!(addresses(&cluster), "[10.0.0.3] [] [10.0.0.4] [10.0.0.3]");
+}

@@ -1,0 +1,84 @@
+//! Lets one of several hosts answer ARP or neighbor discovery for an address: the API's virtual IP, or that of a load balancer.
+//!
+//! No interface has the address, so a process that is killed or frozen announces nothing. The hosts elect the holder by these
+//! packets alone. That needs no master, and never takes an address from another device.
+
+mod election;
+mod frames;
+mod link;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio_util::task::AbortOnDropHandle;
+use xebec_api::ip::IpFamily;
+use xebec_netlink::list_host_addresses;
+
+/// How soon a new interface is noticed, and a failed one is opened again.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+type AddressSet = BTreeSet<IpAddr>;
+
+/// Stands for election until it is dropped.
+pub struct AddressAnnouncer {
+    addresses: watch::Sender<AddressSet>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl AddressAnnouncer {
+    /// Opens no socket before it has an address. Then it needs `CAP_NET_RAW`.
+    pub fn start() -> Self {
+        let (addresses, changes) = watch::channel(AddressSet::new());
+        Self { addresses, _task: AbortOnDropHandle::new(tokio::spawn(assign_to_links(changes))) }
+    }
+
+    /// Sets the addresses that this host can serve now.
+    pub fn set_addresses(&self, addresses: AddressSet) {
+        if *self.addresses.borrow() != addresses {
+            self.addresses.send_replace(addresses);
+        }
+    }
+}
+
+/// Runs a task for each interface and family whose network has one of the addresses.
+async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>) {
+    let (mut links, mut unplaced) = (BTreeMap::new(), AddressSet::new());
+    loop {
+        let wanted = addresses.borrow_and_update().clone();
+        let (mut by_link, warned) = (BTreeMap::<_, AddressSet>::new(), std::mem::take(&mut unplaced));
+        let own = list_host_addresses().unwrap_or_default();
+        for &address in &wanted {
+            match own
+                .iter()
+                .filter(|it| it.network.contains(&address))
+                .max_by_key(|it| it.network.prefix_len())
+            {
+                Some(it) => {
+                    by_link.entry((it.interface.clone(), IpFamily::of(address))).or_default().insert(address)
+                }
+                None => unplaced.insert(address),
+            };
+        }
+        for address in unplaced.difference(&warned) {
+            tracing::warn!(%address, "not announcing an address outside this host's networks");
+        }
+        links.retain(|link, _| by_link.contains_key(link));
+        for (link, addresses) in by_link {
+            let (sender, _) = links.entry(link).or_insert_with_key(|(interface, family)| {
+                let (sender, receiver) = watch::channel(addresses.clone());
+                (
+                    sender,
+                    AbortOnDropHandle::new(tokio::spawn(link::run(interface.clone(), *family, receiver))),
+                )
+            });
+            sender.send_replace(addresses);
+        }
+        tokio::select! {
+            Ok(()) = addresses.changed() => {}
+            () = tokio::time::sleep(CHECK_INTERVAL), if !wanted.is_empty() => {}
+            else => return,
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Gives load balancers addresses of the pool. A Service keeps what it has until it asks for something else, whatever becomes of
+//! the pool.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use xebec_api::ip::IpFamily;
+use xebec_api::object::Object;
+use xebec_dataplane::load_balancer::{declared_ports, granted_ports, pool_addresses};
+use xebec_model::service::spec;
+
+use super::address_pool::AddressPool;
+use super::has_local_policy;
+use crate::network::edge_nodes::describe_service;
+use crate::network::endpoint_slice::ip_families;
+
+/// Why a Service gets no address.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PoolRefusal {
+    #[error("every address of the pool is in use: enlarge cluster.load_balancer_pool")]
+    Exhausted,
+    #[error("{0} belongs to {1}: choose another spec.loadBalancerIP")]
+    Taken(IpAddr, String),
+}
+
+pub(super) struct PoolGrants<'a> {
+    pool: AddressPool,
+    holders: BTreeMap<IpAddr, Vec<&'a Object>>,
+    requested: BTreeSet<IpAddr>,
+}
+
+impl<'a> PoolGrants<'a> {
+    pub(super) fn new(pool: AddressPool, services: &'a [Object]) -> Self {
+        let mut holders = BTreeMap::<_, Vec<_>>::new();
+        for service in services {
+            let external = spec::EXTERNAL_IPS.get(service).filter_map(|text| text.parse().ok());
+            for address in pool_addresses(service).into_iter().chain(external) {
+                holders.entry(address).or_default().push(service);
+            }
+        }
+        Self { pool, holders, requested: services.iter().filter_map(requested_address).collect() }
+    }
+
+    /// Returns no address for a Service that the nodes' own addresses serve. Call this for the oldest Service first.
+    pub(super) fn grant(&mut self, service: &'a Object) -> Result<Vec<IpAddr>, PoolRefusal> {
+        let (held, requested) = (pool_addresses(service), requested_address(service));
+        let is_of_pool =
+            |address: IpAddr| held.contains(&address) || self.pool.addresses().any(|it| it == address);
+        if !requested.map_or(granted_ports(service).is_empty(), is_of_pool) {
+            return Ok(Vec::new());
+        }
+        let mut granted = Vec::new();
+        for family in ip_families(service) {
+            granted.extend(
+                match requested.iter().chain(&held).copied().find(|address| family.has(*address)) {
+                    Some(address) if held.contains(&address) => Some(address),
+                    Some(address) => Some(self.check_sharing(address, service)?),
+                    // A second family that is exhausted must not cost the first.
+                    None => self
+                        .free_address(family)
+                        .or_else(|refusal| if granted.is_empty() { Err(refusal) } else { Ok(None) })?,
+                },
+            );
+        }
+        granted.iter().for_each(|address| self.holders.entry(*address).or_default().push(service));
+        Ok(granted)
+    }
+
+    /// `None` if the pool lacks the family.
+    fn free_address(&self, family: IpFamily) -> Result<Option<IpAddr>, PoolRefusal> {
+        let mut addresses = self.pool.addresses().filter(|address| family.has(*address)).peekable();
+        if addresses.peek().is_none() {
+            return Ok(None);
+        }
+
+        addresses
+            .find(|address| !self.holders.contains_key(address) && !self.requested.contains(address))
+            .map(Some)
+            .ok_or(PoolRefusal::Exhausted)
+    }
+
+    /// Services of one namespace share an address if their ports differ, and any node can serve them.
+    fn check_sharing(&self, address: IpAddr, service: &Object) -> Result<IpAddr, PoolRefusal> {
+        let conflicts = |other: &&&Object| {
+            other.namespace() != service.namespace()
+                || has_local_policy(other)
+                || has_local_policy(service)
+                || declared_ports(other)
+                    .any(|(taken, _)| declared_ports(service).any(|(port, _)| port == taken))
+        };
+        let mut others =
+            self.holders.get(&address).into_iter().flatten().filter(|other| other.uid() != service.uid());
+        others
+            .find(conflicts)
+            .map_or(Ok(address), |other| Err(PoolRefusal::Taken(address, describe_service(other))))
+    }
+}
+
+pub(super) fn requested_address(service: &Object) -> Option<IpAddr> {
+    spec::LOAD_BALANCER_IP.get(service).parse().ok()
+}

@@ -1,0 +1,86 @@
+//! Offers this master as the holder of the API's virtual IP, for as long as it reaches a majority.
+//!
+//! The table `inet xebec-api` leads the address to the client port. It outlives a master that is killed, and then drops new connections
+//! instead of refusing them, so that clients repeat their SYN to the next holder.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+use xebec_announcer::AddressAnnouncer;
+use xebec_api::ip::IpFamily;
+use xebec_netlink::NetlinkError;
+use xebec_netlink::nftables::expression::Expressions;
+use xebec_netlink::nftables::matches::{TCP, destination, has_host_socket, tcp_syn, to_port, transport};
+use xebec_netlink::nftables::{Chain, Hook, NftTransaction, TableVersion, VIRTUAL_IP_TABLE};
+
+use crate::master::MasterContext;
+
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Longer than an election, which must not cost every master the address.
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(3);
+const PREROUTING: Chain = Chain { name: "prerouting", kind: "nat", hook: Hook::Prerouting, priority: -100 };
+const OUTPUT: Chain = Chain { name: "output", hook: Hook::Output, ..PREROUTING };
+const INPUT: Chain = Chain { name: "input", kind: "filter", hook: Hook::Input, ..PREROUTING };
+
+/// Runs until the master stops.
+pub(super) async fn run(shared: Arc<MasterContext>) {
+    let Some((shared_address, own)) =
+        shared.config.virtual_address().zip(shared.config.client_address.parse().ok())
+    else {
+        return;
+    };
+    let announcer = AddressAnnouncer::start();
+    let (mut table, mut confirmed_at, mut has_failed) = (None, None::<Instant>, false);
+    while !shared.stop.is_cancelled() {
+        let Ok(synced) = spawn_blocking(move || sync_table(table, shared_address, own)).await else { break };
+        if let Err(error) = &synced
+            && !has_failed
+        {
+            tracing::error!(%error, "cannot serve cluster.virtual_ip: it needs root and nftables");
+        }
+        (has_failed, table) = (synced.is_err(), synced.ok());
+        if let Ok(Ok(())) = timeout(CHECK_INTERVAL, shared.node.barrier()).await {
+            confirmed_at = Some(Instant::now());
+        }
+        let is_healthy = table.is_some() && confirmed_at.is_some_and(|at| at.elapsed() < MAJORITY_TIMEOUT);
+        announcer.set_addresses(is_healthy.then_some(shared_address.ip()).into_iter().collect());
+        shared.stop.run_until_cancelled(sleep(CHECK_INTERVAL)).await;
+    }
+    if let Ok(Err(error)) = spawn_blocking(|| VIRTUAL_IP_TABLE.delete()).await {
+        tracing::warn!(%error, "cannot remove the table of the virtual IP");
+    }
+}
+
+fn sync_table(
+    installed: Option<TableVersion>,
+    shared: SocketAddr,
+    own: SocketAddr,
+) -> Result<TableVersion, NetlinkError> {
+    if let Some(version) = installed
+        && version.is_intact()?
+    {
+        return Ok(version);
+    }
+    let family = IpFamily::of(own.ip());
+    let to = |rule: Expressions, address: SocketAddr| {
+        to_port(destination(rule, address.ip().into()), address.port())
+    };
+    let (redirect, redirected) =
+        (to(transport(family, TCP), shared).dnat(own), to(tcp_syn(family), own).has_dnat());
+    let rules = [
+        (PREROUTING, redirect.clone()),
+        (OUTPUT, redirect),
+        (INPUT, has_host_socket(redirected.clone()).accept()),
+        (INPUT, redirected.drop()),
+    ];
+    let (mut transaction, rule_count) = (NftTransaction::new(VIRTUAL_IP_TABLE), rules.len());
+    transaction.replace_table(&[PREROUTING, OUTPUT, INPUT]);
+    for (chain, rule) in rules {
+        transaction.append_rule(chain.name, &rule.into_attributes());
+    }
+    transaction.commit()?;
+    TableVersion::record(VIRTUAL_IP_TABLE, rule_count)
+}
