@@ -9,7 +9,8 @@ use xebec_model::object::metadata;
 use xebec_model::{node, service};
 
 /// What the pod network needs of a Node.
-const NODE_FIELDS: [Field<Object, Json>; 4] = [
+const NODE_FIELDS: [Field<Object, Json>; 5] = [
+    node::spec::TAINTS.untyped(),
     metadata::ANNOTATIONS.untyped(),
     metadata::CREATION_TIMESTAMP.untyped(),
     node::spec::POD_CIDRS.untyped(),

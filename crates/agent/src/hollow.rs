@@ -100,6 +100,7 @@ impl HollowNode {
             pki,
             tunnels,
             cluster_cidr,
+            encrypts_all: watch::Sender::default(),
             ca_certificate,
             stop,
         };

@@ -7,6 +7,7 @@
 
 pub(crate) mod certificate;
 pub(crate) mod masters;
+pub(crate) mod nat;
 pub(crate) mod pki;
 pub(crate) mod renewal;
 
@@ -94,6 +95,7 @@ pub(crate) async fn join(config: &AgentConfig, pki: &NodePki, now: Timestamp) ->
     // A node that has run with these networks only warns about them.
     if join_state == JoinState::New {
         xebec_runtime::check_cluster_networks(&response.pod_cidr, &response.service_cidr).await?;
+        nat::record(config, pki, &response.observed_address)?;
     }
     pki.write("ca.crt", response.ca_certificate.as_bytes())?;
     pki.write("node.crt", response.certificate.as_bytes())?;

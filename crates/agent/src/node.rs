@@ -18,6 +18,8 @@ pub(crate) mod required_lists;
 pub(crate) mod start_permit;
 pub(crate) mod system_pods;
 pub(crate) mod system_reserved;
+pub(crate) mod wireguard_identity;
+mod wireguard_plan;
 
 /// The handler that runs every pod on this node.
 pub(crate) const RUNTIME_HANDLER: &str = "runc";

@@ -43,6 +43,7 @@ use crate::node::network::NetworkSync;
 use crate::node::reporter::{CHECK_INTERVAL, NodeHealth, NodeReporter};
 use crate::node::required_lists::RequiredLists;
 use crate::node::system_pods;
+use crate::node::wireguard_identity::{IdentityPublisher, new_key};
 use crate::plugins::PluginWatcher;
 use crate::pod::cpu_pinning::CpuPinning;
 use crate::pod::images::garbage_collection;
@@ -116,12 +117,24 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
         pki: pki.clone(),
         tunnels,
         cluster_cidr: watch::Sender::default(),
+        encrypts_all: watch::Sender::default(),
         ca_certificate: watch::Sender::default(),
         stop: stop.clone(),
     };
     let nodes = watch_nodes(&client);
     health.lists.0.push(("Nodes", nodes.clone()));
+    let (key, wireguard_key) = watch::channel(new_key());
+    let identity = IdentityPublisher {
+        node_name: config.name.clone(),
+        client: client.clone(),
+        nodes: nodes.clone(),
+        nat: join::nat::site(&config, &pki),
+        encrypts_all: session.encrypts_all.subscribe(),
+        key,
+    };
+    tasks.spawn(until_stopped(&stop, identity.run()));
     let network = NetworkSync {
+        wireguard_key,
         node_name: config.name.clone(),
         nodes,
         runtime,

@@ -37,6 +37,8 @@ pub(crate) struct MasterSession {
     pub(crate) tunnels: TunnelServer,
     /// Publishes the range of all pod addresses when a master sends it.
     pub(crate) cluster_cidr: watch::Sender<String>,
+    /// Publishes whether the cluster encrypts the traffic between nodes.
+    pub(crate) encrypts_all: watch::Sender<Option<bool>>,
     /// Publishes the CAs that a master sends.
     pub(crate) ca_certificate: watch::Sender<String>,
     pub(crate) stop: CancellationToken,
@@ -104,6 +106,7 @@ impl MasterSession {
                 if let Err(error) = update_masters(&self.client, &self.pki, masters.client_addresses) {
                     tracing::warn!(%error, "failed to update the list of masters");
                 }
+                self.encrypts_all.send_replace(masters.encrypt_pod_traffic);
                 if !masters.pod_cidr.is_empty() {
                     self.cluster_cidr.send_replace(masters.pod_cidr);
                 }

@@ -47,14 +47,18 @@ pub(crate) async fn publish(shared: Arc<MasterContext>, own_id: u64, configured:
         tracing::debug!(%error, "failed to store the cluster's settings; will retry");
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
-    let stored = || load(node, &node.state())?.to_config();
-    while stored().as_ref() == Ok(&shared.config.cluster) {
+    while stored(node).as_ref() == Ok(&shared.config.cluster) {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     tracing::warn!(
         "another master has changed the cluster's settings: remove differing keys from this master's \
          [cluster], and restart it"
     );
+}
+
+/// The settings as they are now, which may be newer than those that this master runs with.
+pub(crate) fn stored(node: &RaftNode) -> Result<ClusterConfig, String> {
+    load(node, &node.state())?.to_config()
 }
 
 async fn store(node: &RaftNode, own_id: u64, configured: &ClusterConfig) -> Result<(), MasterError> {

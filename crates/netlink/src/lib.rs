@@ -10,6 +10,7 @@ mod network_watch;
 pub mod nftables;
 mod packet_log;
 pub mod policy_routing;
+pub mod wireguard;
 
 pub use host_addresses::{InterfaceAddress, list_host_addresses};
 pub use message::{Attributes, NetlinkError};

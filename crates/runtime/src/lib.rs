@@ -36,8 +36,8 @@ pub use cgroup::{NodeCgroup, NodeLimits};
 pub use disk::{DiskUsage, disk_usage};
 pub use error::RuntimeError;
 pub use network::{
-    POD_LINK_PREFIX, check_cluster_networks, count_pod_addresses, is_cluster_interface,
-    remove_firewall_rules, remove_host_network,
+    POD_LINK_PREFIX, WIREGUARD_PORT, WireGuardKey, WireGuardNetwork, check_cluster_networks,
+    count_pod_addresses, is_cluster_interface, remove_firewall_rules, remove_host_network,
 };
 pub use node::{NodeRuntime, RuntimeConfig, purge_sandboxes};
 pub use resolv_conf::host_resolv_conf;

@@ -23,6 +23,7 @@ mod route_plan;
 mod routes;
 mod tunnel;
 mod veth;
+mod wireguard;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -44,6 +45,8 @@ use self::host_state::HostState;
 pub use self::overlap::check_cluster_networks;
 pub use self::pod_range::count_pod_addresses;
 pub use self::removal::remove_host_network;
+use self::wireguard::WireGuardDevice;
+pub use self::wireguard::{WIREGUARD_PORT, WireGuardKey, WireGuardNetwork};
 use crate::{NodeNetwork, RuntimeError};
 
 /// How long a pod waits for the node's range, which may arrive just after the first pods.
@@ -66,6 +69,7 @@ pub(crate) struct PodNetwork {
 #[derive(Default)]
 struct LastSync {
     firewall: HostFirewall,
+    wireguard: WireGuardDevice,
     /// A problem is logged once for as long as it lasts.
     warnings: Vec<String>,
 }
@@ -86,7 +90,7 @@ impl PodNetwork {
     pub(crate) async fn set(&self, network: &NodeNetwork) -> Result<(), RuntimeError> {
         let mut last = self.last_sync.lock().await;
         let mut warnings = forwarding::enable(network.pod_cidrs.iter().any(|range| range.contains(':')));
-        let outcome = self.sync(network, &mut last.firewall, &mut warnings).await;
+        let outcome = self.sync(network, &mut last, &mut warnings).await;
         for warning in warnings.iter().filter(|warning| !last.warnings.contains(warning)) {
             tracing::warn!("{warning}");
         }
@@ -98,7 +102,7 @@ impl PodNetwork {
     async fn sync(
         &self,
         network: &NodeNetwork,
-        firewall: &mut HostFirewall,
+        LastSync { firewall, wireguard, .. }: &mut LastSync,
         warnings: &mut Vec<String>,
     ) -> Result<(), RuntimeError> {
         let own = own_ranges(network, warnings);
@@ -118,7 +122,18 @@ impl PodNetwork {
         self.ranges.send_replace(own.clone());
 
         let source = host.local_route(network.address).map(|route| route.destination.addr());
-        let mut outcome = routes::set(&host, &own, source, &plan).await;
+        let encrypted = network
+            .wireguard
+            .clone()
+            .map(|it| it.within(plan.encrypted.iter().map(|(range, _)| *range).collect()));
+        let device = wireguard.set(&host, encrypted.as_ref(), &own, plan.mtu).await;
+        let routed = routes::set(&host, &own, source, &plan, device.as_ref().ok().copied().flatten()).await;
+        let mut outcome = device.and(routed);
+        // The private address of a node behind NAT may be anybody's here.
+        let endpoints =
+            encrypted.iter().flat_map(|it| it.peers.values()).filter_map(|peer| Some(peer.endpoint?.ip()));
+        let nodes: Vec<IpAddr> =
+            plan.direct.iter().chain(&plan.tunneled).map(|(_, node)| *node).chain(endpoints).collect();
         let assigned = IpFamily::BOTH.map(|family| self.lock(family).assigned());
         for pod_uid in assigned.iter().flat_map(BTreeMap::keys).collect::<BTreeSet<_>>() {
             let ips: Vec<IpAddr> = assigned.iter().filter_map(|pods| pods.get(pod_uid).copied()).collect();
@@ -136,7 +151,8 @@ impl PodNetwork {
                 pods: cluster
                     .and_then(|cluster| cluster.range(family))
                     .or_else(|| ranges.reduce(pod_range::common_supernet)),
-                nodes: peers.routed.iter().map(|(_, node)| *node).filter(|node| family.has(*node)).collect(),
+                has_wireguard: encrypted.is_some(),
+                nodes: nodes.iter().copied().filter(|node| family.has(*node)).collect(),
                 has_direct_routes: plan.direct.iter().any(|(range, _)| family.has(range.addr())),
                 manage_firewall: network.manage_firewall,
                 metrics_ports: network.metrics_ports.clone(),

@@ -176,6 +176,8 @@ pub struct NodeNetwork {
     pub manage_firewall: bool,
     /// The host's TCP ports that pods of other nodes scrape.
     pub metrics_ports: Vec<u16>,
+    /// Set if WireGuard carries some of the CIDRs in `peers`.
+    pub wireguard: Option<crate::WireGuardNetwork>,
 }
 
 /// A notification that a sandbox changed.

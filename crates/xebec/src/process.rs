@@ -63,8 +63,8 @@ pub(crate) fn block_on(
     threads: WorkerThreads,
     component: impl AsyncFnOnce(CancellationToken) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let filter =
-        EnvFilter::try_from_env("XEBEC_LOG").unwrap_or_else(|_| EnvFilter::new("info,openraft=error"));
+    let filter = EnvFilter::try_from_env("XEBEC_LOG")
+        .unwrap_or_else(|_| EnvFilter::new("info,openraft=error,boringtun=off"));
     // Use colors only on a terminal: in a file they disturb searches.
     let log = tracing_subscriber::fmt().with_ansi(std::io::stderr().is_terminal());
     log.with_env_filter(filter).with_writer(std::io::stderr).with_target(false).init();

@@ -12,10 +12,11 @@ use xebec_api::object::Object;
 use xebec_client::{Backoff, Cache};
 use xebec_model::{node, object};
 use xebec_netlink::NetworkWatch;
-use xebec_runtime::{NodeNetwork, Runtime};
+use xebec_runtime::{NodeNetwork, Runtime, WireGuardKey};
 
 use super::addresses::internal_ips;
 use super::network_config::{PodRouting, ROUTING_ANNOTATION};
+use super::wireguard_plan::plan_wireguard;
 
 /// The pause after a failure, which doubles up to the maximum.
 const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
@@ -29,6 +30,7 @@ pub(crate) struct NetworkSync {
     pub(crate) runtime: Arc<dyn Runtime>,
     /// The range of all pod addresses; empty until a master sends it.
     pub(crate) cluster_cidr: watch::Receiver<String>,
+    pub(crate) wireguard_key: watch::Receiver<WireGuardKey>,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
 }
@@ -48,10 +50,11 @@ impl NetworkSync {
             // One reading of the list covers all changes until now.
             changes = changes.resubscribe();
             let range = self.cluster_cidr.borrow_and_update().clone();
+            let key = self.wireguard_key.borrow_and_update().clone();
             let desired = NodeNetwork {
                 manage_firewall: self.manage_firewall,
                 metrics_ports: self.metrics_ports.clone(),
-                ..pod_network(&self.node_name, &range, &cache.list())
+                ..pod_network(&self.node_name, &range, &key, &cache.list())
             };
             if attempted.as_ref() != Some(&desired) {
                 retry_at = None;
@@ -68,6 +71,7 @@ impl NetworkSync {
                 // The whole list is read again, even if changes were missed.
                 _ = changes.recv() => {}
                 Ok(()) = self.cluster_cidr.changed() => {}
+                Ok(()) = self.wireguard_key.changed() => {}
                 () = host.check_due() => attempted = None,
                 Some(()) = OptionFuture::from(retry_at.map(sleep_until)) => attempted = None,
                 () = stop.cancelled() => return,
@@ -77,12 +81,18 @@ impl NetworkSync {
 }
 
 /// Derives the pod network of this node from the Node objects. `cluster_cidr` is "" until a master sends it.
-fn pod_network(node_name: &str, cluster_cidr: &str, nodes: &[Arc<Object>]) -> NodeNetwork {
+fn pod_network(
+    node_name: &str,
+    cluster_cidr: &str,
+    key: &WireGuardKey,
+    nodes: &[Arc<Object>],
+) -> NodeNetwork {
     let cluster_cidr = Some(cluster_cidr.to_owned()).filter(|range| !range.is_empty());
     let mut network = NodeNetwork { cluster_cidr, ..NodeNetwork::default() };
     // Oldest first: if two Nodes have the same range, the older one keeps it.
-    let mut nodes: Vec<&Arc<Object>> = nodes.iter().collect();
+    let mut nodes: Vec<&Object> = nodes.iter().map(Arc::as_ref).collect();
     nodes.sort_by_key(|node| (object::metadata::CREATION_TIMESTAMP.text(node), node.name()));
+    network.wireguard = plan_wireguard(node_name, key, &nodes);
     for node in nodes {
         let cidrs = node::spec::POD_CIDRS.get(node).map(str::to_owned);
         // This node's setting comes from its Node too, so that both ends switch on the same event.
@@ -118,6 +128,7 @@ mod tests {
             nodes: Cache::start(client_for(&[&api]), CacheSelection::all(("", "nodes"))).0,
             runtime: runtime.clone(),
             cluster_cidr,
+            wireguard_key: watch::channel(WireGuardKey([0; 32])).1,
             manage_firewall: true,
             metrics_ports: Vec::new(),
         };
@@ -158,7 +169,10 @@ mod tests {
             address: "192.0.2.1".parse().ok(),
             ..NodeNetwork::default()
         };
-        assert_eq!(pod_network("n1", "10.42.0.0/16", &nodes), expected);
-        assert_eq!(pod_network("n1", "", &nodes), NodeNetwork { cluster_cidr: None, ..expected });
+        assert_eq!(pod_network("n1", "10.42.0.0/16", &WireGuardKey([0; 32]), &nodes), expected);
+        assert_eq!(
+            pod_network("n1", "", &WireGuardKey([0; 32]), &nodes),
+            NodeNetwork { cluster_cidr: None, ..expected }
+        );
     }
 }

@@ -14,11 +14,13 @@ pub struct NetworkConfig {
     pub routing: PodRouting,
     /// Whether the node makes the host's firewalls accept the cluster's traffic.
     pub manage_firewall: bool,
+    /// Whether other nodes cannot reach this one. By default, the node finds out when it joins.
+    pub behind_nat: Option<bool>,
 }
 
 impl Default for NetworkConfig {
     fn default() -> Self {
-        Self { routing: PodRouting::Tunnel, manage_firewall: true }
+        Self { routing: PodRouting::Tunnel, manage_firewall: true, behind_nat: None }
     }
 }
 

@@ -74,10 +74,7 @@ impl NodeSessions {
     }
 
     /// Sends the current list of masters and the CAs to every agent.
-    pub(crate) fn announce_masters(&self, masters: &[String], ca_certificate: &str) {
-        let (client_addresses, ca_certificate) = (masters.to_vec(), ca_certificate.to_owned());
-        let masters = v1::Masters { client_addresses, ca_certificate, ..Default::default() };
-        let outgoing = v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) };
+    pub(crate) fn announce_masters(&self, outgoing: &v1::SessionDown) {
         for session in self.nodes().values() {
             // If an agent's queue is full, it receives the next announcement.
             let _ = session.outbound.try_send(Ok(outgoing.clone()));
@@ -230,7 +227,7 @@ mod tests {
         assert!(sessions.pending_tunnels().is_empty(), "the canceled request is removed");
         // The agent stops reading, so its queue fills up.
         while outbound.len() < MAX_QUEUED_MESSAGES {
-            sessions.announce_masters(&["a:1".to_owned()], "");
+            sessions.announce_masters(&v1::SessionDown::default());
         }
         let why = sessions.dial("n1").await.expect("session exists").expect_err("queue is full");
         assert_eq!(why, "node n1 did not answer within 5s");
@@ -270,7 +267,7 @@ mod tests {
         let _slow = sessions.open("n1", 1);
         let mut quick = sessions.open("n2", 2);
         for _ in 0..2 * MAX_QUEUED_MESSAGES {
-            sessions.announce_masters(&["a:1".to_owned()], "");
+            sessions.announce_masters(&v1::SessionDown::default());
             let outgoing = quick.recv().await.expect("message is queued").expect("no error");
             let Some(v1::session_down::Message::Masters(masters)) = outgoing.message else {
                 panic!("expected Masters")

@@ -45,6 +45,8 @@ pub struct ClusterConfig {
     pub tls_sans: Option<Vec<String>>,
     /// Addresses of the nodes' network for Services of type LoadBalancer.
     pub load_balancer_pool: Option<Vec<String>>,
+    /// Whether the packets between pods of different nodes go through WireGuard.
+    pub encrypt_pod_traffic: Option<bool>,
 }
 
 impl ClusterConfig {

@@ -17,12 +17,15 @@ const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) async fn publish_changes(shared: Arc<MasterContext>) {
     let (mut published, mut key_changes) = (None, shared.keys.subscribe());
     loop {
-        let (addresses, bundle) =
-            (shared.master_addresses(), key_changes.borrow_and_update().client_bundle());
-        let current = (addresses, bundle, shared.node.state().changed_at(REVOCATIONS));
+        key_changes.mark_unchanged();
+        let current = (
+            shared.master_addresses(),
+            shared.describe_cluster(),
+            shared.node.state().changed_at(REVOCATIONS),
+        );
         if published.as_ref() != Some(&current) {
             refresh_kubeconfig(&shared, &current.0);
-            shared.sessions.announce_masters(&current.0, &current.1);
+            shared.sessions.announce_masters(&current.1);
             published = Some(current);
         }
         let _ = tokio::time::timeout(CHECK_INTERVAL, key_changes.changed()).await;

@@ -20,6 +20,7 @@ use xebec_rpc::v1;
 use xebec_rpc::v1::session_up::Message;
 
 use crate::agents::node_name_claim::{self, NodeNameClaim};
+use crate::cluster_settings;
 use crate::master::MasterContext;
 use crate::pki::{CertificatePurpose, requested_key};
 use crate::services::node_locks;
@@ -42,10 +43,15 @@ impl v1::nodes_server::Nodes for NodesService {
     ) -> Result<Response<v1::JoinNodeResponse>, Status> {
         let from = request.remote_addr();
         let request = request.into_inner();
-        self.0.join_node(&request).await.map(Response::new).map_err(|error| {
-            tracing::warn!(?from, node = request.node_name, "refused a joining node: {error}");
-            to_status(&error)
-        })
+        let observed_address = from.map(|from| from.ip().to_string()).unwrap_or_default();
+        self.0
+            .join_node(&request)
+            .await
+            .map(|joined| Response::new(v1::JoinNodeResponse { observed_address, ..joined }))
+            .map_err(|error| {
+                tracing::warn!(?from, node = request.node_name, "refused a joining node: {error}");
+                to_status(&error)
+            })
     }
 
     async fn renew(
@@ -242,14 +248,17 @@ impl MasterContext {
             masters: self.master_addresses(),
             pod_cidr: self.config.cluster.pod_cidr().to_owned(),
             service_cidr: self.config.cluster.service_cidr().to_owned(),
+            observed_address: String::new(),
         })
     }
 
-    /// The first message to an agent.
-    fn describe_cluster(&self) -> v1::SessionDown {
-        let pod_cidr = self.config.cluster.pod_cidr().to_owned();
+    /// The first message to an agent, which it gets again after a change.
+    pub(crate) fn describe_cluster(&self) -> v1::SessionDown {
+        let settings = cluster_settings::stored(&self.node).unwrap_or_else(|_| self.config.cluster.clone());
+        let (pod_cidr, encrypt_pod_traffic) =
+            (settings.pod_cidr().to_owned(), settings.encrypt_pod_traffic.or(Some(false)));
         let (client_addresses, ca_certificate) = (self.master_addresses(), self.keys().client_bundle());
-        let masters = v1::Masters { client_addresses, pod_cidr, ca_certificate };
+        let masters = v1::Masters { client_addresses, pod_cidr, ca_certificate, encrypt_pod_traffic };
         v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) }
     }
 }

@@ -6,7 +6,9 @@ use std::net::IpAddr;
 use futures::TryStreamExt;
 use ipnet::IpNet;
 use netlink_packet_route::address::{AddressAttribute, AddressFlags};
-use netlink_packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage};
+use netlink_packet_route::link::{
+    InfoData, InfoKind, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage,
+};
 use rtnetlink::Handle;
 
 use super::{ignore_errno, network_error};
@@ -14,6 +16,7 @@ use crate::RuntimeError;
 
 /// The name of the tunnel device.
 pub(super) const TUNNEL_NAME: &str = "xebec.vxlan";
+pub(super) const WIREGUARD_NAME: &str = "xebec.wg";
 /// How the names of the host ends of pods' links start.
 pub const POD_LINK_PREFIX: &str = "xbc";
 /// The number of hexadecimal digits that follow.
@@ -30,6 +33,8 @@ pub(super) struct HostLink {
     pub(super) mtu: u32,
     pub(super) is_up: bool,
     pub(super) is_loopback: bool,
+    /// Whether it is a WireGuard device of the kernel.
+    pub(super) is_wireguard: bool,
     /// The source address of a VXLAN device.
     pub(super) tunnel_source: Option<IpAddr>,
 }
@@ -44,7 +49,10 @@ impl HostLink {
                 LinkAttribute::IfName(name) => link.name = name,
                 LinkAttribute::Address(mac) => link.mac = mac,
                 LinkAttribute::Mtu(mtu) => link.mtu = mtu,
-                LinkAttribute::LinkInfo(infos) => link.tunnel_source = infos.iter().find_map(tunnel_source),
+                LinkAttribute::LinkInfo(infos) => {
+                    link.tunnel_source = infos.iter().find_map(tunnel_source);
+                    link.is_wireguard = infos.contains(&LinkInfo::Kind(InfoKind::Wireguard));
+                }
                 _ => {}
             }
         }
@@ -61,7 +69,7 @@ impl HostLink {
 pub fn is_cluster_interface(name: &str) -> bool {
     let is_hash =
         |text: &str| text.len() == POD_LINK_DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    name == TUNNEL_NAME || name.strip_prefix(POD_LINK_PREFIX).is_some_and(is_hash)
+    [TUNNEL_NAME, WIREGUARD_NAME].contains(&name) || name.strip_prefix(POD_LINK_PREFIX).is_some_and(is_hash)
 }
 
 fn tunnel_source(info: &LinkInfo) -> Option<IpAddr> {

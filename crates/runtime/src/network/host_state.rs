@@ -53,6 +53,7 @@ impl HostState {
                 range,
                 node,
                 asks_for_tunnel: asks_for_tunnel(node),
+                is_encrypted: network.wireguard.as_ref().is_some_and(|it| it.ranges.contains(&range)),
                 is_behind_router: route.gateway.is_some(),
                 mtu: self.path_mtu(&route),
             });

@@ -14,6 +14,8 @@ use xebec_api::ip::IpFamily;
 pub(super) const DEFAULT_MTU: u32 = 1500;
 /// The outer UDP and VXLAN headers, and the inner Ethernet header.
 const TUNNEL_OVERHEAD: u32 = 30;
+/// The UDP header, and the header and tag of WireGuard.
+const WIREGUARD_OVERHEAD: u32 = 40;
 /// Below it, an interface loses its IPv6 addresses.
 pub(super) const MIN_IPV6_MTU: u32 = 1280;
 /// Every IPv4 host accepts packets of this size.
@@ -28,6 +30,7 @@ pub(super) struct PeerPath {
     pub(super) node: IpAddr,
     pub(super) asks_for_tunnel: bool,
     pub(super) is_behind_router: bool,
+    pub(super) is_encrypted: bool,
     pub(super) mtu: Option<u32>,
 }
 
@@ -36,6 +39,7 @@ pub(super) struct PeerPath {
 pub(super) struct RoutePlan {
     pub(super) direct: Vec<(IpNet, IpAddr)>,
     pub(super) tunneled: Vec<(IpNet, IpAddr)>,
+    pub(super) encrypted: Vec<(IpNet, IpAddr)>,
     /// The MTU of the tunnel and of new pods. Older pods learn it by ICMP from their own node.
     pub(super) mtu: u32,
 }
@@ -52,13 +56,24 @@ pub(super) fn plan_routes(
         let is_other_family = !IpFamily::of(peer.node).has(peer.range.addr());
         let uses_tunnel =
             peer.is_behind_router || is_other_family || (asks_for_tunnel && peer.asks_for_tunnel);
-        let routes = if uses_tunnel { &mut plan.tunneled } else { &mut plan.direct };
+        let routes = if peer.is_encrypted {
+            &mut plan.encrypted
+        } else if uses_tunnel {
+            &mut plan.tunneled
+        } else {
+            &mut plan.direct
+        };
         routes.push((peer.range, peer.node));
     }
     let path_mtu = peers.iter().filter_map(|peer| peer.mtu).chain(own_mtu).min().unwrap_or(DEFAULT_MTU);
     // A single node leaves room too: its pods still run when a second node joins.
-    let overhead =
-        if asks_for_tunnel || !plan.tunneled.is_empty() { family.pick(20, 40) + TUNNEL_OVERHEAD } else { 0 };
+    let overhead = if !plan.encrypted.is_empty() {
+        family.pick(20, 40) + WIREGUARD_OVERHEAD
+    } else if asks_for_tunnel || !plan.tunneled.is_empty() {
+        family.pick(20, 40) + TUNNEL_OVERHEAD
+    } else {
+        0
+    };
     plan.mtu = path_mtu.saturating_sub(overhead).clamp(MIN_MTU, MAX_MTU);
     plan
 }
@@ -72,6 +87,7 @@ mod tests {
             range: IpNet::default(),
             node: IpAddr::from([192, 0, 2, 2]),
             asks_for_tunnel,
+            is_encrypted: false,
             is_behind_router,
             mtu,
         }

@@ -21,7 +21,10 @@ enum RouteTarget {
     Tunnel {
         device: u32,
     },
-    /// This node's own CIDR. Packets to unassigned addresses are rejected instead of leaving
+    WireGuard {
+        device: u32,
+    },
+    /// This node's own CIDR, or one that waits for WireGuard. Packets are rejected instead of leaving
     /// through the default route.
     Unreachable,
 }
@@ -32,10 +35,13 @@ pub(super) async fn set(
     own: &[IpNet],
     source: Option<IpAddr>,
     plan: &RoutePlan,
+    wireguard: Option<u32>,
 ) -> Result<(), RuntimeError> {
     let mut desired: BTreeMap<IpNet, RouteTarget> =
         own.iter().map(|range| (*range, RouteTarget::Unreachable)).collect();
     desired.extend(plan.direct.iter().map(|(range, node)| (*range, RouteTarget::Via(*node))));
+    let encrypted = wireguard.map_or(RouteTarget::Unreachable, |device| RouteTarget::WireGuard { device });
+    desired.extend(plan.encrypted.iter().map(|(range, _)| (*range, encrypted)));
     let tunnel = tunnel::set(host, own, source, plan).await;
     for (range, _) in &plan.tunneled {
         let target = match tunnel {
@@ -87,6 +93,7 @@ fn route_message(range: IpNet, target: RouteTarget) -> RouteMessage {
         RouteTarget::Tunnel { device } => {
             route_to(range, Some(range.network())).output_interface(device).onlink()
         }
+        RouteTarget::WireGuard { device } => route_to(range, None).output_interface(device),
         RouteTarget::Unreachable => route_to(range, None).kind(RouteType::Unreachable),
     };
     route.protocol(PROTOCOL).build()
@@ -96,6 +103,9 @@ fn target_of(route: &HostRoute) -> RouteTarget {
     match (route.gateway, route.interface) {
         (Some(end), Some(device)) if end == route.destination.network() => RouteTarget::Tunnel { device },
         (Some(node), _) => RouteTarget::Via(node),
+        (None, Some(device)) if route.message.header.kind == RouteType::Unicast => {
+            RouteTarget::WireGuard { device }
+        }
         (None, _) => RouteTarget::Unreachable,
     }
 }

@@ -16,6 +16,10 @@
 //! forward          ip daddr PODS ct state established,related MARK
 //! output           TUNNEL ip daddr @nodes notrack MARK; ip daddr PODS MARK; socket transparent 1 MARK
 //!
+//! # And with WireGuard:
+//! input, output    its UDP port MARK
+//! input, forward   iifname "xebec.wg" MARK
+//!
 //! # And if it has direct routes to other nodes, each with `fib saddr . iif oif != 0`:
 //! prerouting       fib daddr type local ip saddr PODS MARK
 //! prerouting       ip daddr PODS ip saddr PODS MARK; ip daddr PODS ip saddr @nodes MARK
@@ -31,16 +35,17 @@ use ipnet::IpNet;
 use xebec_api::ip::{IpFamily, octets};
 use xebec_netlink::NetlinkError;
 use xebec_netlink::nftables::PacketField::{Destination, Source};
-use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
+use xebec_netlink::nftables::expression::{Expressions, Header, Meta, R0};
 use xebec_netlink::nftables::matches::{
-    TCP, destination, has_proxy_socket, leaves_network, pod_tunnel_packet, source, to_local_address, to_port,
-    transport,
+    TCP, UDP, destination, has_proxy_socket, leaves_network, pod_tunnel_packet, source, to_local_address,
+    to_port, transport,
 };
 use xebec_netlink::nftables::{Chain, Family, Hook, NftSet, NftTable, NftTransaction, TableVersion};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::ACCEPT_MARK;
-use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME};
+use crate::network::WIREGUARD_PORT;
+use crate::network::host_links::{POD_LINK_PREFIX, TUNNEL_NAME, WIREGUARD_NAME};
 
 const FROM_NODES: NftSet = NftSet { name: "nodes", key: &[Source] };
 const TO_NODES: NftSet = NftSet { key: &[Destination], ..FROM_NODES };
@@ -64,6 +69,7 @@ pub(crate) struct TableSettings {
     pub(crate) nodes: BTreeSet<IpAddr>,
     /// Packets of pods arrive on the host's own interfaces too.
     pub(crate) has_direct_routes: bool,
+    pub(crate) has_wireguard: bool,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
 }
@@ -134,6 +140,13 @@ fn node_traffic(settings: &TableSettings) -> Vec<(Chain, Expressions)> {
         (PREROUTING, pod_tunnel_packet(family).lookup(FROM_NODES).notrack()),
         (OUTPUT, pod_tunnel_packet(family).lookup(TO_NODES).notrack()),
     ];
+    if settings.has_wireguard {
+        let source_port = transport(family, UDP).payload(Header::Transport, 0, 2, R0);
+        matches.extend([
+            (INPUT, to_port(transport(family, UDP), WIREGUARD_PORT)),
+            (OUTPUT, source_port.equals(R0, &WIREGUARD_PORT.to_be_bytes())),
+        ]);
+    }
     // A pod that connects to another node's address arrives masqueraded.
     for port in &settings.metrics_ports {
         matches.push((
@@ -154,7 +167,8 @@ fn pod_traffic(settings: &TableSettings, pods: IpNet) -> Vec<(Chain, Expressions
         (OUTPUT, has_proxy_socket(any())),
     ];
     // A name without its final NUL matches as a prefix.
-    for name in [POD_LINK_PREFIX, &format!("{TUNNEL_NAME:\0<16}")] {
+    let tunnels = std::iter::once(TUNNEL_NAME).chain(settings.has_wireguard.then_some(WIREGUARD_NAME));
+    for name in tunnels.map(|name| format!("{name:\0<16}")).chain([POD_LINK_PREFIX.to_owned()]) {
         let arrives = || any().meta(Meta::InputName, R0).equals(R0, name.as_bytes());
         matches.extend([(INPUT, arrives()), (FORWARD, arrives())]);
     }

@@ -1,0 +1,130 @@
+//! Decides which nodes this one reaches by WireGuard, and through whom. Pure. Both ends read the same Nodes, and so agree.
+//!
+//! | two nodes | way |
+//! |---|---|
+//! | without NAT between them | WireGuard if one of them encrypts everything |
+//! | one is behind NAT | WireGuard; that one calls |
+//! | behind two NATs | WireGuard to a relay: the oldest reachable node without NAT |
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use ipnet::IpNet;
+use xebec_api::object::Object;
+use xebec_model::node;
+use xebec_model::taint::taints;
+use xebec_netlink::wireguard::{WireGuardPeer, WireGuardPeers};
+use xebec_runtime::{WIREGUARD_PORT, WireGuardKey, WireGuardNetwork};
+
+use super::addresses::internal_ips;
+use super::wireguard_identity::WireGuardIdentity;
+
+struct WireGuardNode<'a> {
+    object: &'a Object,
+    identity: WireGuardIdentity,
+    key: Option<[u8; 32]>,
+    ranges: Vec<IpNet>,
+}
+
+/// Takes the Nodes, the oldest first. Of two with the same key or range, the older one keeps it.
+pub(super) fn plan_wireguard(
+    own_name: &str,
+    key: &WireGuardKey,
+    nodes: &[&Object],
+) -> Option<WireGuardNetwork> {
+    nodes.iter().find_map(|node| WireGuardIdentity::from_node(node))?;
+    let (mut taken_keys, mut taken_ranges) = (BTreeSet::new(), BTreeSet::new());
+    let nodes: Vec<WireGuardNode<'_>> = nodes
+        .iter()
+        .map(|object| {
+            let identity = WireGuardIdentity::from_node(object).unwrap_or_default();
+            let ranges = node::spec::POD_CIDRS
+                .get(object)
+                .filter_map(|text| text.parse().ok())
+                .filter(|range| taken_ranges.insert(*range));
+            WireGuardNode {
+                object,
+                key: identity.key().filter(|key| taken_keys.insert(*key)),
+                identity,
+                ranges: ranges.collect(),
+            }
+        })
+        .collect();
+    let own = nodes.iter().find(|node| node.object.name() == own_name)?;
+    let is_unreachable = |node: &&WireGuardNode<'_>| {
+        taints(node.object).iter().any(|taint| taint.key == "node.kubernetes.io/unreachable")
+    };
+    let relay = nodes
+        .iter()
+        .filter(|node| node.identity.nat.is_none() && node.key.is_some())
+        .min_by_key(is_unreachable);
+    let (mut ranges, mut peers) = (BTreeSet::new(), WireGuardPeers::new());
+    for other in nodes.iter().filter(|node| node.object.name() != own_name) {
+        let (here, there) = (&own.identity.nat, &other.identity.nat);
+        // Without a relay, the private addresses are the only hope. They work in a cloud that gives each node its own NAT.
+        let needs_relay = here != there && here.is_some() && there.is_some();
+        let crosses_nat =
+            here != there && own.key.is_some() && other.key.is_some() && (relay.is_some() || !needs_relay);
+        if !(crosses_nat || own.identity.encrypts_all || other.identity.encrypts_all) {
+            continue;
+        }
+        ranges.extend(&other.ranges);
+        let via = relay.filter(|_| needs_relay).unwrap_or(other);
+        let address = internal_ips(via.object).next().filter(|_| here.is_some() || there.is_none());
+        let peer = WireGuardPeer {
+            endpoint: address.map(|address| SocketAddr::new(address, WIREGUARD_PORT)),
+            ranges: Vec::new(),
+        };
+        if let Some(key) = via.key {
+            peers.entry(key).or_insert(peer).ranges.extend(&other.ranges);
+        }
+    }
+    (!ranges.is_empty()).then(|| WireGuardNetwork { key: key.clone(), ranges, peers })
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine as _;
+    use serde_json::json;
+
+    use super::*;
+
+    fn node(number: u8, nat: Option<&str>, encrypts_all: bool) -> Object {
+        let key = base64::engine::general_purpose::STANDARD.encode([number; 32]);
+        let identity = json!({"publicKey": key, "nat": nat, "encryptsAll": encrypts_all}).to_string();
+        Object::from_typed(&json!({
+            "metadata": {"name": number.to_string(), "annotations": {"xebec.io/wireguard": identity}},
+            "spec": {"podCIDRs": [format!("{number}.0.0.0/8")]},
+            "status": {"addresses": [{"type": "InternalIP", "address": format!("192.0.2.{number}")}]}}))
+    }
+
+    /// The nodes that need WireGuard, and each peer with those that it carries.
+    fn describe(own: &str, nodes: &[Object]) -> String {
+        let plan = plan_wireguard(own, &WireGuardKey([0; 32]), &Vec::from_iter(nodes)).expect("a plan");
+        let peers = plan.peers.iter().map(|(key, peer)| {
+            format!(" {} {} {:?}", peer.endpoint.map_or("awaits", |_| "calls"), key[0], peer.ranges)
+        });
+        format!("{:?}{}", plan.ranges, peers.collect::<String>()).replace(".0.0.0/8", "")
+    }
+
+    #[test]
+    fn nodes_behind_two_nats_meet_at_a_reachable_relay() {
+        let mut nodes = [(1, None), (2, None), (3, Some("a")), (4, Some("a")), (5, Some("b"))]
+            .map(|(number, nat)| node(number, nat, false));
+        assert_eq!(describe("1", &nodes), "{3, 4, 5} awaits 3 [3] awaits 4 [4] awaits 5 [5]");
+        assert_eq!(describe("3", &nodes), "{1, 2, 5} calls 1 [1, 5] calls 2 [2]");
+        nodes[0].set(
+            &["spec", "taints"],
+            json!([{"key": "node.kubernetes.io/unreachable", "effect": "NoExecute"}]),
+        );
+        assert_eq!(describe("5", &nodes), "{1, 2, 3, 4} calls 1 [1] calls 2 [2, 3, 4]");
+    }
+
+    #[test]
+    fn an_encrypting_node_does_not_talk_to_one_without_a_key() {
+        let mut nodes = [node(1, None, true), node(2, None, false), node(3, None, false)];
+        nodes[2].set(&["metadata", "annotations"], json!({}));
+        assert_eq!(describe("1", &nodes), "{2, 3} calls 2 [2]");
+        assert_eq!(describe("2", &nodes), "{1} calls 1 [1]");
+    }
+}
