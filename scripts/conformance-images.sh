@@ -58,6 +58,15 @@ pause_root() {
         'int main() { signal(SIGTERM, stop); for (;;) pause(); }' | cc -static -o "$1/pause" -x c -
 }
 
+# The pods of the ClusterNetworkPolicy tests have SCTP servers, and must be ready on any kernel.
+policy_agnhost_root() {
+    network_tools_root "$1"
+    cp "$PROGRAMS/agnhost" "$1/bin"
+    # shellcheck disable=SC2016  # for the image's shell
+    printf '%s\n' '#!/bin/sh' '[ "$1" = porter ] && [ ! -e /proc/net/sctp ] && set pause' 'exec /bin/agnhost "$@"' >"$1/agnhost"
+    chmod +x "$1/agnhost"
+}
+
 agnhost_root() {
     network_tools_root "$1"
     cp "$PROGRAMS/agnhost" "$1"
@@ -97,6 +106,8 @@ suite_image busybox plain_busybox_root --cmd sh
 suite_image nonroot shell_root --user 1234 --cmd sh
 suite_image glibc-dns-testing network_tools_root --cmd sh
 suite_image e2e-test-images/agnhost agnhost_root --entrypoint /agnhost --cmd pause
+NAMES=$(grep -m1 -o '.*/e2e-test-images/agnhost:' <<<"$NAMES")2.45 \
+    suite_image e2e-test-images/agnhost policy_agnhost_root --entrypoint /agnhost --cmd pause
 suite_image nautilus nautilus_root --entrypoint /agnhost --cmd test-webserver
 suite_image kitten kitten_root
 suite_image nginx nginx_root --cmd nginx

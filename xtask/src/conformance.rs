@@ -1,6 +1,7 @@
 //! `cargo xtask conformance`: runs Kubernetes' conformance suite on the demo cluster. A run passes only if
 //! each selected test has the result that `tests/conformance/expected-failures.txt` predicts.
 
+mod cluster_policies;
 mod demo_cluster;
 mod selection;
 mod suite;
@@ -53,18 +54,27 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let (scripts, reports) = (dirs.root.join("scripts"), dirs.target.join("conformance"));
     let suite = ConformanceSuite::build(&scripts)?;
-    let all = suite.test_names()?;
+    let all = [suite.test_names()?, cluster_policies::test_names()].concat();
     let selected = selection::select(&all, &args.names, args.quick)?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
     fs::create_dir_all(&reports)?;
     let cluster = DemoCluster::boot(&scripts, &binary, &reports)?;
     println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());
+    let (of_policy_api, of_kubernetes): (Vec<&str>, Vec<&str>) =
+        selected.iter().partition(|name| name.starts_with(cluster_policies::PREFIX));
     let (serial, parallel): (Vec<&str>, Vec<&str>) =
-        selected.iter().partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
+        of_kubernetes.iter().partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
     let mut results = TestResults::new();
     for (batch, names, jobs) in [("parallel", parallel, args.jobs), ("serial", serial, 1)] {
         results.extend(suite.run(&cluster.kubeconfig(), &names, jobs, args.minutes, &reports.join(batch))?);
     }
+    results.extend(cluster_policies::run(
+        &suite.programs,
+        &cluster.kubeconfig(),
+        &of_policy_api,
+        args.minutes,
+        &reports.join("cluster-policies.log"),
+    )?);
     let surprises: Vec<String> = selected.iter().filter_map(|name| find_surprise(name, &results)).collect();
     surprises.iter().for_each(|surprise| println!("{surprise}"));
     let passed = selected.iter().filter(|name| matches!(results.get(**name), Some(Ok(())))).count();

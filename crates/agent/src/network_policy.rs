@@ -10,6 +10,7 @@
 
 mod base_chains;
 mod change_feed;
+mod cluster_policies;
 mod family_tables;
 mod policy_chains;
 pub(crate) mod start_gate;
@@ -22,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 use xebec_api::ip::IpFamily;
 use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
 use xebec_dataplane::policy::{MAX_NAMESPACE_SIZE, NamespaceIdentity, NetworkPolicy, NodeRules, PodIdentity};
@@ -31,6 +32,7 @@ use xebec_netlink::NetworkWatch;
 use xebec_runtime::Runtime;
 
 use self::change_feed::ChangeFeed;
+use self::cluster_policies::ClusterPolicies;
 use self::family_tables::{FamilyTables, PolicyChanges};
 use self::start_gate::{GateRequests, StartRequest};
 use crate::events::EventRecorder;
@@ -46,6 +48,7 @@ pub(crate) struct PolicyEnforcer {
     own_pods: Arc<Cache>,
     events: EventRecorder,
     policies: Arc<Cache<NetworkPolicy>>,
+    cluster: watch::Receiver<ClusterPolicies>,
     requests: mpsc::Receiver<StartRequest>,
     waiting: Vec<StartRequest>,
     /// By UID. A pod that is deleted by force keeps its labels for as long as it runs.
@@ -61,13 +64,14 @@ impl PolicyEnforcer {
         own_pods: Arc<Cache>,
         events: EventRecorder,
     ) -> Self {
-        let GateRequests { client, policies, requests } = gate;
+        let GateRequests { client, policies, cluster, requests } = gate;
         let (waiting, sandboxes, warned) = Default::default();
-        Self { client, runtime, own_pods, events, policies, requests, waiting, sandboxes, warned }
+        Self { client, runtime, own_pods, events, policies, cluster, requests, waiting, sandboxes, warned }
     }
 
     /// Never returns.
     pub(crate) async fn run(mut self) {
+        drop(self.cluster.wait_for(ClusterPolicies::is_known).await);
         loop {
             self.wait_for_a_policy().await;
             let pods = CacheSelection { fields: PodIdentity::fields(), ..CacheSelection::all(pod::KIND) };
@@ -79,8 +83,8 @@ impl PolicyEnforcer {
             let namespaces =
                 Cache::start_with(self.client.clone(), namespaces, |it| NamespaceIdentity::from_object(&it))
                     .0;
-            tokio::join!(pods.synced(), namespaces.synced(), self.own_pods.synced());
-            while !self.policies.is_empty() {
+            tokio::join!(pods.synced(), namespaces.synced(), self.own_pods.synced(), self.policies.synced());
+            while self.has_policies() {
                 // After a panic, the table stays until a new compiler replaces it.
                 if AssertUnwindSafe(self.follow_changes(&pods, &namespaces)).catch_unwind().await.is_err() {
                     tokio::time::sleep(RETRY_INTERVAL).await;
@@ -89,12 +93,16 @@ impl PolicyEnforcer {
         }
     }
 
+    fn has_policies(&self) -> bool {
+        !self.policies.is_empty() || !self.cluster.borrow().policies().is_empty()
+    }
+
     async fn wait_for_a_policy(&mut self) {
         let (mut changes, mut list_state) = (self.policies.changes(), self.policies.list_state());
         let mut is_removed = false;
         loop {
             let is_synced = self.policies.is_synced();
-            if !self.policies.is_empty() {
+            if self.has_policies() {
                 return;
             }
             if is_synced && !is_removed {
@@ -112,6 +120,7 @@ impl PolicyEnforcer {
             tokio::select! {
                 _ = changes.recv() => {}
                 Ok(()) = list_state.changed() => {}
+                Ok(()) = self.cluster.changed() => {}
                 Some(request) = self.requests.recv(), if may_start_pods => self.waiting.push(request),
                 () = tokio::time::sleep(RETRY_INTERVAL), if self.policies.is_synced() && !is_removed => {}
             }
@@ -124,7 +133,7 @@ impl PolicyEnforcer {
         let (mut pods, mut namespaces) = (ChangeFeed::new(pods), ChangeFeed::new(namespaces));
         let (mut policies, mut host) = (ChangeFeed::new(&self.policies), NetworkWatch::start());
         let (mut state, mut must_check) = (None, false);
-        while !self.policies.is_empty() {
+        while self.has_policies() {
             // In this order, the pass covers all that was known when a request was made.
             self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
             let (mut own_changes, mut runtime_events) = (self.own_pods.changes(), self.runtime.events());
@@ -138,6 +147,7 @@ impl PolicyEnforcer {
                 namespaces: new_namespaces,
                 pods: new_pods,
                 policies: new_policies,
+                cluster: self.cluster.borrow_and_update().clone(),
                 local_pods,
             };
             let mut tables = state.take().unwrap_or_else(|| FamilyTables::for_pods(&changes));
@@ -157,12 +167,13 @@ impl PolicyEnforcer {
                 () = pods.changed() => {}
                 () = namespaces.changed() => {}
                 () = policies.changed() => {}
+                Ok(()) = self.cluster.changed() => {}
                 _ = own_changes.recv() => {}
                 _ = runtime_events.recv() => {}
                 () = host.check_due() => must_check = true,
                 Some(request) = self.requests.recv() => self.waiting.push(request),
                 // The last policy may have gone during the pass.
-                () = async {}, if self.policies.is_empty() => {}
+                () = async {}, if !self.has_policies() => {}
             }
         }
     }
@@ -192,24 +203,31 @@ impl PolicyEnforcer {
     /// Answers the pods that wait, and warns those whose policies are not all in force.
     fn report(&mut self, rules: &[Arc<NodeRules>], failure: Option<&str>) {
         let rules_of = |namespace: &str| rules.iter().find_map(|rules| rules.namespaces.get(namespace));
+        let has_cluster_policies = rules.iter().any(|rules| !rules.cluster_policies.is_empty());
         if let Some(error) = failure {
             tracing::error!(error, "cannot enforce the NetworkPolicies; retrying");
         }
         for request in self.waiting.drain(..).filter(|request| self.sandboxes.contains_key(&request.pod_uid))
         {
-            let failure = failure.filter(|_| rules_of(&request.namespace).is_some());
+            let failure = failure.filter(|_| rules_of(&request.namespace).is_some() || has_cluster_policies);
             request.answer(failure);
         }
         let warned = std::mem::take(&mut self.warned);
         for pod in self.own_pods.list() {
-            let Some(namespace) = rules_of(pod.namespace()) else { continue };
-            let message = match (failure, &namespace.first_omitted) {
+            let namespace = rules_of(pod.namespace());
+            let failure = failure.filter(|_| namespace.is_some() || has_cluster_policies);
+            let message = match (failure, namespace.and_then(|it| it.first_omitted.as_ref())) {
                 (Some(error), _) => format!("the node cannot update the rules of NetworkPolicies: {error}"),
                 (None, Some(name)) => format!(
                     "NetworkPolicy {name:?} and those after it allow nothing, because the namespace's policies exceed \
                      {MAX_NAMESPACE_SIZE} entries on this node: use fewer selectors, ranges and ports"
                 ),
-                (None, None) => continue,
+                (None, None) => match rules.iter().find_map(|rules| rules.unclear_policy_for(&pod)) {
+                    Some(policy) => {
+                        format!("{policy} has a part that nodes cannot match, such as domainNames: remove it")
+                    }
+                    None => continue,
+                },
             };
             self.warned.insert(pod.uid().to_owned());
             if !warned.contains(pod.uid()) {

@@ -1,9 +1,10 @@
-//! Compiles NetworkPolicies into the rules of one node.
+//! Compiles NetworkPolicies and ClusterNetworkPolicies into the rules of one node.
 //!
 //! A policy's rules name groups of pods and never a pod, so a pod that comes or goes changes only the members of groups.
 //! Whatever cannot be read, or exceeds a limit, allows nothing.
 
 mod address_owners;
+mod cluster_policy;
 mod compiler;
 mod group_index;
 mod identity;
@@ -12,9 +13,14 @@ mod node_rules;
 mod pod_group;
 #[cfg(test)]
 mod tests;
+mod verdict;
 
+pub use cluster_policy::CLUSTER_POLICIES;
 pub use compiler::{MAX_NAMESPACE_SIZE, PolicyCompiler};
-pub use identity::{NamespaceIdentity, PodIdentity};
-pub use network_policy::{NetworkPolicy, PeerMatch, PolicyDirection, PolicyRule, PortMatch};
+pub use identity::{NamespaceIdentity, NodeIdentity, PodIdentity};
+pub use network_policy::{
+    NetworkPolicy, PeerMatch, PolicyDirection, PolicyRule, PolicyTier, PortMatch, RuleAction,
+};
 pub use node_rules::{GroupMembers, NamespaceRules, NodeRules};
 pub use pod_group::PodGroup;
+pub use verdict::{Connection, ConnectionEnd, PolicyVerdict};

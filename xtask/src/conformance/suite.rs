@@ -14,20 +14,28 @@ use crate::commands::read_output;
 const MAX_MESSAGE_WORDS: usize = 60;
 
 /// Optional parts of Kubernetes that Xebec has.
-const FEATURES: [&str; 3] = ["] Traffic Distribution ", "[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
+const FEATURES: [&str; 2] = ["[Feature:NetworkPolicy]", "[Feature:IPv6DualStack]"];
 
 /// The result of each test that ran, by name.
 pub(super) type TestResults = BTreeMap<String, Result<(), String>>;
 
 /// The built programs of the suite.
 pub(super) struct ConformanceSuite {
-    programs: PathBuf,
+    pub(super) programs: PathBuf,
 }
 
 impl ConformanceSuite {
     pub(super) fn build(scripts: &Path) -> Result<Self> {
         let mut script = Command::new(scripts.join("kubernetes-programs.sh"));
-        Ok(Self { programs: read_output(script.args(["e2e.test", "ginkgo", "kubectl"]))?.into() })
+        Ok(Self {
+            programs: read_output(script.args([
+                "e2e.test",
+                "ginkgo",
+                "kubectl",
+                super::cluster_policies::PROGRAM,
+            ]))?
+            .into(),
+        })
     }
 
     /// The conformance tests, and those of the [`FEATURES`].

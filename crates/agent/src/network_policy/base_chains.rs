@@ -1,6 +1,6 @@
 //! The constant part of the policy table: which packets are judged.
 //!
-//! In nft syntax. JUDGE looks up the source in `@isolated-egress`, or the destination in `@isolated-ingress`. Each
+//! In nft syntax. JUDGE jumps to the policies of the source, or of the destination. Each
 //! direction has base chains of its own, because an `accept` ends only one, and both must agree.
 //!
 //! ```text
@@ -27,7 +27,7 @@ use xebec_netlink::nftables::{Chain, Hook};
 use xebec_netlink::policy_routing::PACKET_MARK;
 use xebec_runtime::POD_LINK_PREFIX;
 
-use super::policy_chains::isolated_map;
+use super::policy_chains::tier_chains;
 
 /// Before the proxy takes a packet. The node adds no rule of its own to a chain with a negative priority.
 const BEFORE_PROXY: i32 = -360;
@@ -101,5 +101,5 @@ fn from_proxy(family: IpFamily, direction: PolicyDirection) -> Vec<Expressions> 
 }
 
 fn judge(rule: Expressions, direction: PolicyDirection) -> Expressions {
-    rule.jump_by_map(isolated_map(direction))
+    rule.jump(&tier_chains(direction)[0])
 }

@@ -10,6 +10,7 @@ use xebec_dataplane::policy::{NamespaceIdentity, NetworkPolicy, NodeRules, PodId
 use xebec_netlink::NetlinkError;
 
 use super::change_feed::apply;
+use super::cluster_policies::ClusterPolicies;
 use super::table::{self, PolicyTable};
 
 /// What one pass takes in.
@@ -17,6 +18,7 @@ pub(super) struct PolicyChanges {
     pub(super) namespaces: Vec<Change<NamespaceIdentity>>,
     pub(super) pods: Vec<Change<PodIdentity>>,
     pub(super) policies: Vec<Change<NetworkPolicy>>,
+    pub(super) cluster: ClusterPolicies,
     pub(super) local_pods: BTreeMap<IpAddr, Arc<PodIdentity>>,
 }
 
@@ -69,6 +71,7 @@ impl FamilyTables {
             );
             apply(&changes.pods, compiler, PolicyCompiler::set_pod, PolicyCompiler::remove_pod);
             apply(&changes.policies, compiler, PolicyCompiler::set_policy, PolicyCompiler::remove_policy);
+            compiler.set_cluster_policies(changes.cluster.policies(), changes.cluster.nodes());
             compiler.set_local_pods(changes.local_pods.clone());
             let rules = Arc::new(compiler.compile());
             outcome = outcome.and(table.sync(&rules, must_check));

@@ -1,6 +1,8 @@
 //! The chains of namespaces and policies. A connection meets only the policies of its own namespaces.
 //!
 //! ```text
+//! chain admin-ingress    { the Admin tier; jump later-ingress }           `Pass` jumps there too
+//! chain later-ingress    { ip daddr vmap @isolated-ingress; the Baseline tier; accept }
 //! map isolated-ingress   { 10.42.0.7 : jump ingress/shop }
 //! chain ingress/shop     { ip daddr @pods-1 jump ingress-4/db; drop }     the policies
 //! chain ingress-4/db     { ip saddr @pods-2 jump ingress-4.0 }            the peers of each rule
@@ -9,7 +11,8 @@
 
 use xebec_api::ip::octets;
 use xebec_dataplane::policy::{
-    NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PolicyDirection, PortMatch,
+    NamespaceRules, NetworkPolicy, NodeRules, PeerMatch, PodGroup, PolicyDirection, PolicyTier, PortMatch,
+    RuleAction,
 };
 use xebec_netlink::nftables::NftSet;
 use xebec_netlink::nftables::PacketField::{self, Destination, DestinationPort, Source};
@@ -50,10 +53,43 @@ pub(super) fn namespace_rules(
 ) -> Vec<Expressions> {
     let policies = namespace.policies.iter().filter(|(_, policy)| policy.rules(direction).is_some());
     let jumps = policies.map(|(id, policy)| {
-        in_group(Expressions::for_family(node.family), isolated_map(direction).key, node, &policy.subjects)
-            .jump(&policy_chain(*id, policy, direction))
+        jump_for_subjects(Expressions::for_family(node.family), node, *id, policy, direction)
     });
     jumps.chain([Expressions::default().drop()]).collect()
+}
+
+/// The chain at which a connection starts, and that of the later tiers.
+pub(super) fn tier_chains(direction: PolicyDirection) -> [String; 2] {
+    ["admin", "later"].map(|tier| format!("{tier}-{}", word(direction)))
+}
+
+/// The rules of the [`tier_chains`]. Only a pod's own node knows whether the Baseline tier applies to it.
+pub(super) fn tier_rules(node: &NodeRules, direction: PolicyDirection) -> [Vec<Expressions>; 2] {
+    let any = || Expressions::for_family(node.family);
+    let (mut admin, mut later) = (Vec::new(), vec![any().jump_by_map(isolated_map(direction))]);
+    for (id, policy) in node.cluster_policies.iter().filter(|(_, policy)| policy.rules(direction).is_some()) {
+        let (rules, pods) = match policy.tier {
+            PolicyTier::Baseline(_) => {
+                (&mut later, in_group(any(), isolated_map(direction).key, node, &PodGroup::local()))
+            }
+            PolicyTier::Admin(_) | PolicyTier::Namespace => (&mut admin, any()),
+        };
+        rules.push(jump_for_subjects(pods, node, *id, policy, direction));
+    }
+    admin.push(Expressions::default().jump(&tier_chains(direction)[1]));
+    later.push(Expressions::default().accept());
+    [admin, later]
+}
+
+fn jump_for_subjects(
+    rule: Expressions,
+    node: &NodeRules,
+    id: u64,
+    policy: &NetworkPolicy,
+    direction: PolicyDirection,
+) -> Expressions {
+    in_group(rule, isolated_map(direction).key, node, &policy.subjects)
+        .jump(&policy_chain(id, policy, direction))
 }
 
 /// The chains of a policy with their rules, each after those that it jumps to.
@@ -67,14 +103,21 @@ pub(super) fn policy_chains(
         let Some(rules) = policy.rules(direction) else { continue };
         let mut peers = Vec::new();
         for (index, rule) in rules.iter().enumerate() {
+            let conclude = |matched: Expressions| match (rule.action, policy.tier) {
+                (RuleAction::Deny, _) => matched.drop(),
+                (RuleAction::Pass, PolicyTier::Admin(_)) => matched.jump(&tier_chains(direction)[1]),
+                (RuleAction::Accept | RuleAction::Pass, _) => matched.accept(),
+            };
             let ports_chain = format!("{}-{id}.{index}", word(direction));
             peers.extend(
                 rule.peers
                     .iter()
                     .filter_map(|peer| Some(match_peer(node, peer, direction)?.jump(&ports_chain))),
             );
-            chains
-                .push((ports_chain, rule.ports.iter().map(|port| match_port(node, port).accept()).collect()));
+            chains.push((
+                ports_chain,
+                rule.ports.iter().map(|port| conclude(match_port(node, port))).collect(),
+            ));
         }
         chains.push((policy_chain(id, policy, direction), peers));
     }

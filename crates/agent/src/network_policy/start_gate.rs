@@ -6,13 +6,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheSelection, Client, ListParams, Reason};
-use xebec_dataplane::policy::NetworkPolicy;
-use xebec_model::network_policy;
+use xebec_dataplane::policy::{CLUSTER_POLICIES, NetworkPolicy};
 use xebec_model::object::metadata;
+use xebec_model::{ResourceName, network_policy};
+
+use super::cluster_policies::{ClusterPolicies, watch_cluster_policies};
 
 /// After this long, the pod says what it waits for.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,6 +44,7 @@ impl StartRequest {
 pub(crate) struct GateRequests {
     pub(super) client: Client,
     pub(super) policies: Arc<Cache<NetworkPolicy>>,
+    pub(super) cluster: watch::Receiver<ClusterPolicies>,
     pub(super) requests: mpsc::Receiver<StartRequest>,
 }
 
@@ -50,6 +53,7 @@ pub(crate) struct GateRequests {
 pub(crate) struct StartGate {
     client: Client,
     policies: Arc<Cache<NetworkPolicy>>,
+    cluster: watch::Receiver<ClusterPolicies>,
     requests: mpsc::Sender<StartRequest>,
 }
 
@@ -58,10 +62,16 @@ impl StartGate {
     pub(crate) fn new(client: &Client) -> (Self, GateRequests) {
         let selection = CacheSelection::all(network_policy::KIND);
         let policies = Cache::start_with(client.clone(), selection, |it| NetworkPolicy::from_object(&it)).0;
+        let cluster = watch_cluster_policies(client.clone());
         let (sender, requests) = mpsc::channel(MAX_QUEUED_REQUESTS);
         (
-            Self { client: client.clone(), policies: policies.clone(), requests: sender },
-            GateRequests { client: client.clone(), policies, requests },
+            Self {
+                client: client.clone(),
+                policies: policies.clone(),
+                cluster: cluster.clone(),
+                requests: sender,
+            },
+            GateRequests { client: client.clone(), policies, cluster, requests },
         )
     }
 
@@ -90,16 +100,31 @@ impl StartGate {
     }
 
     async fn has_all_policies(&self, namespace: &str) -> Result<bool, RulesNotReady> {
+        let of_cluster = self.cluster.borrow().clone();
+        let find_of_cluster =
+            |name: &str| of_cluster.policies().iter().find(|policy| policy.name == name).cloned();
+        Ok(self
+            .knows_all(network_policy::KIND.into(), namespace, |name| self.policies.get(namespace, name))
+            .await?
+            && (matches!(of_cluster, ClusterPolicies::NotInstalled)
+                || self.knows_all(CLUSTER_POLICIES.into(), "", find_of_cluster).await?))
+    }
+
+    async fn knows_all(
+        &self,
+        resource: ResourceName,
+        namespace: &str,
+        find: impl Fn(&str) -> Option<Arc<NetworkPolicy>>,
+    ) -> Result<bool, RulesNotReady> {
         let names = ListParams { fields: vec![metadata::NAME.to_string()], ..ListParams::default() };
-        match self.client.list(network_policy::KIND, namespace, &names).await {
+        match self.client.list(resource, namespace, &names).await {
             Ok(list) => Ok(list.items.iter().all(|policy| {
-                let known = self.policies.get(namespace, policy.name());
-                known.is_some_and(|known| {
+                find(policy.name()).is_some_and(|known| {
                     policy.resource_version().parse().is_ok_and(|listed: u64| known.revision >= listed)
                 })
             })),
             // Masters of release 0.2.0 show a node no policies.
-            Err(error) if error.reason == Reason::Forbidden => Ok(true),
+            Err(error) if matches!(error.reason, Reason::Forbidden | Reason::NotFound) => Ok(true),
             Err(error) => Err(RulesNotReady(error.to_string())),
         }
     }

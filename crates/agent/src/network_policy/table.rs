@@ -16,7 +16,9 @@ use xebec_netlink::nftables::expression::Expressions;
 use xebec_netlink::nftables::{NftSet, NftTransaction, find_table, list_rules, policy_table};
 
 use super::base_chains::base_chains;
-use super::policy_chains::{group_set, isolated_map, namespace_chain, namespace_rules, policy_chains};
+use super::policy_chains::{
+    group_set, isolated_map, namespace_chain, namespace_rules, policy_chains, tier_chains, tier_rules,
+};
 
 /// Takes the results of one compiler.
 #[derive(Default)]
@@ -76,6 +78,10 @@ fn replace(rules: &NodeRules, is_dual_stack: bool) -> Result<(), NetlinkError> {
     transaction.replace_table(&[]);
     for direction in PolicyDirection::BOTH {
         transaction.add_jump_map(isolated_map(direction), family);
+        tier_chains(direction).iter().for_each(|chain| transaction.add_chain(chain));
+    }
+    if rules.cluster_policies.is_empty() {
+        write_tiers(&mut transaction, rules);
     }
     write_changes(&mut transaction, &NodeRules::default(), rules);
     for (chain, rules) in base_chains(family, is_dual_stack) {
@@ -93,6 +99,9 @@ fn write_changes(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &No
         append_rules(transaction, &chain, rules);
     }
     write_namespaces(transaction, old, new);
+    if old.cluster_policies != new.cluster_policies {
+        write_tiers(transaction, new);
+    }
     for (_, direction, address) in isolated_only_in(old, new) {
         transaction.delete_elements(isolated_map(direction).name, &[octets(address)]);
     }
@@ -141,6 +150,15 @@ fn write_groups(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &Nod
     }
 }
 
+fn write_tiers(transaction: &mut NftTransaction<'_>, node: &NodeRules) {
+    for (chain, rules) in
+        PolicyDirection::BOTH.into_iter().flat_map(|it| tier_chains(it).into_iter().zip(tier_rules(node, it)))
+    {
+        transaction.flush_chain(&chain);
+        append_rules(transaction, &chain, rules);
+    }
+}
+
 fn write_namespaces(transaction: &mut NftTransaction<'_>, old: &NodeRules, new: &NodeRules) {
     for (name, now) in &new.namespaces {
         let before = old.namespaces.get(name);
@@ -166,14 +184,17 @@ fn policies_only_in<'a>(
     one: &'a NodeRules,
     other: &'a NodeRules,
 ) -> impl Iterator<Item = (u64, &'a NetworkPolicy)> {
-    one.namespaces.iter().flat_map(|(name, namespace)| {
+    let known: BTreeSet<u64> = other.cluster_policies.iter().map(|(id, _)| *id).collect();
+    let of_cluster = one.cluster_policies.iter().filter(move |(id, _)| !known.contains(id));
+    let of_namespaces = one.namespaces.iter().flat_map(|(name, namespace)| {
         let other = other.namespaces.get(name);
         let missing = namespace
             .policies
             .iter()
             .filter(move |(id, _)| other.is_none_or(|it| !it.policies.contains_key(id)));
         missing.map(|(id, policy)| (*id, &**policy))
-    })
+    });
+    of_cluster.map(|(id, policy)| (*id, &**policy)).chain(of_namespaces)
 }
 
 fn isolated_only_in<'a>(

@@ -7,10 +7,12 @@
 
 mod storage;
 
+use std::collections::BTreeSet;
+
 use memchr::memmem;
 use serde_json::Value;
 use xebec_api::object::Object;
-use xebec_dataplane::policy::{NamespaceIdentity, PodIdentity};
+use xebec_dataplane::policy::{CLUSTER_POLICIES, NamespaceIdentity, PodIdentity};
 use xebec_model::well_known::ROOT_CA_CONFIG_MAP;
 use xebec_model::{pod, pod_resource_claim, pod_resource_claim_status, resource_slice};
 use xebec_state::{Key, State, json_scan};
@@ -31,7 +33,12 @@ fn decide(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {
     match (request.group, request.resource) {
         ("" | "discovery.k8s.io", "services" | "endpointslices") => read,
         ("", "nodes") if read => true,
-        ("networking.k8s.io", "networkpolicies") => read,
+        ("networking.k8s.io", "networkpolicies") | CLUSTER_POLICIES => read,
+        ("apiextensions.k8s.io", "customresourcedefinitions") => {
+            let (group, resource) = CLUSTER_POLICIES;
+            matches!(request.verb, "list" | "watch")
+                && request.required_field("metadata.name") == Some(format!("{resource}.{group}"))
+        }
         ("", "namespaces") => reads_only(request, NamespaceIdentity::fields),
         ("", "pods") if reads_only(request, PodIdentity::fields) => true,
         // An agent reads the handler of a pod's RuntimeClass.
@@ -89,7 +96,7 @@ fn reads_only(request: &AccessRequest<'_>, fields: fn() -> Vec<String>) -> bool 
     matches!(request.verb, "list" | "watch")
         && request.field_selector.is_empty()
         && !request.fields.is_empty()
-        && request.fields.iter().all(|field| fields().contains(field))
+        && BTreeSet::from_iter(request.fields).is_subset(&fields().iter().collect())
 }
 
 fn decide_storage(state: &State, node: &str, request: &AccessRequest<'_>) -> bool {

@@ -11,8 +11,10 @@ use xebec_api::ip::IpFamily;
 
 use super::address_owners::PodsByAddress;
 use super::group_index::GroupIndex;
+use super::pod_group::GroupSelector;
 use super::{
-    NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeRules, PodGroup, PodIdentity, PolicyDirection,
+    NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeIdentity, NodeRules, PodGroup, PodIdentity,
+    PolicyDirection,
 };
 
 /// The limit for the policies of one namespace on one node. A member of a group counts 1.
@@ -27,6 +29,8 @@ pub struct PolicyCompiler {
     family: IpFamily,
     index: GroupIndex,
     policies: BTreeMap<String, NamespacePolicies>,
+    cluster_policies: Vec<NumberedPolicy>,
+    nodes: Vec<Arc<NodeIdentity>>,
     last_policy_id: u64,
 }
 
@@ -53,6 +57,47 @@ impl PolicyCompiler {
         if namespace.by_name.is_empty() {
             self.policies.remove(&policy.namespace);
         }
+    }
+
+    /// Sets all ClusterNetworkPolicies, and the nodes that they may name.
+    pub fn set_cluster_policies(&mut self, policies: &[Arc<NetworkPolicy>], nodes: &[Arc<NodeIdentity>]) {
+        let old = std::mem::take(&mut self.cluster_policies);
+        let known: BTreeMap<&str, &NumberedPolicy> = old.iter().map(|it| (it.1.name.as_str(), it)).collect();
+        for policy in policies {
+            self.last_policy_id += 1;
+            let unchanged = known.get(policy.name.as_str()).filter(|(_, known)| known == policy);
+            self.cluster_policies
+                .push((unchanged.map_or(self.last_policy_id, |(id, _)| *id), policy.clone()));
+        }
+        self.cluster_policies
+            .sort_by(|(_, one), (_, other)| (one.tier, &one.name).cmp(&(other.tier, &other.name)));
+        self.nodes = nodes.to_vec();
+    }
+
+    /// They have no limit, because only administrators write them.
+    fn compile_cluster_policies(&mut self) -> NodeRules {
+        let mut rules = NodeRules {
+            family: self.family,
+            cluster_policies: self.cluster_policies.clone(),
+            ..NodeRules::default()
+        };
+        let local = (!self.cluster_policies.is_empty()).then(PodGroup::local);
+        for group in self.cluster_policies.iter().flat_map(|(_, policy)| policy.groups()).chain(&local) {
+            match &*group.0 {
+                GroupSelector::Local => self.index.assign(group, self.index.pods.local.clone().into_keys()),
+                GroupSelector::Nodes(selector) => {
+                    let selected = self
+                        .nodes
+                        .iter()
+                        .filter(|node| node.labels.satisfy(selector))
+                        .flat_map(|node| &node.addresses);
+                    self.index.assign(group, selected.copied().filter(|address| self.family.has(*address)));
+                }
+                _ => {}
+            }
+            rules.groups.insert(group.clone(), self.index.members(group).clone());
+        }
+        rules
     }
 
     /// Adds or replaces a pod of any node.
@@ -97,8 +142,7 @@ impl PolicyCompiler {
 
     /// The rules for the present state.
     pub fn compile(&mut self) -> NodeRules {
-        let (mut rules, mut measured) =
-            (NodeRules { family: self.family, ..NodeRules::default() }, BTreeSet::new());
+        let (mut rules, mut measured) = (self.compile_cluster_policies(), BTreeSet::new());
         for (name, NamespacePolicies { by_name, selection }) in &mut self.policies {
             let Some(pods) = self.index.pods.by_namespace.get(name) else { continue };
             let selection = selection.get_or_insert_with(|| select(by_name, pods, &self.index.pods.local));
@@ -117,7 +161,7 @@ impl PolicyCompiler {
             };
             rules.namespaces.insert(name.clone(), namespace);
         }
-        self.index.groups.retain(|group, _| measured.contains(group));
+        self.index.groups.retain(|group, _| measured.contains(group) || rules.groups.contains_key(group));
         rules
     }
 }

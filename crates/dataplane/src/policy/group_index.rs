@@ -33,6 +33,15 @@ impl GroupIndex {
         })
     }
 
+    /// Sets the members of a group that no selector of pods defines.
+    pub(super) fn assign(&mut self, group: &PodGroup, addresses: impl Iterator<Item = IpAddr>) {
+        let (id, members) = (
+            self.members(group).id,
+            Arc::new(addresses.map(|address| SocketAddr::new(address, 0)).collect()),
+        );
+        self.groups.insert(group.clone(), GroupMembers { id, members });
+    }
+
     /// Like [`AddressOwners::settle`], and moves the address between the groups.
     pub(super) fn settle(&mut self, address: IpAddr) -> [Option<Arc<PodIdentity>>; 2] {
         let owners = self.pods.settle(address);

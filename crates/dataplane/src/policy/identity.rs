@@ -10,6 +10,7 @@ use xebec_model::object::metadata;
 use xebec_model::{container, container_port, pod};
 
 use super::network_policy::protocol_number;
+use crate::NodeNetwork;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LabelSet(BTreeMap<Box<str>, Box<str>>);
@@ -108,5 +109,24 @@ impl NamespaceIdentity {
     #[must_use]
     pub fn from_object(namespace: &Object) -> Self {
         Self { name: namespace.name().to_owned(), labels: LabelSet::from_object(namespace) }
+    }
+}
+
+/// A node as ClusterNetworkPolicies see it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeIdentity {
+    pub(super) labels: LabelSet,
+    pub(super) addresses: Vec<IpAddr>,
+}
+
+impl NodeIdentity {
+    /// Reads a Node with the [fields](NodeNetwork::FIELDS) that proxies read. It also answers at the first address of its pod ranges.
+    #[must_use]
+    pub fn from_object(node: &Object) -> Self {
+        let NodeNetwork { addresses, pod_ranges, .. } = NodeNetwork::from_node(node);
+        Self {
+            labels: LabelSet::from_object(node),
+            addresses: addresses.into_iter().chain(pod_ranges.iter().map(|range| range.network())).collect(),
+        }
     }
 }

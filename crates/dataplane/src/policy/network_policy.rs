@@ -1,9 +1,11 @@
 //! Reads a NetworkPolicy. In the result, an empty list matches nothing, so that leaving out an entry never opens a rule.
 
+use std::fmt;
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
 use ipnet::IpNet;
+use serde::Deserialize;
 use xebec_api::ip::{IpFamily, to_bits};
 use xebec_api::object::Object;
 use xebec_model::field::{IntOrString, Items};
@@ -30,7 +32,31 @@ impl PolicyDirection {
     pub const BOTH: [Self; 2] = [Self::Ingress, Self::Egress];
 }
 
-/// A NetworkPolicy.
+/// When a policy has its turn. Within a tier, the lower priority comes first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum PolicyTier {
+    /// A ClusterNetworkPolicy that namespaces cannot override.
+    Admin(i64),
+    /// A NetworkPolicy.
+    Namespace,
+    /// A ClusterNetworkPolicy for pods that no NetworkPolicy isolates.
+    Baseline(i64),
+}
+
+/// What a rule does with a connection that it matches.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+pub enum RuleAction {
+    /// Allows it. A NetworkPolicy has only such rules.
+    Accept,
+    /// Leaves it to the next tier.
+    Pass,
+    /// Forbids it.
+    #[default]
+    #[serde(other)]
+    Deny,
+}
+
+/// A NetworkPolicy or a ClusterNetworkPolicy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkPolicy {
     pub(super) namespace: String,
@@ -40,13 +66,19 @@ pub struct NetworkPolicy {
     pub revision: u64,
     /// The pods that it isolates.
     pub subjects: PodGroup,
-    ingress: Option<Vec<PolicyRule>>,
-    egress: Option<Vec<PolicyRule>>,
+    /// Its place among the others.
+    pub tier: PolicyTier,
+    /// Whether a rule has something that nodes cannot match, and so fails closed.
+    pub has_unknown_parts: bool,
+    pub(super) ingress: Option<Vec<PolicyRule>>,
+    pub(super) egress: Option<Vec<PolicyRule>>,
 }
 
-/// Allows connections that match one of the peers and one of the ports.
+/// Applies to connections that match one of the peers and one of the ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolicyRule {
+    /// The outcome.
+    pub action: RuleAction,
     /// The other end.
     pub peers: Vec<PeerMatch>,
     /// The server's port.
@@ -95,6 +127,8 @@ impl NetworkPolicy {
             name: policy.name().to_owned(),
             revision: policy.resource_version().parse().unwrap_or_default(),
             subjects: PodGroup::new(GroupSelector::InNamespace { namespace: namespace.to_owned(), pods }),
+            tier: PolicyTier::Namespace,
+            has_unknown_parts: false,
             ingress: has_type("Ingress", true).then(|| ingress.collect()),
             egress: has_type("Egress", !spec::EGRESS.get(policy).is_empty()).then(|| egress.collect()),
         }
@@ -139,6 +173,15 @@ impl NetworkPolicy {
     }
 }
 
+impl fmt::Display for NetworkPolicy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.tier {
+            PolicyTier::Namespace => write!(f, "NetworkPolicy {}/{}", self.namespace, self.name),
+            PolicyTier::Admin(_) | PolicyTier::Baseline(_) => write!(f, "ClusterNetworkPolicy {}", self.name),
+        }
+    }
+}
+
 pub(super) fn protocol_number(name: &str) -> Option<u8> {
     match name {
         "TCP" | "" => Some(6),
@@ -156,6 +199,7 @@ fn read_rule(
     let (any_peer, any_port) =
         (peers.is_empty().then_some(PeerMatch::Any), ports.is_empty().then_some(PortMatch::Any));
     PolicyRule {
+        action: RuleAction::Accept,
         peers: peers.flat_map(|peer| read_peer(namespace, peer)).chain(any_peer).collect(),
         ports: ports.filter_map(read_port).chain(any_port).collect(),
     }

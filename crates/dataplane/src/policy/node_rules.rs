@@ -5,6 +5,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use xebec_api::ip::IpFamily;
+use xebec_api::object::Object;
+use xebec_model::pod;
 
 use super::{NetworkPolicy, PodGroup, PolicyDirection};
 
@@ -15,8 +17,26 @@ pub struct NodeRules {
     pub family: IpFamily,
     /// The namespaces with isolated pods, by name.
     pub namespaces: BTreeMap<String, NamespaceRules>,
-    /// Each group that their policies name.
+    /// The ClusterNetworkPolicies with their IDs, in the order in which they apply.
+    pub cluster_policies: Vec<(u64, Arc<NetworkPolicy>)>,
+    /// Each group that a policy names. With ClusterNetworkPolicies, also [`PodGroup::local`].
     pub groups: BTreeMap<PodGroup, GroupMembers>,
+}
+
+impl NodeRules {
+    /// A ClusterNetworkPolicy for this pod that [has unknown parts](NetworkPolicy::has_unknown_parts).
+    #[must_use]
+    pub fn unclear_policy_for(&self, pod: &Object) -> Option<&NetworkPolicy> {
+        let mut unclear = self
+            .cluster_policies
+            .iter()
+            .map(|(_, policy)| &**policy)
+            .filter(|policy| policy.has_unknown_parts);
+        unclear.find(|policy| {
+            pod::addresses(pod)
+                .any(|address| self.groups[&policy.subjects].members.contains(&(address, 0).into()))
+        })
+    }
 }
 
 /// An isolated pod has only the connections that one of the policies allows for it.

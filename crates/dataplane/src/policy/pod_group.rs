@@ -9,18 +9,34 @@ use super::identity::{LabelSet, PodIdentity, PortName};
 
 /// Says which pods belong to a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PodGroup(Arc<GroupSelector>);
+pub struct PodGroup(pub(super) Arc<GroupSelector>);
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GroupSelector {
-    InNamespace { namespace: String, pods: LabelSelector },
-    AcrossNamespaces { namespaces: LabelSelector, pods: LabelSelector },
+    InNamespace {
+        namespace: String,
+        pods: LabelSelector,
+    },
+    AcrossNamespaces {
+        namespaces: LabelSelector,
+        pods: LabelSelector,
+    },
     WithPort(PortName),
+    /// The pods of the compiler's own node.
+    Local,
+    /// Nodes in the place of pods.
+    Nodes(LabelSelector),
 }
 
 impl PodGroup {
     pub(super) fn new(membership: GroupSelector) -> Self {
         Self(Arc::new(membership))
+    }
+
+    /// The pods of this node.
+    #[must_use]
+    pub fn local() -> Self {
+        Self::new(GroupSelector::Local)
     }
 
     /// Whether its members are ports of pods. Otherwise their port is 0.
@@ -37,6 +53,7 @@ impl PodGroup {
                 labels.is_some_and(|it| it.satisfy(namespaces))
             }
             GroupSelector::WithPort(_) => true,
+            GroupSelector::Local | GroupSelector::Nodes(_) => false,
         }
     }
 
@@ -46,6 +63,7 @@ impl PodGroup {
             GroupSelector::InNamespace { pods, .. } | GroupSelector::AcrossNamespaces { pods, .. } => {
                 pod.labels.satisfy(pods).then_some(0)
             }
+            GroupSelector::Local | GroupSelector::Nodes(_) => None,
             GroupSelector::WithPort(wanted) => {
                 pod.ports.iter().find(|(name, _)| name == wanted).map(|(_, port)| *port)
             }

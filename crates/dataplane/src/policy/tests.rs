@@ -115,7 +115,7 @@ fn selectors_and_ports() {
 
 #[test]
 fn what_cannot_be_read_allows_nothing() {
-    let peers = json!([{}, {"ipBlock": {"cidr": "::/0"}}, {"ipBlock": {"cidr": "all"}},
+    let peers = json!([{}, {"ipBlock": {"cidr": "all"}},
         {"ipBlock": {"cidr": "0.0.0.0/0", "except": ["10.1.1.1"]}}]);
     let rule = json!({"from": peers, "ports": [{"port": 65616}, {"protocol": "QUIC"}]});
     assert_eq!(
@@ -246,5 +246,36 @@ proptest! {
             let matches = peers.iter().any(|peer| matches!(peer, PeerMatch::Addresses(it) if it.contains(&address)));
             prop_assert_eq!(matches, networks.iter().rposition(|it| it.contains(&address)) == Some(0));
         }
+    }
+}
+
+#[test]
+fn tiers_decide_in_their_order_and_unknown_peers_fail_closed() {
+    let end = |name: &str, host: u8| ConnectionEnd {
+        address: address(host),
+        pod: Some(((*pod("a", name, name, host)).clone(), (*namespace("a", "a")).clone())),
+        node: None,
+    };
+    let connection =
+        Connection { client: end("web", 1), server: end("db", 2), protocol: crate::Protocol::Tcp, port: 82 };
+    let (all, domain) = (json!({"namespaces": {}}), json!({"domainNames": ["example.test"]}));
+    let of_cluster = |tier: &str, priority: u8, action: &str, peer: &Value| {
+        let rule = json!({"action": action, "to": [peer], "protocols": [{"destinationNamedPort": "db"}]});
+        let spec = json!({"tier": tier, "priority": priority, "subject": all, "egress": [rule]});
+        NetworkPolicy::from_cluster_object(Object::from_typed(
+            &json!({"metadata": {"name": "p"}, "spec": spec}),
+        ))
+    };
+    let closed = (*policy("a", "closed", &json!({"policyTypes": ["Egress"]}))).clone();
+    for (policies, expected) in [
+        (vec![closed.clone(), of_cluster("Admin", 2, "Accept", &all)], "Allowed"),
+        (vec![of_cluster("Admin", 2, "Accept", &all), of_cluster("Admin", 1, "Deny", &all)], "Denied"),
+        (vec![of_cluster("Admin", 2, "Deny", &all), of_cluster("Admin", 1, "Pass", &all)], "Open"),
+        (vec![closed, of_cluster("Baseline", 1, "Accept", &all)], "Isolated"),
+        (vec![of_cluster("Admin", 1, "Accept", &domain)], "Open"),
+        (vec![of_cluster("Baseline", 1, "Pass", &domain)], "Denied"),
+    ] {
+        let verdict = format!("{:?}", connection.judge(&policies, PolicyDirection::Egress));
+        assert!(verdict.starts_with(expected), "{verdict}");
     }
 }

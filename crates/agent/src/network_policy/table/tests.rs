@@ -52,6 +52,14 @@ fn policy(namespace: u32, number: u32, app: u32) -> Arc<NetworkPolicy> {
     NetworkPolicy::from_object(&Object::from_typed(&policy)).into()
 }
 
+fn cluster_policy(number: u32) -> Arc<NetworkPolicy> {
+    let (tier, all) = (["Admin", "Baseline"][number as usize], json!({"namespaces": {}}));
+    let policy = json!({"metadata": {"name": tier}, "spec": {"tier": tier, "subject": all,
+        "ingress": [{"action": "Pass", "from": [all], "protocols": [{"destinationNamedPort": "web"}]}],
+        "egress": [{"action": "Deny", "to": [{"nodes": {}}, {"networks": ["10.0.0.0/8", "::/0"]}]}]}});
+    NetworkPolicy::from_cluster_object(Object::from_typed(&policy)).into()
+}
+
 #[test]
 fn changes_lead_to_the_same_table_as_a_replacement() {
     in_new_network(|| {
@@ -65,7 +73,9 @@ fn changes_lead_to_the_same_table_as_a_replacement() {
             let first_handle = handle();
             for _ in 0..10 {
                 let [namespace, number, app] = [(); 3].map(|()| random.random_range(0..2));
-                match random.random_range(0..5) {
+                match random.random_range(0..6) {
+                    5 => compiler
+                        .set_cluster_policies(&Vec::from_iter((number..=app).map(cluster_policy)), &[]),
                     0 => compiler.set_pod(pod(namespace, number, app).1),
                     1 => compiler.set_local_pods([pod(namespace, number, app)].into()),
                     2 => compiler.remove_policy(&policy(namespace, number, app)),
@@ -86,6 +96,7 @@ fn a_firewall_can_save_and_load_the_table_and_its_damage_is_repaired() {
         let (mut compiler, mut table) = (PolicyCompiler::default(), PolicyTable::default());
         compiler.set_local_pods([pod(0, 1, 1)].into());
         compiler.set_policy(policy(0, 1, 1));
+        compiler.set_cluster_policies(&[0, 1].map(cluster_policy), &[]);
         let rules = Arc::new(compiler.compile());
         table.sync(&rules, false).expect("written");
         let before = listing();

@@ -1,0 +1,91 @@
+//! Follows the ClusterNetworkPolicies while their CustomResourceDefinition exists.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use futures::future::select;
+use tokio::sync::watch;
+use xebec_client::{Cache, CacheSelection, Client, ListState, Reason};
+use xebec_dataplane::NodeNetwork;
+use xebec_dataplane::policy::{CLUSTER_POLICIES, NetworkPolicy, NodeIdentity};
+use xebec_model::object::metadata;
+use xebec_model::{condition, custom_resource_definition, node};
+
+/// What the node knows of them.
+#[derive(Clone, Default)]
+pub(super) enum ClusterPolicies {
+    /// No master has answered yet.
+    #[default]
+    Unknown,
+    NotInstalled,
+    Listed {
+        policies: Vec<Arc<NetworkPolicy>>,
+        nodes: Vec<Arc<NodeIdentity>>,
+    },
+}
+
+impl ClusterPolicies {
+    pub(super) fn is_known(&self) -> bool {
+        !matches!(self, Self::Unknown)
+    }
+
+    pub(super) fn policies(&self) -> &[Arc<NetworkPolicy>] {
+        if let Self::Listed { policies, .. } = self { policies } else { &[] }
+    }
+
+    pub(super) fn nodes(&self) -> &[Arc<NodeIdentity>] {
+        if let Self::Listed { nodes, .. } = self { nodes } else { &[] }
+    }
+}
+
+/// Starts a task that ends with the last receiver.
+pub(super) fn watch_cluster_policies(client: Client) -> watch::Receiver<ClusterPolicies> {
+    let (sender, receiver) = watch::channel(ClusterPolicies::Unknown);
+    tokio::spawn(async move {
+        select(pin!(follow_definition(&client, &sender)), pin!(sender.closed())).await;
+    });
+    receiver
+}
+
+async fn follow_definition(client: &Client, known: &watch::Sender<ClusterPolicies>) {
+    let (group, resource) = CLUSTER_POLICIES;
+    let selection = CacheSelection::all(custom_resource_definition::KIND)
+        .with_fields(&[custom_resource_definition::status::CONDITIONS.untyped()]);
+    let selection =
+        CacheSelection { field_selector: format!("{}={resource}.{group}", metadata::NAME), ..selection };
+    let (definitions, mut changes) =
+        Cache::start_with(client.clone(), selection, |it| condition::is_true(&it, "Established"));
+    // Masters of release 0.2.0 show a node no definitions.
+    let has_answer = |state: &ListState| {
+        matches!(state, ListState::Failed(error) if error.reason == Reason::Forbidden)
+            || *state == ListState::Listed
+    };
+    drop(definitions.list_state().wait_for(has_answer).await);
+    let mut wait_until = async |is_installed: bool| {
+        while definitions.list().iter().any(|is_established| **is_established) != is_installed {
+            let _ = changes.recv().await;
+        }
+    };
+    loop {
+        select(pin!(wait_until(false)), pin!(follow_policies(client, known))).await;
+        known.send_replace(ClusterPolicies::NotInstalled);
+        wait_until(true).await;
+    }
+}
+
+async fn follow_policies(client: &Client, known: &watch::Sender<ClusterPolicies>) {
+    let policies = Cache::start_with(
+        client.clone(),
+        CacheSelection::all(CLUSTER_POLICIES),
+        NetworkPolicy::from_cluster_object,
+    )
+    .0;
+    let nodes = CacheSelection::all(node::KIND).with_fields(&NodeNetwork::FIELDS);
+    let nodes = Cache::start_with(client.clone(), nodes, |it| NodeIdentity::from_object(&it)).0;
+    tokio::join!(policies.synced(), nodes.synced());
+    loop {
+        let (mut policy_changes, mut node_changes) = (policies.changes(), nodes.changes());
+        known.send_replace(ClusterPolicies::Listed { policies: policies.list(), nodes: nodes.list() });
+        select(pin!(policy_changes.recv()), pin!(node_changes.recv())).await;
+    }
+}
