@@ -145,6 +145,23 @@ pub async fn forward_ports(
     Ok(PodPorts::new(node, ctx.clone(), &pod, lost))
 }
 
+/// Resolves a name or tries an address from a pod's network. That shows no more than a command in the pod could.
+///
+/// # Errors
+/// As for [`exec`].
+pub async fn probe(
+    server: &ApiServer,
+    ctx: &RequestContext,
+    mut request: v1::ProbeRequest,
+) -> Result<v1::ProbeResponse, ApiError> {
+    let pod =
+        pod::streaming_pod(server, ctx, pod::STREAM_VERB, &request.namespace, &request.pod, "exec").await?;
+    let options = json!({"command": ["xebec-probe", request.host, request.port.to_string()]});
+    pod::admit_stream(server, ctx, &pod, "exec", "PodExecOptions", options).await?;
+    request.pod_uid = pod::uid(&pod, &request.pod_uid)?;
+    first_response(ctx, agent_client(server.outbound(), &pod).await?.probe(request)).await
+}
+
 /// A client for the agent of a pod's node.
 async fn agent_client(outbound: &Outbound, pod: &Object) -> Result<NodeClient<Channel>, ApiError> {
     let node = node_name(pod).ok_or_else(|| {
@@ -166,11 +183,11 @@ fn messages<R: Send + 'static, M: Send + 'static>(
     messages.boxed()
 }
 
-/// The agent's response stream, once the agent has accepted the request.
+/// The agent's response, once it has accepted the request.
 async fn first_response<T>(
     ctx: &RequestContext,
-    call: impl Future<Output = Result<Response<Streaming<T>>, Status>>,
-) -> Result<Streaming<T>, ApiError> {
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, ApiError> {
     match tokio::time::timeout(ctx.timeout, call).await {
         Ok(response) => response.map(Response::into_inner).map_err(|status| from_status(&status)),
         Err(_) => {

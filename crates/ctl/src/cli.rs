@@ -52,6 +52,9 @@ pub(crate) enum Command {
     Describe(describe::DescribeArgs),
     /// Explain why an object is unhealthy and how to fix it
     Why(why::WhyArgs),
+    /// Find out why a pod does not reach something
+    #[command(subcommand)]
+    Net(net::NetCommand),
     /// Create or update objects from manifests
     Apply(apply::ApplyArgs),
     /// Create objects from manifests or arguments

@@ -28,6 +28,7 @@ pub(crate) mod expose;
 pub(crate) mod get;
 pub(crate) mod label;
 pub(crate) mod logs;
+pub(crate) mod net;
 pub(crate) mod node;
 pub(crate) mod patch;
 pub(crate) mod port_forward;
@@ -118,6 +119,7 @@ pub(crate) async fn execute(session: &Session, command: Command, out: &mut Outpu
         Command::Cordon(args) => Box::pin(cordon::run(session, true, &args, out)).await?,
         Command::Uncordon(args) => Box::pin(cordon::run(session, false, &args, out)).await?,
         Command::Certificate(command) => Box::pin(certificate::run(session, &command, out)).await?,
+        Command::Net(command) => return Box::pin(net::run(session, &command, out)).await,
         Command::Node(command) => Box::pin(node::run(session, &command, out)).await?,
         Command::Token(command) => Box::pin(token::run(session, &command, out)).await?,
         Command::Cluster(command) => return Box::pin(cluster::run(session, &command, out)).await,

@@ -15,9 +15,10 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::{broadcast, mpsc};
 use tokio::time::Instant;
+use xebec_api::ip::IpFamily;
 
 use self::state::FakeState;
 use crate::image::{Credentials, PullError};
@@ -296,6 +297,18 @@ impl Runtime for FakeRuntime {
             let _ = outputs.send(ExecEvent::Exit(0)).await;
         });
         Ok(ExecHandle { input, output })
+    }
+
+    async fn open_sockets(
+        &self,
+        pod_uid: &str,
+        _family: IpFamily,
+    ) -> Result<(TcpSocket, UdpSocket), RuntimeError> {
+        Err(RuntimeError::NoSandbox { pod_uid: pod_uid.into() })
+    }
+
+    fn resolv_conf(&self, _pod_uid: &str) -> String {
+        String::new()
     }
 
     /// All pods share the loopback interface of the test.

@@ -23,10 +23,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use jiff::Timestamp;
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::{Semaphore, broadcast};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use xebec_api::ip::IpFamily;
 
 pub use purge::purge_sandboxes;
 
@@ -313,6 +314,19 @@ impl Runtime for NodeRuntime {
     async fn connect(&self, pod_uid: &str, ip: Option<IpAddr>, port: u16) -> Result<TcpStream, RuntimeError> {
         self.require_sandbox(pod_uid)?;
         self.connect_inside(pod_uid, ip, port).await
+    }
+
+    async fn open_sockets(
+        &self,
+        pod_uid: &str,
+        family: IpFamily,
+    ) -> Result<(TcpSocket, UdpSocket), RuntimeError> {
+        self.require_sandbox(pod_uid)?;
+        self.open_inside(pod_uid, family).await
+    }
+
+    fn resolv_conf(&self, pod_uid: &str) -> String {
+        self.stored_resolv_conf(pod_uid)
     }
 
     async fn list(&self) -> Result<Vec<Sandbox>, RuntimeError> {

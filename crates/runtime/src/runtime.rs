@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use tokio::sync::{broadcast, mpsc};
+use xebec_api::ip::IpFamily;
 
 use crate::image::{Credentials, PullError};
 use crate::{ContainerSpec, ImageInfo, Resources, RuntimeError, Sandbox, SandboxSpec};
@@ -71,6 +72,16 @@ pub trait Runtime: Send + Sync + 'static {
 
     /// Connects to a port from inside the pod: at `ip`, or else at its loopback address.
     async fn connect(&self, pod_uid: &str, ip: Option<IpAddr>, port: u16) -> Result<TcpStream, RuntimeError>;
+
+    /// Unconnected sockets in the pod's network.
+    async fn open_sockets(
+        &self,
+        pod_uid: &str,
+        family: IpFamily,
+    ) -> Result<(TcpSocket, UdpSocket), RuntimeError>;
+
+    /// The `resolv.conf` that the pod was started with.
+    fn resolv_conf(&self, pod_uid: &str) -> String;
 
     /// All sandboxes on this node, sorted by uid.
     async fn list(&self) -> Result<Vec<Sandbox>, RuntimeError>;

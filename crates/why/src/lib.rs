@@ -13,6 +13,7 @@ mod causes;
 mod evidence;
 mod explanation;
 mod kinds;
+pub mod net_path;
 mod similar;
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@
 
 mod exec_attach;
 mod log_stream;
+mod network_probe;
 mod port_forward;
 pub(crate) mod stream_quota;
 
@@ -134,6 +135,10 @@ impl Node for NodeService {
         request: Request<Streaming<v1::AttachRequest>>,
     ) -> Result<Response<Self::AttachStream>, Status> {
         self.start_attach(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
+        self.probe_network(request.into_inner()).await.map(Response::new)
     }
 
     async fn port_forward(

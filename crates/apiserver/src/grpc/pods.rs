@@ -97,6 +97,14 @@ impl v1::pods_server::Pods for PodsService {
         respond(outputs, |message| v1::ExecResponse { message: Some(message) })
     }
 
+    async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
+        let ctx = self.context(&request)?;
+        pod_streams::probe(&self.server, &ctx, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(|error| to_status(&error))
+    }
+
     async fn port_forward(
         &self,
         request: Request<Streaming<v1::PortForwardRequest>>,

@@ -120,6 +120,10 @@ impl Node for FakeAgent {
         Ok(Response::new(echo(bytes)))
     }
 
+    async fn probe(&self, _: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
+        Err(Status::unimplemented("an earlier release"))
+    }
+
     async fn port_forward(
         &self,
         request: Request<Streaming<v1::PortForwardRequest>>,

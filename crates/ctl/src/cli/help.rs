@@ -9,7 +9,7 @@ use crate::output::{terminal, wrap};
 
 /// The groups. Every command is in exactly one.
 const COMMAND_GROUPS: &[(&str, &[&str])] = &[
-    ("Inspect objects", &["get", "describe", "why", "events", "top", "logs", "diff", "wait"]),
+    ("Inspect objects", &["get", "describe", "why", "net", "events", "top", "logs", "diff", "wait"]),
     (
         "Create and change objects",
         &[

@@ -63,6 +63,10 @@ impl Pods for FakeAgent {
         })
     }
 
+    async fn probe(&self, _: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeResponse>, Status> {
+        Err(Status::unimplemented("an earlier release"))
+    }
+
     async fn port_forward(
         &self,
         request: Request<Streaming<v1::PortForwardRequest>>,

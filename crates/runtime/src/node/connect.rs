@@ -1,5 +1,5 @@
 //! Connects to a port in a pod through the pod's loopback interface. This reaches servers that
-//! listen only on 127.0.0.1, and is not subject to network policies.
+//! listen only on 127.0.0.1, and is not subject to network policies. Also opens sockets in a pod's network.
 
 use std::fs::File;
 use std::io;
@@ -8,11 +8,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns};
+use socket2::{Domain, Socket, Type};
+use tokio::net::{TcpSocket, UdpSocket};
 use tokio::sync::oneshot;
+use xebec_api::ip::IpFamily;
 
 use super::NodeRuntime;
 use super::sandboxes::live_identity;
 use crate::RuntimeError;
+use crate::shim::protocol::{CONFIG, ShimConfig, read_json};
 
 /// The maximum number of concurrent connection attempts. Each one uses a thread.
 pub(super) const MAX_CONCURRENT_CONNECTS: usize = 32;
@@ -26,14 +30,7 @@ impl NodeRuntime {
         ip: Option<IpAddr>,
         port: u16,
     ) -> Result<tokio::net::TcpStream, RuntimeError> {
-        let _permit = self.shared.connecting.acquire().await.expect("semaphore is never closed");
-        let dir = self.run_dir(uid);
-        let (done, connected) = oneshot::channel();
-        // A separate thread, since it stays in the pod's network namespace until it exits.
-        let connect = move || drop(done.send(connect(&dir, ip, port)));
-        let thread = std::thread::Builder::new().name("pod-connect".into()).spawn(connect);
-        thread.map_err(|error| RuntimeError::io("creating a thread", error))?;
-        let connected = connected.await.unwrap_or_else(|_| Err(io::Error::other("the thread died")));
+        let connected = self.run_inside(uid, move || connect(ip, port)).await;
         let stream = connected.and_then(|stream| {
             stream.set_nodelay(true)?;
             stream.set_nonblocking(true)?;
@@ -41,16 +38,54 @@ impl NodeRuntime {
         });
         stream.map_err(|source| RuntimeError::Connect { port, source })
     }
+
+    pub(super) async fn open_inside(
+        &self,
+        uid: &str,
+        family: IpFamily,
+    ) -> Result<(TcpSocket, UdpSocket), RuntimeError> {
+        let open =
+            move |kind: Type| Socket::new(family.pick(Domain::IPV4, Domain::IPV6), kind.nonblocking(), None);
+        let opened = self.run_inside(uid, move || Ok((open(Type::STREAM)?, open(Type::DGRAM)?))).await;
+        let sockets = opened.and_then(|(tcp, udp)| {
+            Ok((TcpSocket::from_std_stream(tcp.into()), UdpSocket::from_std(udp.into())?))
+        });
+        sockets.map_err(|error| RuntimeError::io("opening a socket in the pod", error))
+    }
+
+    /// The pod may have changed the file itself.
+    pub(super) fn stored_resolv_conf(&self, uid: &str) -> String {
+        read_json::<ShimConfig>(&self.run_dir(uid).join(CONFIG))
+            .and_then(|config| config.spec.resolv_conf)
+            .unwrap_or_else(crate::host_resolv_conf)
+    }
+
+    /// Uses a separate thread, since that stays in the pod's network namespace until it exits.
+    async fn run_inside<T: Send + 'static>(
+        &self,
+        uid: &str,
+        work: impl FnOnce() -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let _permit = self.shared.connecting.acquire().await.expect("semaphore is never closed");
+        let (dir, (done, outcome)) = (self.run_dir(uid), oneshot::channel());
+        std::thread::Builder::new()
+            .name("pod-connect".into())
+            .spawn(move || drop(done.send(enter(&dir).and_then(|()| work()))))?;
+        outcome.await.unwrap_or_else(|_| Err(io::Error::other("the thread died")))
+    }
 }
 
-/// Enters the pod's network namespace and connects to `ip`, or else to loopback, first with IPv4.
-fn connect(dir: &Path, ip: Option<IpAddr>, port: u16) -> io::Result<TcpStream> {
+fn enter(dir: &Path) -> io::Result<()> {
     let gone = || io::Error::new(io::ErrorKind::NotFound, "the pod is gone");
     let shim = live_identity(dir).ok_or_else(gone)?;
     let namespace = File::open(format!("/proc/{}/ns/net", shim.pid))?;
     // Check again: the process id may have been reused before the namespace was opened.
     live_identity(dir).ok_or_else(gone)?;
-    setns(&namespace, CloneFlags::CLONE_NEWNET)?;
+    Ok(setns(&namespace, CloneFlags::CLONE_NEWNET)?)
+}
+
+/// Connects to `ip`, or else to loopback, first with IPv4.
+fn connect(ip: Option<IpAddr>, port: u16) -> io::Result<TcpStream> {
     let to = |ip: IpAddr| TcpStream::connect_timeout(&SocketAddr::new(ip, port), CONNECT_TIMEOUT);
     if let Some(ip) = ip {
         return to(ip);

@@ -16,10 +16,24 @@ const MAX_SEARCHES: usize = 32;
 
 /// The contents of a `resolv.conf`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct ResolvConf {
-    nameservers: Vec<String>,
+pub(crate) struct ResolvConf {
+    pub(crate) nameservers: Vec<String>,
     searches: Vec<String>,
     options: Vec<String>,
+}
+
+impl ResolvConf {
+    /// The complete names that a resolver tries, in its order.
+    pub(crate) fn candidates(&self, name: &str) -> Vec<String> {
+        if let Some(absolute) = name.strip_suffix('.') {
+            return vec![absolute.to_owned()];
+        }
+        let dots =
+            self.options.iter().find_map(|option| option.strip_prefix("ndots:")?.parse().ok()).unwrap_or(1);
+        let mut names: Vec<String> = self.searches.iter().map(|domain| format!("{name}.{domain}")).collect();
+        names.insert(if name.matches('.').count() >= dots { 0 } else { names.len() }, name.to_owned());
+        names
+    }
 }
 
 /// Returns the text of the file, or `None` to use the host's file unchanged.
@@ -49,7 +63,7 @@ fn cluster_resolv_conf(namespace: &str, server: &str, host: &ResolvConf) -> Reso
     ResolvConf { nameservers: vec![server.to_owned()], searches, options: vec!["ndots:5".to_owned()] }
 }
 
-fn parse(text: &str) -> ResolvConf {
+pub(crate) fn parse(text: &str) -> ResolvConf {
     let mut resolver = ResolvConf::default();
     for line in text.lines() {
         let mut words = line.split_whitespace().map(str::to_owned);
