@@ -38,6 +38,8 @@ if [ -d "$DEMO_DIR/single" ]; then
         sort --reverse | xargs --no-run-if-empty umount --lazy
 fi
 for host in "${HOSTS[@]}"; do remove_host "$host"; done
+# Nodes that were added by hand.
+for host in "$DEMO_DIR"/n[3-9]; do [ ! -d "$host" ] || remove_host "${host##*/}"; done
 ip link del "$BRIDGE" 2>/dev/null || true
 rm -rf "${DEMO_DIR:?}"
 done_step

@@ -135,13 +135,50 @@ impl Demo {
             .expect("the process is killed");
     }
 
+    /// Restarts the masters, one at a time, with these further lines in `[cluster]`.
+    ///
+    /// # Panics
+    /// If one does not come back.
+    pub fn configure_masters(&self, lines: &str) {
+        fs::write(self.dir.join("cluster.toml"), lines).expect("the file is written");
+        for master in ["m1", "m2", "m3"] {
+            self.kill_component(master);
+            self.restart_master(master);
+        }
+    }
+
+    /// Starts a master that was killed, and waits until it serves.
+    ///
+    /// # Panics
+    /// If it does not.
+    pub fn restart_master(&self, master: &str) {
+        let count_starts = || {
+            fs::read_to_string(self.dir.join(master).join("log"))
+                .unwrap_or_default()
+                .matches(" ready name=")
+                .count()
+        };
+        let before = count_starts();
+        self.run_up_script();
+        eventually("the master to serve", Duration::from_secs(60), || {
+            ensure!(count_starts() > before);
+            Ok(())
+        });
+    }
+
     /// Starts the agent of a host with another configuration. The previous agent must have been killed.
     ///
     /// # Panics
     /// If it cannot be started.
     pub fn start_node(&self, host: &str, config: &Path) {
         let dir = self.dir.join(host);
-        let log = || fs::File::options().append(true).open(dir.join("log")).expect("the host has run");
+        let log = || {
+            fs::File::options()
+                .create(true)
+                .append(true)
+                .open(dir.join("log"))
+                .expect("the host has a folder")
+        };
         // Start it as up.sh does, with the environment variables that down.sh looks for.
         let script = format!("echo $$ >'{}'; exec \"$@\"", dir.join("pid").display());
         let started = Command::new("setsid")

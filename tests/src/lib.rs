@@ -9,6 +9,7 @@ pub mod child_process;
 pub mod csi_driver;
 pub mod curl;
 pub mod demo;
+pub mod demo_hosts;
 pub mod folder_content;
 pub mod go;
 pub mod grpcurl;

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+
 use xebec_tests::child_process::expect_failure;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
+use xebec_tests::demo_hosts::{proxy_of, shell};
 use xebec_tests::permissions::write_private;
-use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::programs;
 use xebec_tests::waiting::eventually;
 
@@ -109,10 +109,7 @@ pub(crate) fn removed_rules_and_routes_come_back(demo: &Demo) {
 }
 
 pub(crate) fn masquerade_needs_no_proxy(demo: &Demo) {
-    let proxies = pids_with_command_line(b"/xebec\0proxy\0");
-    let on_node = shell("n1", "ip netns pids xeb-n1");
-    let proxy = on_node.lines().filter_map(|pid| pid.parse().ok()).find(|pid| proxies.contains(pid));
-    let proxy = Pid::from_raw(proxy.expect("the proxy runs"));
+    let proxy = proxy_of("n1").expect("the proxy runs");
     kill(proxy, Signal::SIGSTOP).expect("the proxy pauses");
     shell("n1", "nft delete table inet xebec");
     assert_masquerades(demo);
@@ -193,13 +190,4 @@ fn assert_masquerades(demo: &Demo) {
 
 fn download(demo: &Demo, pod: &str, host: &str, path: &str) -> Result<String> {
     demo.xctl(&["exec", pod, "--", "timeout", "5", "wget", "-qO-", &format!("http://{host}:8099/{path}")])
-}
-
-/// Runs a script in the network namespace of a host.
-pub(crate) fn shell(host: &str, script: &str) -> String {
-    let output =
-        Command::new("ip").args(["netns", "exec", &format!("xeb-{host}"), "sh", "-ec", script]).output();
-    let output = output.expect("iproute2 is installed");
-    assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).into_owned()
 }

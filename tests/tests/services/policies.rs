@@ -1,6 +1,5 @@
 //! NetworkPolicies. The test opens its sockets in the network namespaces of pods.
 
-use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::path::Path;
@@ -8,15 +7,15 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::ensure;
-use nix::sched::{CloneFlags, setns};
+
 use nix::sys::socket::{setsockopt, sockopt};
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
+use xebec_tests::demo_hosts::{in_network, shell};
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
 use crate::TIMEOUT;
-use crate::host_network::shell;
 
 /// After this long, a connection counts as dropped.
 const SILENCE: Duration = Duration::from_millis(700);
@@ -302,6 +301,5 @@ fn inside<T: Send>(name: &str, work: impl FnOnce() -> T + Send) -> T {
         }
         host => format!("/run/netns/xeb-{host}"),
     };
-    let enter = || setns(File::open(path).expect("a namespace"), CloneFlags::CLONE_NEWNET).map(|()| work());
-    thread::scope(|scope| scope.spawn(enter).join()).expect("no panic").expect("entered")
+    in_network(&path, work)
 }

@@ -1,0 +1,71 @@
+//! WireGuard: for nodes behind NAT, and for all.
+
+use std::fs;
+
+use xebec_tests::child_process::run_command_line;
+use xebec_tests::programs;
+
+use super::*;
+
+/// Every such network has the same private addresses, and lets nothing in.
+const ROUTER: &str = "
+ip link add lan type veth peer name eth0 netns xeb-NODE
+ip address add 192.168.7.1/24 dev lan; ip link set lan up; sysctl net.ipv4.ip_forward=1
+nft 'table ip router { chain out { type nat hook postrouting priority 100; ip saddr 192.168.7.2 masquerade random; }; }'";
+const BEHIND_ROUTER: &str = "
+ip link set lo up; ip link set eth0 up
+ip address add 192.168.7.2/24 dev eth0; ip route add default via 192.168.7.1";
+const PODS: [&str; 4] = ["new1", "new2", "far3", "far4"];
+
+pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
+    for (node, router) in [("n3", "m2"), ("n4", "m3")] {
+        let config = demo.dir().join(node).join("node.toml");
+        fs::create_dir(demo.dir().join(node)).expect("a folder");
+        run_command_line(&format!("ip netns add xeb-{node}"));
+        shell(router, &ROUTER.replace("NODE", node));
+        shell(node, BEHIND_ROUTER);
+        let text = include_str!("../../../cluster-configs/three-masters/n1.toml").replace("n1", node);
+        fs::write(&config, text.replace("${XEBEC_DEMO_DIR}", &demo.dir().to_string_lossy()))
+            .expect("written");
+        let (xebec, token) = (programs::xebec(), demo.xctl(&["token", "create"]).expect("a token"));
+        shell(
+            node,
+            &format!("{xebec:?} join 10.99.0.11:6443 --name {node} --config {config:?} --token {token}"),
+        );
+        demo.start_node(node, &config);
+        eventually("the node", TIMEOUT, || {
+            demo.xctl(&["wait", "--for=condition=Ready", &format!("node/{node}")])
+        });
+    }
+    start_servers(demo, &PODS[2..]);
+    expect_connected(demo, &PODS);
+    eventually("a DNS server on each node", TIMEOUT, || {
+        demo.xctl(&["rollout", "status", "-n", "kube-system", "daemonset/kube-dns-per-node"])
+    });
+    demo.xctl(&["exec", "far3", "--", "wget", "-qO-", "far4/cgi-bin/client"])
+        .expect("names and exec work there");
+}
+
+pub(crate) fn a_running_cluster_turns_encryption_on(demo: &Demo) {
+    let identity = || {
+        demo.xctl_json(&["get", "node", "n1"]).expect("a Node")["metadata"]["annotations"]["xebec.io/wireguard"].clone()
+    };
+    under_traffic(demo, || {
+        fs::write(demo.dir().join("cluster.toml"), format!("{SETTINGS}encrypt_pod_traffic = true\n"))
+            .expect("written");
+        demo.kill_component("m3");
+        demo.restart_master("m3");
+        eventually("no plain tunnel", TIMEOUT, || {
+            ensure!(["n1", "n2"].iter().all(|node| !shell(node, "ip link").contains("xebec.vxlan")));
+            Ok(())
+        });
+        let first = identity();
+        demo.kill_component("n1");
+        assert!(
+            shell("n1", &format!("ip route get {}", addresses(demo, "pod", "new2")[0])).contains("xebec.wg")
+        );
+        demo.run_up_script();
+        eventually("a new key", TIMEOUT, || (identity() != first).then_some(()).context("the same"));
+    });
+    expect_connected(demo, &PODS);
+}

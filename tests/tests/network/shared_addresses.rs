@@ -1,0 +1,86 @@
+//! The API's virtual IP and the pool of load balancers, as the machine beside the hosts sees them.
+
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
+use xebec_tests::xctl::Xctl;
+
+use super::*;
+
+const BALANCER: &str = "
+apiVersion: v1
+kind: Service
+metadata: {name: edge}
+spec:
+  type: LoadBalancer
+  selector: {app: APP}
+  ports: [{port: 80}]
+  ipFamilyPolicy: RequireDualStack
+  loadBalancerIP: 10.99.0.205
+  allocateLoadBalancerNodePorts: false
+  externalTrafficPolicy: Local
+  healthCheckNodePort: 31999
+";
+
+/// The master that this machine sends to.
+fn holder() -> &'static str {
+    let neighbor = std::process::Command::new("ip")
+        .args(["neighbor", "show", "10.99.0.100"])
+        .output()
+        .expect("ip runs")
+        .stdout;
+    let is_holder = |master: &&str| {
+        String::from_utf8_lossy(&neighbor).contains(shell(master, "cat /sys/class/net/eth0/address").trim())
+    };
+    ["m1", "m2", "m3"].into_iter().find(is_holder).expect("a master has answered")
+}
+
+pub(crate) fn the_virtual_ip_leaves_a_frozen_and_a_killed_master(demo: &Demo) {
+    let kubeconfig = std::fs::read_to_string(demo.kubeconfig()).expect("a kubeconfig");
+    let (server, path) = (r#""server": "https://10.99.0.100:6443""#, demo.dir().join("named.kubeconfig"));
+    let get_nodes = |name: &str| {
+        let text = kubeconfig.replace(server, &format!(r#"{server}, "tls-server-name": "{name}""#));
+        std::fs::write(&path, text.replace("xebec.dev/servers", "unused"))?;
+        Xctl::new(&path).run(&["get", "nodes"])
+    };
+    let wait_for_api = || eventually("the API at the virtual IP", TIMEOUT, || get_nodes("api.example.test"));
+    wait_for_api();
+    get_nodes("other.example.test").expect_err("the certificate lacks this name");
+
+    let frozen = Pid::from_raw(demo.pid(holder()).expect("a pid"));
+    kill(frozen, Signal::SIGSTOP).expect("frozen");
+    wait_for_api();
+    let second = holder();
+    kill(frozen, Signal::SIGCONT).expect("continued");
+    wait_for_api();
+    assert_eq!(holder(), second);
+
+    demo.kill_component(second);
+    TcpStream::connect_timeout(&([10, 99, 0, 100], 6443).into(), TIMEOUT).expect("a client only waits");
+    wait_for_api();
+    assert_ne!(holder(), second);
+    demo.restart_master(second);
+}
+
+pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
+    for (app, healthy) in [("new1", [true, false]), ("new2", [false, true])] {
+        demo.apply(&BALANCER.replace("APP", app));
+        eventually("the load balancer", TIMEOUT, || {
+            ensure!(
+                ["10.99.0.21", "10.99.0.22"]
+                    .map(|node| curl(&[&format!("http://{node}:31999/healthz")]).is_ok())
+                    == healthy
+            );
+            for (address, client) in [("10.99.0.205", "10.99.0.1]"), ("[fd99::200]", "fd99::1]")] {
+                let page = curl(&[&format!("http://{address}/cgi-bin/client")])?;
+                ensure!(page.contains(client), "{page}");
+            }
+            Ok(())
+        });
+        shell("n1", "curl -fsm5 http://10.99.0.205/cgi-bin/client http://[fd99::200]/cgi-bin/client");
+    }
+    assert!(
+        demo.xctl_json(&["get", "service", "edge"]).expect("a Service")["spec"]["ports"][0]["nodePort"]
+            .is_null()
+    );
+}
