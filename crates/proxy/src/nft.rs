@@ -24,6 +24,7 @@ const INSIDE_ONLY_EXTERNAL: NftSet = NftSet { name: "innerexternal", ..SERVICES 
 const POOL: NftSet = NftSet { name: "pool", ..SERVICES };
 const NODE_PORTS: NftSet = NftSet { name: "nodeports", key: &[TransportProtocol, DestinationPort] };
 const INSIDE_ONLY_NODE_PORTS: NftSet = NftSet { name: "innernodeports", ..NODE_PORTS };
+const HEALTH_PORTS: NftSet = NftSet { name: "healthports", ..NODE_PORTS };
 const FURTHER: NftSet = NftSet { name: "further", key: &[Destination] };
 const NODES: NftSet = NftSet { name: "nodes", key: &[Source] };
 
@@ -64,6 +65,8 @@ pub(crate) struct SetElements {
     pub(crate) node_ports: BTreeSet<(Protocol, u16)>,
     /// The part of `node_ports` that has no endpoint for clients outside the cluster.
     pub(crate) inside_only_node_ports: BTreeSet<(Protocol, u16)>,
+    /// The part of `node_ports` at which each node answers for itself.
+    pub(crate) health_ports: BTreeSet<(Protocol, u16)>,
     /// The nodes of the cluster. Like pods they count as inside; only they may use the tunnel
     /// between nodes.
     pub(crate) nodes: BTreeSet<IpAddr>,
@@ -126,7 +129,7 @@ fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
     [&[protocol, 0, 0, 0][..], &port.to_be_bytes(), &[0, 0]].concat()
 }
 
-fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 8] {
+fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<Vec<u8>>); 9] {
     let service = |(protocol, address): &(Protocol, SocketAddr)| service_key(*protocol, *address);
     let port = |(protocol, port): &(Protocol, u16)| port_key(*protocol, *port);
     let node = |address: &IpAddr| octets(*address);
@@ -144,6 +147,7 @@ fn keys_only_in(from: &SetElements, to: &SetElements) -> [(NftSet<'static>, Vec<
             INSIDE_ONLY_NODE_PORTS,
             from.inside_only_node_ports.difference(&to.inside_only_node_ports).map(port).collect(),
         ),
+        (HEALTH_PORTS, from.health_ports.difference(&to.health_ports).map(port).collect()),
         (FURTHER, from.further.difference(&to.further).map(node).collect()),
         (NODES, from.nodes.difference(&to.nodes).map(node).collect()),
     ]

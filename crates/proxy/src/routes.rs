@@ -223,18 +223,15 @@ impl Routes {
             found.map(|(address, _)| *address).collect()
         };
         let inside_only_node_ports = self.node_ports.iter().filter(|(_, external)| external.is_inside_only());
+        let health_ports = || self.health_checks.keys().map(|port| (Protocol::Tcp, *port));
         SetElements {
+            health_ports: health_ports().collect(),
             services: addresses(|route| matches!(route, AddressRoute::Cluster(_))),
             external: addresses(|route| matches!(route, AddressRoute::External(_))),
             inside_only_external: addresses(
                 |route| matches!(route, AddressRoute::External(external) if external.is_inside_only()),
             ),
-            node_ports: self
-                .node_ports
-                .keys()
-                .copied()
-                .chain(self.health_checks.keys().map(|port| (Protocol::Tcp, *port)))
-                .collect(),
+            node_ports: self.node_ports.keys().copied().chain(health_ports()).collect(),
             inside_only_node_ports: inside_only_node_ports.map(|(port, _)| *port).collect(),
             nodes: self.nodes.clone(),
             ..SetElements::default()

@@ -145,7 +145,7 @@ impl NetworkFacts {
             [&port.addresses, &port.external_addresses, &port.load_balancer_addresses]
                 .iter()
                 .any(|all| all.contains(&to))
-                || port.node_port == Some(to.port()) && node.own_addresses.contains(&to.ip())
+                || port.node_port == Some(to.port()) && node.node_addresses.contains(&to.ip())
         };
         let routes = build_route_table(&self.services, &self.slices, &node);
         let Some(port) =

@@ -7,11 +7,13 @@ use std::thread;
 use std::time::Duration;
 
 use anyhow::ensure;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use nix::sys::socket::{setsockopt, sockopt};
 use xebec_tests::curl::curl;
 use xebec_tests::demo::{Demo, NODE_ADDRESSES};
-use xebec_tests::demo_hosts::{in_network, shell};
+use xebec_tests::demo_hosts::{in_network, proxy_of, shell};
 use xebec_tests::processes::pids_with_command_line;
 use xebec_tests::waiting::eventually;
 
@@ -92,7 +94,7 @@ pub(crate) fn ingress_rules_hold_on_every_way_to_a_pod(demo: &Demo) {
     expect_reached(&CLIENTS, &[&direct, SERVICE, &node_port, &host_port], &CLIENTS);
     let mut open = inside("stranger2", || TcpStream::connect(SERVICE)).expect("connected");
     demo.apply(&policy(ONLY_FRIENDS));
-    expect_reached(&CLIENTS, &[&direct, SERVICE], &["friend1", "friend2"]);
+    expect_reached(&CLIENTS, &[&direct, SERVICE, &node_port], &["friend1", "friend2"]);
     ask(&mut open).expect("an open connection goes on");
     expect_reached(
         &["friend1", "stranger1", "stranger2", "outside", "n1"],
@@ -129,7 +131,7 @@ pub(crate) fn egress_rules_hold_through_the_proxy(demo: &Demo) {
     demo.apply(&strangers(""));
     expect_reached(&CLIENTS, &[&direct, SERVICE, &node_port], &["friend1", "friend2"]);
     demo.apply(&strangers("{to: [{podSelector: {matchLabels: {app: db}}}]}"));
-    expect_reached(&CLIENTS, &[&direct, SERVICE], &CLIENTS);
+    expect_reached(&CLIENTS, &[&direct, SERVICE, &node_port], &CLIENTS);
     // The API by its Service and directly, and a server of the pods' own host.
     for host in
         ["10.43.0.1:443", "10.99.0.11:6443", "10.99.0.22:8099"].map(|it| it.parse().expect("an address"))
@@ -203,13 +205,21 @@ pub(crate) fn a_new_pod_is_isolated_from_its_first_packet(demo: &Demo) {
     }
 }
 
-pub(crate) fn rules_hold_without_the_agent_and_return_after_a_flush(demo: &Demo) {
+pub(crate) fn rules_hold_without_agent_proxy_and_masters_and_return_after_a_flush(demo: &Demo) {
     let direct = address(demo, "db1", 5432);
     let expect_only_friends = || expect_reached(&CLIENTS, &[&direct], &["friend1", "friend2"]);
     demo.apply(&policy(ONLY_FRIENDS));
     expect_only_friends();
     demo.kill_component("n1");
+    let others = ["m1", "m2", "m3"]
+        .map(|master| demo.pid(master).ok().map(Pid::from_raw))
+        .into_iter()
+        .chain([proxy_of("n1")]);
+    let signal_others =
+        |signal: Signal| others.clone().for_each(|pid| kill(pid.expect("it runs"), signal).expect("sent"));
+    signal_others(Signal::SIGSTOP);
     expect_only_friends();
+    signal_others(Signal::SIGCONT);
     demo.start_node(
         "n1",
         &Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster-configs/three-masters/n1.toml"),

@@ -22,6 +22,7 @@
 //!   meta l4proto . th dport @nodeports fib daddr type local socket transparent 0 accept
 //!   meta l4proto . th dport @innernodeports fib daddr type local OUTSIDE drop
 //!   meta l4proto . th dport @nodeports fib daddr type local tproxy to LISTENER TAKE
+//!   meta l4proto . th dport @nodeports, not @healthports, ip saddr PODS ip daddr @nodes tproxy to LISTENER TAKE
 //!   a SYN for @external or @nodeports: drop
 //!   meta l4proto udp socket transparent 1 TAKE
 //!   meta l4proto icmp socket transparent 1 TAKE }
@@ -41,6 +42,7 @@
 //!   Service's address are transparent too and must not receive requests.
 //! - **After a crash,** `tproxy` finds no socket. The packets are dropped, so that clients repeat them to the next proxy.
 //! - **Addresses of the pool** are served locally for the node itself, which cannot hear its own announcements.
+//! - **A pod that calls another node's node port** is served here. The masquerade would hide it from policies.
 //! - **Ports of the host.** A socket that is not transparent belongs to the host, and keeps its
 //!   port whatever a Service declares.
 //! - **The tunnel between nodes** accepts packets from nodes only. Any other host could send to pods
@@ -56,17 +58,17 @@
 //! - **The masquerade** is also in the agent's table, but an agent of version 0.1.0 has none.
 
 use ipnet::IpNet;
-use xebec_netlink::nftables::PacketField::Source;
+use xebec_netlink::nftables::PacketField::{Destination, Source};
 use xebec_netlink::nftables::expression::{Expressions, Meta, R0};
 use xebec_netlink::nftables::matches::{
     RTN_LOCAL, TCP, UDP, destination, has_host_socket, has_proxy_socket, leaves_network, outside,
-    pod_tunnel_packet, policy_query, tcp_syn, to_local_address, transport,
+    pod_tunnel_packet, policy_query, source, tcp_syn, to_local_address, transport,
 };
 use xebec_netlink::nftables::{Chain, Hook, NftSet};
 use xebec_netlink::policy_routing::PACKET_MARK;
 
 use super::{EXTERNAL, INSIDE_ONLY_EXTERNAL, INSIDE_ONLY_NODE_PORTS, NODE_PORTS, NODES, SERVICES};
-use super::{FURTHER, POOL, TableSettings};
+use super::{FURTHER, HEALTH_PORTS, POOL, TableSettings};
 
 const PREROUTING: &str = "prerouting";
 const OUTPUT: &str = "output";
@@ -84,9 +86,14 @@ pub(super) const CHAINS: [Chain; 4] = [
 ];
 
 /// Every rule with its chain, in order.
-pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 26] {
+pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 28] {
     let (family, services, pods) = (settings.family(), settings.services, settings.pods);
     let in_set = |set: NftSet<'_>| Expressions::for_family(family).lookup(set);
+    let to_other_node = || {
+        source(in_set(NODE_PORTS), pods)
+            .lookup(NftSet { key: &[Destination], ..NODES })
+            .lookup_absent(HEALTH_PORTS)
+    };
     let icmp = family.pick(nix::libc::IPPROTO_ICMP, nix::libc::IPPROTO_ICMPV6) as u8;
     [
         (PREROUTING, policy_query(family, TCP).drop()),
@@ -108,6 +115,8 @@ pub(super) fn rules(settings: &TableSettings) -> [(&'static str, Expressions); 2
         (PREROUTING, from_outside(to_local_address(in_set(INSIDE_ONLY_NODE_PORTS)), pods).drop()),
         (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), TCP, settings)),
         (PREROUTING, redirect(to_local_address(in_set(NODE_PORTS)), UDP, settings)),
+        (PREROUTING, redirect(to_other_node(), TCP, settings)),
+        (PREROUTING, redirect(to_other_node(), UDP, settings)),
         (PREROUTING, tcp_syn(family).lookup(EXTERNAL).drop()),
         (PREROUTING, to_local_address(tcp_syn(family).lookup(NODE_PORTS)).drop()),
         (PREROUTING, deliver_locally(has_proxy_socket(transport(family, UDP)))),
