@@ -1,6 +1,6 @@
 //! The time from a request until a pod's packets follow it, with 1,000 NetworkPolicies and 5,000 pods.
 //!
-//! It is the worst case: all policies select the one real pod. The others only have an address in their status, and
+//! It is a hard case: all policies select the one real pod. The others only have an address in their status, and
 //! the first has the host's.
 
 use std::fs::File;

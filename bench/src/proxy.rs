@@ -1,5 +1,5 @@
 //! The Service proxy compared with haproxy, nginx and DNAT. Every path leads from a client through a
-//! node to the same server, routed like a pod's traffic. The paths are measured in alternation.
+//! node to the same server, both routed and isolated like pods. The paths are measured in alternation.
 
 mod baselines;
 mod cluster;

@@ -133,6 +133,6 @@ fn dnat_rules() -> String {
     };
     let rules: String = PORTS.iter().map(rule).collect();
     format!(
-        "table ip peers {{\n  chain in {{\n    type nat hook prerouting priority dstnat\n{rules}  }}\n  chain out {{\n    type nat hook postrouting priority srcnat\n    oifname \"server\" masquerade\n  }}\n}}\n"
+        "table ip peers {{\n  chain in {{\n    type nat hook prerouting priority dstnat\n{rules}  }}\n  chain out {{\n    type nat hook postrouting priority srcnat\n    oifname \"xbcserver\" masquerade\n  }}\n}}\n"
     )
 }

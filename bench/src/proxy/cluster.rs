@@ -2,6 +2,8 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use xebec_api::object::Object;
+use xebec_dataplane::policy::{NetworkPolicy, NodeRules, PodIdentity, PolicyCompiler};
 
 use super::topology::PORTS;
 use crate::BenchOptions;
@@ -35,7 +37,10 @@ impl ProxyCluster {
         let credentials = PodCredentials::for_account(&client, "kube-proxy").await?;
         let mut command = hosts::command("node", "unshare");
         credentials.mount_in(&mut command).arg(&options.xebec).arg("proxy");
-        command.env("XEBEC_SERVERS", client_address(0)).env("NODE_NAME", "node");
+        command
+            .env("XEBEC_SERVERS", client_address(0))
+            .env("NODE_NAME", "node")
+            .env("XEBEC_POD_CIDR", "10.60.0.0/15");
         let proxy = ChildProcess::start(&mut command, &masters.path(0, "proxy-log"))?;
         eventually("the Service's rules", || {
             let ruleset = hosts::command("node", "nft").args(["list", "ruleset"]).output()?;
@@ -43,8 +48,27 @@ impl ProxyCluster {
             ensure!(text.contains("10.43.0.50"), "the ClusterIP is not in the ruleset:\n{text}");
             Ok(())
         })?;
+        hosts::run_on("node", || xebec_agent::install_policy_table(&policy_rules()))??;
         Ok(Self { proxy, _credentials: credentials, _masters: masters })
     }
+}
+
+/// Isolates both pods in both directions, and allows every path.
+fn policy_rules() -> NodeRules {
+    let peers = json!([{"podSelector": {}}, {"ipBlock": {"cidr": "10.60.0.1/32"}}]);
+    let spec = json!({"ingress": [{"from": peers}], "egress": [{"to": peers}]});
+    let policy =
+        Object::from_typed(&json!({"metadata": {"namespace": "default", "name": "bench"}, "spec": spec}));
+    let mut compiler = PolicyCompiler::default();
+    compiler.set_policy(NetworkPolicy::from_object(&policy).into());
+    compiler.set_local_pods(
+        [("client", 60), ("server", 61)]
+            .map(|(name, network)| {
+                ([10, network, 0, 2].into(), PodIdentity::from_name("default", name).into())
+            })
+            .into(),
+    );
+    compiler.compile()
 }
 
 /// All ports of the server with TCP and UDP, for both the Service and its slice.
@@ -65,5 +89,5 @@ fn service() -> Value {
 fn slice() -> Value {
     json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
         "metadata": {"namespace": "default", "name": "bench", "labels": {"kubernetes.io/service-name": "bench"}},
-        "ports": ports(), "endpoints": [{"addresses": ["10.61.0.2"], "conditions": {"ready": true}}]})
+        "ports": ports(), "endpoints": [{"addresses": ["10.61.0.2"], "nodeName": "node", "conditions": {"ready": true}}]})
 }

@@ -22,9 +22,9 @@ pub(crate) fn create() -> Result<()> {
     hosts::create(&["client", "node", "server"])?;
     hosts::connect_to_masters("node", "10.98.0.21")?;
     for (host, network) in [("client", "10.60.0"), ("server", "10.61.0")] {
-        run(&format!("ip -n node link add {host} type veth peer name eth0 netns {host}"))?;
-        run(&format!("ip -n node addr add {network}.1/24 dev {host}"))?;
-        run(&format!("ip -n node link set {host} up"))?;
+        run(&format!("ip -n node link add xbc{host} type veth peer name eth0 netns {host}"))?;
+        run(&format!("ip -n node addr add {network}.1/24 dev xbc{host}"))?;
+        run(&format!("ip -n node link set xbc{host} up"))?;
         run(&format!("ip -n {host} addr add {network}.2/24 dev eth0"))?;
         run(&format!("ip -n {host} link set eth0 up"))?;
         run(&format!("ip -n {host} route add default via {network}.1"))?;

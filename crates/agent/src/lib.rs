@@ -49,6 +49,7 @@ pub use join::masters::client;
 pub use join::needs_token;
 pub use kubelet_port::port_config::{CertificateFiles, KubeletConfig};
 pub use logs::rotation_config::ContainerLogsConfig;
+pub use network_policy::table::install_policy_table;
 pub use node::cpu_topology::CpuManagerPolicy;
 pub use node::eviction_thresholds::EvictionConfig;
 pub use node::network_config::{NetworkConfig, PodRouting};

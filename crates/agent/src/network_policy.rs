@@ -14,7 +14,7 @@ mod cluster_policies;
 mod family_tables;
 mod policy_chains;
 pub(crate) mod start_gate;
-mod table;
+pub(crate) mod table;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

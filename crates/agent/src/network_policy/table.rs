@@ -58,6 +58,14 @@ impl PolicyTable {
     }
 }
 
+/// Writes a node's rules once, for a benchmark that runs no agent.
+///
+/// # Errors
+/// The kernel refused them.
+pub fn install_policy_table(rules: &NodeRules) -> Result<(), NetlinkError> {
+    replace(rules, false)
+}
+
 pub(super) fn remove(family: IpFamily) -> Result<(), NetlinkError> {
     find_table(policy_table(family))?.map_or(Ok(()), |_| policy_table(family).delete())
 }
