@@ -12,6 +12,7 @@ HOST_CASES=(
     restart_keeps_the_pods
     firewall_policy_drop_cuts_nothing_off
     network_policy_closes_and_opens_the_pods
+    kernel_wireguard_carries_the_pods
     package_upgrade_keeps_the_pods
     service_takes_a_backup
     reboot_stops_pods_gracefully_and_brings_them_back
@@ -167,6 +168,15 @@ network_policy_closes_and_opens_the_pods() {
     allow_only_port 81
     await "the Service refuses pods" on 1 'grep "Connection refused" <(xctl exec daemonset/peer -- wget -qO- nginx 2>&1)'
     allow_only_port 80
+    await_all_answers
+}
+
+# The second guest cannot load the module, so the two implementations meet.
+kernel_wireguard_carries_the_pods() {
+    on 2 'echo "install wireguard /bin/false" >/etc/modprobe.d/no-wireguard.conf'
+    on 1 'sed -i "s/^#encrypt_pod_traffic.*/encrypt_pod_traffic = true/" /etc/xebec/xebec.toml; systemctl restart xebec'
+    await "guest 1 uses the kernel" on 1 'grep wireguard <(ip -d link show xebec.wg) && ! ip link show xebec.vxlan'
+    await "guest 2 uses a TUN device" on 2 'grep -w tun <(ip -d link show xebec.wg) && ! ip link show xebec.vxlan'
     await_all_answers
 }
 

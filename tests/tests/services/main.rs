@@ -117,7 +117,7 @@ fn main() -> ExitCode {
             policies::the_documented_policy_admits_the_ingress_and_dns,
             policies::a_pod_cannot_forge_its_address,
             policies::a_new_pod_is_isolated_from_its_first_packet,
-            policies::rules_hold_without_the_agent_and_return_after_a_flush,
+            policies::rules_hold_without_agent_proxy_and_masters_and_return_after_a_flush,
             policies::the_table_goes_with_the_last_policy,
             host_network::cluster_works_with_a_forward_policy_of_drop,
             host_network::cluster_works_with_an_input_policy_of_drop,

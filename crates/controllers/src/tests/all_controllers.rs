@@ -75,6 +75,9 @@ fn new_cluster_becomes_ready() {
         ingress-9lpwq6tz8c- on n2 ready
         kube-dns-gghjld8sqk- on n1 ready
         kube-dns-gghjld8sqk- on n3 ready
+        kube-dns-per-node- on n1 ready
+        kube-dns-per-node- on n2 ready
+        kube-dns-per-node- on n3 ready
         kube-proxy- on n1 ready
         kube-proxy- on n2 ready
         kube-proxy- on n3 ready

@@ -76,7 +76,8 @@ fn assert_constant_cost(skipped_keys: &[&str], change: impl Fn(&mut TestCluster)
 
 #[test]
 fn new_node_gets_its_cidr_and_its_daemon_pod() {
-    let controllers = assert_constant_cost(&[PROXY_SET], |cluster| cluster.put_node("new"));
+    let controllers =
+        assert_constant_cost(&[PROXY_SET, "kube-dns-per-node"], |cluster| cluster.put_node("new"));
     assert!(controllers.contains(&"daemonset") && controllers.contains(&"node-ipam"), "{controllers:?}");
 }
 

@@ -247,13 +247,7 @@ fn unsupported_fields_of_other_kinds_cause_warnings() {
     check(
         "services",
         json!({"spec": service}),
-        &expect![[r#"
-        spec.allocateLoadBalancerNodePorts has no effect: the Service still gets node ports
-        spec.healthCheckNodePort has no effect: nodes do not serve health checks on this port
-        spec.ipFamilies has no effect: Services have IPv4 addresses only
-        spec.ipFamilyPolicy has no effect: Services have IPv4 addresses only
-        spec.ports[1].protocol has no effect: Services forward TCP and UDP only
-        spec.trafficDistribution has no effect: traffic is spread evenly over all endpoints"#]],
+        &expect!["spec.ports[1].protocol has no effect: Services forward TCP and UDP only"],
     );
     check("serviceaccounts", json!({"imagePullSecrets": [{"name": "a"}]}), &expect![""]);
 }

@@ -3,7 +3,7 @@
 use xebec_api::object::Object;
 use xebec_model::service::{spec, status};
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
-use xebec_model::{ConditionStatus, condition, load_balancer_ingress};
+use xebec_model::{ConditionStatus, condition, event, load_balancer_ingress};
 
 use super::service;
 use crate::evidence::cluster_facts::ClusterFacts;
@@ -13,7 +13,7 @@ use crate::wording::{inline_message, list};
 /// Explains the state of a Service of type LoadBalancer.
 pub(crate) fn explain(facts: &ClusterFacts, service: &Object) -> Explanation {
     let backends = service::explain(facts, service);
-    match (port_problem(service), backends.healthy) {
+    match (port_problem(service).or_else(|| address_problem(facts, service)), backends.healthy) {
         (Some(problem), true) => problem,
         (Some(problem), false) => problem.merge(backends),
         (None, true) => backends.reason(describe_addresses(service)),
@@ -27,6 +27,16 @@ fn port_problem(service: &Object) -> Option<Explanation> {
     let (cause, fix) = message.split_once(": choose ").unwrap_or((&message, "another port in spec.ports"));
     let summary = format!("lacks an external port: {cause}.");
     Some(Explanation::unhealthy(service, summary).fix(format!("Choose {fix}.")))
+}
+
+fn address_problem(facts: &ClusterFacts, service: &Object) -> Option<Explanation> {
+    let warning = facts
+        .latest_event(service, "AddressUnavailable")
+        .filter(|_| status::load_balancer::INGRESS.get(service).is_empty())?;
+    Some(Explanation::unhealthy(
+        service,
+        format!("has no external address: {}.", inline_message(event::MESSAGE.get(warning))),
+    ))
 }
 
 fn describe_addresses(service: &Object) -> String {

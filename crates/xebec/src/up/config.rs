@@ -158,7 +158,7 @@ mod tests {
             node.masters: `xebec up` sets this key itself: remove it
             node.pod_pids_limit = 0: set the maximum number of processes per pod, or -1 for no limit
             [node]: invalid type: integer `1`, expected a map in `labels`
-            cluster.pod_cidr = "x": expected a CIDR, such as "10.42.0.0/16"
+            cluster.pod_cidr = "x": expected a CIDR such as "10.42.0.0/16", or one of each family such as "10.42.0.0/16,fd42::/48"
         "#]]
         .assert_eq(&errors.concat());
     }

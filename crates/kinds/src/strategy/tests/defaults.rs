@@ -186,10 +186,6 @@ fn service_defaults_match_kubernetes() {
           "spec": {
             "externalTrafficPolicy": "Cluster",
             "internalTrafficPolicy": "Cluster",
-            "ipFamilies": [
-              "IPv4"
-            ],
-            "ipFamilyPolicy": "SingleStack",
             "ports": [
               {
                 "port": 80,
