@@ -9,6 +9,7 @@ mod link;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -20,18 +21,34 @@ use xebec_netlink::list_host_addresses;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 type AddressSet = BTreeSet<IpAddr>;
+/// When each held address was last claimed, by the host's monotonic clock.
+pub type AddressLeases = BTreeMap<IpAddr, Duration>;
+type SharedLeases = Arc<Mutex<AddressLeases>>;
 
 /// Stands for election until it is dropped.
 pub struct AddressAnnouncer {
     addresses: watch::Sender<AddressSet>,
+    leases: SharedLeases,
     _task: AbortOnDropHandle<()>,
 }
 
 impl AddressAnnouncer {
     /// Opens no socket before it has an address. Then it needs `CAP_NET_RAW`.
     pub fn start() -> Self {
-        let (addresses, changes) = watch::channel(AddressSet::new());
-        Self { addresses, _task: AbortOnDropHandle::new(tokio::spawn(assign_to_links(changes))) }
+        Self::resume(AddressLeases::new())
+    }
+
+    /// Goes on where another announcer of this host has paused. An address whose lease still runs needs no election.
+    pub fn resume(leases: AddressLeases) -> Self {
+        let ((addresses, changes), leases) =
+            (watch::channel(AddressSet::new()), Arc::new(Mutex::new(leases)));
+        let task = tokio::spawn(assign_to_links(changes, leases.clone()));
+        Self { addresses, leases, _task: AbortOnDropHandle::new(task) }
+    }
+
+    /// Stops, and returns what [`Self::resume`] needs.
+    pub fn pause(self) -> AddressLeases {
+        self.leases.lock().map(|leases| leases.clone()).unwrap_or_default()
     }
 
     /// Sets the addresses that this host can serve now.
@@ -43,7 +60,7 @@ impl AddressAnnouncer {
 }
 
 /// Runs a task for each interface and family whose network has one of the addresses.
-async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>) {
+async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>, leases: SharedLeases) {
     let (mut links, mut unplaced) = (BTreeMap::new(), AddressSet::new());
     loop {
         let wanted = addresses.borrow_and_update().clone();
@@ -68,10 +85,8 @@ async fn assign_to_links(mut addresses: watch::Receiver<AddressSet>) {
         for (link, addresses) in by_link {
             let (sender, _) = links.entry(link).or_insert_with_key(|(interface, family)| {
                 let (sender, receiver) = watch::channel(addresses.clone());
-                (
-                    sender,
-                    AbortOnDropHandle::new(tokio::spawn(link::run(interface.clone(), *family, receiver))),
-                )
+                let task = tokio::spawn(link::run(interface.clone(), *family, receiver, leases.clone()));
+                (sender, AbortOnDropHandle::new(task))
             });
             sender.send_replace(addresses);
         }

@@ -7,6 +7,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use nix::libc;
+use rustix::time::{ClockId, clock_gettime};
 use socket2::{Domain, SockAddr, SockAddrStorage, SockFilter, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
@@ -16,14 +17,20 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::election::{Broadcast, ElectionState, TICK};
 use crate::frames::{self, ADVERTISEMENT, MacAddress, NeighborMessage, SOLICITATION};
-use crate::{AddressSet, CHECK_INTERVAL};
+use crate::{AddressLeases, AddressSet, CHECK_INTERVAL, SharedLeases};
 
 const MAX_FRAME_BYTES: usize = 256;
 
-pub(crate) async fn run(interface: String, family: IpFamily, addresses: watch::Receiver<AddressSet>) {
+pub(crate) async fn run(
+    interface: String,
+    family: IpFamily,
+    addresses: watch::Receiver<AddressSet>,
+    leases: SharedLeases,
+) {
     let mut logged = None;
     loop {
-        let Err(error) = async { LinkElections::open(&interface, family)?.serve(&addresses).await }.await;
+        let Err(error) =
+            async { LinkElections::open(&interface, family)?.serve(&addresses, &leases).await }.await;
         if logged.replace(error.kind()) != Some(error.kind()) {
             tracing::error!(interface, %error, "cannot announce addresses; retrying");
         }
@@ -63,17 +70,25 @@ impl LinkElections {
         Ok(Self { socket: UdpSocket::from_std(socket.into())?, index, mac, candidacies: BTreeMap::new() })
     }
 
-    async fn serve(mut self, addresses: &watch::Receiver<AddressSet>) -> io::Result<Infallible> {
-        let (started, mut frame) = (Instant::now(), [0; MAX_FRAME_BYTES]);
+    async fn serve(
+        mut self,
+        addresses: &watch::Receiver<AddressSet>,
+        leases: &SharedLeases,
+    ) -> io::Result<Infallible> {
+        let mut frame = [0; MAX_FRAME_BYTES];
         loop {
-            self.tick(&addresses.borrow(), started.elapsed())?;
+            self.tick(
+                &addresses.borrow(),
+                &mut leases.lock().expect("lock is not poisoned"),
+                monotonic_now(),
+            )?;
             let next_tick = Instant::now() + TICK;
             while Instant::now() < next_tick
                 && let Ok(length) = timeout_at(next_tick, self.socket.recv(&mut frame)).await
             {
                 if let Some(message) =
                     NeighborMessage::parse(&frame[..length?]).filter(|it| it.sender != self.mac)
-                    && let Some(answer) = self.hear(&message, started.elapsed())
+                    && let Some(answer) = self.hear(&message, monotonic_now())
                 {
                     send(&self.socket, &answer)?;
                 }
@@ -81,7 +96,7 @@ impl LinkElections {
         }
     }
 
-    fn tick(&mut self, addresses: &AddressSet, now: Duration) -> io::Result<()> {
+    fn tick(&mut self, addresses: &AddressSet, leases: &mut AddressLeases, now: Duration) -> io::Result<()> {
         self.candidacies.retain(|address, _| addresses.contains(address));
         for &address in
             addresses.iter().filter(|address| !self.candidacies.contains_key(address)).collect::<Vec<_>>()
@@ -90,15 +105,18 @@ impl LinkElections {
                 IpAddr::V4(_) => None,
                 IpAddr::V6(address) => Some(join_group(address, self.index)?),
             };
-            self.candidacies.insert(
-                address,
-                Candidacy { state: ElectionState::new(now), is_logged_as_held: false, _group_member },
-            );
+            let inherited = leases.get(&address).map(|&claimed_at| ElectionState::Holding { claimed_at });
+            let state = inherited.unwrap_or(ElectionState::new(now));
+            self.candidacies.insert(address, Candidacy { state, is_logged_as_held: false, _group_member });
         }
         for (address, Candidacy { state, is_logged_as_held, .. }) in &mut self.candidacies {
             if let Some(message) = state.tick(now) {
                 send(&self.socket, &frames::broadcast(message, self.mac, *address))?;
             }
+            match *state {
+                ElectionState::Holding { claimed_at } => leases.insert(*address, claimed_at),
+                _ => leases.remove(address),
+            };
             match (std::mem::replace(is_logged_as_held, state.holds(now)), state.holds(now)) {
                 (false, true) => tracing::info!(%address, "announcing"),
                 (true, false) => tracing::info!(%address, "no longer announcing"),
@@ -125,6 +143,11 @@ impl LinkElections {
             false => message.answer(self.mac).filter(|_| state.holds(now)),
         }
     }
+}
+
+/// Unlike an [`Instant`], it means the same to another process.
+fn monotonic_now() -> Duration {
+    clock_gettime(ClockId::Monotonic).try_into().unwrap_or_default()
 }
 
 /// Spreads addresses over the hosts.

@@ -140,8 +140,8 @@ impl Engine {
             workers,
             udp_worker,
             time_wait_reuse,
+            announcer: AddressAnnouncer::resume(take(&mut state.leases)),
             state,
-            announcer: AddressAnnouncer::start(),
         })
     }
 
@@ -152,6 +152,7 @@ impl Engine {
             flows: self.udp_worker.stop(),
             connections: take(&mut self.forwarder.detached.lock().expect("lock is not poisoned")),
             affinities: self.forwarder.affinities().entries().collect(),
+            leases: self.announcer.pause(),
             has_changed_port_reuse: take(&mut self.time_wait_reuse.changed),
             ..self.state
         }

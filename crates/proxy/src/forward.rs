@@ -121,10 +121,7 @@ impl Forwarder {
             let probed = match backend.state() {
                 BackendState::Listed => None,
                 // A pod that has closed its side left all its bytes here, and a slow client still gets them.
-                BackendState::Gone if dead_peer::has_closed(upstream) => {
-                    return Box::pin(relay(client, upstream, unsent, &self.pipes)).await;
-                }
-                BackendState::Gone => return Err(ErrorKind::HostUnreachable.into()),
+                _ if dead_peer::has_closed(upstream) => None,
                 BackendState::Terminating | BackendState::Unlisted => {
                     upstream.as_fd().try_clone_to_owned().ok()
                 }

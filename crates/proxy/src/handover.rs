@@ -32,6 +32,7 @@ const COMMITTED: u8 = b'C';
 /// How long clients wait for a successor that is stuck.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+const RETRIES: usize = 3;
 
 /// Waits for a successor, and then frees the name for it.
 pub(crate) async fn wait_for_successor() -> UnixStream {
@@ -67,8 +68,21 @@ pub(crate) fn send(mut successor: UnixStream, engines: &[EngineState]) -> io::Re
     successor.write_all(&[COMMITTED])
 }
 
-/// Takes the engines of the running proxy, if there is one.
+/// Takes the engines of the running proxy, if there is one. After an error, two proxies may compete for the node.
 pub(crate) fn receive() -> io::Result<Vec<EngineState>> {
+    for _ in 0..RETRIES {
+        match try_receive() {
+            Err(error) if error.kind() != ErrorKind::PermissionDenied => {
+                tracing::warn!(%error, "the handover failed; retrying");
+                std::thread::sleep(RETRY_INTERVAL);
+            }
+            outcome => return outcome,
+        }
+    }
+    try_receive()
+}
+
+fn try_receive() -> io::Result<Vec<EngineState>> {
     // Without blocking: somebody else may hold the name, and never accept.
     let socket = Socket::new(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
     match socket.connect(&SockAddr::unix(SOCKET_NAME)?) {

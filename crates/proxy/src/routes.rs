@@ -83,8 +83,8 @@ pub(crate) struct Routes {
     terminating: HashSet<IpAddr>,
     /// Every endpoint, including those that get no new connections.
     backends: Backends,
-    /// The endpoints of each port, by the port's name.
-    endpoints_by_port: HashMap<Arc<str>, Vec<Endpoint>>,
+    /// Former endpoints that still have connections. A selector may return to them.
+    unlisted: Backends,
     /// The addresses of the cluster's nodes. Clients from there count as inside.
     nodes: BTreeSet<IpAddr>,
     /// The network of this node's pods.
@@ -99,16 +99,18 @@ impl Routes {
         for port in ports {
             let name: Arc<str> = port.name.as_str().into();
             let all = port.endpoints.iter().chain(&port.outside_endpoints);
-            let all = all.chain(&port.inside_endpoints).chain(&port.retired);
-            let all: Vec<Endpoint> = all.copied().collect();
-            for endpoint in &all {
+            for endpoint in all.chain(&port.inside_endpoints).chain(&port.retired) {
                 let entry = routes.backends.entry(*endpoint);
                 entry.or_insert_with(|| previous.backend(*endpoint));
             }
-            routes.endpoints_by_port.insert(Arc::clone(&name), all);
             routes.add(port, &name);
             routes.terminating.extend(&port.terminating);
             routes.health_checks.extend(port.node_port.zip(port.health.clone()));
+        }
+        for (endpoint, backend) in previous.backends.iter().chain(&previous.unlisted) {
+            if backend.connections() > 0 && !routes.backends.contains_key(endpoint) {
+                routes.unlisted.insert(*endpoint, Arc::clone(backend));
+            }
         }
         routes
     }
@@ -130,7 +132,8 @@ impl Routes {
 
     /// The existing state of an endpoint, such as its connection count, or a new one.
     pub(crate) fn backend(&self, endpoint: Endpoint) -> Arc<Backend> {
-        self.backends.get(&endpoint).cloned().unwrap_or_else(|| Arc::new(Backend::new(endpoint)))
+        let known = self.backends.get(&endpoint).or_else(|| self.unlisted.get(&endpoint));
+        known.cloned().unwrap_or_else(|| Arc::new(Backend::new(endpoint)))
     }
 
     fn add(&mut self, port: &ServicePort, name: &Arc<str>) {
@@ -167,24 +170,15 @@ impl Routes {
         }
     }
 
-    /// Updates the state of every endpoint. A pod whose whole Service was deleted is not known to be gone.
+    /// Updates the state of every endpoint.
     pub(crate) fn update_backends(&self, next: &Self) {
         for (endpoint, backend) in &next.backends {
             let is_terminating = next.terminating.contains(&endpoint.address.ip());
             backend.set_state(if is_terminating { BackendState::Terminating } else { BackendState::Listed });
         }
-        for (name, endpoints) in &self.endpoints_by_port {
-            for endpoint in endpoints.iter().filter(|endpoint| !next.backends.contains_key(endpoint)) {
-                let pod = endpoint.address.ip();
-                let is_gone = self.terminating.contains(&pod)
-                    && !next.terminating.contains(&pod)
-                    && next.endpoints_by_port.contains_key(name);
-                self.backend(*endpoint).set_state(if is_gone {
-                    BackendState::Gone
-                } else {
-                    BackendState::Unlisted
-                });
-            }
+        for (_, backend) in self.backends.iter().filter(|(endpoint, _)| !next.backends.contains_key(endpoint))
+        {
+            backend.set_state(BackendState::Unlisted);
         }
     }
 

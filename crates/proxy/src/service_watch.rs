@@ -115,7 +115,14 @@ async fn start_engines(
         let family = IpFamily::of(services.addr());
         let state = inherited.extract_if(.., |state| family.has(state.address.ip())).next();
         engines.push(match state {
-            None => Engine::start(services, pods, limit).await?,
+            None => match Engine::start(services, pods, limit).await {
+                Err(error) if !engines.is_empty() => {
+                    let family = family.name();
+                    tracing::error!(%error, "serving no {family}: correct that, and delete this pod");
+                    continue;
+                }
+                started => started?,
+            },
             Some(state) => {
                 let node = proxy_node(config, family, &own_addresses(), &source.nodes);
                 let routes = Routes::build(&Routes::default(), &source.compile(&node)).on_node(&node);

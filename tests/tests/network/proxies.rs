@@ -4,19 +4,19 @@ use nix::sys::signal::{Signal, kill};
 
 use super::*;
 
+pub(crate) fn replace_proxies(demo: &Demo, command: &[&str]) {
+    let before = ["n1", "n2"].map(|node| proxy_of(node).expect("a proxy"));
+    demo.xctl(&[command, &["-n", "kube-system"]].concat()).expect("accepted");
+    eventually("the old proxies to exit", TIMEOUT, || {
+        ensure!(before.iter().all(|pid| kill(*pid, None).is_err()));
+        Ok(())
+    });
+}
+
 pub(crate) fn replaced_proxies_cut_and_refuse_nothing(demo: &Demo) {
     under_traffic(demo, || {
-        for command in [
-            &["delete", "pods", "-l", "k8s-app=kube-proxy"][..],
-            &["rollout", "restart", "daemonset/kube-proxy"],
-        ] {
-            let before = ["n1", "n2"].map(|node| proxy_of(node).expect("a proxy"));
-            demo.xctl(&[command, &["-n", "kube-system"]].concat()).expect("accepted");
-            eventually("the old proxies to exit", TIMEOUT, || {
-                ensure!(before.iter().all(|pid| kill(*pid, None).is_err()));
-                Ok(())
-            });
-        }
+        replace_proxies(demo, &["delete", "pods", "-l", "k8s-app=kube-proxy"]);
+        replace_proxies(demo, &["rollout", "restart", "daemonset/kube-proxy"]);
     });
     eventually("the new proxy's metrics", TIMEOUT, || {
         connect("old1", ([10, 99, 0, 21], 10249).into(), TIMEOUT)

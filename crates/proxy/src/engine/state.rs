@@ -4,6 +4,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::os::fd::OwnedFd;
 
+use xebec_announcer::AddressLeases;
 use xebec_api::ip::IpFamily;
 
 use crate::affinity::AffinityKey;
@@ -23,6 +24,7 @@ pub(crate) struct EngineState {
     pub(crate) connections: Vec<DetachedConnection>,
     pub(crate) flows: Vec<DetachedFlow>,
     pub(crate) affinities: Vec<(AffinityKey, SocketAddr, u64)>,
+    pub(crate) leases: AddressLeases,
     pub(crate) has_changed_port_reuse: bool,
 }
 
@@ -37,6 +39,7 @@ impl EngineState {
             connections,
             flows,
             affinities,
+            leases: AddressLeases::new(),
             has_changed_port_reuse: false,
         }
     }

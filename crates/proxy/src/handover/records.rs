@@ -3,9 +3,10 @@
 
 use std::io::{self, IoSlice, IoSliceMut, Read as _, Write as _};
 use std::mem::MaybeUninit;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
+use std::time::Duration;
 
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
@@ -40,6 +41,7 @@ enum EnginePart {
     Connection { peer: SocketAddr, endpoint: Option<Endpoint>, unsent: [usize; 2] },
     Flow { key: FlowKey, endpoint: Endpoint, is_long_lived: bool },
     Affinity((AffinityKey, SocketAddr, u64)),
+    Lease(IpAddr, Duration),
 }
 
 pub(super) fn write(stream: &UnixStream, engines: &[EngineState]) -> io::Result<()> {
@@ -58,6 +60,7 @@ pub(super) fn write(stream: &UnixStream, engines: &[EngineState]) -> io::Result<
             .iter()
             .try_for_each(|socket| part(EnginePart::TcpListener, &[socket.as_fd()]))?;
         engine.syn_log.iter().try_for_each(|socket| part(EnginePart::SynLog, &[socket.as_fd()]))?;
+        engine.leases.iter().try_for_each(|(address, at)| part(EnginePart::Lease(*address, *at), &[]))?;
         engine.affinities.iter().try_for_each(|entry| part(EnginePart::Affinity(entry.clone()), &[]))?;
         for &DetachedFlow { key, endpoint, is_long_lived, ref socket } in &engine.flows {
             part(EnginePart::Flow { key, endpoint, is_long_lived }, &[socket.as_fd()])?;
@@ -97,6 +100,7 @@ pub(super) fn read(stream: &UnixStream) -> io::Result<Vec<EngineState>> {
         match part {
             EnginePart::TcpListener => engine.tcp_listeners.push(socket()?.into()),
             EnginePart::SynLog => engine.syn_log = Some(socket()?),
+            EnginePart::Lease(address, claimed_at) => engine.leases.extend([(address, claimed_at)]),
             EnginePart::Affinity(entry) => engine.affinities.push(entry),
             EnginePart::Flow { key, endpoint, is_long_lived } => {
                 engine.flows.push(DetachedFlow { key, endpoint, is_long_lived, socket: socket()? })

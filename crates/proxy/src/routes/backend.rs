@@ -33,10 +33,8 @@ pub(crate) enum BackendState {
     Listed,
     /// It is deleted. It may finish its work, or its node may have died.
     Terminating,
-    /// It is in no slice. A selector may have moved, or the pod was deleted by force.
+    /// It is in no slice. The pod has ended, or a selector has moved.
     Unlisted,
-    /// It has left the slices while terminating.
-    Gone,
 }
 
 impl Backend {
@@ -60,7 +58,7 @@ impl Backend {
         BackendConnection(self)
     }
 
-    /// Interrupts all relays if the new state raises a doubt. Once the pod is gone, no relay starts.
+    /// Interrupts all relays if the new state raises a doubt.
     pub(crate) fn set_state(&self, state: BackendState) {
         let mut active_relays = self.active_relays();
         if std::mem::replace(&mut active_relays.state, state) != state && state != BackendState::Listed {
@@ -93,11 +91,7 @@ impl BackendConnection {
     /// Registers a relay, which [`Backend::set_state`] interrupts. The guard unregisters it.
     pub(crate) fn register_relay(&self) -> (RelayGuard<'_>, AbortRegistration) {
         let (handle, registration) = AbortHandle::new_pair();
-        let mut active_relays = self.active_relays();
-        if active_relays.state == BackendState::Gone {
-            handle.abort();
-        }
-        let key = active_relays.relays.insert(handle);
+        let key = self.active_relays().relays.insert(handle);
         (RelayGuard { backend: self, key }, registration)
     }
 }

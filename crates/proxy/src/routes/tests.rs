@@ -122,19 +122,22 @@ fn remaining_endpoints_keep_their_state() {
 }
 
 #[test]
-fn a_pod_is_gone_only_if_it_leaves_its_service_while_terminating() {
+fn a_connection_follows_the_state_of_its_endpoint() {
     let web = |endpoint: &str| port("10.43.0.5:80", None, &[endpoint]);
     let terminating = ServicePort { terminating: vec![[10, 42, 0, 2].into()], ..web("10.42.0.2:1") };
-    for (before, after, expected) in [
-        (web("10.42.0.2:1"), vec![web("10.42.0.2:1")], BackendState::Listed),
-        (web("10.42.0.2:1"), vec![terminating.clone()], BackendState::Terminating),
-        (web("10.42.0.2:1"), vec![web("10.42.0.3:1")], BackendState::Unlisted),
-        (terminating.clone(), vec![], BackendState::Unlisted),
-        (terminating, vec![web("10.42.0.3:1")], BackendState::Gone),
+    let mut routes = build(&[web("10.42.0.2:1")]);
+    let connection = Arc::clone(&find(&routes, "10.43.0.5:80").backends[0]).track_connection();
+    for (ports, expected) in [
+        (vec![web("10.42.0.3:1")], BackendState::Unlisted),
+        (vec![], BackendState::Unlisted),
+        (vec![web("10.42.0.2:1")], BackendState::Listed),
+        (vec![terminating], BackendState::Terminating),
+        (vec![web("10.42.0.3:1")], BackendState::Unlisted),
     ] {
-        let old = build(&[before]);
-        old.update_backends(&Routes::build(&old, &after));
-        assert_eq!(find(&old, "10.43.0.5:80").backends[0].state(), expected);
+        let next = Routes::build(&routes, &ports);
+        routes.update_backends(&next);
+        routes = next;
+        assert_eq!(connection.state(), expected);
     }
 }
 

@@ -8,12 +8,12 @@ const REMOTE_ENDPOINT: Endpoint = Endpoint {
 };
 
 #[test]
-fn a_connection_to_a_terminating_endpoint_ends_with_it() {
+fn a_terminating_pod_finishes_its_connections_even_after_a_selector_has_moved() {
     let Some(net) = TestNetwork::new() else { return };
     let (local_pod, remote_pod) = (net.serve("pod1", "10.42.0.2:8080"), net.serve("pod3", "10.42.1.2:8080"));
     let engine = net.engine();
     engine.apply(&[web(&ENDPOINTS[1..])]);
-    let [mut drained, mut aborted] =
+    let [mut drained, unlisted] =
         [(); 2].map(|()| net.connect_to_server("outside", "10.99.0.1:30080", &remote_pod));
     engine.apply(&[ServicePort {
         retired: vec![REMOTE_ENDPOINT],
@@ -30,8 +30,8 @@ fn a_connection_to_a_terminating_endpoint_ends_with_it() {
     drained.read_to_string(&mut answer).expect("answered");
     assert_eq!(answer, "10.42.1.2:8080 from 10.99.0.1");
     engine.apply(&[web(&ENDPOINTS[..1])]);
-    let error = aborted.read(&mut [0; 8]).expect_err("the client is reset when the endpoint is removed");
-    assert_eq!(error.kind(), ErrorKind::ConnectionReset);
+    unlisted.shutdown(Shutdown::Write).expect("half-closed");
+    assert_eq!(io::read_to_string(unlisted).expect("answered"), answer);
     engine.stop();
     drop((local_pod, remote_pod));
 }
