@@ -28,8 +28,8 @@ pub struct ApiServerSettings {
     pub node_ports: RangeInclusive<u16>,
     /// The range of pod addresses.
     pub pod_cidr: DualStackCidr,
-    /// The API's virtual IP, which no Service may take.
-    pub virtual_ip: Option<IpAddr>,
+    /// The API's virtual IP and the pool of load balancers, which no Service may take by itself.
+    pub shared_addresses: Vec<IpAddr>,
     /// The ranges that `externalIPs` of Services must be in; `None` allows all addresses.
     pub external_ip_ranges: Option<Vec<AddressRange>>,
     /// The Pod Security levels of namespaces without labels.
@@ -72,7 +72,7 @@ impl Default for ApiServerSettings {
             service_cidr: DualStackCidr::DEFAULT_SERVICES,
             node_ports: 30_000..=32_767,
             pod_cidr: DualStackCidr::DEFAULT_PODS,
-            virtual_ip: None,
+            shared_addresses: Vec::new(),
             external_ip_ranges: None,
             pod_security: PodSecurityDefaults::default(),
             clock: Arc::new(SystemClock),

@@ -314,7 +314,7 @@ fn create_api_server(
     let settings = ApiServerSettings {
         service_cidr: parse_setting(config.cluster.service_cidr().parse())?,
         pod_cidr: parse_setting(config.cluster.pod_cidr().parse())?,
-        virtual_ip: config.cluster.virtual_ip,
+        shared_addresses: config.cluster.shared_addresses(),
         external_ip_ranges: parse_setting(config.cluster.external_ip_ranges())?,
         pod_security: config.cluster.pod_security.clone().unwrap_or_default(),
         token_keys: Some(keys.token_keys()?),

@@ -14,7 +14,7 @@ metadata: {name: edge}
 spec:
   type: LoadBalancer
   selector: {app: APP}
-  ports: [{port: 80}]
+  ports: [{name: web, port: 80}, {name: echo, port: 7}]
   ipFamilyPolicy: RequireDualStack
   loadBalancerIP: 10.99.0.205
   allocateLoadBalancerNodePorts: false
@@ -78,9 +78,23 @@ pub(crate) fn a_pool_address_follows_the_ready_pods(demo: &Demo) {
             Ok(())
         });
         shell("n1", "curl -fsm5 http://10.99.0.205/cgi-bin/client http://[fd99::200]/cgi-bin/client");
+        a_replaced_proxy_keeps_its_address(demo);
     }
+    let theft = demo.xctl(&["patch", "service", "old1", "-p", r#"{"spec":{"externalIPs":["10.99.0.205"]}}"#]);
+    assert!(format!("{theft:?}").contains("cluster.load_balancer_pool"), "{theft:?}");
     assert!(
         demo.xctl_json(&["get", "service", "edge"]).expect("a Service")["spec"]["ports"][0]["nodePort"]
             .is_null()
     );
+}
+
+/// One of the two nodes would lose a new election.
+fn a_replaced_proxy_keeps_its_address(demo: &Demo) {
+    demo.xctl(&["patch", "service", "edge", "-p", r#"{"spec":{"externalTrafficPolicy":"Cluster"}}"#])
+        .expect("patched");
+    let open = TcpStream::connect("10.99.0.205:7").expect("connected");
+    open.set_read_timeout(Some(TIMEOUT)).expect("set");
+    proxies::replace_proxies(demo, &["rollout", "restart", "daemonset/kube-proxy"]);
+    std::process::Command::new("ip").args(["neighbor", "flush", "10.99.0.205"]).status().expect("ip runs");
+    echo(&open).expect("the same node answers");
 }

@@ -214,8 +214,12 @@ impl AllocationPlanner<'_> {
             return;
         }
         let assigned = NodePorts::from_ports(&Vec::from_iter(spec::PORTS.get(new).cloned()));
+        // Earlier releases stored any number.
+        let is_outdated = |port: u64| {
+            old.is_some_and(|old| field.get(old) == requested) && self.port_violation(port).is_some()
+        };
         let number = Some(requested.cast_unsigned())
-            .filter(|port| *port != 0)
+            .filter(|port| *port != 0 && !is_outdated(*port))
             .or_else(|| self.free_port(&mut self.port_candidates(), &assigned));
         let Some(number) = number else {
             return self.refuse(&field.to_string(), "the node port range has no free port".into());

@@ -8,6 +8,7 @@ mod pool_grants;
 mod port_grants;
 mod service_status;
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -70,10 +71,9 @@ impl Controller for LoadBalancer {
         balanced.sort_by_key(|service| claim_order(service));
         let nodes = EdgeNode::list(view, &services);
         let mut owners = PortOwners::new(&services, &view.masters());
-        let mut pool = PoolGrants::new(
-            view.settings().load_balancer_pool.clone().without(nodes.iter().map(|node| node.address)),
-            &services,
-        );
+        let masters = view.masters().into_iter().filter_map(|master| master.parse::<SocketAddr>().ok());
+        let hosts = nodes.iter().map(|node| node.address).chain(masters.map(|master| master.ip()));
+        let mut pool = PoolGrants::new(view.settings().load_balancer_pool.clone().without(hosts), &services);
         for service in balanced {
             match pool.grant(service) {
                 Ok(addresses) if addresses.is_empty() => {}

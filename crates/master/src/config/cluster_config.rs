@@ -137,6 +137,10 @@ impl ClusterConfig {
         Ok(pool.map_err(|why| format!("cluster.load_balancer_pool: {why}"))?.without(self.virtual_ip))
     }
 
+    pub(crate) fn shared_addresses(&self) -> Vec<IpAddr> {
+        self.load_balancer_pool().unwrap_or_default().addresses().chain(self.virtual_ip).collect()
+    }
+
     /// The names and addresses that all masters answer to.
     pub(crate) fn api_names(&self) -> Vec<String> {
         self.virtual_ip

@@ -40,8 +40,9 @@ fn refusal(settings: &ApiServerSettings, address: IpAddr) -> Option<String> {
     if settings.pod_cidr.contains(address) || settings.service_cidr.contains(address) {
         return Some(format!("spec.externalIPs: {address} is in the cluster's pod or Service range"));
     }
-    if settings.virtual_ip == Some(address) {
-        return Some(format!("spec.externalIPs: {address} is the virtual IP of the API"));
+    if settings.shared_addresses.contains(&address) {
+        let owner = "cluster.virtual_ip or cluster.load_balancer_pool";
+        return Some(format!("spec.externalIPs: {address} belongs to {owner}: use type LoadBalancer"));
     }
     let allowed = settings.external_ip_ranges.as_ref()?;
     if allowed.is_empty() {

@@ -19,7 +19,7 @@ use crate::network::endpoint_slice::ip_families;
 pub(super) enum PoolRefusal {
     #[error("every address of the pool is in use: enlarge cluster.load_balancer_pool")]
     Exhausted,
-    #[error("{0} belongs to {1}: choose another spec.loadBalancerIP")]
+    #[error("{0} cannot be shared with {1}: choose another spec.loadBalancerIP")]
     Taken(IpAddr, String),
 }
 
@@ -53,7 +53,6 @@ impl<'a> PoolGrants<'a> {
         for family in ip_families(service) {
             granted.extend(
                 match requested.iter().chain(&held).copied().find(|address| family.has(*address)) {
-                    Some(address) if held.contains(&address) => Some(address),
                     Some(address) => Some(self.check_sharing(address, service)?),
                     // A second family that is exhausted must not cost the first.
                     None => self

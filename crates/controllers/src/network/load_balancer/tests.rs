@@ -180,4 +180,8 @@ fn new_services_get_addresses_of_the_pool_and_keep_them() {
     cluster.settings.load_balancer_pool = Default::default();
     assert_eq!(settle(&mut cluster), "");
     assert_eq!(addresses(&cluster), "[10.0.0.3] [] [10.0.0.4] [10.0.0.3]");
+
+    change(&mut cluster, SERVICES, "old", &["spec", "externalTrafficPolicy"], json!("Local"));
+    assert!(settle(&mut cluster).contains(ADDRESS_UNAVAILABLE));
+    assert_eq!(addresses(&cluster), "[10.0.0.3] [] [10.0.0.4] [10.0.0.3]");
 }
