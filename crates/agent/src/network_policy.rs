@@ -130,12 +130,19 @@ impl PolicyEnforcer {
     /// Writes the whole table, and then its changes. Returns once it has missed some, a pod has a new IP family, or no policy
     /// is left.
     async fn follow_changes(&mut self, pods: &Cache<PodIdentity>, namespaces: &Cache<NamespaceIdentity>) {
+        let is_known = |namespace: &str| namespaces.get("", namespace).is_some();
         let (mut pods, mut namespaces) = (ChangeFeed::new(pods), ChangeFeed::new(namespaces));
         let (mut policies, mut host) = (ChangeFeed::new(&self.policies), NetworkWatch::start());
         let (mut state, mut must_check) = (None, false);
         while self.has_policies() {
             // In this order, the pass covers all that was known when a request was made.
             self.waiting.extend(std::iter::from_fn(|| self.requests.try_recv().ok()));
+            // No selector matches a namespace that has not arrived.
+            let early: Vec<_> = self
+                .waiting
+                .extract_if(.., |request| !is_known(&request.namespace))
+                .filter(StartRequest::is_awaited)
+                .collect();
             let (mut own_changes, mut runtime_events) = (self.own_pods.changes(), self.runtime.events());
             let local_pods = self.local_pods().await;
             let (Some(new_pods), Some(new_namespaces), Some(new_policies)) =
@@ -159,6 +166,7 @@ impl PolicyEnforcer {
             let failure = outcome.err().map(|error| error.to_string());
             (state, must_check) = (Some(tables), false);
             self.report(&rules, failure.as_deref());
+            self.waiting = early;
             if failure.is_some() {
                 tokio::time::sleep(RETRY_INTERVAL).await;
                 continue;
@@ -172,7 +180,8 @@ impl PolicyEnforcer {
                 _ = runtime_events.recv() => {}
                 () = host.check_due() => must_check = true,
                 Some(request) = self.requests.recv() => self.waiting.push(request),
-                // The last policy may have gone during the pass.
+                // The last policy may have gone, or a namespace arrived, during the pass.
+                () = async {}, if self.waiting.iter().any(|request| is_known(&request.namespace)) => {}
                 () = async {}, if !self.has_policies() => {}
             }
         }

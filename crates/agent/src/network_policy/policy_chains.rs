@@ -52,9 +52,7 @@ pub(super) fn namespace_rules(
     direction: PolicyDirection,
 ) -> Vec<Expressions> {
     let policies = namespace.policies.iter().filter(|(_, policy)| policy.rules(direction).is_some());
-    let jumps = policies.map(|(id, policy)| {
-        jump_for_subjects(Expressions::for_family(node.family), node, *id, policy, direction)
-    });
+    let jumps = policies.map(|(id, policy)| jump_for_subjects(node, *id, policy, direction));
     jumps.chain([Expressions::default().drop()]).collect()
 }
 
@@ -63,18 +61,13 @@ pub(super) fn tier_chains(direction: PolicyDirection) -> [String; 2] {
     ["admin", "later"].map(|tier| format!("{tier}-{}", word(direction)))
 }
 
-/// The rules of the [`tier_chains`]. Only a pod's own node knows whether the Baseline tier applies to it.
+/// The rules of the [`tier_chains`].
 pub(super) fn tier_rules(node: &NodeRules, direction: PolicyDirection) -> [Vec<Expressions>; 2] {
-    let any = || Expressions::for_family(node.family);
-    let (mut admin, mut later) = (Vec::new(), vec![any().jump_by_map(isolated_map(direction))]);
+    let (mut admin, mut later) =
+        (Vec::new(), vec![Expressions::for_family(node.family).jump_by_map(isolated_map(direction))]);
     for (id, policy) in node.cluster_policies.iter().filter(|(_, policy)| policy.rules(direction).is_some()) {
-        let (rules, pods) = match policy.tier {
-            PolicyTier::Baseline(_) => {
-                (&mut later, in_group(any(), isolated_map(direction).key, node, &PodGroup::local()))
-            }
-            PolicyTier::Admin(_) | PolicyTier::Namespace => (&mut admin, any()),
-        };
-        rules.push(jump_for_subjects(pods, node, *id, policy, direction));
+        let rules = if matches!(policy.tier, PolicyTier::Baseline(_)) { &mut later } else { &mut admin };
+        rules.push(jump_for_subjects(node, *id, policy, direction));
     }
     admin.push(Expressions::default().jump(&tier_chains(direction)[1]));
     later.push(Expressions::default().accept());
@@ -82,13 +75,12 @@ pub(super) fn tier_rules(node: &NodeRules, direction: PolicyDirection) -> [Vec<E
 }
 
 fn jump_for_subjects(
-    rule: Expressions,
     node: &NodeRules,
     id: u64,
     policy: &NetworkPolicy,
     direction: PolicyDirection,
 ) -> Expressions {
-    in_group(rule, isolated_map(direction).key, node, &policy.subjects)
+    in_group(Expressions::for_family(node.family), isolated_map(direction).key, node, &policy.subjects)
         .jump(&policy_chain(id, policy, direction))
 }
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::try_join;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{sleep, timeout};
 use xebec_api::object::Object;
@@ -34,6 +35,10 @@ pub(super) struct StartRequest {
 }
 
 impl StartRequest {
+    pub(super) fn is_awaited(&self) -> bool {
+        !self.answer.is_closed()
+    }
+
     pub(super) fn answer(self, failure: Option<&str>) {
         // The pod may have stopped waiting.
         let _ = self.answer.send(failure.map_or(Ok(()), |cause| Err(RulesNotReady(cause.to_owned()))));
@@ -103,11 +108,10 @@ impl StartGate {
         let of_cluster = self.cluster.borrow().clone();
         let find_of_cluster =
             |name: &str| of_cluster.policies().iter().find(|policy| policy.name == name).cloned();
-        Ok(self
-            .knows_all(network_policy::KIND.into(), namespace, |name| self.policies.get(namespace, name))
-            .await?
-            && (matches!(of_cluster, ClusterPolicies::NotInstalled)
-                || self.knows_all(CLUSTER_POLICIES.into(), "", find_of_cluster).await?))
+        let own =
+            self.knows_all(network_policy::KIND.into(), namespace, |name| self.policies.get(namespace, name));
+        Ok(Box::pin(try_join(own, self.knows_all(CLUSTER_POLICIES.into(), "", find_of_cluster))).await?
+            == (true, true))
     }
 
     async fn knows_all(

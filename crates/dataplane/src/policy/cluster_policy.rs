@@ -104,7 +104,7 @@ impl NetworkPolicy {
             namespace: String::new(),
             name,
             revision,
-            subjects: subjects.unwrap_or_else(PodGroup::local),
+            subjects: subjects.unwrap_or_else(|| PodGroup::new(select_pods(&Value::Null, &Value::Null))),
             tier,
             has_unknown_parts,
             ingress,
@@ -135,13 +135,11 @@ fn read_rule(rule: &Value, has_unknown_parts: &mut bool) -> PolicyRule {
 }
 
 fn read_peer(peer: &Value) -> Option<Vec<PeerMatch>> {
-    let pods = |namespaces: &Value, pods: &Value| GroupSelector::AcrossNamespaces {
-        namespaces: LabelSelector::from_object(namespaces),
-        pods: LabelSelector::from_object(pods),
-    };
     let selector = match PeerSpec::deserialize(peer).ok()? {
-        PeerSpec::Namespaces(namespaces) => pods(&namespaces, &Value::Null),
-        PeerSpec::Pods { namespace_selector, pod_selector } => pods(&namespace_selector, &pod_selector),
+        PeerSpec::Namespaces(namespaces) => select_pods(&namespaces, &Value::Null),
+        PeerSpec::Pods { namespace_selector, pod_selector } => {
+            select_pods(&namespace_selector, &pod_selector)
+        }
         PeerSpec::Nodes(nodes) => GroupSelector::Nodes(LabelSelector::from_object(&nodes)),
         PeerSpec::Networks(networks) => {
             return networks
@@ -153,6 +151,13 @@ fn read_peer(peer: &Value) -> Option<Vec<PeerMatch>> {
         }
     };
     Some(vec![PeerMatch::Pods(PodGroup::new(selector))])
+}
+
+fn select_pods(namespaces: &Value, pods: &Value) -> GroupSelector {
+    GroupSelector::AcrossNamespaces {
+        namespaces: LabelSelector::from_object(namespaces),
+        pods: LabelSelector::from_object(pods),
+    }
 }
 
 fn read_ports(protocol: &Value) -> Option<Vec<PortMatch>> {

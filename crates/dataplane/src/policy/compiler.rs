@@ -2,6 +2,9 @@
 //!
 //! A node judges its own pods. It also judges the ingress of every pod that admits clients by address: its proxy relays
 //! outside clients to other nodes from the node's address, so only this node knows who they are.
+//!
+//! ClusterNetworkPolicies are judged on both nodes, because at first only a pod's own node knows it, and a `Deny` must not miss it. With
+//! a Baseline tier, that takes the NetworkPolicies of all pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -14,7 +17,7 @@ use super::group_index::GroupIndex;
 use super::pod_group::GroupSelector;
 use super::{
     NamespaceIdentity, NamespaceRules, NetworkPolicy, NodeIdentity, NodeRules, PodGroup, PodIdentity,
-    PolicyDirection,
+    PolicyDirection, PolicyTier,
 };
 
 /// The limit for the policies of one namespace on one node. A member of a group counts 1.
@@ -61,6 +64,7 @@ impl PolicyCompiler {
 
     /// Sets all ClusterNetworkPolicies, and the nodes that they may name.
     pub fn set_cluster_policies(&mut self, policies: &[Arc<NetworkPolicy>], nodes: &[Arc<NodeIdentity>]) {
+        let had_baseline = self.has_baseline();
         let old = std::mem::take(&mut self.cluster_policies);
         let known: BTreeMap<&str, &NumberedPolicy> = old.iter().map(|it| (it.1.name.as_str(), it)).collect();
         for policy in policies {
@@ -72,6 +76,13 @@ impl PolicyCompiler {
         self.cluster_policies
             .sort_by(|(_, one), (_, other)| (one.tier, &one.name).cmp(&(other.tier, &other.name)));
         self.nodes = nodes.to_vec();
+        if self.has_baseline() != had_baseline {
+            self.policies.values_mut().for_each(|namespace| namespace.selection = None);
+        }
+    }
+
+    fn has_baseline(&self) -> bool {
+        self.cluster_policies.iter().any(|(_, policy)| matches!(policy.tier, PolicyTier::Baseline(_)))
     }
 
     /// They have no limit, because only administrators write them.
@@ -81,19 +92,15 @@ impl PolicyCompiler {
             cluster_policies: self.cluster_policies.clone(),
             ..NodeRules::default()
         };
-        let local = (!self.cluster_policies.is_empty()).then(PodGroup::local);
-        for group in self.cluster_policies.iter().flat_map(|(_, policy)| policy.groups()).chain(&local) {
-            match &*group.0 {
-                GroupSelector::Local => self.index.assign(group, self.index.pods.local.clone().into_keys()),
-                GroupSelector::Nodes(selector) => {
-                    let selected = self
-                        .nodes
-                        .iter()
-                        .filter(|node| node.labels.satisfy(selector))
-                        .flat_map(|node| &node.addresses);
-                    self.index.assign(group, selected.copied().filter(|address| self.family.has(*address)));
-                }
-                _ => {}
+
+        for group in self.cluster_policies.iter().flat_map(|(_, policy)| policy.groups()) {
+            if let GroupSelector::Nodes(selector) = &*group.0 {
+                let selected = self
+                    .nodes
+                    .iter()
+                    .filter(|node| node.labels.satisfy(selector))
+                    .flat_map(|node| &node.addresses);
+                self.index.assign(group, selected.copied().filter(|address| self.family.has(*address)));
             }
             rules.groups.insert(group.clone(), self.index.members(group).clone());
         }
@@ -143,9 +150,11 @@ impl PolicyCompiler {
     /// The rules for the present state.
     pub fn compile(&mut self) -> NodeRules {
         let (mut rules, mut measured) = (self.compile_cluster_policies(), BTreeSet::new());
+        let judges_all = self.has_baseline();
         for (name, NamespacePolicies { by_name, selection }) in &mut self.policies {
             let Some(pods) = self.index.pods.by_namespace.get(name) else { continue };
-            let selection = selection.get_or_insert_with(|| select(by_name, pods, &self.index.pods.local));
+            let judged = if judges_all { pods } else { &self.index.pods.local };
+            let selection = selection.get_or_insert_with(|| select(by_name, pods, judged));
             if selection.isolated.is_empty() {
                 continue;
             }

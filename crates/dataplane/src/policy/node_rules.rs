@@ -19,7 +19,7 @@ pub struct NodeRules {
     pub namespaces: BTreeMap<String, NamespaceRules>,
     /// The ClusterNetworkPolicies with their IDs, in the order in which they apply.
     pub cluster_policies: Vec<(u64, Arc<NetworkPolicy>)>,
-    /// Each group that a policy names. With ClusterNetworkPolicies, also [`PodGroup::local`].
+    /// Each group that a policy names.
     pub groups: BTreeMap<PodGroup, GroupMembers>,
 }
 

@@ -22,8 +22,7 @@ pub(super) enum GroupSelector {
         pods: LabelSelector,
     },
     WithPort(PortName),
-    /// The pods of the compiler's own node.
-    Local,
+
     /// Nodes in the place of pods.
     Nodes(LabelSelector),
 }
@@ -31,12 +30,6 @@ pub(super) enum GroupSelector {
 impl PodGroup {
     pub(super) fn new(membership: GroupSelector) -> Self {
         Self(Arc::new(membership))
-    }
-
-    /// The pods of this node.
-    #[must_use]
-    pub fn local() -> Self {
-        Self::new(GroupSelector::Local)
     }
 
     /// Whether its members are ports of pods. Otherwise their port is 0.
@@ -53,7 +46,7 @@ impl PodGroup {
                 labels.is_some_and(|it| it.satisfy(namespaces))
             }
             GroupSelector::WithPort(_) => true,
-            GroupSelector::Local | GroupSelector::Nodes(_) => false,
+            GroupSelector::Nodes(_) => false,
         }
     }
 
@@ -63,7 +56,7 @@ impl PodGroup {
             GroupSelector::InNamespace { pods, .. } | GroupSelector::AcrossNamespaces { pods, .. } => {
                 pod.labels.satisfy(pods).then_some(0)
             }
-            GroupSelector::Local | GroupSelector::Nodes(_) => None,
+            GroupSelector::Nodes(_) => None,
             GroupSelector::WithPort(wanted) => {
                 pod.ports.iter().find(|(name, _)| name == wanted).map(|(_, port)| *port)
             }
