@@ -16,7 +16,7 @@ spec:
         - name: redis
           image: xebec.local/redis:1
           imagePullPolicy: IfNotPresent
-          args: ["--dir", "/data", "--bind", "0.0.0.0", "--requirepass", "$(REDIS_PASSWORD)"]
+          args: ["--dir", "/data", "--requirepass", "$(REDIS_PASSWORD)"]
           env:
             - name: REDIS_PASSWORD
               valueFrom:

@@ -135,6 +135,7 @@ async fn run_agent(config: AgentConfig, stop: CancellationToken) -> Result<(), A
     tasks.spawn(until_stopped(&stop, identity.run()));
     let network = NetworkSync {
         wireguard_key,
+        encrypts_all: session.encrypts_all.subscribe(),
         node_name: config.name.clone(),
         nodes,
         runtime,

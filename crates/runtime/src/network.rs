@@ -113,7 +113,10 @@ impl PodNetwork {
         }
         let host = HostState::read().await?;
         warnings.extend(overlap::warnings(&host, cluster));
-        let plan = host.plan(network, &own, &peers.routed).await;
+        let mut plan = host.plan(network, &own, &peers.routed).await;
+        plan.closed.extend(
+            cluster.filter(|_| network.wireguard.is_some()).into_iter().flat_map(|cluster| cluster.ranges()),
+        );
         self.mtu.store(plan.mtu, Ordering::Relaxed);
         for family in IpFamily::BOTH {
             self.lock(family)
@@ -208,6 +211,9 @@ fn own_ranges(network: &NodeNetwork, warnings: &mut Vec<String>) -> Vec<IpNet> {
     let mut own = Vec::new();
     for text in &network.pod_cidrs {
         match pod_range::parse(text) {
+            Ok(range) if range.addr().is_ipv6() && !forwarding::kernel_has_ipv6() => warnings.push(
+                "this node's pods get no IPv6: remove ipv6.disable from the kernel's options".to_owned(),
+            ),
             Ok(range) => own.push(range),
             Err(reason) => {
                 warnings.push(format!("this node's pod CIDR is invalid: {reason}: {INVALID_CIDR_ADVICE}"))

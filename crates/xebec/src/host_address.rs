@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 use xebec_api::ip::{IpFamily, is_special};
-use xebec_netlink::list_host_addresses;
+use xebec_netlink::{InterfaceAddress, list_host_addresses};
 use xebec_runtime::is_cluster_interface;
 
 /// The interval between two checks.
@@ -20,8 +20,7 @@ const DEFAULT_ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 struct HostAddresses {
     /// The source address of the default route.
     default_route: Option<IpAddr>,
-    /// The same for IPv6. It counts on a host that gets no IPv4 address in time.
-    ipv6_route: Option<IpAddr>,
+
     /// All addresses at which others may reach this host.
     all: BTreeSet<IpAddr>,
 }
@@ -54,16 +53,8 @@ fn choose_address(
     if let Some(address) = host.default_route {
         return Some(HostAddress { address, is_final: true });
     }
-    let any = host
-        .all
-        .first()
-        .filter(|address| address.is_ipv4())
-        .or(host.ipv6_route.as_ref())
-        .or(host.all.first());
-    // A lapse of DHCP must not move a host to another family.
-    let any =
-        any.filter(|address| address.is_ipv4() || current.is_none_or(|current| current.address.is_ipv6()));
-    let any = any.filter(|_| missing_for >= DEFAULT_ROUTE_TIMEOUT);
+    // IPv6 is never chosen: it often comes up first on a host that waits for DHCP.
+    let any = host.all.first().filter(|address| address.is_ipv4() && missing_for >= DEFAULT_ROUTE_TIMEOUT);
     any.map(|address| HostAddress { address: *address, is_final: false })
 }
 
@@ -75,7 +66,7 @@ pub(crate) async fn wait_for_address() -> HostAddress {
             return chosen_address;
         }
         if !std::mem::replace(&mut is_logged, true) {
-            tracing::warn!("this host has no reachable address: waiting for its network (or configure one)");
+            tracing::warn!("this host has no IPv4 address: waiting for its network (or configure one)");
         }
         sleep(POLL_INTERVAL).await;
     }
@@ -120,20 +111,15 @@ pub(crate) async fn wait_for_network(address: IpAddr) {
 }
 
 fn read_host_addresses() -> HostAddresses {
-    // An error means that there are no addresses.
-    let listed = list_host_addresses().unwrap_or_default();
-    let usable = || {
-        listed.iter().filter(|it| {
-            it.is_stable && !is_cluster_interface(&it.interface) && !is_special(it.network.addr())
-        })
-    };
-    let all: BTreeSet<IpAddr> = usable().map(|it| it.network.addr()).collect();
+    let all: BTreeSet<IpAddr> = usable_addresses().map(|it| it.network.addr()).collect();
     let default_route = source_address("192.0.2.1:9").ok().filter(|address| all.contains(address));
-    // The source of IPv6 may be a temporary address.
-    let ipv6_route = source_address("[2001:db8::1]:9")
-        .ok()
-        .and_then(|source| usable().find(|it| it.network.contains(&source)));
-    HostAddresses { default_route, ipv6_route: ipv6_route.map(|it| it.network.addr()), all }
+    HostAddresses { default_route, all }
+}
+
+fn usable_addresses() -> impl Iterator<Item = InterfaceAddress> {
+    // An error means that there are no addresses.
+    let listed = list_host_addresses().unwrap_or_default().into_iter();
+    listed.filter(|it| it.is_stable && !is_cluster_interface(&it.interface) && !is_special(it.network.addr()))
 }
 
 /// The address from which this host reaches `destination`. IPv4 comes first.
@@ -144,7 +130,13 @@ pub(crate) fn source_address(destination: impl ToSocketAddrs) -> std::io::Result
         // Connecting a UDP socket sends no packet. It only consults the routing table.
         let socket = UdpSocket::bind((IpFamily::of(address.ip()).unspecified(), 0))?;
         socket.connect(address)?;
-        Ok(socket.local_addr()?.ip())
+        let source = socket.local_addr()?.ip();
+        if source.is_ipv4() {
+            return Ok(source);
+        }
+        // It may be a temporary address.
+        let stable = usable_addresses().filter(|it| it.network.contains(&source)).map(|it| it.network.addr());
+        Ok(stable.min_by_key(|address| *address != source).unwrap_or(source))
     });
     sources.reduce(Result::or).unwrap_or_else(|| Err(std::io::ErrorKind::NotFound.into()))
 }
@@ -154,22 +146,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ipv6_is_for_a_host_that_has_had_no_ipv4() {
-        let address: IpAddr = "2001:db8::5".parse().expect("an address");
-        let host = HostAddresses { default_route: None, ipv6_route: Some(address), all: [address].into() };
-        assert_eq!(choose_address(None, &host, Duration::ZERO), None);
-        assert_eq!(choose_address(None, &host, DEFAULT_ROUTE_TIMEOUT).map(IpAddr::from), Some(address));
-        assert_eq!(
-            choose_address(Some(HostAddress { address: LAN, is_final: true }), &host, DEFAULT_ROUTE_TIMEOUT),
-            None
-        );
+    fn a_host_with_only_ipv6_waits() {
+        let host =
+            HostAddresses { default_route: None, all: ["2001:db8::5".parse().expect("an address")].into() };
+        assert_eq!(choose_address(None, &host, DEFAULT_ROUTE_TIMEOUT), None);
     }
 
     const LAN: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 5));
     const VPN: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 8, 0, 2));
 
     fn host(default_route: Option<IpAddr>, all: &[IpAddr]) -> HostAddresses {
-        HostAddresses { default_route, ipv6_route: None, all: all.iter().copied().collect() }
+        HostAddresses { default_route, all: all.iter().copied().collect() }
     }
 
     fn chosen(address: IpAddr, is_final: bool) -> Option<HostAddress> {

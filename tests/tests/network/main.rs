@@ -84,6 +84,10 @@ fn boot() -> Option<Demo> {
 }
 
 fn a_running_cluster_gains_ipv6(demo: &Demo) {
+    shell(
+        "n2",
+        "cd /proc/sys/net/ipv6/conf; for link in default lo xebec.vxlan; do echo 1 >$link/disable_ipv6; done",
+    );
     under_traffic(demo, || {
         demo.configure_masters(SETTINGS);
         for node in ["[fd99::21]", "[fd99::22]"] {

@@ -31,6 +31,7 @@ pub(crate) struct NetworkSync {
     /// The range of all pod addresses; empty until a master sends it.
     pub(crate) cluster_cidr: watch::Receiver<String>,
     pub(crate) wireguard_key: watch::Receiver<WireGuardKey>,
+    pub(crate) encrypts_all: watch::Receiver<Option<bool>>,
     pub(crate) manage_firewall: bool,
     pub(crate) metrics_ports: Vec<u16>,
 }
@@ -51,10 +52,11 @@ impl NetworkSync {
             changes = changes.resubscribe();
             let range = self.cluster_cidr.borrow_and_update().clone();
             let key = self.wireguard_key.borrow_and_update().clone();
+            let must_encrypt = *self.encrypts_all.borrow_and_update() == Some(true);
             let desired = NodeNetwork {
                 manage_firewall: self.manage_firewall,
                 metrics_ports: self.metrics_ports.clone(),
-                ..pod_network(&self.node_name, &range, &key, &cache.list())
+                ..pod_network(&self.node_name, &range, &key, must_encrypt, &cache.list())
             };
             if attempted.as_ref() != Some(&desired) {
                 retry_at = None;
@@ -72,6 +74,7 @@ impl NetworkSync {
                 _ = changes.recv() => {}
                 Ok(()) = self.cluster_cidr.changed() => {}
                 Ok(()) = self.wireguard_key.changed() => {}
+                Ok(()) = self.encrypts_all.changed() => {}
                 () = host.check_due() => attempted = None,
                 Some(()) = OptionFuture::from(retry_at.map(sleep_until)) => attempted = None,
                 () = stop.cancelled() => return,
@@ -85,6 +88,7 @@ fn pod_network(
     node_name: &str,
     cluster_cidr: &str,
     key: &WireGuardKey,
+    must_encrypt: bool,
     nodes: &[Arc<Object>],
 ) -> NodeNetwork {
     let cluster_cidr = Some(cluster_cidr.to_owned()).filter(|range| !range.is_empty());
@@ -92,7 +96,7 @@ fn pod_network(
     // Oldest first: if two Nodes have the same range, the older one keeps it.
     let mut nodes: Vec<&Object> = nodes.iter().map(Arc::as_ref).collect();
     nodes.sort_by_key(|node| (object::metadata::CREATION_TIMESTAMP.text(node), node.name()));
-    network.wireguard = plan_wireguard(node_name, key, &nodes);
+    network.wireguard = plan_wireguard(node_name, key, must_encrypt, &nodes);
     for node in nodes {
         let cidrs = node::spec::POD_CIDRS.get(node).map(str::to_owned);
         // This node's setting comes from its Node too, so that both ends switch on the same event.
@@ -129,6 +133,7 @@ mod tests {
             runtime: runtime.clone(),
             cluster_cidr,
             wireguard_key: watch::channel(WireGuardKey([0; 32])).1,
+            encrypts_all: watch::channel(None).1,
             manage_firewall: true,
             metrics_ports: Vec::new(),
         };
@@ -169,9 +174,9 @@ mod tests {
             address: "192.0.2.1".parse().ok(),
             ..NodeNetwork::default()
         };
-        assert_eq!(pod_network("n1", "10.42.0.0/16", &WireGuardKey([0; 32]), &nodes), expected);
+        assert_eq!(pod_network("n1", "10.42.0.0/16", &WireGuardKey([0; 32]), false, &nodes), expected);
         assert_eq!(
-            pod_network("n1", "", &WireGuardKey([0; 32]), &nodes),
+            pod_network("n1", "", &WireGuardKey([0; 32]), false, &nodes),
             NodeNetwork { cluster_cidr: None, ..expected }
         );
     }

@@ -26,13 +26,17 @@ struct WireGuardNode<'a> {
     ranges: Vec<IpNet>,
 }
 
-/// Takes the Nodes, the oldest first. Of two with the same key or range, the older one keeps it.
+/// Takes the Nodes, the oldest first. Of two with the same key or range, the older one keeps it. `must_encrypt` is the cluster's setting, which
+/// holds even if no Node says so yet.
 pub(super) fn plan_wireguard(
     own_name: &str,
     key: &WireGuardKey,
+    must_encrypt: bool,
     nodes: &[&Object],
 ) -> Option<WireGuardNetwork> {
-    nodes.iter().find_map(|node| WireGuardIdentity::from_node(node))?;
+    if !must_encrypt && nodes.iter().all(|node| WireGuardIdentity::from_node(node).is_none()) {
+        return None;
+    }
     let (mut taken_keys, mut taken_ranges) = (BTreeSet::new(), BTreeSet::new());
     let nodes: Vec<WireGuardNode<'_>> = nodes
         .iter()
@@ -51,6 +55,7 @@ pub(super) fn plan_wireguard(
         })
         .collect();
     let own = nodes.iter().find(|node| node.object.name() == own_name)?;
+    let must_encrypt = must_encrypt || own.identity.encrypts_all;
     let is_unreachable = |node: &&WireGuardNode<'_>| {
         taints(node.object).iter().any(|taint| taint.key == "node.kubernetes.io/unreachable")
     };
@@ -65,7 +70,7 @@ pub(super) fn plan_wireguard(
         let needs_relay = here != there && here.is_some() && there.is_some();
         let crosses_nat =
             here != there && own.key.is_some() && other.key.is_some() && (relay.is_some() || !needs_relay);
-        if !(crosses_nat || own.identity.encrypts_all || other.identity.encrypts_all) {
+        if !(crosses_nat || must_encrypt || other.identity.encrypts_all) {
             continue;
         }
         ranges.extend(&other.ranges);
@@ -79,7 +84,7 @@ pub(super) fn plan_wireguard(
             peers.entry(key).or_insert(peer).ranges.extend(&other.ranges);
         }
     }
-    (!ranges.is_empty()).then(|| WireGuardNetwork { key: key.clone(), ranges, peers })
+    (must_encrypt || !ranges.is_empty()).then(|| WireGuardNetwork { key: key.clone(), ranges, peers })
 }
 
 #[cfg(test)]
@@ -100,7 +105,8 @@ mod tests {
 
     /// The nodes that need WireGuard, and each peer with those that it carries.
     fn describe(own: &str, nodes: &[Object]) -> String {
-        let plan = plan_wireguard(own, &WireGuardKey([0; 32]), &Vec::from_iter(nodes)).expect("a plan");
+        let plan =
+            plan_wireguard(own, &WireGuardKey([0; 32]), false, &Vec::from_iter(nodes)).expect("a plan");
         let peers = plan.peers.iter().map(|(key, peer)| {
             format!(" {} {} {:?}", peer.endpoint.map_or("awaits", |_| "calls"), key[0], peer.ranges)
         });

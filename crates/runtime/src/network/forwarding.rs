@@ -17,6 +17,7 @@ pub(super) fn enable(has_ipv6: bool) -> Vec<String> {
         settings.extend(advertisement_settings().map(|path| (path, "2")));
         settings.push((ipv6_forwarding, "1"));
     }
+    settings.extend(has_ipv6.then(|| (ipv6_switch("lo"), "0")));
     let failures =
         settings.into_iter().filter(|(path, value)| !has_value(path, value)).filter_map(|(path, value)| {
             let error = fs::write(&path, value).err()?;
@@ -26,6 +27,14 @@ pub(super) fn enable(has_ipv6: bool) -> Vec<String> {
             ))
         });
     failures.collect()
+}
+
+pub(super) fn kernel_has_ipv6() -> bool {
+    Path::new(IPV6_INTERFACES).exists()
+}
+
+pub(super) fn ipv6_switch(interface: &str) -> PathBuf {
+    Path::new(IPV6_INTERFACES).join(interface).join("disable_ipv6")
 }
 
 /// `accept_ra` of the host's own interfaces that follow advertisements now.

@@ -105,6 +105,18 @@ pub(super) async fn add_address(
 ) -> Result<(), rtnetlink::Error> {
     let mut request = handle.address().add(index, address, IpNet::from(address).prefix_len());
     if address.is_ipv6() {
+        // Many hosts turn IPv6 off for new interfaces. If it stays off, the request says so.
+        for link in handle
+            .link()
+            .get()
+            .match_index(index)
+            .execute()
+            .map_ok(HostLink::parse)
+            .try_collect::<Vec<_>>()
+            .await?
+        {
+            let _ = std::fs::write(super::forwarding::ipv6_switch(&link.name), "0");
+        }
         request
             .message_mut()
             .attributes

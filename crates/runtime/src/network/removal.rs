@@ -1,15 +1,13 @@
 //! Removes all that a node and its proxy added to the host's network. It finds everything by names
 //! and protocol numbers, so it needs no configuration.
 
-use std::path::Path;
-
 use xebec_api::ip::IpFamily;
 use xebec_netlink::nftables::proxy_table;
 use xebec_netlink::policy_routing;
 
 use super::firewall::{remove_firewall_rules, run_netlink};
 use super::host_state::HostState;
-use super::{host_links, routes};
+use super::{forwarding, host_links, routes};
 use crate::RuntimeError;
 
 /// Removes every table, firewall rule, routing rule, route and interface of Xebec. Sysctls stay,
@@ -20,9 +18,8 @@ use crate::RuntimeError;
 /// The first failure. The other steps still run.
 pub async fn remove_host_network() -> Result<(), RuntimeError> {
     // A kernel without IPv6 refuses every request about it.
-    let families = IpFamily::BOTH
-        .into_iter()
-        .filter(|family| *family == IpFamily::V4 || Path::new("/proc/sys/net/ipv6").exists());
+    let families =
+        IpFamily::BOTH.into_iter().filter(|family| *family == IpFamily::V4 || forwarding::kernel_has_ipv6());
     let proxy = run_netlink(|| {
         families
             .map(|family| proxy_table(family).delete().and(policy_routing::remove_mark_routing(family)))

@@ -40,6 +40,8 @@ pub(super) struct RoutePlan {
     pub(super) direct: Vec<(IpNet, IpAddr)>,
     pub(super) tunneled: Vec<(IpNet, IpAddr)>,
     pub(super) encrypted: Vec<(IpNet, IpAddr)>,
+    /// The pod network, if no packet for it may take the default route.
+    pub(super) closed: Vec<IpNet>,
     /// The MTU of the tunnel and of new pods. Older pods learn it by ICMP from their own node.
     pub(super) mtu: u32,
 }

@@ -38,7 +38,7 @@ pub(super) async fn set(
     wireguard: Option<u32>,
 ) -> Result<(), RuntimeError> {
     let mut desired: BTreeMap<IpNet, RouteTarget> =
-        own.iter().map(|range| (*range, RouteTarget::Unreachable)).collect();
+        own.iter().chain(&plan.closed).map(|range| (*range, RouteTarget::Unreachable)).collect();
     desired.extend(plan.direct.iter().map(|(range, node)| (*range, RouteTarget::Via(*node))));
     let encrypted = wireguard.map_or(RouteTarget::Unreachable, |device| RouteTarget::WireGuard { device });
     desired.extend(plan.encrypted.iter().map(|(range, _)| (*range, encrypted)));
@@ -62,11 +62,12 @@ async fn apply(host: &HostState, mut desired: BTreeMap<IpNet, RouteTarget>) -> R
     for route in range_routes(host) {
         if desired.get(&route.destination) == Some(&target_of(route)) {
             desired.remove(&route.destination);
-        } else {
+        } else if !desired.contains_key(&route.destination) {
             outcome = outcome.and(delete(&host.handle, route).await);
         }
     }
-    for (range, target) in desired {
+    // A range comes before the network around it.
+    for (range, target) in desired.into_iter().rev() {
         let added = host.handle.route().add(route_message(range, target)).replace().execute().await;
         let operation = format!("adding the route to {range} ({target:?})");
         outcome = outcome.and(added.map_err(network_error(&operation)));
