@@ -132,6 +132,16 @@ impl PodNetwork {
         let device = wireguard.set(&host, encrypted.as_ref(), &own, plan.mtu).await;
         let routed = routes::set(&host, &own, source, &plan, device.as_ref().ok().copied().flatten()).await;
         let mut outcome = device.and(routed);
+        // A device takes its routes with it, so it goes only after they are replaced.
+        let devices = [
+            (host_links::TUNNEL_NAME, plan.tunneled.is_empty() || own.is_empty()),
+            (host_links::WIREGUARD_NAME, encrypted.is_none()),
+        ];
+        for (name, is_unused) in devices {
+            if is_unused && let Some((index, _)) = host_links::find(&host.links, name) {
+                outcome = outcome.and(host_links::delete(&host.handle, index).await);
+            }
+        }
         // The private address of a node behind NAT may be anybody's here.
         let endpoints =
             encrypted.iter().flat_map(|it| it.peers.values()).filter_map(|peer| Some(peer.endpoint?.ip()));

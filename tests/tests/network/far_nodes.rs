@@ -17,6 +17,24 @@ ip link set lo up; ip link set eth0 up
 ip address add 192.168.7.2/24 dev eth0; ip route add default via 192.168.7.1";
 const PODS: [&str; 4] = ["new1", "new2", "far3", "far4"];
 
+fn switch_encryption(demo: &Demo, is_on: bool) {
+    let settings = format!("{SETTINGS}encrypt_pod_traffic = {is_on}\n");
+    fs::write(demo.dir().join("cluster.toml"), settings).expect("written");
+    demo.kill_component("m3");
+    demo.restart_master("m3");
+    let unused = if is_on { "xebec.vxlan" } else { "xebec.wg" };
+    eventually("the other tunnel to go", TIMEOUT, || {
+        ensure!(["n1", "n2"].iter().all(|node| !shell(node, "ip link").contains(unused)));
+        Ok(())
+    });
+}
+
+pub(crate) fn encryption_comes_and_goes_without_a_failed_call(demo: &Demo) {
+    for is_on in [true, false] {
+        under_traffic(demo, || switch_encryption(demo, is_on));
+    }
+}
+
 pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
     for (node, router) in [("n3", "m2"), ("n4", "m3")] {
         let config = demo.dir().join(node).join("node.toml");
@@ -48,17 +66,11 @@ pub(crate) fn nodes_behind_two_nats_reach_each_other(demo: &Demo) {
 
 pub(crate) fn a_running_cluster_turns_encryption_on(demo: &Demo) {
     let identity = || {
-        demo.xctl_json(&["get", "node", "n1"]).expect("a Node")["metadata"]["annotations"]["xebec.io/wireguard"].clone()
+        let node = demo.xctl_json(&["get", "node", "n1"]).expect("a Node");
+        node["metadata"]["annotations"]["xebec.io/wireguard"].clone()
     };
     under_traffic(demo, || {
-        fs::write(demo.dir().join("cluster.toml"), format!("{SETTINGS}encrypt_pod_traffic = true\n"))
-            .expect("written");
-        demo.kill_component("m3");
-        demo.restart_master("m3");
-        eventually("no plain tunnel", TIMEOUT, || {
-            ensure!(["n1", "n2"].iter().all(|node| !shell(node, "ip link").contains("xebec.vxlan")));
-            Ok(())
-        });
+        switch_encryption(demo, true);
         let first = identity();
         demo.kill_component("n1");
         assert!(

@@ -71,6 +71,7 @@ fn main() -> ExitCode {
             traces::policies_hold_for_ipv6,
             shared_addresses::the_virtual_ip_leaves_a_frozen_and_a_killed_master,
             shared_addresses::a_pool_address_follows_the_ready_pods,
+            far_nodes::encryption_comes_and_goes_without_a_failed_call,
             far_nodes::nodes_behind_two_nats_reach_each_other,
             far_nodes::a_running_cluster_turns_encryption_on
         ],

@@ -33,7 +33,6 @@ pub(super) async fn set(
     plan: &RoutePlan,
 ) -> Result<Option<u32>, RuntimeError> {
     let (Some(primary), Some((_, peer))) = (own.first(), plan.tunneled.first()) else {
-        remove(host).await?;
         return Ok(None);
     };
     let source = source.unwrap_or(IpFamily::of(*peer).unspecified());

@@ -81,9 +81,6 @@ impl WireGuardDevice {
         let present = host_links::find(&host.links, WIREGUARD_NAME);
         let Some(network) = network else {
             *self = Self::default();
-            if let Some((index, _)) = present {
-                host_links::delete(&host.handle, index).await?;
-            }
             return Ok(None);
         };
         let is_same_device =
