@@ -223,7 +223,7 @@ fn invalid_configuration_is_reported_with_line_and_fix() {
         errors.replace(&dir.path().display().to_string(), "DIR").replace(&occupied.to_string(), "TAKEN");
     expect![[r#"
         error: DIR/config.toml: line 5 (boostrap = true): unknown field `boostrap`, expected one of `name`, `data_dir`, `client_address`, `peer_address`, `bootstrap`, `join`, `token_file`, `admin_kubeconfig`, `oidc`, `token_webhook`, `audit`, `encryption_provider_config`, `cluster`
-        error: DIR/config.toml: cluster.service_cidr = "10.43.0.0/24": expected a /16, such as "10.43.0.0/16"
+        error: DIR/config.toml: cluster.service_cidr = "10.43.0.0/24": expected a /16 of IPv4, or a /64 to /112 of IPv6
         error: DIR/config.toml: peer_address = "localhost": expected an IP address and a port, such as "10.0.0.1:6443"
         error: DIR/config.toml: missing field `name`
         error: DIR/config.toml: line 1 (name = 1): invalid type: integer `1`, expected a string

@@ -20,7 +20,6 @@ const DEFAULT_ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 struct HostAddresses {
     /// The source address of the default route.
     default_route: Option<IpAddr>,
-
     /// All addresses at which others may reach this host.
     all: BTreeSet<IpAddr>,
 }

@@ -266,13 +266,11 @@ mod tests {
         let sessions = NodeSessions::default();
         let _slow = sessions.open("n1", 1);
         let mut quick = sessions.open("n2", 2);
+        let masters = v1::Masters { client_addresses: vec!["a:1".to_owned()], ..Default::default() };
+        let announcement = v1::SessionDown { message: Some(v1::session_down::Message::Masters(masters)) };
         for _ in 0..2 * MAX_QUEUED_MESSAGES {
-            sessions.announce_masters(&v1::SessionDown::default());
-            let outgoing = quick.recv().await.expect("message is queued").expect("no error");
-            let Some(v1::session_down::Message::Masters(masters)) = outgoing.message else {
-                panic!("expected Masters")
-            };
-            assert_eq!(masters.client_addresses, ["a:1"]);
+            sessions.announce_masters(&announcement);
+            assert_eq!(quick.recv().await.expect("message is queued").expect("no error"), announcement);
         }
     }
 }
