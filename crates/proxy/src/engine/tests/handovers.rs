@@ -26,6 +26,23 @@ pub(super) async fn replace(engine: Engine, ports: &[ServicePort], node: &ProxyN
 }
 
 #[test]
+fn a_successor_tries_again_after_a_broken_handover() {
+    let Some(net) = TestNetwork::new() else { return };
+    let node = net.start_on_node(|| async {
+        let predecessor = async {
+            drop(handover::wait_for_successor().await);
+            handover::send(handover::wait_for_successor().await, &[])
+        };
+        let predecessor = tokio::time::timeout(Duration::from_secs(30), predecessor);
+        let (sent, received) =
+            futures::join!(predecessor, async { tokio::task::spawn_blocking(handover::receive).await });
+        sent.expect("a second attempt").expect("sent");
+        received.expect("no panic").expect("received");
+    });
+    node.join().expect("no panic");
+}
+
+#[test]
 fn no_byte_is_lost_or_repeated_while_the_receiver_lags() {
     let Some(net) = TestNetwork::new() else { return };
     let (listener, engine) =
