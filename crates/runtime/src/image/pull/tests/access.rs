@@ -1,5 +1,7 @@
 //! TLS, credentials, tokens, redirects and mirrors.
 
+use std::net::Ipv6Addr;
+
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use oci_spec::image::Arch;
 use serde_json::{Value, json};
@@ -31,6 +33,31 @@ async fn private_registry_needs_its_ca_and_a_password() {
     let auth = json!({"username": USERNAME, "password": PASSWORD});
     let node = node_with_settings(&registry, json!({"auth": auth, "tls": {"insecure_skip_verify": true}}));
     node.puller.pull(&name, &[password("wrong")]).await.expect("the node's password fits");
+}
+
+#[tokio::test]
+async fn a_registry_or_mirror_may_have_an_ipv6_address() {
+    // skopeo takes no such address in a name, so a second registry serves the same folder.
+    let source = start_registry();
+    push(&source, "app", &[TestLayer::new("file", 1)]);
+    let storage = source.dir().join("storage").display().to_string();
+    let overrides = [("REGISTRY_STORAGE_FILESYSTEM_ROOTDIRECTORY", storage.as_str())];
+    for tls in [false, true] {
+        let options = RegistryOptions { tls, password: true };
+        let registry = Registry::start_with_overrides((Ipv6Addr::LOCALHOST, 0).into(), options, &overrides)
+            .expect("starts");
+        let mut settings = json!({"auth": {"username": USERNAME, "password": PASSWORD}});
+        if tls {
+            settings["tls"] = json!({"ca_file": registry.ca_file()});
+        }
+        let config = json!({
+            "configs": {registry.address().to_string(): settings},
+            "mirrors": {"[::1]:1": {"endpoint": [registry.url()]}},
+        });
+        for name in [format!("{}/app", registry.address()), "[::1]:1/app".to_owned()] {
+            TestNode::with_config(&config.to_string()).pull(&name).await;
+        }
+    }
 }
 
 #[tokio::test]
