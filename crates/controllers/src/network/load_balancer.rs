@@ -21,11 +21,12 @@ use xebec_model::{TrafficPolicy, service};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::{EdgeNode, is_edge_change};
+use crate::network::system_components::can_proxies_announce;
 use crate::object_link::ObjectLink;
 use crate::plan::Plan;
 use crate::resources::{ENDPOINT_SLICES, NODES, SERVICES};
 use crate::view::ClusterView;
-use pool_grants::{PoolGrants, requested_address};
+use pool_grants::{PoolGrants, PoolRefusal, requested_address};
 use port_grants::PortOwners;
 
 const COMPONENT: &str = "service-controller";
@@ -77,6 +78,16 @@ impl Controller for LoadBalancer {
         for service in balanced {
             match pool.grant(service) {
                 Ok(addresses) if addresses.is_empty() => {}
+                Ok(_) if !can_proxies_announce(view) => {
+                    plan.warn_once(
+                        view,
+                        COMPONENT,
+                        service,
+                        ADDRESS_UNAVAILABLE,
+                        PoolRefusal::OldProxies.to_string(),
+                    );
+                    continue;
+                }
                 Ok(addresses) => {
                     plan.update_status(
                         service,

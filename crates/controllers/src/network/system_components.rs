@@ -19,6 +19,7 @@ use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::object::metadata;
 use xebec_model::well_known::SERVICE_NAME;
+use xebec_model::{container, daemon_set};
 
 use self::pod_templates::ensure_workload;
 use crate::controller::{Controller, ObjectKey};
@@ -89,6 +90,14 @@ impl Controller for SystemComponents {
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
         vec![ObjectKey::new("", "", "system")]
     }
+}
+
+/// Whether the proxies may announce addresses. The template of 0.2.0 does not let them, and stays until all nodes are upgraded.
+pub(crate) fn can_proxies_announce(view: &dyn ClusterView) -> bool {
+    view.get(DAEMON_SETS, manifests::KUBE_SYSTEM, manifests::PROXY).is_none_or(|proxies| {
+        let mut containers = daemon_set::spec::template::spec::CONTAINERS.get(&proxies);
+        containers.any(|it| container::security_context::capabilities::ADD.get(it).contains("NET_RAW"))
+    })
 }
 
 fn belongs_to_kubernetes_service(object: &Object) -> bool {

@@ -8,7 +8,7 @@ use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use super::*;
 use crate::network::ingress::Ingress;
 use crate::network::system_components::SystemComponents;
-use crate::resources::INGRESSES;
+use crate::resources::{DAEMON_SETS, INGRESSES};
 use crate::tests::TestCluster;
 
 const ENTRIES: &[&str] = &["status", "loadBalancer", "ingress"];
@@ -184,4 +184,20 @@ fn new_services_get_addresses_of_the_pool_and_keep_them() {
     change(&mut cluster, SERVICES, "old", &["spec", "externalTrafficPolicy"], json!("Local"));
     assert!(settle(&mut cluster).contains(ADDRESS_UNAVAILABLE));
     assert_eq!(addresses(&cluster), "[10.0.0.3] [] [10.0.0.4] [10.0.0.3]");
+}
+
+#[test]
+fn the_pool_waits_for_proxies_that_can_announce() {
+    let mut cluster = cluster();
+    cluster.settings.load_balancer_pool =
+        crate::AddressPool::parse(&["10.0.0.3-10.0.0.4".to_owned()]).expect("a pool");
+    cluster.edit_unchecked(DAEMON_SETS, "kube-system", "kube-proxy", |proxies| {
+        proxies.set(&["spec", "template", "spec", "containers"], json!([{"name": "proxy"}]))
+    });
+    put_service(&mut cluster, "a", &[80]);
+    assert!(settle(&mut cluster).contains(ADDRESS_UNAVAILABLE));
+    assert_eq!(summary(&cluster, SERVICES, "a"), "");
+    cluster.run_controllers(&[&SystemComponents]);
+    assert_eq!(settle(&mut cluster), "");
+    assert!(summary(&cluster, SERVICES, "a").starts_with("10.0.0.3"));
 }
