@@ -1,6 +1,7 @@
 //! Forwards one TCP connection: finds the route by the original destination, connects to an
 //! endpoint, and relays. If an endpoint does not accept, the next one is tried.
 
+mod congestion_control;
 pub(crate) mod upstream;
 
 use std::io::{self, ErrorKind};
@@ -17,6 +18,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
 use xebec_dataplane::Protocol;
 
+use self::congestion_control::CongestionControl;
 use crate::affinity::AffinityTable;
 use crate::connection::{DetachedConnection, ProxiedConnection};
 use crate::handshake::HeldHandshakes;
@@ -60,6 +62,7 @@ pub(crate) struct Forwarder {
     pub(crate) handshakes: HeldHandshakes,
     raw_sender: Option<Arc<RawSender>>,
     pipes: PipePool,
+    pub(crate) congestion_control: CongestionControl,
 }
 
 impl Forwarder {
@@ -72,6 +75,7 @@ impl Forwarder {
             handshakes: HeldHandshakes::default(),
             raw_sender,
             pipes: PipePool::default(),
+            congestion_control: CongestionControl::from_host(),
         }
     }
 
@@ -90,6 +94,7 @@ impl Forwarder {
         let ProxiedConnection { client, peer, upstream, unsent } = connection;
         let Ok(destination) = client.local_addr() else { return };
         if upstream.is_none() {
+            self.congestion_control.set_for_client(client, self.routes().is_local_pod(peer.ip()));
             *upstream = match self.handshakes.take((*peer, destination)) {
                 Some(held) => held.upstream().await,
                 None => self.connect(peer.ip(), destination).await,
@@ -161,6 +166,7 @@ impl Forwarder {
                 self.source_address(&backend, client),
                 is_allowed,
                 connect_timeout,
+                &self.congestion_control,
             );
             let (relay_guard, registration) = backend.register_relay();
             let connected = Abortable::new(connecting, registration).await;

@@ -4,6 +4,7 @@
 //! switches to `splice(2)`, which copies nothing, until a burst is small again. An idle connection
 //! holds no buffer.
 
+mod batching;
 pub(crate) mod dead_peer;
 mod unsent_bytes;
 
@@ -22,6 +23,7 @@ use tokio::io::{AsyncRead, Interest, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::ReadHalf;
 
+use self::batching::UnansweredBytes;
 pub(crate) use self::unsent_bytes::UnsentBytes;
 use crate::pipe_pool::{PIPE_BYTES, PipePool};
 
@@ -46,8 +48,12 @@ pub(crate) async fn relay(
 ) -> io::Result<()> {
     let ((from_client, to_client), (from_endpoint, to_endpoint)) = (client.split(), endpoint.split());
     let ([for_endpoint, for_client], ended) = (unsent, AtomicBool::new(false));
-    let requests = pin!(relay_direction(from_client, to_endpoint.as_ref(), for_endpoint, pipes, &ended));
-    let responses = pin!(relay_direction(from_endpoint, to_client.as_ref(), for_client, pipes, &ended));
+    let counters = Default::default();
+    let [uploaded, downloaded] = UnansweredBytes::for_both_directions(&counters);
+    let requests =
+        pin!(relay_direction(from_client, to_endpoint.as_ref(), for_endpoint, pipes, &ended, uploaded));
+    let responses =
+        pin!(relay_direction(from_endpoint, to_client.as_ref(), for_client, pipes, &ended, downloaded));
     let (first, receiver, other) = match select(requests, responses).await {
         Either::Left((outcome, other)) => (outcome, to_endpoint.as_ref(), other),
         Either::Right((outcome, other)) => (outcome, to_client.as_ref(), other),
@@ -69,33 +75,33 @@ async fn relay_direction(
     unsent: &mut UnsentBytes,
     pipes: &PipePool,
     ended: &AtomicBool,
+    unanswered: UnansweredBytes<'_>,
 ) -> io::Result<()> {
     unsent.flush(to).await?;
     unsent.pipe = None;
     let mut bulk = false;
     loop {
-        let closed = if bulk {
+        let burst = if bulk {
+            if unanswered.should_batch(from.as_ref()) {
+                Box::pin(batching::wait_for_batch(from.as_ref())).await?;
+            }
             from.as_ref().readable().await?;
-            let burst = splice_burst(from.as_ref(), to, unsent, pipes).await?;
-            bulk = burst.moved > COPY_BYTES;
-            burst.closed
+            splice_burst(from.as_ref(), to, unsent, pipes).await?
         } else {
             match copy_available(&mut from, to).await? {
-                CopyOutcome::Complete => false,
-                CopyOutcome::Closed => true,
+                CopyOutcome::Complete => SpliceOutcome::default(),
+                CopyOutcome::Closed => SpliceOutcome { moved: 0, closed: true },
                 CopyOutcome::Partial(rest) => {
                     *unsent = rest.into();
                     unsent.flush(to).await?;
-                    false
+                    SpliceOutcome::default()
                 }
-                CopyOutcome::Burst => {
-                    let burst = splice_burst(from.as_ref(), to, unsent, pipes).await?;
-                    bulk = burst.moved > COPY_BYTES;
-                    burst.closed
-                }
+                CopyOutcome::Burst => splice_burst(from.as_ref(), to, unsent, pipes).await?,
             }
         };
-        if closed {
+        bulk = burst.moved > COPY_BYTES;
+        unanswered.record(burst.moved);
+        if burst.closed {
             return match ended.swap(true, Ordering::Relaxed) {
                 true => Ok(()),
                 false => forward_half_close(to),
@@ -199,7 +205,7 @@ mod tests {
 
     use super::*;
 
-    async fn pair() -> (TcpStream, TcpStream) {
+    pub(super) async fn pair() -> (TcpStream, TcpStream) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
         let address = listener.local_addr().expect("bound");
         let (near, far) = tokio::join!(TcpStream::connect(address), listener.accept());

@@ -135,6 +135,7 @@ impl Workers {
         for (number, (socket, inbox)) in listeners.into_iter().zip(inboxes).enumerate() {
             let runtime = Builder::new_current_thread().enable_all().build()?;
             workers.first_runtime.get_or_insert_with(|| runtime.handle().clone());
+            shared.forwarder.congestion_control.set_for_listener(&socket);
             let listener = runtime.block_on(async { TcpListener::from_std(socket) })?;
             for connection in inherited.split_off(inherited.len().saturating_sub(share)) {
                 let _on_worker = runtime.enter();

@@ -12,7 +12,7 @@ use socket2::Type;
 use tokio::net::{TcpSocket, TcpStream};
 use xebec_api::ip::IpFamily;
 
-use super::SourceAddress;
+use super::{CongestionControl, SourceAddress};
 use crate::routes::Backend;
 use crate::transparent_socket::open_socket;
 
@@ -46,23 +46,30 @@ pub(super) async fn connect(
     source: SourceAddress,
     is_allowed: impl FnOnce() -> bool,
     connect_timeout: Duration,
+    congestion_control: &CongestionControl,
 ) -> io::Result<TcpStream> {
-    let connecting = connect_from(backend.endpoint.address, source, is_allowed);
+    let connecting = connect_from(backend, source, is_allowed, congestion_control);
     let stream = tokio::time::timeout(connect_timeout, connecting).await.map_err(io::Error::from)??;
     set_tcp_options(&stream);
     Ok(stream)
 }
 
 async fn connect_from(
-    endpoint: SocketAddr,
+    backend: &Backend,
     source: SourceAddress,
     is_allowed: impl FnOnce() -> bool,
+    congestion_control: &CongestionControl,
 ) -> io::Result<TcpStream> {
+    let endpoint = backend.endpoint.address;
+    let connect = |socket: TcpSocket| {
+        congestion_control.set_for_endpoint(&socket, backend.endpoint.local);
+        socket.connect(endpoint)
+    };
     if let SourceAddress::Client(address) = source {
         for _ in 0..MAX_PORT_ATTEMPTS {
             let port = rand::rng().random_range(CLIENT_SOURCE_PORTS);
             let connected = match open_from_client_address(SocketAddr::new(address, port)) {
-                Ok(socket) => socket.connect(endpoint).await,
+                Ok(socket) => connect(socket).await,
                 Err(error) => Err(error),
             };
             match connected {
@@ -77,7 +84,7 @@ async fn connect_from(
     if !is_allowed() {
         return Err(ErrorKind::PermissionDenied.into());
     }
-    open(endpoint, source.is_transparent())?.connect(endpoint).await
+    connect(open(endpoint, source.is_transparent())?).await
 }
 
 fn open(address: SocketAddr, is_transparent: bool) -> io::Result<TcpSocket> {
@@ -136,7 +143,9 @@ mod tests {
         let address = SocketAddr::new(IpAddr::from([127, 0, 0, 1]), port);
         let backend = Backend::new(Endpoint { address, local: true });
         let stream =
-            connect(&backend, SourceAddress::Node, || true, CONNECT_TIMEOUT).await.expect("connected");
+            connect(&backend, SourceAddress::Node, || true, CONNECT_TIMEOUT, &CongestionControl::from_host())
+                .await
+                .expect("connected");
         assert_eq!(getsockopt(&stream, sockopt::TcpUserTimeout), Ok(0));
         assert_eq!(getsockopt(&stream, sockopt::KeepAlive), Ok(true));
     }
