@@ -30,7 +30,8 @@ pub(crate) fn create() -> Result<()> {
         run(&format!("ip -n {host} route add default via {network}.1"))?;
     }
     hosts::run_on("node", || std::fs::write("/proc/sys/net/ipv4/ip_forward", "1"))??;
-    hosts::run_on("client", || std::fs::write("/proc/sys/net/ipv4/ip_local_port_range", "1024 65535"))??;
+    // The proxy connects from the client's address with the ports below these.
+    hosts::run_on("client", || std::fs::write("/proc/sys/net/ipv4/ip_local_port_range", "30000 65535"))??;
     hosts::run_on("client", || std::fs::write("/proc/sys/net/ipv4/tcp_tw_reuse", "1"))??;
     hosts::run_on("node", || std::fs::write("/proc/sys/net/ipv4/ip_local_port_range", "10240 65535"))??;
     Ok(())
