@@ -93,6 +93,7 @@ fn proxy_config(certificate: &Certificate) -> String {
          \x20     proxy_set_header X-Real-IP $remote_addr;\n\
          \x20     proxy_set_header X-Forwarded-For $remote_addr;\n\
          \x20     proxy_set_header X-Forwarded-Proto $scheme;\n\
+         \x20     proxy_set_header X-Forwarded-Port $server_port;\n\
          \x20     proxy_set_header X-Forwarded-Host $http_host;\n\
          \x20   }}\n\
          \x20 }}\n"
@@ -111,6 +112,7 @@ fn haproxy_config(certificate: &Certificate) -> String {
          \x20 http-request set-header X-Real-IP %[src]\n\
          \x20 http-request set-header X-Forwarded-For %[src]\n\
          \x20 http-request set-header X-Forwarded-Proto %[ssl_fc,iif(https,http)]\n\
+         \x20 http-request set-header X-Forwarded-Port %[dst_port]\n\
          \x20 http-request set-header X-Forwarded-Host %[req.hdr(Host)]\n\
          \x20 acl ours hdr(host),field(1,:) {HOST}\n  use_backend endpoint if ours\n\
          backend endpoint\n  http-reuse always\n  server e {HOST_ADDRESS}:{BACKEND_PORT} pool-max-conn 256\n"

@@ -13,11 +13,15 @@ mod annotations;
 mod backend;
 mod class;
 mod ingress_table;
+mod nginx_annotations;
 mod own_service;
 mod path_guard;
 mod path_normalization;
+mod pattern;
+mod pattern_rules;
 mod prefix_map;
 mod problem;
+mod route_policy;
 mod rules;
 mod table_builder;
 
@@ -25,8 +29,16 @@ pub use annotations::{annotation_warnings, unenforced_restrictions};
 pub use backend::IngressBackend;
 pub use class::{CONTROLLER, has_status_from, is_served};
 pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
+pub use nginx_annotations::only_redirects;
 pub use own_service::{is_ingress_service, needs_true_peers};
-pub use problem::{CONFLICT, IngressProblem, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND};
+pub use problem::{
+    CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem, REFUSED_BY_OTHER,
+    UNSUPPORTED_BACKEND,
+};
+pub use route_policy::{
+    BODY_TOO_LARGE, EndpointProtocol, EndpointTimeouts, ErrorReason, Forwarding, RouteDecision, RoutePolicy,
+    RoutedRequest,
+};
 pub(crate) use table_builder::routing_annotations;
 pub use table_builder::{IngressSources, build_ingress_table};
 

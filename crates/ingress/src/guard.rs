@@ -16,6 +16,7 @@ mod connection_state;
 #[cfg(feature = "fuzz")]
 pub(crate) mod fuzz;
 pub(crate) mod head;
+mod raw_target;
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -184,7 +185,7 @@ impl RequestGuard {
         if let Some(digit) = head.later_version {
             self.inbox[digit] = b'1';
         }
-        self.verified = head.len;
+        self.verified = head.len + raw_target::encode_target(&mut self.inbox);
         self.upgrade = head.upgrade;
         if head.upgrade {
             self.shared.request_upgrade();

@@ -1,5 +1,7 @@
 //! The parts of a forwarded HTTP message: header fields are rewritten, and bodies are streamed.
 
 pub(crate) mod body;
+pub(crate) mod endpoint_request;
 pub(crate) mod forwarded;
 pub(crate) mod headers;
+pub(crate) mod upload_progress;

@@ -1,36 +1,28 @@
 //! Handles one request: finds its rule, forwards it to an endpoint, and returns the response.
 
-use std::error::Error as _;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use http::header::{self, HeaderValue};
-use http::{Method, Request, Response, StatusCode, Version, request};
+use http::{Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
-use rand::Rng as _;
-use tokio::time::{Instant, timeout};
-use xebec_dataplane::ingress::{IngressBackend, IngressTable};
+use xebec_dataplane::ingress::{ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutedRequest};
 
 use crate::access_log::{AccessLog, AccessRecord, RequestLine};
-use crate::message::body::{BodyError, RequestBody, ResponseBody, UploadProgress};
+use crate::message::body::ResponseBody;
+use crate::message::endpoint_request::adapt_request;
 use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
-    has_valid_host, host, is_websocket, prepare_for_endpoint, set_websocket, strip_hop_by_hop,
+    add_forwarded_port, has_valid_host, host, is_forwarded_https, prepare_for_endpoint, set_upgrade,
+    strip_hop_by_hop,
 };
 use crate::metrics::IngressMetrics;
-use crate::upstream::endpoint_connections::{
-    ConnectError, ConnectionLease, EndpointConnections, connect_timeout,
-};
+use crate::upstream::endpoint_connections::{ConnectionLease, EndpointConnections};
 use crate::upstream::endpoint_selection::SuspectEndpoints;
-
-/// The maximum number of endpoints to try for one request.
-const MAX_ATTEMPTS: usize = 4;
-/// How long an endpoint may neither respond nor accept data before the client gets a 504.
-const READ_TIMEOUT: Duration = Duration::from_secs(60);
+use crate::upstream::exchange::EndpointExchange;
 
 /// What all requests share.
 pub(crate) struct RequestHandler {
@@ -65,21 +57,14 @@ impl ClientInfo {
     }
 }
 
-/// Passes the endpoint's side of a WebSocket from the request to its connection.
+/// Passes the endpoint's side of an upgrade from the request to its connection.
 pub(crate) type UpgradeSlot = Mutex<Option<OnUpgrade>>;
 
-/// The status and reason of an error response.
-type ErrorReason = (StatusCode, &'static str);
-
-const ENDPOINT_FAILED: ErrorReason =
-    (StatusCode::BAD_GATEWAY, "the endpoint closed the connection or sent an invalid response");
-const CONNECTION_LIMIT_REACHED: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
-const RESTRICTION_NOT_ENFORCED: ErrorReason =
-    (StatusCode::FORBIDDEN, "the Ingress asks for an access restriction that is not enforced");
-const NO_READY_ENDPOINTS: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
-const ENDPOINT_TIMEOUT: ErrorReason = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
+/// A response that is not an error of the ingress.
+enum RuleResponse {
+    FromEndpoint(Response<Incoming>, ConnectionLease),
+    WithoutBody(StatusCode, Option<HeaderValue>),
+}
 
 impl RequestHandler {
     /// Handles a request. Errors become responses.
@@ -90,27 +75,10 @@ impl RequestHandler {
         upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
         let client = self.identify_client(&request, client);
-        let mut record = AccessRecord::new(&self.log, &request_line(&request, &client));
+        let record = AccessRecord::new(&self.log, &request_line(&request, &client));
         let (version, is_head) = (request.version(), request.method() == Method::HEAD);
-        let mut response = match self.forward(request, client, &mut record).await {
-            Ok((mut response, lease, read_timeout)) => {
-                let upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
-                if upgraded {
-                    *upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner) =
-                        Some(hyper::upgrade::on(&mut response));
-                }
-                if response.headers().contains_key(header::TRANSFER_ENCODING) {
-                    // Transfer-Encoding overrides Content-Length (RFC 9112, section 6.3), as hyper
-                    // has applied.
-                    response.headers_mut().remove(header::CONTENT_LENGTH);
-                }
-                strip_hop_by_hop(response.headers_mut());
-                if upgraded {
-                    set_websocket(response.headers_mut());
-                }
-                record.set_status(response.status().as_u16());
-                response.map(|body| ResponseBody::forwarded(body, lease, record, read_timeout))
-            }
+        let mut response = match self.find_rule(&request) {
+            Ok(rule) => self.respond(&rule, request, client, record, upgrade_slot).await,
             Err((status, reason)) => error_response(status, reason, is_head, record),
         };
         *response.version_mut() = version;
@@ -136,161 +104,116 @@ impl RequestHandler {
         ClientInfo { load_balancer: Some(peer), ..ClientInfo::new(address, sender.tls) }
     }
 
-    /// Forwards the request to an endpoint of its rule.
-    async fn forward(
-        &self,
-        request: Request<Incoming>,
-        client: ClientInfo,
-        record: &mut AccessRecord,
-    ) -> Result<(Response<Incoming>, ConnectionLease, Duration), ErrorReason> {
+    fn find_rule(&self, request: &Request<Incoming>) -> Result<Arc<IngressBackend>, ErrorReason> {
         if request.method() == Method::CONNECT {
             return Err((StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
         }
-        if !has_valid_host(&request) {
+        if !has_valid_host(request) {
             return Err((StatusCode::BAD_REQUEST, "invalid host"));
         }
-        let backend = self.table.load().find(host(&request), request.uri().path()).map(Arc::clone);
-        let backend = backend.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))?;
-        record.set_metrics(self.metrics.find(&backend));
-        if backend.is_refused {
-            return Err(RESTRICTION_NOT_ENFORCED);
-        }
-        if backend.endpoints.is_empty() {
-            return Err(NO_READY_ENDPOINTS);
-        }
-        let read_timeout =
-            backend.read_timeout_seconds.map_or(READ_TIMEOUT, |seconds| Duration::from_secs(seconds.into()));
+        let rule = self.table.load().find(host(request), request.uri().path()).map(Arc::clone);
+        rule.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))
+    }
+
+    async fn respond(
+        &self,
+        rule: &IngressBackend,
+        request: Request<Incoming>,
+        client: ClientInfo,
+        mut record: AccessRecord,
+        upgrade_slot: &UpgradeSlot,
+    ) -> Response<ResponseBody> {
+        let (origin, is_head) =
+            (request.headers().get(header::ORIGIN).cloned(), request.method() == Method::HEAD);
+        let mut response = match self.apply_rule(rule, request, client, &mut record).await {
+            Ok(RuleResponse::FromEndpoint(mut response, lease)) => {
+                if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+                    *upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner) =
+                        Some(hyper::upgrade::on(&mut response));
+                }
+                record.set_status(response.status().as_u16());
+                response.map(|body| ResponseBody::forwarded(body, lease, record, rule.policy.timeouts.read))
+            }
+            Ok(RuleResponse::WithoutBody(status, location)) => {
+                record.set_status(status.as_u16());
+                let mut response = Response::new(ResponseBody::generated(String::new(), record));
+                *response.status_mut() = status;
+                response.headers_mut().extend(location.map(|url| (header::LOCATION, url)));
+                response
+            }
+            Err((status, reason)) => error_response(status, reason, is_head, record),
+        };
+        rule.policy.add_cors_fields(origin.as_ref(), response.headers_mut());
+        response
+    }
+
+    /// Carries out what the rule decides.
+    async fn apply_rule(
+        &self,
+        rule: &IngressBackend,
+        request: Request<Incoming>,
+        client: ClientInfo,
+        record: &mut AccessRecord,
+    ) -> Result<RuleResponse, ErrorReason> {
         let (mut head, body) = request.into_parts();
-        let websocket = is_websocket(head.version, &head.headers);
         let believed = client.load_balancer.map(|_| believed_fields(&head.headers));
         prepare_for_endpoint(&mut head, &client.address, client.tls);
         head.headers.extend(believed.unwrap_or_default());
-        if !body.is_end_stream() && body.size_hint().exact().is_none() {
-            // Without this, hyper would drop the body of a GET.
-            head.headers.insert(header::TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
-        }
-        let (response, lease) = self.send(head, body, &backend, read_timeout, record).await?;
-        if response.status() == StatusCode::SWITCHING_PROTOCOLS && !websocket {
-            return Err((
-                StatusCode::BAD_GATEWAY,
-                "the endpoint switched protocols without an upgrade request",
-            ));
-        }
-        Ok((response, lease, read_timeout))
-    }
+        let is_https = is_forwarded_https(&head.headers);
+        add_forwarded_port(&mut head.headers, is_https);
 
-    /// Sends the request. If a reused connection turns out to be closed, retries on a new one,
-    /// provided that nothing was sent or the request can be repeated.
-    async fn send(
-        &self,
-        head: request::Parts,
-        body: Incoming,
-        backend: &IngressBackend,
-        read_timeout: Duration,
-        record: &mut AccessRecord,
-    ) -> Result<(Response<Incoming>, ConnectionLease), ErrorReason> {
-        let mut sequence =
-            EndpointSequence { random_start: rand::rng().random::<u32>() as usize, attempt: 0 };
-        let mut lease = self.lease(backend, false, &mut sequence, record).await?;
-        let empty = body.is_end_stream();
-        let retry_head = (empty && lease.is_reused && head.method.is_idempotent()).then(|| head.clone());
-        let body = if empty { RequestBody::empty() } else { RequestBody::from_incoming(body) };
-        let upload = body.upload();
-        lease.track_upload(&upload);
-        let request = Request::from_parts(head, body);
-        let sent = wait_for_response(read_timeout, &upload, lease.sender.try_send_request(request)).await?;
-        let mut failed = match sent {
-            Ok(response) => return Ok((response, lease)),
-            Err(failed) => failed,
+        let routed = RoutedRequest {
+            head: &head,
+            is_https,
+            body_bytes: body.size_hint().lower(),
+            random: rand::random(),
         };
-        let unsent = failed.take_message();
-        let repeated =
-            unsent.or_else(|| retry_head.map(|head| Request::from_parts(head, RequestBody::empty())));
-        let Some(request) = repeated.filter(|_| lease.is_reused) else {
-            return Err(classify_error(failed.error()));
+        let decision = rule.decide(&routed, &self.table.load());
+        let backend =
+            if let Ok(RouteDecision::Forward(forwarding)) = &decision { forwarding.backend } else { rule };
+        record.set_metrics(self.metrics.find(backend));
+        let forwarding = match decision? {
+            RouteDecision::Redirect(status, url) => return Ok(RuleResponse::WithoutBody(status, Some(url))),
+            RouteDecision::Preflight => return Ok(RuleResponse::WithoutBody(StatusCode::NO_CONTENT, None)),
+            RouteDecision::Forward(forwarding) => forwarding,
         };
-        let mut lease = self.lease(backend, true, &mut sequence, record).await?;
-        let upload = request.body().upload();
-        lease.track_upload(&upload);
-        match wait_for_response(read_timeout, &upload, lease.sender.try_send_request(request)).await? {
-            Ok(response) => Ok((response, lease)),
-            Err(failed) => Err(classify_error(failed.error())),
-        }
-    }
 
-    /// Gets a connection to an endpoint, a new one if `force_new` is set. Tries other endpoints if one
-    /// refuses.
-    async fn lease(
-        &self,
-        backend: &IngressBackend,
-        force_new: bool,
-        sequence: &mut EndpointSequence,
-        record: &mut AccessRecord,
-    ) -> Result<ConnectionLease, ErrorReason> {
-        let mut failure = NO_READY_ENDPOINTS;
-        for remaining in (0..backend.endpoints.len().min(MAX_ATTEMPTS)).rev() {
-            let chosen = self.suspects.choose(
-                &backend.endpoints,
-                sequence.random_start,
-                sequence.attempt,
-                Instant::now(),
-            );
-            let Some(endpoint) = chosen else { break };
-            sequence.attempt += 1;
-            record.set_endpoint(endpoint);
-            let limit = connect_timeout(remaining);
-            let lease = match force_new {
-                true => self.upstream.connect(endpoint, limit).await,
-                false => self.upstream.lease(endpoint, limit).await,
-            };
-            match lease {
-                Ok(lease) => return Ok(lease),
-                Err(ConnectError::LimitReached) => return Err(CONNECTION_LIMIT_REACHED),
-                Err(error) => {
-                    tracing::debug!(%endpoint, %error, "cannot connect");
-                    self.suspects.add(endpoint, Instant::now());
-                    failure = match error {
-                        ConnectError::Timeout(_) => ENDPOINT_TIMEOUT,
-                        _ => (StatusCode::BAD_GATEWAY, "cannot connect to the endpoint"),
-                    };
-                }
-            }
+        let upgrade = head.headers.get(header::UPGRADE).cloned();
+        let body = adapt_request(&mut head, body, &rule.policy, &forwarding)?;
+        let exchange = EndpointExchange {
+            connections: &self.upstream,
+            suspects: &self.suspects,
+            forwarding: &forwarding,
+            timeouts: &rule.policy.timeouts,
+            record,
+        };
+        let (mut response, lease) = exchange.send(head, body).await?;
+        prepare_for_client(&mut response, upgrade)?;
+        if let Some(cookie) = forwarding.new_session_cookie(lease.endpoint()) {
+            response.headers_mut().append(header::SET_COOKIE, cookie);
         }
-        Err(failure)
+        Ok(RuleResponse::FromEndpoint(response, lease))
     }
 }
 
-/// Waits for a response. The timeout starts when the endpoint has the whole request or accepts no
-/// more of it. Time spent waiting for the client does not count.
-async fn wait_for_response<T>(
-    read_timeout: Duration,
-    upload: &UploadProgress,
-    response: impl Future<Output = T>,
-) -> Result<T, ErrorReason> {
-    let mut response = std::pin::pin!(response);
-    loop {
-        let (complete, frames) = (upload.is_sent(), upload.frames());
-        match timeout(read_timeout, response.as_mut()).await {
-            Ok(response) => return Ok(response),
-            Err(_) if complete || upload.is_stuck(frames) => return Err(ENDPOINT_TIMEOUT),
-            Err(_) => {}
-        }
+/// Removes the fields of the endpoint's connection, except those of an upgrade that the client has requested.
+fn prepare_for_client(
+    response: &mut Response<Incoming>,
+    requested_upgrade: Option<HeaderValue>,
+) -> Result<(), ErrorReason> {
+    let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
+    let headers = response.headers_mut();
+    if headers.contains_key(header::TRANSFER_ENCODING) {
+        // Transfer-Encoding overrides Content-Length (RFC 9112, section 6.3), as hyper has applied.
+        headers.remove(header::CONTENT_LENGTH);
     }
-}
-
-/// The position in the sequence of endpoints.
-struct EndpointSequence {
-    random_start: usize,
-    attempt: usize,
-}
-
-/// Converts an error. hyper also reports errors in the client's body here.
-fn classify_error(error: &hyper::Error) -> ErrorReason {
-    match error.source().and_then(|source| source.downcast_ref()) {
-        Some(BodyError::TimedOut(_)) => (StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"),
-        Some(BodyError::Http(_)) => (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed"),
-        None => ENDPOINT_FAILED,
+    let accepted = headers.remove(header::UPGRADE);
+    strip_hop_by_hop(headers);
+    if is_upgraded {
+        let unasked = (StatusCode::BAD_GATEWAY, "the endpoint switched protocols without an upgrade request");
+        set_upgrade(headers, accepted.unwrap_or(requested_upgrade.ok_or(unasked)?));
     }
+    Ok(())
 }
 
 fn request_line<'a>(request: &'a Request<Incoming>, client: &'a ClientInfo) -> RequestLine<'a> {
@@ -327,7 +250,8 @@ fn error_response(
     response
         .headers_mut()
         .insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    if matches!(status, StatusCode::BAD_REQUEST | StatusCode::REQUEST_TIMEOUT) {
+    if matches!(status, StatusCode::BAD_REQUEST | StatusCode::REQUEST_TIMEOUT | StatusCode::PAYLOAD_TOO_LARGE)
+    {
         // The start of the next request is unknown.
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     }

@@ -1,7 +1,9 @@
 //! Tests of the whole server on real sockets, with endpoints that behave well and badly.
 
+mod annotations;
 mod connection_limit;
 mod connection_reuse;
+mod endpoint_protocols;
 mod http2;
 mod lenient_parsing;
 mod lost_packets;

@@ -4,3 +4,5 @@ pub(crate) mod connection_pool;
 pub(crate) mod endpoint_connections;
 pub(crate) mod endpoint_selection;
 pub(crate) mod endpoint_stream;
+pub(crate) mod exchange;
+mod request_sender;

@@ -34,6 +34,7 @@ fn main() -> ExitCode {
         test_cases![
             every_node_routes_by_host_and_path,
             backends_receive_forwarding_headers,
+            annotations_rewrite_a_path_to_a_cluster_ip,
             requests_appear_in_the_access_log,
             status_lists_hosts_addresses_and_backends,
             failing_backends_yield_502_503_and_504,
@@ -87,6 +88,22 @@ fn backends_receive_forwarding_headers(_demo: &Demo) {
             assert!(headers.contains(fragment), "{fragment} is not in {headers}");
         }
     }
+}
+
+fn annotations_rewrite_a_path_to_a_cluster_ip(demo: &Demo) {
+    demo.xctl(&[
+        "create",
+        "ingress",
+        "short",
+        "--rule=short.example/p/(.+)=api:http",
+        "--annotation=nginx.ingress.kubernetes.io/rewrite-target=/api/products/$1",
+        "--annotation=nginx.ingress.kubernetes.io/service-upstream=true",
+    ])
+    .expect("created");
+    for node in NODE_ADDRESSES {
+        wait_for_page(node, "short.example", "/p/tar", "Stockholm tar");
+    }
+    demo.xctl(&["delete", "ingress", "short"]).expect("deleted");
 }
 
 fn requests_appear_in_the_access_log(demo: &Demo) {

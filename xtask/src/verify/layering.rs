@@ -53,7 +53,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("agent", &["client", "dataplane", "kinds", "metrics", "netlink", "rpc", "runtime", "schema"]),
     ("proxy", &["announcer", "client", "datagram", "dataplane", "metrics", "netlink"]),
-    ("ingress", &["client", "dataplane", "metrics", "tls"]),
+    ("ingress", &["client", "dataplane", "metrics", "rpc", "tls"]),
     ("dns", &["client", "datagram", "dataplane", "metrics"]),
     ("ctl", &["backup", "client", "kinds", "rpc", "schema", "why"]),
 ];

@@ -1,11 +1,12 @@
-//! The annotations of other ingress controllers, none of which has an effect here.
+//! The annotations of other ingress controllers, as far as they have no effect here.
 //!
 //! Most only earn a warning. One that restricts access makes its Ingress answer 403, since serving it
 //! would open to everybody what its author meant to protect. [`RESTRICTIONS`] is the one table of these.
-//! An annotation that becomes enforced must be left out by [`ignored_annotations`].
+//! A restriction that becomes enforced must be left out by [`ignored_annotations`].
 
 use xebec_api::object::Object;
 
+use super::nginx_annotations::{NginxAnnotations, is_implemented};
 use RestrictionScope::{Hosts, Paths};
 
 /// What the keys of other controllers start with.
@@ -168,8 +169,9 @@ pub fn annotation_warnings(ingress: &Object) -> Vec<String> {
     let refusals = restricting.iter().map(|it| describe_restriction(it.key));
     let others = others
         .iter()
+        .filter(|it| !is_implemented(it.key))
         .map(|it| format!("annotation {} has no effect: it is for another ingress controller", it.key));
-    refusals.chain(others).collect()
+    refusals.chain(NginxAnnotations::from_ingress(ingress).problems).chain(others).collect()
 }
 
 pub(super) fn describe_restriction(key: &str) -> String {

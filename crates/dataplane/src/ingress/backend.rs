@@ -3,7 +3,7 @@
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
@@ -13,7 +13,9 @@ use xebec_model::{
     service_port,
 };
 
+use super::pattern::Pattern;
 use super::problem::UNSUPPORTED_BACKEND;
+use super::route_policy::{Canary, RoutePolicy};
 use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
 use crate::load_balancer::TransportPort;
 use crate::route_budget::services_over_budget;
@@ -22,7 +24,7 @@ use crate::route_budget::services_over_budget;
 const MAX_LISTED_PORTS: usize = 8;
 
 /// One port of a Service.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub struct IngressBackend {
     /// The namespace of the Service.
     pub namespace: String,
@@ -33,12 +35,20 @@ pub struct IngressBackend {
     /// The endpoints for requests. Empty if none is ready, or if the Service or port does not
     /// exist. All rules for one port share them.
     pub endpoints: Arc<[SocketAddr]>,
-    /// How long an endpoint may be silent; `None` for the default.
-    pub read_timeout_seconds: Option<u32>,
+    /// What else the rule does with requests.
+    pub policy: Arc<RoutePolicy>,
     /// Whether requests get a 403, because the Ingress asks for a restriction that is not enforced.
     pub is_refused: bool,
     /// The place of the Ingress in the order of precedence, 0 being the first.
     pub(super) rank: usize,
+    /// The rule's path, if it is a regular expression.
+    pub(super) pattern: Option<Arc<Pattern>>,
+    /// Whether the policy's rewrite applies to this rule.
+    pub(super) is_rewritten: bool,
+    /// The default path of the session cookie, unless it is `/`.
+    pub(super) cookie_path: Option<String>,
+    /// Set while the table is built.
+    pub(super) canary: OnceLock<Canary>,
 }
 
 /// Why the backend of a rule was not found.
@@ -87,11 +97,12 @@ impl<'a> ServiceIndex<'a> {
     }
 
     /// Finds the Service port that an Ingress names as `backend` in its namespace. Returns the Service's
-    /// name and the port's endpoints.
+    /// name and the port's endpoints. With `uses_cluster_ip`, that address stands for them, if the Service has one.
     pub(super) fn find(
         &mut self,
         namespace: &'a str,
         backend: &'a xebec_model::IngressBackend,
+        uses_cluster_ip: bool,
     ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError<'a>> {
         let reference = ingress_backend::SERVICE.find(backend).ok_or(BackendError::NotAService)?;
         let name = ingress_service_backend::NAME.get(reference);
@@ -109,6 +120,13 @@ impl<'a> ServiceIndex<'a> {
         let ports = self.ports.entry(key).or_insert_with(|| ServicePorts::new(service, slices));
         let requested = ingress_service_backend::PORT.get(reference);
         let endpoints = ports.endpoints(requested).ok_or_else(|| ports.port_not_found(name, requested))?;
+        if uses_cluster_ip
+            && !endpoints.is_empty()
+            && let Ok(address) = spec::CLUSTER_IP.get(service).parse()
+            && let Some(port) = ports.number(requested)
+        {
+            return Ok((name, [SocketAddr::new(address, port)].into()));
+        }
         Ok((name, endpoints))
     }
 }
@@ -116,8 +134,9 @@ impl<'a> ServiceIndex<'a> {
 /// The TCP ports of one Service.
 struct ServicePorts<'a> {
     names_by_number: BTreeMap<u16, &'a str>,
-    /// By the port's name; `None` until a rule needs them.
-    endpoints: BTreeMap<&'a str, Option<Arc<[SocketAddr]>>>,
+    numbers_by_name: BTreeMap<&'a str, u16>,
+    /// By the port's name, once a rule needs them.
+    endpoints: BTreeMap<&'a str, Arc<[SocketAddr]>>,
     slices: SlicesByPort<'a>,
 }
 
@@ -128,17 +147,27 @@ impl<'a> ServicePorts<'a> {
             Some((declared.number, service_port::NAME.get(port)))
         };
         let names_by_number: BTreeMap<_, _> = spec::PORTS.get(service).filter_map(tcp_port).collect();
-        let endpoints = names_by_number.values().map(|name| (*name, None)).collect();
-        Self { names_by_number, endpoints, slices: SlicesByPort::new(slices) }
+
+        let numbers_by_name = names_by_number.iter().map(|(number, name)| (*name, *number)).collect();
+        Self {
+            names_by_number,
+            numbers_by_name,
+            endpoints: BTreeMap::new(),
+            slices: SlicesByPort::new(slices),
+        }
+    }
+
+    fn number(&self, requested: &ServiceBackendPort) -> Option<u16> {
+        match service_backend_port::NUMBER.find(requested) {
+            Some(number) => port_number(number),
+            None => self.numbers_by_name.get(service_backend_port::NAME.non_empty(requested)?).copied(),
+        }
     }
 
     /// Selects endpoints like the Service proxy, on all nodes. `None` if there is no such port.
     fn endpoints(&mut self, requested: &ServiceBackendPort) -> Option<Arc<[SocketAddr]>> {
-        let name = match service_backend_port::NUMBER.find(requested) {
-            Some(number) => *self.names_by_number.get(&port_number(number)?)?,
-            None => service_backend_port::NAME.non_empty(requested)?,
-        };
-        let endpoints = self.endpoints.get_mut(name)?.get_or_insert_with(|| {
+        let name = *self.names_by_number.get(&self.number(requested)?)?;
+        let endpoints = self.endpoints.entry(name).or_insert_with(|| {
             let states = self.slices.collect_endpoints(name, Protocol::Tcp, "");
             select_endpoints(&states, false).into_iter().map(|it| it.address).collect()
         });

@@ -8,7 +8,7 @@ use xebec_api::trusted_proxies::TrustedProxies;
 use super::backend::IngressBackend;
 use super::path_normalization::{decode_fully, normalize_path};
 use super::problem::IngressProblem;
-use super::rules::HostRules;
+use super::rules::{HostRules, PATH_TOO_LONG};
 
 /// A Secret's namespace and name.
 pub type SecretName = (String, String);
@@ -46,7 +46,9 @@ impl IngressTable {
         let host = normalize_host(host);
         if self.has_refusals
             && path.contains('%')
-            && let Some(refusal) = self.find_as_spelled(&host, &decode_fully(path)).filter(|it| it.is_refused)
+            && let Some(refusal) = self
+                .find_as_spelled(&host, &decode_fully(path))
+                .filter(|it| it.is_refused || Arc::ptr_eq(it, &PATH_TOO_LONG))
         {
             return Some(refusal);
         }
@@ -54,7 +56,16 @@ impl IngressTable {
     }
 
     fn find_as_spelled(&self, host: &str, path: &str) -> Option<&Arc<IngressBackend>> {
-        let path = normalize_path(path);
+        let normalized = normalize_path(path);
+        self.find_in_scopes(host, |rules| rules.find(path, &normalized))
+    }
+
+    /// Tries `find_path` on the rules of each host name that covers `host`, and then takes a default backend.
+    pub(super) fn find_in_scopes<'a>(
+        &'a self,
+        host: &str,
+        find_path: impl Fn(&'a HostRules) -> Option<&'a Arc<IngressBackend>>,
+    ) -> Option<&'a Arc<IngressBackend>> {
         let wildcard = || self.wildcards.get(parent_domain(host)?);
         let scopes = [self.hosts.get(host), wildcard(), Some(&self.any)];
         let scopes = || scopes.into_iter().flatten();
@@ -63,7 +74,7 @@ impl IngressTable {
             !std::ptr::eq(rules, &self.any) && rules.default_backend().is_some_and(|it| it.is_refused)
         };
         let paths = scopes().find_map(|rules| {
-            rules.find(&path).or_else(|| rules.default_backend().filter(|_| refused_default(rules)))
+            find_path(rules).or_else(|| rules.default_backend().filter(|_| refused_default(rules)))
         });
         paths.or_else(|| scopes().find_map(HostRules::default_backend))
     }
@@ -95,7 +106,7 @@ fn parent_domain(host: &str) -> Option<&str> {
 
 /// Normalizes a host: removes the port, which may be empty, and a trailing dot, and converts it to
 /// lower case.
-fn normalize_host(host: &str) -> std::borrow::Cow<'_, str> {
+pub(super) fn normalize_host(host: &str) -> std::borrow::Cow<'_, str> {
     let is_port = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     let name = match host.rsplit_once(':') {
         // The last part of an IPv6 address in brackets is not a port.

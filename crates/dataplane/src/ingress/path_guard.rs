@@ -8,6 +8,8 @@ use std::sync::Arc;
 
 use super::backend::IngressBackend;
 use super::path_normalization::normalize_path;
+use super::pattern_rules::RuleCandidate;
+use super::prefix_map::PrefixMap;
 
 /// The characters that make a path a pattern. A dot alone is far more often meant as itself.
 const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '{', '*', '+', '?', '|', '^', '$', '\\'];
@@ -25,9 +27,36 @@ pub(super) struct PathGuard {
 impl PathGuard {
     /// Whether the guard comes before a rule with a path of this length. It never takes a rule from an
     /// older Ingress of another namespace, which cannot lead to the protected Service anyway.
-    pub(super) fn overrides(&self, length: usize, rule: &IngressBackend) -> bool {
+    fn overrides(&self, length: usize, rule: &IngressBackend) -> bool {
         let has_precedence = self.backend.namespace == rule.namespace || self.backend.rank < rule.rank;
         !rule.is_refused && length <= self.reach && has_precedence
+    }
+}
+
+/// Guards by the start of their paths, one for each namespace.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PathGuards(PrefixMap<Vec<PathGuard>>);
+
+impl PathGuards {
+    pub(super) fn add(&mut self, start: String, guard: PathGuard) {
+        let guards = self.0.entry(start).or_default();
+        match guards.iter_mut().find(|other| other.backend.namespace == guard.backend.namespace) {
+            Some(other) if other.reach < guard.reach => *other = guard,
+            Some(_) => {}
+            None => guards.push(guard),
+        }
+    }
+
+    /// The refusal that comes before the rule that has matched the path, if one has.
+    pub(super) fn find(&self, path: &str, rule: Option<RuleCandidate<'_>>) -> Option<&Arc<IngressBackend>> {
+        if self.0.is_empty() {
+            return None;
+        }
+        let path = path.to_ascii_lowercase();
+        let mut guards = self.0.matching(&path, |_| true).flat_map(|(_, guards)| guards);
+        guards
+            .find(|guard| rule.is_none_or(|rule| guard.overrides(rule.literal_length, rule.backend)))
+            .map(|guard| &guard.backend)
     }
 }
 
@@ -47,6 +76,17 @@ pub(super) fn literal_start(pattern: &str) -> String {
     }
     let start = normalize_path(start);
     start[..start.floor_char_boundary(MAX_START_BYTES)].to_ascii_lowercase()
+}
+
+/// Like [`literal_start`], for a path that is known to be a pattern: a dot ends it too, and it is a part of the pattern's text.
+pub(super) fn certain_start(pattern: &str) -> String {
+    if has_outer_alternative(pattern) {
+        return String::new();
+    }
+    let is_special = |it: char| it == '.' || !it.is_ascii() || PATTERN_CHARACTERS.contains(&it);
+    let end = pattern.find(is_special).unwrap_or(pattern.len());
+    let end = end.saturating_sub(pattern[end..].starts_with(['*', '?', '{']).into());
+    pattern[..end.min(MAX_START_BYTES)].to_ascii_lowercase()
 }
 
 fn has_outer_alternative(pattern: &str) -> bool {

@@ -5,6 +5,8 @@
 
 use std::borrow::Cow;
 
+use super::pattern::ByteText;
+
 /// Removes empty elements, `.`, `..` and needless percent-encoding (RFC 3986, section 6.2.2). Keeps
 /// a trailing slash, which is significant for exact rules.
 pub(super) fn normalize_path(path: &str) -> Cow<'_, str> {
@@ -24,6 +26,11 @@ pub(super) fn decode_fully(path: &str) -> String {
         }
     }
     String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// The path as nginx shows it to patterns: decoded once, then without empty elements, `.` and `..`.
+pub(super) fn decode_for_patterns(path: &str) -> ByteText {
+    ByteText(remove_dot_segments(&ByteText::new(percent_encoding::percent_decode_str(path)).0))
 }
 
 /// Decodes letters, digits and `-._~`, and writes all other codes in upper case.

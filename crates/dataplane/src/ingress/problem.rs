@@ -8,6 +8,14 @@ pub const CONFLICT: &str = "Conflict";
 pub const REFUSED_BY_OTHER: &str = "RestrictedByOtherIngress";
 /// The reason of a rule whose backend is not a Service with endpoints.
 pub const UNSUPPORTED_BACKEND: &str = "UnsupportedBackend";
+/// The reason of an annotation whose value cannot be read.
+pub const INVALID_ANNOTATION: &str = "InvalidAnnotation";
+/// The reason of a path that is not a usable regular expression.
+pub const INVALID_PATTERN: &str = "InvalidPattern";
+/// The reason of a canary's rule that no other Ingress has.
+pub const CANARY_WITHOUT_RULE: &str = "CanaryWithoutRule";
+
+const MAX_QUOTED_BYTES: usize = 128;
 
 /// A rule of an Ingress that cannot work.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,4 +35,9 @@ impl IngressProblem {
         let (namespace, name) = (ingress.namespace().to_owned(), ingress.name().to_owned());
         Self { namespace, ingress: name, reason, message }
     }
+}
+
+/// As much of a path or of an annotation's value as a problem quotes.
+pub(super) fn quoted_part(text: &str) -> &str {
+    &text[..text.floor_char_boundary(MAX_QUOTED_BYTES)]
 }

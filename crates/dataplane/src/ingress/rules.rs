@@ -1,18 +1,28 @@
-//! The rules of one host. Exact paths match first, then the longest prefix of whole path elements,
-//! then the default backend. A guard may come before any of them.
+//! The rules of one host. Exact paths match first, then the longest prefix of whole path elements
+//! or a pattern, then the default backend. A guard may come before any of them.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
+use http::StatusCode;
 use xebec_model::PathType;
 
 use super::backend::IngressBackend;
-use super::path_guard::{PathGuard, literal_start};
-use super::path_normalization::normalize_path;
+use super::path_guard::{PathGuard, PathGuards, certain_start, literal_start};
+use super::path_normalization::{decode_for_patterns, normalize_path};
+use super::pattern_rules::{PatternRules, RuleCandidate, TooMuchWork};
 use super::prefix_map::PrefixMap;
+use super::route_policy::RoutePolicy;
 
 /// An exact rule counts as longer than every pattern. Only the guard of a whole host reaches it.
 const EXACT_LENGTH: usize = usize::MAX;
+
+/// Stands in for the rule that a lookup gave up on, so that no other serves its path.
+pub(super) static PATH_TOO_LONG: LazyLock<Arc<IngressBackend>> = LazyLock::new(|| {
+    let error = Some((StatusCode::URI_TOO_LONG, "the path is too long for the patterns of this host"));
+    let policy = Arc::new(RoutePolicy { error, ..RoutePolicy::default() });
+    Arc::new(IngressBackend { policy, ..IngressBackend::default() })
+});
 
 /// The rules of one host.
 #[derive(Clone, Debug, Default)]
@@ -20,8 +30,10 @@ pub(super) struct HostRules {
     exact: HashMap<String, RuleSlot>,
     /// Backends by path without a trailing slash; `""` is `/`.
     prefixes: PrefixMap<RuleSlot>,
-    /// Guards by the start of their paths, one for each namespace.
-    guards: PrefixMap<Vec<PathGuard>>,
+    pub(super) patterns: PatternRules,
+    guards: PathGuards,
+    /// One for each refused rule. They apply only to patterns, which ignore case and may come before a narrower rule.
+    guards_against_patterns: PathGuards,
     default_backend: RuleSlot,
 }
 
@@ -69,39 +81,75 @@ impl HostRules {
 
     /// Refuses the paths that a pattern may match.
     pub(super) fn guard_pattern(&mut self, pattern: &str, backend: Arc<IngressBackend>) {
-        self.add_guard(literal_start(pattern), PathGuard { backend, reach: pattern.len() });
+        self.guards.add(literal_start(pattern), PathGuard { backend, reach: pattern.len() });
     }
 
     /// Refuses every path.
     pub(super) fn guard_host(&mut self, backend: Arc<IngressBackend>) {
-        self.add_guard(String::new(), PathGuard { backend, reach: EXACT_LENGTH });
+        self.guards.add(String::new(), PathGuard { backend, reach: EXACT_LENGTH });
     }
 
-    fn add_guard(&mut self, start: String, guard: PathGuard) {
-        let guards = self.guards.entry(start).or_default();
-        match guards.iter_mut().find(|other| other.backend.namespace == guard.backend.namespace) {
-            Some(other) if other.reach < guard.reach => *other = guard,
-            Some(_) => {}
-            None => guards.push(guard),
+    /// Keeps patterns from serving what a refused rule matches.
+    pub(super) fn guard_against_patterns(
+        &mut self,
+        path: &str,
+        is_pattern: bool,
+        backend: Arc<IngressBackend>,
+    ) {
+        let start = match is_pattern {
+            true => certain_start(path),
+            false => decode_for_patterns(path).0.trim_end_matches('/').to_ascii_lowercase(),
+        };
+        self.guards_against_patterns.add(start, PathGuard { backend, reach: path.len() });
+    }
+
+    /// Finds the backend for a path, which is given as it was sent and normalized.
+    pub(super) fn find(&self, sent: &str, path: &str) -> Option<&Arc<IngressBackend>> {
+        if self.patterns.is_empty() {
+            return self.find_without_patterns(path);
         }
+        let decoded = decode_for_patterns(sent);
+        let mut rule = match self.patterns.find(&decoded, self.find_plain(path)) {
+            Ok(Some(rule)) if rule.backend.pattern.is_some() => rule,
+            Ok(plain) => return self.guard_or(path, plain),
+            Err(TooMuchWork) => return Some(&PATH_TOO_LONG),
+        };
+        let refusal = self.guard_over_pattern(&decoded.0, rule).or_else(|| {
+            // An endpoint that does not decode `%2F` may see a path without the pattern's start.
+            if path.get(..rule.literal_length) != decoded.0.get(..rule.literal_length) {
+                rule.literal_length = 0;
+            }
+            self.guard_over_pattern(path, rule)
+        });
+        refusal.or(Some(rule.backend))
     }
 
-    /// Finds the backend for a normalized path.
-    pub(super) fn find(&self, path: &str) -> Option<&Arc<IngressBackend>> {
+    pub(super) fn find_without_patterns(&self, path: &str) -> Option<&Arc<IngressBackend>> {
+        self.guard_or(path, self.find_plain(path))
+    }
+
+    /// The refusal that covers the whole of a pattern.
+    pub(super) fn refusal_of_pattern(&self, source: &str) -> Option<&Arc<IngressBackend>> {
+        self.guard_over_pattern(&certain_start(source), self.patterns.get(source)?)
+    }
+
+    fn find_plain(&self, path: &str) -> Option<RuleCandidate<'_>> {
         let exact = self.exact.get(path).map(|slot| (EXACT_LENGTH, slot));
         let ends_element = |rest: &str| rest.is_empty() || rest.starts_with('/');
-        let rule = exact.or_else(|| self.prefixes.matching(path, ends_element).next());
-        let rule = rule.and_then(|(length, slot)| Some((length, slot.0.as_ref()?)));
-        if !self.guards.is_empty() {
-            let path = path.to_ascii_lowercase();
-            let mut guards = self.guards.matching(&path, |_| true).flat_map(|(_, guards)| guards);
-            if let Some(guard) =
-                guards.find(|guard| rule.is_none_or(|(length, rule)| guard.overrides(length, rule)))
-            {
-                return Some(&guard.backend);
-            }
-        }
-        rule.map(|(_, backend)| backend)
+        let (length, slot) = exact.or_else(|| self.prefixes.matching(path, ends_element).next())?;
+        Some(RuleCandidate::plain(length, slot.0.as_ref()?))
+    }
+
+    fn guard_or<'a>(
+        &'a self,
+        path: &str,
+        rule: Option<RuleCandidate<'a>>,
+    ) -> Option<&'a Arc<IngressBackend>> {
+        self.guards.find(path, rule).or(rule.map(|rule| rule.backend))
+    }
+
+    fn guard_over_pattern(&self, path: &str, rule: RuleCandidate<'_>) -> Option<&Arc<IngressBackend>> {
+        self.guards.find(path, Some(rule)).or_else(|| self.guards_against_patterns.find(path, Some(rule)))
     }
 
     /// The default backend, for requests that match no path.

@@ -1,30 +1,35 @@
 //! Builds the ingress table. Ingresses are added by age, so that the oldest one wins a conflict. Canaries
-//! come last: their controller gives them a share of another Ingress's requests, never its place.
+//! come last: they get a share of another Ingress's requests, never its place.
+
+mod path_rules;
 
 use std::borrow::Borrow;
-use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
+use std::time::Duration;
 
 use xebec_api::object::Object;
 use xebec_model::ingress::spec;
 use xebec_model::well_known::INGRESS_CLASS;
 use xebec_model::{HttpIngressPath, PathType, http_ingress_path, ingress_rule, ingress_tls, object};
 
+use self::path_rules::RuleKey;
 use super::annotations::{
     ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,
 };
 use super::backend::{IngressBackend, ServiceIndex};
 use super::class::is_served;
 use super::ingress_table::{IngressTable, SecretName};
+use super::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
 use super::own_service::trusted_proxies;
 use super::path_guard::is_pattern;
-use super::problem::{CONFLICT, IngressProblem, REFUSED_BY_OTHER};
+use super::path_normalization::normalize_path;
+use super::problem::{CONFLICT, INVALID_ANNOTATION, IngressProblem, REFUSED_BY_OTHER, quoted_part};
+use super::route_policy::CanaryRule;
 
 /// How many problems of one Ingress are reported. Each becomes an event.
 const MAX_PROBLEMS: usize = 16;
-/// How much of a path or of an annotation's value a problem quotes.
-const MAX_QUOTED_BYTES: usize = 128;
 /// How many seconds an endpoint may be silent before the client gets a 504.
 const READ_TIMEOUT_ANNOTATION: &str = "ingress.xebec.io/read-timeout-seconds";
 /// The largest allowed value: a day.
@@ -61,6 +66,11 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
         services: ServiceIndex::new(sources.services, sources.slices),
         secrets: sources.secrets,
         restricted_hosts: BTreeSet::new(),
+        pattern_bytes: HashMap::new(),
+        rules_for_canaries: served
+            .iter()
+            .any(|(_, annotations)| annotations.canary.is_some())
+            .then(HashMap::new),
     };
     for (rank, (ingress, annotations)) in served.iter().enumerate() {
         IngressBuilder::new(&mut builder, ingress, rank).add(annotations);
@@ -81,7 +91,7 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
 pub(crate) fn routing_annotations(ingress: &Object) -> impl Iterator<Item = (&str, &str)> {
     let own = [INGRESS_CLASS, READ_TIMEOUT_ANNOTATION];
     let own = own.into_iter().filter_map(|key| Some((key, quoted_part(ingress.annotation(key)?))));
-    own.chain(ForeignAnnotations::from_ingress(ingress).equivalents())
+    own.chain(ForeignAnnotations::from_ingress(ingress).equivalents()).chain(implemented_annotations(ingress))
 }
 
 /// The table so far, and what the Ingresses share.
@@ -91,6 +101,10 @@ struct TableBuilder<'a> {
     secrets: &'a [SecretName],
     /// The hosts of refused Ingresses.
     restricted_hosts: BTreeSet<String>,
+    /// The size of the patterns so far, by namespace.
+    pattern_bytes: HashMap<&'a str, usize>,
+    /// `None` if there is no canary.
+    rules_for_canaries: Option<HashMap<RuleKey<'a>, Arc<IngressBackend>>>,
 }
 
 /// Adds one Ingress to the table.
@@ -99,7 +113,11 @@ struct IngressBuilder<'b, 'a> {
     ingress: &'a Object,
     /// What the backends of this Ingress have in common.
     template: IngressBackend,
+    path_syntax: PathSyntax<'a>,
+    uses_cluster_ip: bool,
+    /// Whether it is a canary for any controller. Only one for ingress-nginx has a rule.
     is_canary: bool,
+    canary_rule: Option<Arc<CanaryRule>>,
     problem_count: usize,
 }
 
@@ -107,18 +125,31 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
     fn new(shared: &'b mut TableBuilder<'a>, ingress: &'a Object, rank: usize) -> Self {
         let (namespace, name) = (ingress.namespace().to_owned(), ingress.name().to_owned());
         let template = IngressBackend { namespace, ingress: name, rank, ..IngressBackend::default() };
-        Self { shared, ingress, template, is_canary: false, problem_count: 0 }
+        Self {
+            shared,
+            ingress,
+            template,
+            path_syntax: PathSyntax::default(),
+            uses_cluster_ip: false,
+            is_canary: false,
+            canary_rule: None,
+            problem_count: 0,
+        }
     }
 
     fn add(mut self, annotations: &ForeignAnnotations<'_>) {
         if let Some((_, scope)) = annotations.restriction {
             self.refuse(scope, annotations.patterns.is_some());
         }
-        self.template.read_timeout_seconds = self.read_timeout();
+        self.read_annotations();
         self.is_canary = annotations.canary.is_some();
         for (host, rule) in paths(self.ingress) {
-            // A canary has no annotations of its own: it inherits the restrictions of its host.
-            if self.is_canary && !self.template.is_refused && self.shared.restricted_hosts.contains(&host) {
+            // Another controller's canary becomes a rule of its own, without the restrictions that it would inherit there.
+            if self.is_canary
+                && self.canary_rule.is_none()
+                && !self.template.is_refused
+                && self.shared.restricted_hosts.contains(&host)
+            {
                 let message =
                     "another Ingress restricts access to it, so the rules of this canary are not used";
                 self.report_problem(CONFLICT, format!("host {:?}: {message}", host_or_star(&host)));
@@ -129,7 +160,24 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         if let Some(backend) = spec::DEFAULT_BACKEND.find(self.ingress) {
             self.add_default(backend);
         }
+        if self.template.policy.root_redirect.is_some() && !self.is_canary && !self.template.is_refused {
+            self.add_root_redirects();
+        }
         self.add_certificates();
+    }
+
+    fn read_annotations(&mut self) {
+        let NginxAnnotations { mut policy, path_syntax, canary, uses_cluster_ip, problems } =
+            NginxAnnotations::from_ingress(self.ingress);
+        problems.into_iter().for_each(|message| self.report_problem(INVALID_ANNOTATION, message));
+        if let Some(seconds) = self.read_timeout() {
+            policy.timeouts.read = Duration::from_secs(seconds.into());
+            policy.timeouts.send = policy.timeouts.read;
+        }
+        self.template.policy = Arc::new(policy);
+        self.path_syntax = path_syntax;
+        self.uses_cluster_ip = uses_cluster_ip;
+        self.canary_rule = canary.map(Arc::new);
     }
 
     /// Makes every backend of the Ingress a refusal, and guards what its rules alone do not cover.
@@ -149,6 +197,11 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         }
         for (host, rule) in paths(self.ingress) {
             let path = path_of(rule);
+            table.rules_mut(&host).guard_against_patterns(
+                path,
+                has_patterns || is_pattern(path),
+                Arc::clone(&refusal),
+            );
             // For other controllers, `ImplementationSpecific` also matches inside a path element.
             if has_patterns
                 || is_pattern(path)
@@ -157,53 +210,6 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
                 table.rules_mut(&host).guard_pattern(path, Arc::clone(&refusal));
             }
         }
-    }
-
-    fn add_path(&mut self, host: &str, rule: &'a HttpIngressPath) {
-        let path = path_of(rule);
-        let kind = http_ingress_path::PATH_TYPE.find(rule).unwrap_or(PathType::Prefix);
-        let description = format!("{} ({kind:?})", describe_rule(host, path));
-        let backend = self.backend(&description, http_ingress_path::BACKEND.get(rule));
-        if let Some(first) = self.shared.table.rules_mut(host).add(kind, path, backend) {
-            let (first, precedence) = (owner_of(&first), self.precedence_of_others());
-            self.report_problem(
-                CONFLICT,
-                format!(
-                    "{description}: ingress {first} has the same rule and {precedence}; this one is not used"
-                ),
-            );
-        }
-    }
-
-    /// Adds the default backend for the hosts in the Ingress's rules, or for all hosts if it has
-    /// none.
-    fn add_default(&mut self, reference: &'a xebec_model::IngressBackend) {
-        let backend = self.backend("default backend", reference);
-        for host in hosts(self.ingress) {
-            if let Some(first) = self.shared.table.rules_mut(&host).add_default(Arc::clone(&backend)) {
-                let (host, first) = (host_or_star(&host), owner_of(&first));
-                let precedence = self.precedence_of_others();
-                self.report_problem(CONFLICT, format!("default backend of host {host:?}: ingress {first} has one and {precedence}; this one is not used"));
-            }
-        }
-    }
-
-    /// Finds the backend of a rule. If it does not exist, the rule gets a backend without
-    /// endpoints, so that its requests are refused and do not reach another rule.
-    fn backend(&mut self, rule: &str, reference: &'a xebec_model::IngressBackend) -> Arc<IngressBackend> {
-        let mut backend = self.template.clone();
-        match self.shared.services.find(self.ingress.namespace(), reference) {
-            Ok((service, _)) if backend.is_refused => service.clone_into(&mut backend.service),
-            Ok((service, endpoints)) => {
-                (backend.service, backend.endpoints) = (service.to_owned(), endpoints)
-            }
-            Err(error) => self.report_problem(error.reason(), format!("{rule}: {error}")),
-        }
-        self.register(backend)
-    }
-
-    fn precedence_of_others(&self) -> &'static str {
-        if self.is_canary { "comes before this canary" } else { "is older" }
     }
 
     fn register(&mut self, backend: IngressBackend) -> Arc<IngressBackend> {
@@ -217,7 +223,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         let value = quoted_part(self.ingress.annotation(READ_TIMEOUT_ANNOTATION)?);
         let seconds = value.parse().ok().filter(|seconds| (1..=MAX_READ_TIMEOUT_SECONDS).contains(seconds));
         if seconds.is_none() {
-            self.report_problem("InvalidAnnotation", format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
+            self.report_problem(INVALID_ANNOTATION, format!("{READ_TIMEOUT_ANNOTATION}: {value:?} is not a number of seconds from 1 to {MAX_READ_TIMEOUT_SECONDS}; the default is used"));
         }
         seconds
     }
@@ -280,9 +286,15 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<IngressProblem> {
     let refuser =
         |backend: Option<&Arc<IngressBackend>>| backend.filter(|it| it.is_refused).map(|it| owner_of(it));
+    let syntax = NginxAnnotations::from_ingress(ingress).path_syntax;
+    // No pattern runs here, which would multiply the rules by the patterns.
     let of_paths = paths(ingress).find_map(|(host, rule)| {
-        let other = refuser(table.find(&host, path_of(rule)))?;
-        Some((describe_rule(&host, path_of(rule)), other))
+        let path = path_of(rule);
+        let other = refuser(match syntax.is_pattern(path) {
+            true => table.rules_mut(&host).refusal_of_pattern(path),
+            false => table.find_in_scopes(&host, |rules| rules.find_without_patterns(&normalize_path(path))),
+        })?;
+        Some((describe_rule(&host, path), other))
     });
     let (rule, other) = of_paths.or_else(|| {
         spec::DEFAULT_BACKEND.find(ingress)?;
@@ -327,8 +339,4 @@ fn host_or_star(host: &str) -> &str {
 
 fn owner_of(backend: &IngressBackend) -> String {
     format!("{}/{}", backend.namespace, backend.ingress)
-}
-
-fn quoted_part(text: &str) -> &str {
-    &text[..text.floor_char_boundary(MAX_QUOTED_BYTES)]
 }

@@ -1,6 +1,8 @@
 //! Tests of whole tables of small clusters.
 
 mod model;
+mod patterns;
+mod policies;
 mod restrictions;
 mod sizes;
 

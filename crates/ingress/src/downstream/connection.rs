@@ -108,7 +108,7 @@ async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: Cl
     match (upstream, guard.rejection()) {
         (Some(upstream), _) => {
             guard.pass_everything(&parts.read_buf);
-            Box::pin(relay_websocket(guard, upstream)).await;
+            Box::pin(relay_upgraded(guard, upstream)).await;
         }
         (None, Some(rejection)) => Box::pin(send_rejection(&handler, guard, client, rejection)).await,
         // The response was sent before the client had sent its whole request.
@@ -156,12 +156,12 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
     }
 }
 
-/// Relays the bytes of a WebSocket until either side ends.
-async fn relay_websocket(mut guard: RequestGuard, upstream: OnUpgrade) {
+/// Relays the bytes of an upgraded connection until either side ends.
+async fn relay_upgraded(mut guard: RequestGuard, upstream: OnUpgrade) {
     let Ok(upstream) = upstream.await else { return };
     let mut upstream = TokioIo::new(upstream);
     if let Err(error) = tokio::io::copy_bidirectional(&mut guard, &mut upstream).await {
-        tracing::debug!(%error, "a WebSocket connection failed");
+        tracing::debug!(%error, "an upgraded connection failed");
     }
 }
 

@@ -122,7 +122,7 @@ impl HeadScanner {
         else {
             return refuse(400, "malformed request line");
         };
-        if !field::is_token(method) || target.is_empty() || !target.iter().all(u8::is_ascii_graphic) {
+        if !field::is_token(method) || target.is_empty() || target.iter().any(u8::is_ascii_control) {
             return refuse(400, "invalid characters in the request line");
         }
         self.http_1_0 = match version {

@@ -3,14 +3,16 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use http::StatusCode;
 use http_body_util::Full;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use tokio::time::{Duration, Instant, Sleep, sleep};
+use xebec_dataplane::ingress::{BODY_TOO_LARGE, ErrorReason};
 
+use super::upload_progress::{UploadProgress, UploadState};
 use crate::access_log::AccessRecord;
 use crate::downstream::response_progress::ResponseProgress;
 use crate::guard::RunningRequest;
@@ -25,10 +27,23 @@ pub(crate) enum BodyError {
     /// The sender stopped in the middle of the body.
     #[error("no data received for {0:?}")]
     TimedOut(Duration),
+    /// A request body has passed the limit of its rule.
+    #[error("the body is too large")]
+    TooLarge,
+}
+
+impl BodyError {
+    fn reason_for_client(&self) -> ErrorReason {
+        match self {
+            Self::Http(_) => (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed"),
+            Self::TimedOut(_) => (StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"),
+            Self::TooLarge => BODY_TOO_LARGE,
+        }
+    }
 }
 
 /// How long a client may pause in the middle of a body.
-const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An incoming body with a timeout for pauses.
 struct TimedBody {
@@ -57,35 +72,9 @@ impl TimedBody {
 
     /// Whether the body is complete after this result of [`Self::poll_frame`].
     fn is_complete_after(&self, frame: &Option<Result<Frame<Bytes>, BodyError>>) -> bool {
-        frame.as_ref().is_none_or(|frame| frame.is_ok() && self.body.is_end_stream())
-    }
-}
-
-/// The progress of a request body.
-#[derive(Debug, Default)]
-pub(crate) struct UploadProgress {
-    sent: AtomicBool,
-    /// How many frames the endpoint's connection has taken.
-    frames: AtomicUsize,
-    /// The next frame has not arrived from the client.
-    waits_for_client: AtomicBool,
-}
-
-impl UploadProgress {
-    /// Whether the whole body was sent.
-    pub(crate) fn is_sent(&self) -> bool {
-        self.sent.load(Ordering::Acquire)
-    }
-
-    /// The number of frames so far, for [`UploadProgress::is_stuck`].
-    pub(crate) fn frames(&self) -> usize {
-        self.frames.load(Ordering::Acquire)
-    }
-
-    /// Whether the endpoint has taken no frame since there were `frames`, although one was
-    /// available.
-    pub(crate) fn is_stuck(&self, frames: usize) -> bool {
-        self.frames() == frames && !self.waits_for_client.load(Ordering::Acquire)
+        frame.as_ref().is_none_or(|frame| {
+            frame.as_ref().is_ok_and(|frame| frame.is_trailers() || self.body.is_end_stream())
+        })
     }
 }
 
@@ -94,16 +83,24 @@ pub(crate) struct RequestBody {
     /// `None` if the request has no body.
     timed_body: Option<TimedBody>,
     upload: Arc<UploadProgress>,
+    /// How much more the rule allows.
+    bytes_left: u64,
 }
 
 impl RequestBody {
     pub(crate) fn empty() -> Self {
-        let upload = UploadProgress { sent: AtomicBool::new(true), ..UploadProgress::default() };
-        Self { timed_body: None, upload: Arc::new(upload) }
+        Self { timed_body: None, upload: Arc::new(UploadProgress::new(UploadState::Sent)), bytes_left: 0 }
     }
 
-    pub(crate) fn from_incoming(body: Incoming) -> Self {
-        Self { timed_body: Some(TimedBody::new(body, UPLOAD_IDLE_TIMEOUT)), upload: Arc::default() }
+    pub(super) fn from_incoming(body: Incoming, idle_timeout: Duration, max_bytes: Option<u64>) -> Self {
+        if body.is_end_stream() {
+            return Self::empty();
+        }
+        Self {
+            timed_body: Some(TimedBody::new(body, idle_timeout)),
+            upload: Arc::new(UploadProgress::new(UploadState::WaitsForEndpoint)),
+            bytes_left: max_bytes.unwrap_or(u64::MAX),
+        }
     }
 
     /// The progress, which is updated while the body is sent.
@@ -120,15 +117,23 @@ impl Body for RequestBody {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        let Self { timed_body, upload } = self.get_mut();
+        let Self { timed_body, upload, bytes_left } = self.get_mut();
         let Some(timed_body) = timed_body else { return Poll::Ready(None) };
-        let frame = timed_body.poll_frame(context);
-        upload.waits_for_client.store(frame.is_pending(), Ordering::Release);
-        let frame = ready!(frame);
-        upload.frames.fetch_add(1, Ordering::AcqRel);
-        if timed_body.is_complete_after(&frame) {
-            upload.sent.store(true, Ordering::Release);
-        }
+        let Poll::Ready(frame) = timed_body.poll_frame(context) else {
+            upload.set(UploadState::WaitsForClient);
+            return Poll::Pending;
+        };
+        let frame = frame.map(|frame| {
+            let frame = frame?;
+            let bytes = frame.data_ref().map_or(0, Bytes::len) as u64;
+            *bytes_left = bytes_left.checked_sub(bytes).ok_or(BodyError::TooLarge)?;
+            Ok::<_, BodyError>(frame)
+        });
+        upload.set(match &frame {
+            Some(Err(error)) => UploadState::Failed(error.reason_for_client()),
+            _ if timed_body.is_complete_after(&frame) => UploadState::Sent,
+            _ => UploadState::WaitsForEndpoint,
+        });
         Poll::Ready(frame)
     }
 
@@ -239,7 +244,7 @@ impl Body for ResponseBody {
             match result {
                 Ok(frame) => record.add_bytes(frame.data_ref().map_or(0, Bytes::len)),
                 Err(BodyError::TimedOut(_)) => record.set_reason("the response body timed out"),
-                Err(BodyError::Http(_)) => record.set_reason("the endpoint aborted the response"),
+                Err(_) => record.set_reason("the endpoint aborted the response"),
             }
         }
         if let Some(progress) = progress {

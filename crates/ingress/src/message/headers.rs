@@ -9,6 +9,7 @@ const X_REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
 pub(super) const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
+const X_FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
 const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
 const PROXY_CONNECTION: HeaderName = HeaderName::from_static("proxy-connection");
 
@@ -44,20 +45,35 @@ pub(crate) fn strip_hop_by_hop(headers: &mut HeaderMap) {
     }
 }
 
-/// Whether a request asks for a WebSocket, the only upgrade that is supported. An `Upgrade` that
-/// `Connection` does not name was forwarded by a proxy that does not support it, and is ignored.
-pub(crate) fn is_websocket(version: Version, headers: &HeaderMap) -> bool {
-    version == Version::HTTP_11
-        && headers
-            .get(header::UPGRADE)
-            .is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
-        && connection_options(headers).any(|option| option.eq_ignore_ascii_case("upgrade"))
+/// The protocol that a request asks to switch to. An `Upgrade` that `Connection` does not name was forwarded by a proxy that
+/// does not support it, and is ignored. So is one to HTTP/2 or TLS, whose further requests would pass no rule.
+fn requested_upgrade(version: Version, headers: &HeaderMap) -> Option<HeaderValue> {
+    let value = headers.get(header::UPGRADE).filter(|_| version == Version::HTTP_11)?;
+    connection_options(headers).find(|option| option.eq_ignore_ascii_case("upgrade"))?;
+    match value.to_str().ok()?.to_ascii_lowercase().as_str() {
+        "websocket" => Some(HeaderValue::from_static("websocket")),
+        names => (!["h2", "http", "tls"].iter().any(|name| names.contains(name))).then(|| value.clone()),
+    }
 }
 
-/// Adds the fields that request or accept a WebSocket.
-pub(crate) fn set_websocket(headers: &mut HeaderMap) {
+/// Adds the fields that request or accept an upgrade.
+pub(crate) fn set_upgrade(headers: &mut HeaderMap, protocol: HeaderValue) {
     headers.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
-    headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+    headers.insert(header::UPGRADE, protocol);
+}
+
+/// Whether the fields for the endpoint say that the client used TLS.
+pub(crate) fn is_forwarded_https(headers: &HeaderMap) -> bool {
+    let first = headers.get(X_FORWARDED_PROTO).and_then(|value| value.to_str().ok()?.split(',').next());
+    first.is_some_and(|scheme| ["https", "wss"].iter().any(|name| scheme.trim().eq_ignore_ascii_case(name)))
+}
+
+/// Adds the port of the client's URL, unless a load balancer has. The ingress listens on another one.
+pub(crate) fn add_forwarded_port(headers: &mut HeaderMap, is_https: bool) {
+    let host = headers.get(X_FORWARDED_HOST).and_then(|host| host.to_str().ok());
+    let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
+    let default = HeaderValue::from_static(if is_https { "443" } else { "80" });
+    headers.entry(X_FORWARDED_PORT).or_insert(port.map_or(default, HeaderValue::from));
 }
 
 /// The requested host with its port. HTTP/2 has it in a separate field.
@@ -119,11 +135,11 @@ pub(crate) fn prepare_for_endpoint(head: &mut request::Parts, client: &HeaderVal
         Some(authority) => HeaderValue::from_str(authority.as_str()).ok(),
         None => head.headers.get(header::HOST).filter(|host| host.to_str().is_ok()).cloned(),
     };
-    let websocket = is_websocket(head.version, &head.headers);
+    let upgrade = requested_upgrade(head.version, &head.headers);
     strip_hop_by_hop(&mut head.headers);
     strip_proxy_fields(&mut head.headers);
-    if websocket {
-        set_websocket(&mut head.headers);
+    if let Some(protocol) = upgrade {
+        set_upgrade(&mut head.headers, protocol);
     }
     if head.version == Version::HTTP_2 {
         join_cookies(&mut head.headers);
@@ -188,14 +204,17 @@ mod tests {
     }
 
     #[test]
-    fn a_websocket_request_needs_both_fields() {
+    fn an_upgrade_needs_both_fields_and_carries_no_http() {
         let is_upgrade = |connection: &str, upgrade: &str, version: Version| {
             let request = Request::get("/").header("Connection", connection).header("Upgrade", upgrade);
-            is_websocket(version, request.body(()).expect("a request").headers())
+            requested_upgrade(version, request.body(()).expect("a request").headers()).is_some()
         };
         assert!(is_upgrade("keep-alive, Upgrade", "WebSocket", Version::HTTP_11));
         assert!(!is_upgrade("keep-alive", "websocket", Version::HTTP_11));
-        assert!(!is_upgrade("Upgrade", "h2c", Version::HTTP_11));
+        assert!(is_upgrade("Upgrade", "SPDY/3.1", Version::HTTP_11));
+        for carries_http in ["h2c", "websocket, H2C", "HTTP/2.0", "TLS/1.2"] {
+            assert!(!is_upgrade("Upgrade", carries_http, Version::HTTP_11));
+        }
         assert!(!is_upgrade("Upgrade", "websocket", Version::HTTP_10));
         let mut head = forwarded(Request::get("/").header("Upgrade", "websocket"));
         assert_eq!(head.headers.remove("upgrade"), None, "an incomplete upgrade is not forwarded");

@@ -65,3 +65,19 @@ async fn later_http_1_versions_and_spaces_after_chunk_sizes_are_accepted() {
     let body = client.response().await.body;
     assert!(body.starts_with("a\npost / http/1.1\n") && body.ends_with("\nabcde"), "{body}");
 }
+
+#[tokio::test]
+async fn raw_bytes_in_a_target_are_encoded() {
+    let a = TestEndpoint::Echo("a").run().await;
+    let ingress = TestIngress::start(table(&[("a.com", &[a.address])]));
+    let mut client = ingress.connect().await;
+    let request = "POST /<`ä?q=\"ü\"<`> HTTP/1.1\r\nHost: a.com\r\nContent-Length: 1\r\n\r\n<";
+    client.send(&request.repeat(2)).await;
+    for _ in 0..2 {
+        let body = client.response().await.body;
+        assert!(
+            body.contains("post /%3c%60%c3%a4?q=%22%c3%bc%22%3c`%3e http/1.1") && body.ends_with('<'),
+            "{body}"
+        );
+    }
+}

@@ -117,6 +117,7 @@ async fn endpoints_get_the_real_client_address() {
             "host: a.com:8080",
             "x-forwarded-for: 127.0.0.1",
             "x-forwarded-host: a.com:8080",
+            "x-forwarded-port: 8080",
             "x-forwarded-proto: http",
             "x-real-ip: 127.0.0.1"
         ]

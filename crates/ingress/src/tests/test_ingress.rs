@@ -97,6 +97,13 @@ impl TestIngress {
         Self::start_with(table, 100)
     }
 
+    /// Serves `a.com`. `annotations` are such as `a=1 b=2`, without the prefix.
+    pub(super) fn with_nginx_annotations(endpoints: &[SocketAddr], annotations: &str) -> Self {
+        let pairs = annotations.split(' ').filter_map(|pair| pair.split_once('='));
+        let annotations = pairs.map(|(name, value)| (format!("nginx.ingress.kubernetes.io/{name}"), value));
+        Self::start(annotated_table(&[("a.com", endpoints)], &annotations.collect()))
+    }
+
     /// Starts a server with a limit on connections to endpoints.
     pub(super) fn start_with(table: IngressTable, max_endpoint_connections: usize) -> Self {
         let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
@@ -135,6 +142,12 @@ pub(super) struct RawResponse {
     pub(super) status: u16,
     pub(super) head: String,
     pub(super) body: String,
+}
+
+impl RawResponse {
+    pub(super) fn field(&self, name: &str) -> Option<&str> {
+        self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
+    }
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> RawClient<S> {

@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use hyper::client::conn::http1::SendRequest;
 use tokio::time::Instant;
+use xebec_dataplane::ingress::EndpointProtocol;
 
-use crate::message::body::RequestBody;
+use super::request_sender::RequestSender;
 
-/// The sending side of a connection to an endpoint.
-pub(crate) type RequestSender = SendRequest<RequestBody>;
+/// Two rules may speak different protocols to one port.
+pub(crate) type PoolKey = (SocketAddr, EndpointProtocol);
 
 /// How long a connection may be idle.
 pub(crate) const MAX_IDLE: Duration = Duration::from_secs(30);
@@ -21,7 +21,7 @@ const MAX_PER_ENDPOINT: usize = 256;
 /// The idle connections by endpoint.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionPool {
-    idle: Mutex<HashMap<SocketAddr, Vec<IdleConnection>>>,
+    idle: Mutex<HashMap<PoolKey, Vec<IdleConnection>>>,
 }
 
 #[derive(Debug)]
@@ -38,7 +38,7 @@ impl IdleConnection {
 
 impl ConnectionPool {
     /// Takes the most recently used connection to an endpoint.
-    pub(crate) fn take(&self, endpoint: SocketAddr) -> Option<RequestSender> {
+    pub(crate) fn take(&self, endpoint: PoolKey) -> Option<RequestSender> {
         let mut idle = self.lock();
         let connections = idle.get_mut(&endpoint)?;
         let now = Instant::now();
@@ -51,7 +51,7 @@ impl ConnectionPool {
     }
 
     /// Returns a connection after its request.
-    pub(crate) fn put(&self, endpoint: SocketAddr, sender: RequestSender) {
+    pub(crate) fn put(&self, endpoint: PoolKey, sender: RequestSender) {
         if sender.is_closed() {
             return;
         }
@@ -81,7 +81,7 @@ impl ConnectionPool {
         });
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<SocketAddr, Vec<IdleConnection>>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<PoolKey, Vec<IdleConnection>>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,16 +7,15 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 
 use crate::keepalive::enable_keepalive;
-use crate::message::body::UploadProgress;
-use crate::upstream::connection_pool::{ConnectionPool, MAX_IDLE, RequestSender};
+use crate::message::upload_progress::UploadProgress;
+use crate::upstream::connection_pool::{ConnectionPool, MAX_IDLE, PoolKey};
 use crate::upstream::endpoint_stream::EndpointStream;
+use crate::upstream::request_sender::RequestSender;
 
 /// How long to wait for a connection while other endpoints remain to be tried. The kernel
 /// retransmits a SYN after a second, so that one lost packet does not make the attempt fail.
@@ -36,6 +35,8 @@ pub(crate) enum ConnectError {
     Timeout(Duration),
     #[error("the limit on connections to endpoints is reached, and none is idle")]
     LimitReached,
+    #[error("TLS: {0}")]
+    Tls(std::io::Error),
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error(transparent)]
@@ -57,8 +58,8 @@ pub(crate) struct EndpointConnections {
 
 /// A connection that is leased for one request.
 pub(crate) struct ConnectionLease {
-    pub(crate) sender: RequestSender,
-    endpoint: SocketAddr,
+    pub(super) sender: RequestSender,
+    key: PoolKey,
     upstream: Arc<EndpointConnections>,
     /// Whether the connection is reused. The endpoint may have closed it meanwhile.
     pub(crate) is_reused: bool,
@@ -74,38 +75,37 @@ impl EndpointConnections {
     /// Leases an idle connection, or opens a new one within `time_limit`.
     pub(crate) async fn lease(
         self: &Arc<Self>,
-        endpoint: SocketAddr,
+        key: PoolKey,
         time_limit: Duration,
     ) -> Result<ConnectionLease, ConnectError> {
-        while let Some(mut sender) = self.pool.take(endpoint) {
+        while let Some(mut sender) = self.pool.take(key) {
             // A connection whose endpoint has not read the previous request is as unusable as a
             // closed one.
             if matches!(timeout(READY_TIMEOUT, sender.ready()).await, Ok(Ok(()))) {
-                return Ok(self.new_lease(sender, endpoint, true));
+                return Ok(self.new_lease(sender, key, true));
             }
         }
-        self.connect(endpoint, time_limit).await
+        self.connect(key, time_limit).await
     }
 
     /// Opens a new connection.
     pub(crate) async fn connect(
         self: &Arc<Self>,
-        endpoint: SocketAddr,
+        key: PoolKey,
         time_limit: Duration,
     ) -> Result<ConnectionLease, ConnectError> {
-        let slot = self.reserve_slot().await?;
+        let (endpoint, protocol) = key;
+        let mut slot = self.reserve_slot().await?;
+        if protocol.has_tls {
+            // A slot stands for the memory of a plain connection.
+            slot.merge(self.reserve_slot().await?);
+        }
         let stream = EndpointStream::new(open(endpoint, time_limit).await?, slot);
-        let mut builder = http1::Builder::new();
-        builder.max_buf_size(MAX_RESPONSE_HEAD_BYTES);
-        let (sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
-        // The task ends with its connection.
-        tokio::spawn(async move {
-            // The request on this connection gets the error too.
-            if let Err(error) = connection.with_upgrades().await {
-                tracing::debug!(%endpoint, %error, "a connection to an endpoint failed");
-            }
-        });
-        Ok(self.new_lease(sender, endpoint, false))
+        // Boxed, so that the state of TLS does not enlarge the future of every request.
+        let handshake = Box::pin(RequestSender::handshake(stream, endpoint, protocol));
+        let sender =
+            timeout(time_limit, handshake).await.map_err(|_| ConnectError::Timeout(time_limit))??;
+        Ok(self.new_lease(sender, key, false))
     }
 
     /// Reserves a connection. At the limit, closes an idle one to make room.
@@ -123,13 +123,8 @@ impl EndpointConnections {
         }
     }
 
-    fn new_lease(
-        self: &Arc<Self>,
-        sender: RequestSender,
-        endpoint: SocketAddr,
-        is_reused: bool,
-    ) -> ConnectionLease {
-        ConnectionLease { sender, endpoint, upstream: Arc::clone(self), is_reused, upload: None }
+    fn new_lease(self: &Arc<Self>, sender: RequestSender, key: PoolKey, is_reused: bool) -> ConnectionLease {
+        ConnectionLease { sender, key, upstream: Arc::clone(self), is_reused, upload: None }
     }
 
     /// Removes expired connections. Called for each new table, which is when endpoints are removed.
@@ -156,6 +151,10 @@ pub(crate) async fn open(endpoint: SocketAddr, time_limit: Duration) -> Result<T
 }
 
 impl ConnectionLease {
+    pub(crate) fn endpoint(&self) -> SocketAddr {
+        self.key.0
+    }
+
     /// Sets the progress of the request body. The connection is reusable only after the body was
     /// sent.
     pub(crate) fn track_upload(&mut self, upload: &Arc<UploadProgress>) {
@@ -165,7 +164,7 @@ impl ConnectionLease {
     /// Returns the connection to the pool after a complete response.
     pub(crate) fn release(self) {
         if self.upload.is_none_or(|upload| upload.is_sent()) {
-            self.upstream.pool.put(self.endpoint, self.sender);
+            self.upstream.pool.put(self.key, self.sender);
         }
     }
 }

@@ -7,18 +7,35 @@ use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 /// The socket and its slot.
 #[derive(Debug)]
 pub(crate) struct EndpointStream {
     stream: TcpStream,
     _slot: OwnedSemaphorePermit,
+    owner: Option<oneshot::Sender<()>>,
 }
+
+/// Its stream fails when this is dropped.
+pub(crate) type StreamOwner = oneshot::Receiver<()>;
 
 impl EndpointStream {
     pub(crate) fn new(stream: TcpStream, slot: OwnedSemaphorePermit) -> Self {
-        Self { stream, _slot: slot }
+        Self { stream, _slot: slot, owner: None }
+    }
+
+    pub(super) fn tie_to_owner(&mut self) -> StreamOwner {
+        let (sender, owner) = oneshot::channel();
+        self.owner = Some(sender);
+        owner
+    }
+
+    fn socket(&mut self, context: &mut Context<'_>) -> io::Result<Pin<&mut TcpStream>> {
+        if self.owner.as_mut().is_some_and(|owner| owner.poll_closed(context).is_ready()) {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
+        Ok(Pin::new(&mut self.stream))
     }
 }
 
@@ -28,13 +45,13 @@ impl AsyncRead for EndpointStream {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().stream).poll_read(context, buffer)
+        self.get_mut().socket(context)?.poll_read(context, buffer)
     }
 }
 
 impl AsyncWrite for EndpointStream {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().stream).poll_write(context, bytes)
+        self.get_mut().socket(context)?.poll_write(context, bytes)
     }
 
     fn poll_write_vectored(
@@ -42,7 +59,7 @@ impl AsyncWrite for EndpointStream {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().stream).poll_write_vectored(context, slices)
+        self.get_mut().socket(context)?.poll_write_vectored(context, slices)
     }
 
     fn is_write_vectored(&self) -> bool {

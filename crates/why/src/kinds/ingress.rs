@@ -3,8 +3,8 @@
 
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{
-    CONFLICT, IngressSources, REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, build_ingress_table, is_served,
-    unenforced_restrictions,
+    CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources, REFUSED_BY_OTHER,
+    UNSUPPORTED_BACKEND, build_ingress_table, is_served, only_redirects, unenforced_restrictions,
 };
 use xebec_model::field::IntOrString;
 use xebec_model::ingress::{spec, status};
@@ -35,7 +35,8 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
     } else {
         class_problem(facts, ingress).into_iter().collect()
     };
-    let backends = backends(ingress);
+    let redirects = is_ours && only_redirects(ingress);
+    let backends = if redirects { Vec::new() } else { backends(ingress) };
     for backend in &backends {
         if let Some(problem) = backend.problem(facts, ingress)
             && !problems.contains(&problem)
@@ -47,6 +48,9 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
     let mut problems = problems.into_iter();
     match problems.next() {
         Some(first) => problems.fold(first, Explanation::merge),
+        None if redirects => {
+            Explanation::healthy(ingress, "is healthy: it redirects every request.".to_owned())
+        }
         None => explain_healthy(ingress, &backends).reason_if_some(describe_port_conflict(facts, ingress)),
     }
 }
@@ -95,7 +99,7 @@ fn restriction_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explana
     })
 }
 
-/// The first rule that another Ingress takes or closes, or whose kind of backend is not supported.
+/// The first rule that another Ingress takes or closes, or that cannot work as it is written.
 fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> Option<Explanation> {
     let ingresses: Vec<&Object> = facts.objects("Ingress").collect();
     let services: Vec<&Object> = facts.objects("Service").collect();
@@ -108,10 +112,15 @@ fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> O
         (REFUSED_BY_OTHER, "Remove the restriction from that Ingress, or use another host."),
         (CONFLICT, "Remove the rule from one of the Ingresses."),
         (UNSUPPORTED_BACKEND, "Correct the backend of the rule."),
+        (INVALID_PATTERN, "Correct the path of the rule."),
+        (CANARY_WITHOUT_RULE, "Give the canary the host and path of its main Ingress."),
+        (INVALID_ANNOTATION, "Correct the annotation, or remove it."),
     ];
     fixes.into_iter().find_map(|(reason, fix)| {
         let message = &own().find(|problem| problem.reason == reason)?.message;
-        let summary = format!("has a rule without effect: {message}.");
+        let subject =
+            if reason == INVALID_ANNOTATION { "an invalid annotation" } else { "a rule without effect" };
+        let summary = format!("has {subject}: {message}.");
         Some(Explanation::unhealthy(ingress, summary).fix(fix))
     })
 }

@@ -131,6 +131,17 @@ fn annotated(mut ingress: Value, key: &str, value: &str) -> Value {
 }
 
 #[test]
+fn ingress_with_annotations_of_nginx() {
+    let with = |name: &str, value| {
+        served().with(annotated(shop(), &format!("nginx.ingress.kubernetes.io/{name}"), value))
+    };
+    with("backend-protocol", "FCGI").check("Ingress/shop", &expect![[r#"Ingress shop has an invalid annotation: nginx.ingress.kubernetes.io/backend-protocol: "FCGI" is not HTTP, HTTPS, AUTO_HTTP, GRPC or GRPCS; this Ingress answers 503; correct the annotation, or remove it."#]]);
+    with("canary", "true").check("Ingress/shop", &expect![[r#"Ingress shop has a rule without effect: host "shop.example.com" path "/": no Ingress of this namespace has the same rule, so this canary gets no requests; give the canary the host and path of its main Ingress."#]]);
+    with("permanent-redirect", "https://example.com")
+        .check("Ingress/shop", &expect!["(healthy) Ingress shop is healthy: it redirects every request."]);
+}
+
+#[test]
 fn ingress_with_a_restriction() {
     let restricted = annotated(shop(), "nginx.ingress.kubernetes.io/auth-tls-secret", "default/ca");
     let mut sibling = shop();

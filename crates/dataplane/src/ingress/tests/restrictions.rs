@@ -11,28 +11,28 @@ use crate::trimming::trim_ingress;
 const NGINX: &str = "nginx.ingress.kubernetes.io/";
 
 /// An Ingress with one rule, such as `x.com/admin`, that leads to the Service `a`.
-fn site(name: &str, minute: u8, rule: &str, kind: &str) -> Object {
+pub(super) fn site(name: &str, minute: u8, rule: &str, kind: &str) -> Object {
     let (host, path) = rule.split_at(rule.find('/').expect("a path"));
     let paths = json!([{"path": path, "pathType": kind, "backend": backend("a")}]);
     ingress(name, minute, json!({"rules": [{"host": host, "http": {"paths": paths}}]}))
 }
 
-fn with(mut ingress: Object, name: &str, value: &str) -> Object {
+pub(super) fn with(mut ingress: Object, name: &str, value: &str) -> Object {
     ingress.set(&["metadata", "annotations", &format!("{NGINX}{name}")], value);
     ingress
 }
 
-fn protected(ingress: Object) -> Object {
+pub(super) fn protected(ingress: Object) -> Object {
     with(ingress, "auth-url", "http://login/check")
 }
 
-fn in_other_namespace(mut ingress: Object) -> Object {
+pub(super) fn in_other_namespace(mut ingress: Object) -> Object {
     ingress.set(&["metadata", "namespace"], "other");
     ingress
 }
 
 /// For each request, `403`, `404` or the Ingress that serves it. A cache's copies must give the same.
-fn answers(ingresses: &[Object], requests: &[&str]) -> Vec<String> {
+pub(super) fn answers(ingresses: &[Object], requests: &[&str]) -> Vec<String> {
     let [whole, trimmed] =
         [ingresses.to_vec(), ingresses.iter().cloned().map(trim_ingress).collect()].map(|all| {
             let table = TestCluster::new(all).table();
@@ -91,8 +91,8 @@ fn restrictions_are_refused_under_every_prefix() {
 #[test]
 fn other_annotations_and_harmless_values_are_served() {
     for (key, value) in [
-        ("nginx.ingress.kubernetes.io/proxy-body-size", "8m"),
-        ("nginx.ingress.kubernetes.io/rewrite-target", "/"),
+        ("nginx.ingress.kubernetes.io/proxy-buffering", "off"),
+        ("ingress.kubernetes.io/rewrite-target", "/"),
         ("nginx.ingress.kubernetes.io/enable-modsecurity", "false"),
         ("nginx.ingress.kubernetes.io/auth-tls-verify-client", "off"),
         ("nginx.ingress.kubernetes.io/configuration-snippet", "\n"),

@@ -94,7 +94,7 @@ fn ambiguous_heads_are_refused() {
         "GET / HTTP/1.1\n",
         "GET  / HTTP/1.1\r\n",
         "GET / HTTP/1.1 \r\n",
-        "GET /\u{e9} HTTP/1.1\r\n",
+        "GET /\x7f HTTP/1.1\r\n",
         "GET / HTTP/1.10\r\n",
         "GET / HTTP/1.\r\n",
         "GET / HTTP/0.9\r\n",

@@ -1,0 +1,144 @@
+//! The target of a rewrite or a redirect, with nginx's variables.
+//!
+//! What a client writes stays in the part of the URL that the template puts it in: a capture cannot start a query, add a
+//! parameter or change the host.
+
+use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
+
+use super::RoutedRequest;
+use crate::ingress::ingress_table::normalize_host;
+use crate::ingress::path_normalization::decode_for_patterns;
+use crate::ingress::pattern::{ByteText, Pattern};
+
+/// Each variable may be as long as a request line.
+const MAX_VARIABLES: usize = 12;
+const ENCODED_IN_PATH: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'%')
+    .add(b'<')
+    .add(b'>')
+    .add(b'?')
+    .add(b'\\')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
+const ENCODED_IN_QUERY: &AsciiSet = &ENCODED_IN_PATH.add(b'&').add(b'+').add(b';');
+
+#[derive(Debug)]
+pub(crate) struct UrlTemplate {
+    start: String,
+    /// Each variable, and the text after it.
+    parts: Vec<(Variable, String)>,
+    /// Whether it has a scheme and a host.
+    pub(crate) is_absolute: bool,
+    /// A question mark at the end keeps a rewrite from appending the client's query.
+    drops_query: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Variable {
+    Capture(usize),
+    Scheme,
+    Host,
+    HostAndPort,
+    Target,
+    Path,
+    Query,
+    QuestionMark,
+}
+
+impl UrlTemplate {
+    /// What [`Self::parse`] accepts, for messages.
+    pub(crate) const FORM: &str = "a URL or a path, with at most 12 of the variables $1 to $9, $scheme, $host, $http_host, $request_uri, $uri, $args and $is_args";
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let mut pieces = text.strip_suffix('?').unwrap_or(text).split('$');
+        let start = pieces.next()?.to_owned();
+        let parts: Vec<_> = pieces.map(split_variable).collect::<Option<_>>()?;
+        let host =
+            ["http://", "https://", "$scheme://", "${scheme}://"].iter().find_map(|it| text.strip_prefix(it));
+        let is_host = |host: &str| match host.strip_prefix('$') {
+            Some(variable) => {
+                matches!(split_variable(variable), Some((Variable::Host | Variable::HostAndPort, _)))
+            }
+            None => !host.is_empty() && !host.starts_with('/'),
+        };
+        let is_valid = parts.len() <= MAX_VARIABLES
+            && host.is_none_or(is_host)
+            && text.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"<>`".contains(&byte));
+        is_valid.then(|| Self { start, parts, is_absolute: host.is_some(), drops_query: text.ends_with('?') })
+    }
+
+    /// The URL, or a path that starts with a slash.
+    pub(super) fn expand(&self, request: &RoutedRequest<'_>, pattern: Option<&Pattern>) -> String {
+        let uri = &request.head.uri;
+        let path = decode_for_patterns(uri.path());
+        let captures = pattern.and_then(|pattern| pattern.captures(&path));
+        let mut url = self.start.clone();
+        for (variable, text) in &self.parts {
+            let encoded = if url.contains('?') { ENCODED_IN_QUERY } else { ENCODED_IN_PATH };
+            let encode = |part: &str| percent_encode(&ByteText::bytes_of(part), encoded).to_string();
+            match variable {
+                Variable::Scheme => url.push_str(if request.is_https { "https" } else { "http" }),
+                Variable::Host => url.push_str(&normalize_host(request.host())),
+                Variable::HostAndPort => url.push_str(request.host()),
+                Variable::Capture(group) => {
+                    let capture = captures.as_ref().and_then(|captures| captures.get(*group));
+                    self.push_after_host(&mut url, &encode(capture.map_or("", |it| it.as_str())));
+                }
+                Variable::Target => self.push_after_host(&mut url, request.target()),
+                Variable::Path => self.push_after_host(&mut url, &encode(&path.0)),
+                Variable::Query => self.push_after_host(&mut url, uri.query().unwrap_or_default()),
+                Variable::QuestionMark => url.extend(uri.query().map(|_| '?')),
+            }
+            url.push_str(text);
+        }
+        if self.is_absolute || url.starts_with('/') { url } else { format!("/{url}") }
+    }
+
+    /// Like [`Self::expand`], followed by the client's query unless the template has it already.
+    pub(super) fn expand_with_query(&self, request: &RoutedRequest<'_>, pattern: &Pattern) -> String {
+        let mut url = self.expand(request, Some(pattern));
+        let has_query = self.parts.iter().any(|(it, _)| matches!(it, Variable::Target | Variable::Query));
+        if let Some(query) =
+            request.head.uri.query().filter(|it| !it.is_empty() && !self.drops_query && !has_query)
+        {
+            url.extend([if url.contains('?') { "&" } else { "?" }, query]);
+        }
+        url
+    }
+
+    fn push_after_host(&self, url: &mut String, value: &str) {
+        let is_in_host = self.is_absolute
+            && url.split_once("://").is_some_and(|(_, rest)| !rest.contains(['/', '?', '#']));
+        if is_in_host && !value.is_empty() && !value.starts_with('/') {
+            url.push('/');
+        }
+        url.push_str(value);
+    }
+}
+
+/// Splits what follows a dollar sign.
+fn split_variable(piece: &str) -> Option<(Variable, String)> {
+    let (name, rest) = match piece.as_bytes().first()? {
+        b'{' => piece[1..].split_once('}')?,
+        b'1'..=b'9' => piece.split_at(1),
+        _ => piece
+            .split_at(piece.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(piece.len())),
+    };
+    let variable = match name {
+        "scheme" => Variable::Scheme,
+        "host" => Variable::Host,
+        "http_host" => Variable::HostAndPort,
+        "request_uri" => Variable::Target,
+        "uri" => Variable::Path,
+        "args" | "query_string" => Variable::Query,
+        "is_args" => Variable::QuestionMark,
+        group => Variable::Capture(group.parse().ok().filter(|group| (1..=9).contains(group))?),
+    };
+    Some((variable, rest.to_owned()))
+}

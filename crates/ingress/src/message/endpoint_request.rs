@@ -1,0 +1,44 @@
+//! Gives a request the target, the host and the protocol that its rule has decided on.
+
+use http::header::{self, HeaderValue};
+use http::uri::{Authority, Scheme};
+use http::{StatusCode, Uri, Version, request};
+use hyper::body::{Body as _, Incoming};
+use xebec_dataplane::ingress::{ErrorReason, Forwarding, RoutePolicy};
+
+use super::body::{RequestBody, UPLOAD_IDLE_TIMEOUT};
+
+/// Changes the head, and returns the body to send.
+pub(crate) fn adapt_request(
+    head: &mut request::Parts,
+    body: Incoming,
+    policy: &RoutePolicy,
+    forwarding: &Forwarding<'_>,
+) -> Result<RequestBody, ErrorReason> {
+    if let Some(target) = &forwarding.target {
+        head.uri = target.clone().into();
+    }
+    if let Some(host) = &policy.endpoint_host {
+        head.headers.insert(header::HOST, host.clone());
+    }
+    let mut idle_timeout = UPLOAD_IDLE_TIMEOUT;
+    if forwarding.protocol.is_http2 {
+        convert_to_http2(head, forwarding.protocol.has_tls)
+            .ok_or((StatusCode::BAD_REQUEST, "invalid host"))?;
+        // A stream of gRPC may be quiet in either direction.
+        idle_timeout = idle_timeout.max(policy.timeouts.read);
+    } else if !body.is_end_stream() && body.size_hint().exact().is_none() {
+        // Without this, hyper would drop the body of a GET.
+        head.headers.insert(header::TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+    }
+    Ok(RequestBody::from_incoming(body, idle_timeout, policy.max_body_bytes))
+}
+
+fn convert_to_http2(head: &mut request::Parts, has_tls: bool) -> Option<()> {
+    let mut parts = std::mem::take(&mut head.uri).into_parts();
+    parts.scheme = Some(if has_tls { Scheme::HTTPS } else { Scheme::HTTP });
+    parts.authority = Some(Authority::try_from(head.headers.remove(header::HOST)?.as_bytes()).ok()?);
+    (head.uri, head.version) = (Uri::from_parts(parts).ok()?, Version::HTTP_2);
+    head.headers.insert(header::TE, HeaderValue::from_static("trailers"));
+    Some(())
+}

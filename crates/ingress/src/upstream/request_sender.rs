@@ -1,0 +1,96 @@
+//! Speaks HTTP/1.1 or HTTP/2 to an endpoint, with or without TLS.
+//!
+//! A connection carries one request at a time, also in HTTP/2, so the limit on connections bounds the memory of requests.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, LazyLock};
+
+use http::{Request, Response};
+use hyper::body::Incoming;
+use hyper::client::conn::{TrySendError, http1, http2};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio_rustls::TlsConnector;
+use tokio_util::either::Either;
+use xebec_dataplane::ingress::EndpointProtocol;
+use xebec_rpc::bundle_verifier::BundleVerifier;
+
+use super::endpoint_connections::{ConnectError, MAX_RESPONSE_HEAD_BYTES};
+use super::endpoint_stream::{EndpointStream, StreamOwner};
+use crate::message::body::RequestBody;
+
+/// As in ingress-nginx, an endpoint's certificate is not verified: pods usually make their own.
+static TLS: LazyLock<TlsConnector> =
+    LazyLock::new(|| Arc::new(BundleVerifier::insecure().into_config().with_no_client_auth()).into());
+
+/// The sending side of a connection to an endpoint.
+#[derive(Debug)]
+pub(crate) enum RequestSender {
+    Http1(http1::SendRequest<RequestBody>),
+    /// hyper would keep the socket for as long as the endpoint does not read an abandoned upload.
+    Http2 {
+        sender: http2::SendRequest<RequestBody>,
+        _owner: StreamOwner,
+    },
+}
+
+impl RequestSender {
+    pub(super) async fn handshake(
+        mut stream: EndpointStream,
+        endpoint: SocketAddr,
+        protocol: EndpointProtocol,
+    ) -> Result<Self, ConnectError> {
+        let http2_owner = protocol.is_http2.then(|| stream.tie_to_owner());
+        let stream = TokioIo::new(if protocol.has_tls {
+            let alpn = if protocol.is_http2 { vec![b"h2".to_vec()] } else { Vec::new() };
+            Either::Right(Box::new(
+                TLS.with_alpn(alpn).connect(endpoint.ip().into(), stream).await.map_err(ConnectError::Tls)?,
+            ))
+        } else {
+            Either::Left(stream)
+        });
+        if let Some(owner) = http2_owner {
+            let bytes = MAX_RESPONSE_HEAD_BYTES as u32;
+            let mut builder = http2::Builder::new(TokioExecutor::new());
+            builder.initial_stream_window_size(bytes).initial_connection_window_size(bytes);
+            builder.max_header_list_size(bytes).max_send_buf_size(MAX_RESPONSE_HEAD_BYTES);
+            let (sender, connection) = builder.handshake(stream).await?;
+            tokio::spawn(drive(connection, endpoint));
+            return Ok(Self::Http2 { sender, _owner: owner });
+        }
+        let (sender, connection) =
+            http1::Builder::new().max_buf_size(MAX_RESPONSE_HEAD_BYTES).handshake(stream).await?;
+        tokio::spawn(drive(connection.with_upgrades(), endpoint));
+        Ok(Self::Http1(sender))
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        match self {
+            Self::Http1(sender) => sender.is_closed(),
+            Self::Http2 { sender, .. } => sender.is_closed(),
+        }
+    }
+
+    pub(super) async fn ready(&mut self) -> hyper::Result<()> {
+        match self {
+            Self::Http1(sender) => sender.ready().await,
+            Self::Http2 { sender, .. } => sender.ready().await,
+        }
+    }
+
+    pub(super) fn try_send_request(
+        &mut self,
+        request: Request<RequestBody>,
+    ) -> impl Future<Output = Result<Response<Incoming>, TrySendError<Request<RequestBody>>>> {
+        match self {
+            Self::Http1(sender) => Either::Left(sender.try_send_request(request)),
+            Self::Http2 { sender, .. } => Either::Right(sender.try_send_request(request)),
+        }
+    }
+}
+
+/// Ends with its connection. The request on it gets the error too.
+async fn drive(connection: impl Future<Output = hyper::Result<()>>, endpoint: SocketAddr) {
+    if let Err(error) = connection.await {
+        tracing::debug!(%endpoint, %error, "a connection to an endpoint failed");
+    }
+}
