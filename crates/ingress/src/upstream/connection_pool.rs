@@ -13,8 +13,8 @@ use super::request_sender::RequestSender;
 /// Two rules may speak different protocols to one port.
 pub(crate) type PoolKey = (SocketAddr, EndpointProtocol);
 
-/// How long a connection may be idle.
-pub(crate) const MAX_IDLE: Duration = Duration::from_secs(30);
+/// How long a connection takes new requests. A NetworkPolicy applies only to new connections, so a busy one must end too.
+pub(crate) const MAX_AGE: Duration = Duration::from_secs(30);
 /// The maximum number of idle connections per endpoint.
 const MAX_PER_ENDPOINT: usize = 256;
 
@@ -27,52 +27,52 @@ pub(crate) struct ConnectionPool {
 #[derive(Debug)]
 struct IdleConnection {
     sender: RequestSender,
-    since: Instant,
+    opened: Instant,
 }
 
 impl IdleConnection {
     fn is_usable(&self, now: Instant) -> bool {
-        !self.sender.is_closed() && now.duration_since(self.since) < MAX_IDLE
+        !self.sender.is_closed() && now.duration_since(self.opened) < MAX_AGE
     }
 }
 
 impl ConnectionPool {
-    /// Takes the most recently used connection to an endpoint.
-    pub(crate) fn take(&self, endpoint: PoolKey) -> Option<RequestSender> {
+    /// Takes the most recently used connection to an endpoint, with the time at which it was opened.
+    pub(crate) fn take(&self, endpoint: PoolKey) -> Option<(RequestSender, Instant)> {
         let mut idle = self.lock();
         let connections = idle.get_mut(&endpoint)?;
         let now = Instant::now();
         while let Some(last) = connections.pop() {
             if last.is_usable(now) {
-                return Some(last.sender);
+                return Some((last.sender, last.opened));
             }
         }
         None
     }
 
     /// Returns a connection after its request.
-    pub(crate) fn put(&self, endpoint: PoolKey, sender: RequestSender) {
+    pub(crate) fn put(&self, endpoint: PoolKey, sender: RequestSender, opened: Instant) {
         if sender.is_closed() {
             return;
         }
         let mut idle = self.lock();
         let connections = idle.entry(endpoint).or_default();
         if connections.len() < MAX_PER_ENDPOINT {
-            connections.push(IdleConnection { sender, since: Instant::now() });
+            connections.push(IdleConnection { sender, opened });
         }
     }
 
-    /// Closes the connection that was idle longest. Returns whether there was one.
+    /// Closes the oldest of the endpoints' least recently used connections. Returns whether there was one.
     pub(crate) fn close_oldest(&self) -> bool {
         let mut idle = self.lock();
         idle.values_mut().for_each(|connections| connections.retain(|idle| !idle.sender.is_closed()));
         let connections = idle.values_mut().filter(|connections| !connections.is_empty());
         // Connections of an endpoint are sorted by their last use.
-        let oldest = connections.min_by_key(|connections| connections[0].since);
+        let oldest = connections.min_by_key(|connections| connections[0].opened);
         oldest.map(|connections| connections.remove(0)).is_some()
     }
 
-    /// Removes connections that are closed or idle for too long.
+    /// Removes connections that are closed or too old.
     pub(crate) fn remove_expired(&self) {
         let now = Instant::now();
         self.lock().retain(|_, connections| {

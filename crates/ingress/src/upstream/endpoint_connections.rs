@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::keepalive::enable_keepalive;
 use crate::message::upload_progress::UploadProgress;
-use crate::upstream::connection_pool::{ConnectionPool, MAX_IDLE, PoolKey};
+use crate::upstream::connection_pool::{ConnectionPool, MAX_AGE, PoolKey};
 use crate::upstream::endpoint_stream::EndpointStream;
 use crate::upstream::request_sender::RequestSender;
 
@@ -63,6 +63,7 @@ pub(crate) struct ConnectionLease {
     upstream: Arc<EndpointConnections>,
     /// Whether the connection is reused. The endpoint may have closed it meanwhile.
     pub(crate) is_reused: bool,
+    opened: Instant,
     upload: Option<Arc<UploadProgress>>,
 }
 
@@ -78,11 +79,11 @@ impl EndpointConnections {
         key: PoolKey,
         time_limit: Duration,
     ) -> Result<ConnectionLease, ConnectError> {
-        while let Some(mut sender) = self.pool.take(key) {
+        while let Some((mut sender, opened)) = self.pool.take(key) {
             // A connection whose endpoint has not read the previous request is as unusable as a
             // closed one.
             if matches!(timeout(READY_TIMEOUT, sender.ready()).await, Ok(Ok(()))) {
-                return Ok(self.new_lease(sender, key, true));
+                return Ok(self.new_lease(sender, key, opened, true));
             }
         }
         self.connect(key, time_limit).await
@@ -105,7 +106,7 @@ impl EndpointConnections {
         let handshake = Box::pin(RequestSender::handshake(stream, endpoint, protocol));
         let sender =
             timeout(time_limit, handshake).await.map_err(|_| ConnectError::Timeout(time_limit))??;
-        Ok(self.new_lease(sender, key, false))
+        Ok(self.new_lease(sender, key, Instant::now(), false))
     }
 
     /// Reserves a connection. At the limit, closes an idle one to make room.
@@ -123,8 +124,14 @@ impl EndpointConnections {
         }
     }
 
-    fn new_lease(self: &Arc<Self>, sender: RequestSender, key: PoolKey, is_reused: bool) -> ConnectionLease {
-        ConnectionLease { sender, key, upstream: Arc::clone(self), is_reused, upload: None }
+    fn new_lease(
+        self: &Arc<Self>,
+        sender: RequestSender,
+        key: PoolKey,
+        opened: Instant,
+        is_reused: bool,
+    ) -> ConnectionLease {
+        ConnectionLease { sender, key, upstream: Arc::clone(self), opened, is_reused, upload: None }
     }
 
     /// Removes expired connections. Called for each new table, which is when endpoints are removed.
@@ -135,7 +142,7 @@ impl EndpointConnections {
     /// Removes expired connections regularly, forever: endpoints limit their connections too.
     pub(crate) async fn run_cleanup(self: Arc<Self>) {
         loop {
-            sleep(MAX_IDLE).await;
+            sleep(MAX_AGE).await;
             self.remove_expired();
         }
     }
@@ -164,7 +171,7 @@ impl ConnectionLease {
     /// Returns the connection to the pool after a complete response.
     pub(crate) fn release(self) {
         if self.upload.is_none_or(|upload| upload.is_sent()) {
-            self.upstream.pool.put(self.key, self.sender);
+            self.upstream.pool.put(self.key, self.sender, self.opened);
         }
     }
 }
