@@ -32,6 +32,8 @@ const COMMITTED: u8 = b'C';
 /// How long clients wait for a successor that is stuck.
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// Far shorter: a successor that retries while nobody listens takes its predecessor for dead.
+const LISTEN_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 const RETRIES: usize = 3;
 
 /// Waits for a successor, and then frees the name for it.
@@ -44,7 +46,7 @@ pub(crate) async fn wait_for_successor() -> UnixStream {
             Err(error) => tracing::warn!(%error, "cannot listen for a successor; retrying"),
         }
         has_warned = true;
-        tokio::time::sleep(RETRY_INTERVAL).await;
+        tokio::time::sleep(LISTEN_RETRY_INTERVAL).await;
     }
 }
 
