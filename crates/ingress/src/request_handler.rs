@@ -61,6 +61,7 @@ impl ClientInfo {
 pub(crate) type UpgradeSlot = Mutex<Option<OnUpgrade>>;
 
 /// A response that is not an error of the ingress.
+#[allow(clippy::large_enum_variant, reason = "the large variant is the usual one, and a box would allocate")]
 enum RuleResponse {
     FromEndpoint(Response<Incoming>, ConnectionLease),
     WithoutBody(StatusCode, Option<HeaderValue>),
