@@ -11,8 +11,9 @@ source "$ROOT/scripts/images.sh"
 
 [ $# = 1 ] || { usage && exit 2; }
 XEBEC=$1
-install_packages "${PACKAGES[@]}" nginx-light:nginx netcat-openbsd:nc.openbsd dnsutils:dig openssl:openssl >&2
-PROGRAMS=$("$ROOT/scripts/kubernetes-programs.sh" e2e.test agnhost nonewprivs sample-apiserver etcd)
+install_packages "${PACKAGES[@]}" nginx-light:nginx netcat-openbsd:nc.openbsd dnsutils:dig openssl:openssl \
+    dnsmasq-base:dnsmasq >&2
+PROGRAMS=$("$ROOT/scripts/kubernetes-programs.sh" e2e.test agnhost nonewprivs sample-apiserver etcd echo-basic)
 NAMES=$("$PROGRAMS/e2e.test" --list-images | sort -u)
 ARCHIVES=$PROGRAMS/images-$(cat "$0" "$ROOT/scripts/images.sh" | cksum | cut -d' ' -f1)
 
@@ -96,6 +97,15 @@ nginx_root() {
     echo 'daemon off; events {} http { server { listen 80; } }' >"$1/etc/nginx/nginx.conf"
 }
 
+# Stands in for CoreDNS, which one test of UDPRoute asks for any answer.
+dns_server_root() {
+    shell_root "$1"
+    add_program "$1" "$(command -v dnsmasq)" /bin/dnsmasq
+    printf '%s\n' '#!/bin/sh' 'exec dnsmasq --no-daemon --no-resolv --address=/#/192.0.2.1' >"$1/serve"
+    chmod +x "$1/serve"
+}
+
+echo_root() { cp "$PROGRAMS/echo-basic" "$1"; }
 nonewprivs_root() { install -m 4755 "$PROGRAMS/nonewprivs" "$1"; }
 sample_apiserver_root() { cp "$PROGRAMS/sample-apiserver" "$1"; }
 etcd_root() { install -D "$PROGRAMS/etcd" "$1/usr/local/bin/etcd"; }
@@ -114,4 +124,7 @@ suite_image nginx nginx_root --cmd nginx
 suite_image nonewprivs nonewprivs_root --cmd /nonewprivs
 suite_image sample-apiserver sample_apiserver_root --entrypoint /sample-apiserver
 suite_image etcd etcd_root --cmd etcd
+NAMES=$(<"$PROGRAMS/gateway-api-images")
+suite_image echo-basic echo_root --entrypoint /echo-basic
+suite_image coredns dns_server_root --entrypoint /serve
 echo "$ARCHIVES"

@@ -5,13 +5,15 @@
 #   kubernetes-programs.sh NAME…
 #
 # NAME is e2e.test, ginkgo, agnhost, nonewprivs, sample-apiserver, kubectl, kube-apiserver, etcd,
-# informer, network-policy-api.test, or kubectl-VERSION or helm-VERSION with a version such as v4.3.2.
+# informer, network-policy-api.test, gateway-api.test, echo-basic, or kubectl-VERSION or helm-VERSION
+# with a version such as v4.3.2. gateway-api is the folder with that API's CRDs.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "$0")/lib.sh"
 
 VERSION=v1.37.3
 POLICY_API=sigs.k8s.io/network-policy-api@v0.3.1
+GATEWAY_API=sigs.k8s.io/gateway-api@v1.6.3
 PROGRAMS=${XDG_CACHE_HOME:-$HOME/.cache}/xebec/kubernetes-$VERSION
 INFORMER_SOURCE=$ROOT/tests/tests/clients/informer.go
 # Compiles faster. Packages compiled this way are not shared with optimized programs.
@@ -27,6 +29,7 @@ write_module() {
         -e "s,=> \./staging/src/(.*),=> \1 v0.${version#v1.}," "$original" >"$file"
 }
 
+module_folder() { go mod download "$1" && go list -m -f '{{.Dir}}' "$1"; }
 module_versions() { go mod graph -modfile "$1" | cut -d' ' -f2 | sort -u; }
 
 # Writes a copy of go.mod that also has `module`, and excludes the versions that it would bring of
@@ -55,8 +58,21 @@ package_of() {
     helm-v4.*) echo helm.sh/helm/v4/cmd/helm ;;
     informer) echo informer.go ;;
     network-policy-api.test) echo "${POLICY_API%@*}/conformance" ;;
+    gateway-api.test) echo "${GATEWAY_API%@*}/conformance" ;;
+    echo-basic) echo "${GATEWAY_API%@*}/conformance/echo-basic" ;;
     *) die "unknown program $1: run $0 without arguments for the names" ;;
     esac
+}
+
+link_gateway_api() { ln -sfn "$(module_folder $GATEWAY_API)" gateway-api; }
+
+# The suite's program lists neither its tests nor its images, and does not contain the CRDs.
+describe_gateway_suite() {
+    local suite
+    suite=$(module_folder "${GATEWAY_API/@//conformance@}")
+    sed -n 's/^\tShortName: *"\(.*\)",/\1/p' "$suite"/tests/*.go >gateway-api-tests
+    sed -n 's/^ *image: //p' "$suite"/{base,tests}/*.yaml | sort -u >gateway-api-images
+    link_gateway_api
 }
 
 version_stamp() {
@@ -66,6 +82,7 @@ version_stamp() {
 
 build() {
     local name=$1 version=${1#*-} package stamp command=(build)
+    [ "$name" != gateway-api ] || { link_gateway_api; return; }
     package=$(package_of "$name")
     stamp=$(version_stamp $VERSION)
     echo "building $name"
@@ -77,6 +94,13 @@ build() {
         extend_module "$name.mod" $POLICY_API "$package"
         command=(test -c -vet=off -modfile "$name.mod")
         ln -sfn "$(go list -m -f '{{.Dir}}' $POLICY_API)/config/crd" network-policy-crds
+        ;;
+    gateway-api.test | echo-basic)
+        # The suite's go.mod points to a folder for the API.
+        go mod edit -require "${GATEWAY_API/@//conformance@}" -replace "${GATEWAY_API%@*}=$GATEWAY_API" -print >"$name.mod"
+        [ "$name" = echo-basic ] || command=(test -c -vet=off)
+        command+=(-modfile "$name.mod")
+        describe_gateway_suite
         ;;
     kubectl-*)
         write_module "$name.mod" "$version"

@@ -1,7 +1,7 @@
 //! `cargo xtask conformance`: runs Kubernetes' conformance suite on the demo cluster. A run passes only if
 //! each selected test has the result that `tests/conformance/expected-failures.txt` predicts.
 
-mod cluster_policies;
+mod api_suites;
 mod demo_cluster;
 mod selection;
 mod suite;
@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use clap::Args;
 
+use self::api_suites::API_SUITES;
 use self::demo_cluster::DemoCluster;
 use self::selection::is_expected_failure;
 use self::suite::{ConformanceSuite, TestResults};
@@ -54,33 +55,53 @@ pub(crate) fn run(args: ConformanceArgs) -> Result<()> {
     let dirs = WorkspaceDirs::locate()?;
     let (scripts, reports) = (dirs.root.join("scripts"), dirs.target.join("conformance"));
     let suite = ConformanceSuite::build(&scripts)?;
-    let all = [suite.test_names()?, cluster_policies::test_names()].concat();
+    let mut all = suite.test_names()?;
+    for api in &API_SUITES {
+        all.extend(api.test_names(&suite.programs)?);
+    }
     let selected = selection::select(&all, &args.names, args.quick)?;
     let binary = named_or_release_binary(args.binary.as_deref(), &dirs, &["xebec", "guestbook"])?;
-    fs::create_dir_all(&reports)?;
-    let cluster = DemoCluster::boot(&scripts, &binary, &reports)?;
+
     println!("running {} of {} tests; logs are in {}", selected.len(), all.len(), reports.display());
-    let (of_policy_api, of_kubernetes): (Vec<&str>, Vec<&str>) =
-        selected.iter().partition(|name| name.starts_with(cluster_policies::PREFIX));
-    let (serial, parallel): (Vec<&str>, Vec<&str>) =
-        of_kubernetes.iter().partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
+    let needs_pool =
+        |name: &&str| API_SUITES.iter().any(|api| api.needs_pool && name.starts_with(api.prefix));
+    let (with_pool, without): (Vec<&str>, Vec<&str>) = selected.iter().copied().partition(needs_pool);
     let mut results = TestResults::new();
-    for (batch, names, jobs) in [("parallel", parallel, args.jobs), ("serial", serial, 1)] {
-        results.extend(suite.run(&cluster.kubeconfig(), &names, jobs, args.minutes, &reports.join(batch))?);
+    for (names, has_pool) in
+        [(without, false), (with_pool, true)].iter().filter(|(names, _)| !names.is_empty())
+    {
+        let reports = if *has_pool { reports.join("with-pool") } else { reports.clone() };
+        fs::create_dir_all(&reports)?;
+        let cluster = DemoCluster::boot(&scripts, &binary, &reports, *has_pool)?;
+        results.extend(run_tests(&suite, &cluster.kubeconfig(), names, &args, &reports)?);
     }
-    results.extend(cluster_policies::run(
-        &suite.programs,
-        &cluster.kubeconfig(),
-        &of_policy_api,
-        args.minutes,
-        &reports.join("cluster-policies.log"),
-    )?);
     let surprises: Vec<String> = selected.iter().filter_map(|name| find_surprise(name, &results)).collect();
     surprises.iter().for_each(|surprise| println!("{surprise}"));
     let passed = selected.iter().filter(|name| matches!(results.get(**name), Some(Ok(())))).count();
     println!("{passed} of {} selected tests passed", selected.len());
     ensure!(surprises.is_empty(), "{} tests had an unexpected result", surprises.len());
     Ok(())
+}
+
+fn run_tests(
+    suite: &ConformanceSuite,
+    kubeconfig: &Path,
+    names: &[&str],
+    args: &ConformanceArgs,
+    reports: &Path,
+) -> Result<TestResults> {
+    let of_kubernetes =
+        names.iter().filter(|name| !API_SUITES.iter().any(|api| name.starts_with(api.prefix)));
+    let (serial, parallel): (Vec<&str>, Vec<&str>) =
+        of_kubernetes.partition(|name| name.contains("[Serial]") || name.contains("[Disruptive]"));
+    let mut results = TestResults::new();
+    for (batch, names, jobs) in [("parallel", parallel, args.jobs), ("serial", serial, 1)] {
+        results.extend(suite.run(kubeconfig, &names, jobs, args.minutes, &reports.join(batch))?);
+    }
+    for api in &API_SUITES {
+        results.extend(api.run(&suite.programs, kubeconfig, names, args.minutes, reports)?);
+    }
+    Ok(results)
 }
 
 /// Describes the result of a test if it is not the expected one.

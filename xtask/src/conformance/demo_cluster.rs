@@ -14,6 +14,8 @@ const DEMO_DIR: &str = "/var/lib/xebec-conformance";
 
 const DUAL_STACK: &str = "pod_cidr = '10.42.0.0/16,fd42::/48'\nservice_cidr = '10.43.0.0/16,fd43::/112'\n";
 
+const POOL: &str = "load_balancer_pool = ['10.99.0.128-10.99.0.199']\n";
+
 /// Three masters and two nodes. Dropping it saves their logs and removes them.
 pub(super) struct DemoCluster<'a> {
     scripts: &'a Path,
@@ -23,7 +25,7 @@ pub(super) struct DemoCluster<'a> {
 }
 
 impl<'a> DemoCluster<'a> {
-    pub(super) fn boot(scripts: &'a Path, binary: &Path, reports: &'a Path) -> Result<Self> {
+    pub(super) fn boot(scripts: &'a Path, binary: &Path, reports: &'a Path, has_pool: bool) -> Result<Self> {
         let lock = File::create("/run/xebec-demo.lock").context("run this as root")?;
         lock.lock()?;
         ensure!(!Path::new("/run/netns/xeb-m1").exists(), "a demo is running: end it with scripts/down.sh");
@@ -39,7 +41,10 @@ impl<'a> DemoCluster<'a> {
         }
         // With that variable, the hosts have one family.
         if std::env::var_os("XEBEC_DEMO_FAMILY").is_none() {
-            fs::write(Path::new(DEMO_DIR).join("cluster.toml"), DUAL_STACK)?;
+            fs::write(
+                Path::new(DEMO_DIR).join("cluster.toml"),
+                [DUAL_STACK, if has_pool { POOL } else { "" }].concat(),
+            )?;
         }
         run_checked(cluster.script("up.sh").env("XEBEC_BIN", binary))?;
         Ok(cluster)

@@ -28,12 +28,9 @@ impl ConformanceSuite {
     pub(super) fn build(scripts: &Path) -> Result<Self> {
         let mut script = Command::new(scripts.join("kubernetes-programs.sh"));
         Ok(Self {
-            programs: read_output(script.args([
-                "e2e.test",
-                "ginkgo",
-                "kubectl",
-                super::cluster_policies::PROGRAM,
-            ]))?
+            programs: read_output(
+                script.args(["e2e.test", "ginkgo", "kubectl"]).args(super::API_SUITES.map(|api| api.program)),
+            )?
             .into(),
         })
     }
