@@ -3,6 +3,7 @@
 pub(crate) mod edge_nodes;
 pub(crate) mod endpoint_slice;
 pub(crate) mod endpoints;
+pub(crate) mod gateway;
 pub(crate) mod host_ports;
 pub(crate) mod ingress;
 pub(crate) mod ip_address;

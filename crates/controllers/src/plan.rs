@@ -17,6 +17,9 @@ use crate::object_link::ObjectLink;
 use crate::view::ClusterView;
 use crate::workloads::autoscaler::AutoscalerTask;
 
+/// When a status that was refused is offered again.
+const OFFER_INTERVAL: Duration = Duration::from_secs(10);
+
 /// The writes of one reconcile. The driver executes them in order, stops at the first
 /// that fails, and reconciles the key again later.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -39,6 +42,8 @@ pub enum Action {
     Update(Object),
     /// Replaces a subresource (`status`, `finalize`), if the object still has this resourceVersion.
     UpdateSubresource(&'static str, Object),
+    /// Replaces the status. If this object refuses it, the plan goes on with the others.
+    OfferStatus(Object),
     /// Replaces the Scale of an object, if the object still has this resourceVersion.
     Scale {
         /// A version of the object's kind that has the subresource `scale`.
@@ -231,6 +236,12 @@ impl Plan {
         if object::STATUS.json(&new) != object::STATUS.json(old) && !is_same_field("status", old, &new) {
             self.push(Action::UpdateSubresource("status", new));
         }
+    }
+
+    /// Writes a changed status in a plan that covers many namespaces, of which none may hold up the others.
+    pub(crate) fn offer_status(&mut self, new: Object) {
+        self.push(Action::OfferStatus(new));
+        self.requeue(OFFER_INTERVAL);
     }
 
     /// Deletes an object, unless it is already terminating.

@@ -1,5 +1,5 @@
 //! Compiles Ingresses into one immutable table: the backend for each host and path, and the
-//! certificate for each server name.
+//! certificate for each server name. The module [`gateway`] adds the Gateway API to it.
 //!
 //! Each rule is independent. If one is invalid (its Service or port does not exist, or an older
 //! Ingress has the same host and path), it becomes an [`IngressProblem`] and the others are not
@@ -12,6 +12,8 @@
 mod annotations;
 mod backend;
 mod class;
+mod dispatch;
+pub mod gateway;
 mod ingress_table;
 mod nginx_annotations;
 mod own_service;
@@ -30,14 +32,14 @@ pub use backend::IngressBackend;
 pub use class::{CONTROLLER, has_status_from, is_served};
 pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
 pub use nginx_annotations::only_redirects;
-pub use own_service::{is_ingress_service, needs_true_peers};
+pub use own_service::{SHARED_GATEWAY, is_ingress_service, needs_true_peers};
 pub use problem::{
     CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem, REFUSED_BY_OTHER,
     UNSUPPORTED_BACKEND,
 };
 pub use route_policy::{
-    BODY_TOO_LARGE, EndpointProtocol, EndpointTimeouts, ErrorReason, Forwarding, RouteDecision, RoutePolicy,
-    RoutedRequest,
+    BODY_TOO_LARGE, EndpointProtocol, EndpointTimeouts, EndpointVerification, ErrorReason, ForwardingPlan,
+    RequestMirror, RetryPolicy, RouteDecision, RoutePolicy, RoutedRequest,
 };
 pub(crate) use table_builder::routing_annotations;
 pub use table_builder::{IngressSources, build_ingress_table};

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
+use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::service::spec;
 use xebec_model::service::status::load_balancer;
@@ -26,7 +27,7 @@ pub const ADDRESS_FROM_POOL: &str = "xebec.io/AddressFromPool";
 pub const IN_USE_SINCE: &str = "ingress.xebec.io/in-use-since";
 
 /// A port number with its protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct TransportPort {
     /// The number.
     pub number: u16,

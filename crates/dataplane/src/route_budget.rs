@@ -148,7 +148,8 @@ mod tests {
         let sources =
             IngressSources { ingresses, classes: &[], services: &services, slices: &slices, secrets: &[] };
         let table = build_ingress_table(&sources);
-        let endpoints = ["/huge", "/web"].map(|path| table.find("", path).map(|it| it.endpoints.len()));
+        let endpoints = ["/huge", "/web"]
+            .map(|path| table.find("", path).expect("within the budget").map(|it| it.endpoints.len()));
         assert_eq!(endpoints, [Some(0), Some(2)]);
     }
 

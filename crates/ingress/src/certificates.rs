@@ -3,12 +3,13 @@
 //! A changed Secret applies to the next handshake. Hosts whose Secret is unusable get the default
 //! certificate, which is self-signed and not meant to be trusted.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use rustls::pki_types::PrivateKeyDer;
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::client::verify_server_name;
+use rustls::pki_types::{PrivateKeyDer, ServerName};
+use rustls::server::{ClientHello, ParsedCertificate};
 use rustls::sign::CertifiedKey;
 use serde_json::json;
 use xebec_api::object::Object;
@@ -35,6 +36,7 @@ pub enum CertificateError {
 #[derive(Debug)]
 pub(crate) struct Certificates {
     by_host: ArcSwap<BTreeMap<String, Arc<CertifiedKey>>>,
+    by_secret: ArcSwap<HashMap<SecretName, Arc<CertifiedKey>>>,
     default: Arc<CertifiedKey>,
 }
 
@@ -48,7 +50,7 @@ impl Certificates {
         let generated = rcgen::generate_simple_self_signed(vec![DEFAULT_HOST.to_owned()])?;
         let key = PrivateKeyDer::Pkcs8(generated.signing_key.serialize_der().into());
         let default = Arc::new(key_pair(vec![generated.cert.der().clone()], key)?);
-        Ok(Self { by_host: ArcSwap::default(), default })
+        Ok(Self { by_host: ArcSwap::default(), by_secret: ArcSwap::default(), default })
     }
 
     /// Applies a new table. `secret` finds a Secret by namespace and name.
@@ -58,31 +60,48 @@ impl Certificates {
         cache: &mut CertificateCache,
         secret: impl Fn(&SecretName) -> Option<Arc<Object>>,
     ) {
-        let mut next = CertificateCache::default();
-        let mut by_host = BTreeMap::new();
-        for (host, name) in &table.certificates {
-            if !next.0.contains_key(name) {
-                let Some(secret) = secret(name) else { continue };
-                next.0.insert(name.clone(), cache.read(name, &secret));
-            }
-            if let Some((_, Some(key))) = next.0.get(name) {
-                by_host.insert(host.clone(), Arc::clone(key));
-            }
-        }
-        *cache = next;
-        self.by_host.store(Arc::new(by_host));
+        let of_gateways = table.gateway_ports.values().flat_map(|port| {
+            port.listeners().flat_map(|it| &it.certificates).chain(&port.client_certificate)
+        });
+        let names: HashSet<_> = table.certificates.values().chain(of_gateways).collect();
+        cache.0 = names
+            .into_iter()
+            .filter_map(|name| Some((name.clone(), cache.read(name, &*secret(name)?))))
+            .collect();
+        let by_secret: HashMap<_, _> =
+            cache.0.iter().filter_map(|(name, (_, key))| Some((name.clone(), key.clone()?))).collect();
+        let by_host = table
+            .certificates
+            .iter()
+            .filter_map(|(host, name)| Some((host.clone(), Arc::clone(by_secret.get(name)?))));
+        self.by_host.store(Arc::new(by_host.collect()));
+        self.by_secret.store(Arc::new(by_secret));
     }
 
-    fn find(&self, name: Option<&str>) -> Arc<CertifiedKey> {
+    pub(crate) fn of_secret(&self, name: &SecretName) -> Option<Arc<CertifiedKey>> {
+        self.by_secret.load().get(name).cloned()
+    }
+
+    /// The first certificate of a listener that suits the client, or else the first.
+    pub(crate) fn choose(
+        &self,
+        secrets: &[SecretName],
+        hello: &ClientHello<'_>,
+    ) -> Option<Arc<CertifiedKey>> {
+        let name = hello.server_name().and_then(|name| ServerName::try_from(name).ok());
+        let check = |pair: &CertifiedKey| {
+            pair.key.choose_scheme(hello.signature_schemes())?;
+            verify_server_name(&ParsedCertificate::try_from(pair.cert.first()?).ok()?, name.as_ref()?).ok()
+        };
+        let usable = || secrets.iter().filter_map(|secret| self.of_secret(secret));
+        usable().find(|pair| check(pair).is_some()).or_else(|| usable().next())
+    }
+
+    /// The certificate of an Ingress's host.
+    pub(crate) fn find(&self, name: Option<&str>) -> Arc<CertifiedKey> {
         let by_host = self.by_host.load();
         let found = name.and_then(|name| find_by_server_name(&by_host, name));
         Arc::clone(found.unwrap_or(&self.default))
-    }
-}
-
-impl ResolvesServerCert for Certificates {
-    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.find(hello.server_name()))
     }
 }
 

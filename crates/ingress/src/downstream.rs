@@ -2,8 +2,11 @@
 //! reading.
 
 pub(crate) mod connection;
+pub(crate) mod gateway_sockets;
+pub(crate) mod handshake;
 pub(crate) mod listener;
 mod proxy_protocol;
+mod reception;
 pub(crate) mod response_progress;
 pub(crate) mod transport;
 pub(crate) mod write_timeout;

@@ -1,4 +1,4 @@
-//! The ingress: forwards HTTP requests by host and path to ready endpoints.
+//! The ingress: forwards HTTP requests by host and path to ready endpoints, for Ingresses and Gateways.
 //!
 //! hyper speaks HTTP on both sides. Between a client's socket and hyper sits the `guard`, which
 //! parses the framing of requests by itself and strictly. It refuses requests that are ambiguous,
@@ -13,11 +13,13 @@ mod access_log;
 mod certificates;
 mod config;
 mod downstream;
+mod gateway_watch;
 mod guard;
 mod keepalive;
 mod memory_bounds;
 mod message;
 mod metrics;
+mod relay;
 mod request_handler;
 mod server;
 mod table_watch;

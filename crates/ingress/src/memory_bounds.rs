@@ -7,6 +7,7 @@
 use xebec_dataplane::ingress::MEMORY_LIMIT_GIB;
 
 use crate::guard::head::MAX_HEAD_BYTES as REQUEST_HEAD;
+use crate::message::body_copy::MAX_COPY_BYTES;
 use crate::upstream::endpoint_connections::MAX_RESPONSE_HEAD_BYTES as RESPONSE_HEAD;
 
 const KIB: usize = 1024;
@@ -30,9 +31,9 @@ const HTTP1_REQUEST: usize = 2 * REQUEST_HEAD + 2 * CLIENT_BUFFER;
 const HTTP2_REQUEST: usize = HTTP2_WINDOW as usize + 48 * KIB;
 /// A response head, the send buffer, and a frame that exceeds it.
 const RESPONSE: usize = RESPONSE_HEAD + CLIENT_BUFFER + RESPONSE_HEAD;
-/// On the endpoint's side: a frame of the response, the request head, the send buffer, and a frame
-/// that exceeds it.
-const ENDPOINT: usize = RESPONSE_HEAD + REQUEST_HEAD + RESPONSE_HEAD + CLIENT_BUFFER + STATE;
+/// On the endpoint's side: a frame of the response, the request head, the send buffer, a frame
+/// that exceeds it, and the copy of a body for retries and mirrors.
+const ENDPOINT: usize = RESPONSE_HEAD + REQUEST_HEAD + RESPONSE_HEAD + CLIENT_BUFFER + MAX_COPY_BYTES + STATE;
 
 /// A client connection and its connection to an endpoint.
 const CONNECTION: usize = {
@@ -49,6 +50,6 @@ mod tests {
 
     #[test]
     fn thousands_of_connections_fit() {
-        assert_eq!((CONNECTION / KIB, MAX_CONNECTIONS), (802, 5066));
+        assert_eq!((CONNECTION / KIB, MAX_CONNECTIONS), (866, 4691));
     }
 }

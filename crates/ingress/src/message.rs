@@ -1,6 +1,8 @@
 //! The parts of a forwarded HTTP message: header fields are rewritten, and bodies are streamed.
 
 pub(crate) mod body;
+pub(crate) mod body_copy;
+pub(crate) mod client_response;
 pub(crate) mod endpoint_request;
 pub(crate) mod forwarded;
 pub(crate) mod headers;

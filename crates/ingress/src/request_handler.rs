@@ -6,22 +6,30 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
 use http::header::{self, HeaderValue};
-use http::{Method, Request, Response, StatusCode, Version};
+use http::{HeaderMap, Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
-use xebec_dataplane::ingress::{ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutedRequest};
+use tokio::sync::Semaphore;
+use xebec_dataplane::ingress::gateway::Arrival;
+use xebec_dataplane::ingress::{
+    ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutePolicy, RoutedRequest,
+};
 
 use crate::access_log::{AccessLog, AccessRecord, RequestLine};
+use crate::certificates::Certificates;
+use crate::downstream::handshake::TlsConfigs;
 use crate::message::body::ResponseBody;
+use crate::message::client_response::prepare_for_client;
 use crate::message::endpoint_request::adapt_request;
 use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
-    add_forwarded_port, has_valid_host, host, is_forwarded_https, prepare_for_endpoint, set_upgrade,
-    strip_hop_by_hop,
+    add_forwarded_port, has_valid_host, host, is_forwarded_https, prepare_for_endpoint,
 };
 use crate::metrics::IngressMetrics;
+use crate::upstream::attempts;
 use crate::upstream::endpoint_connections::{ConnectionLease, EndpointConnections};
 use crate::upstream::endpoint_selection::SuspectEndpoints;
+use crate::upstream::endpoint_tls::EndpointTls;
 use crate::upstream::exchange::EndpointExchange;
 
 /// What all requests share.
@@ -31,6 +39,11 @@ pub(crate) struct RequestHandler {
     pub(crate) metrics: IngressMetrics,
     pub(crate) upstream: Arc<EndpointConnections>,
     pub(crate) suspects: SuspectEndpoints,
+    pub(crate) certificates: Certificates,
+    pub(crate) tls_configs: TlsConfigs,
+    pub(crate) mirror_slots: Arc<Semaphore>,
+    /// Relayed connections may be idle for ever, so they must leave room for requests.
+    pub(crate) relay_slots: Semaphore,
     /// True when the server is stopping. HTTP/1 responses then close their connection.
     pub(crate) stopping: AtomicBool,
 }
@@ -40,15 +53,23 @@ pub(crate) struct RequestHandler {
 pub(crate) struct ClientInfo {
     /// The address as a header value, formatted once per connection.
     pub(crate) address: HeaderValue,
-    pub(crate) tls: bool,
+    pub(crate) arrival: Arc<Arrival>,
     /// The trusted load balancer that sends requests for its clients, if there is one.
     pub(crate) load_balancer: Option<IpAddr>,
 }
 
 impl ClientInfo {
-    pub(crate) fn new(address: IpAddr, tls: bool) -> Self {
+    pub(crate) fn new(address: IpAddr, arrival: Arc<Arrival>) -> Self {
         let address = HeaderValue::try_from(address.to_string());
-        Self { address: address.expect("an IP address is a valid header value"), tls, load_balancer: None }
+        Self {
+            address: address.expect("an IP address is a valid header value"),
+            arrival,
+            load_balancer: None,
+        }
+    }
+
+    pub(crate) fn has_tls(&self) -> bool {
+        self.arrival.server_name.is_some()
     }
 
     /// The address as text, for the log.
@@ -64,13 +85,13 @@ pub(crate) type UpgradeSlot = Mutex<Option<OnUpgrade>>;
 #[allow(clippy::large_enum_variant, reason = "the large variant is the usual one, and a box would allocate")]
 enum RuleResponse {
     FromEndpoint(Response<Incoming>, ConnectionLease),
-    WithoutBody(StatusCode, Option<HeaderValue>),
+    WithoutBody(StatusCode, HeaderMap),
 }
 
 impl RequestHandler {
     /// Handles a request. Errors become responses.
     pub(crate) async fn handle(
-        &self,
+        self: &Arc<Self>,
         request: Request<Incoming>,
         client: ClientInfo,
         upgrade_slot: &UpgradeSlot,
@@ -78,7 +99,7 @@ impl RequestHandler {
         let client = self.identify_client(&request, client);
         let record = AccessRecord::new(&self.log, &request_line(&request, &client));
         let (version, is_head) = (request.version(), request.method() == Method::HEAD);
-        let mut response = match self.find_rule(&request) {
+        let mut response = match self.find_rule(&request, &client.arrival) {
             Ok(rule) => self.respond(&rule, request, client, record, upgrade_slot).await,
             Err((status, reason)) => error_response(status, reason, is_head, record),
         };
@@ -102,22 +123,35 @@ impl RequestHandler {
             return ClientInfo { load_balancer: None, ..sender };
         }
         let address = original_client(request.headers(), peer, &table.trusted_proxies);
-        ClientInfo { load_balancer: Some(peer), ..ClientInfo::new(address, sender.tls) }
+        ClientInfo { load_balancer: Some(peer), ..ClientInfo::new(address, sender.arrival) }
     }
 
-    fn find_rule(&self, request: &Request<Incoming>) -> Result<Arc<IngressBackend>, ErrorReason> {
+    /// TLS to the endpoints of a rule, for a client that came to this port.
+    pub(crate) fn endpoint_tls(&self, policy: &RoutePolicy, pod_port: u16) -> EndpointTls {
+        let table = self.table.load();
+        // Only a verified endpoint sees the Gateway's certificate.
+        let port = table.gateway_ports.get(&pod_port).filter(|_| policy.verification.is_some());
+        let client_certificate =
+            port.and_then(|port| self.certificates.of_secret(port.client_certificate.as_ref()?));
+        EndpointTls { verification: policy.verification.clone(), client_certificate }
+    }
+
+    fn find_rule(
+        &self,
+        request: &Request<Incoming>,
+        arrival: &Arrival,
+    ) -> Result<Arc<IngressBackend>, ErrorReason> {
         if request.method() == Method::CONNECT {
             return Err((StatusCode::NOT_IMPLEMENTED, "CONNECT is not supported"));
         }
         if !has_valid_host(request) {
             return Err((StatusCode::BAD_REQUEST, "invalid host"));
         }
-        let rule = self.table.load().find(host(request), request.uri().path()).map(Arc::clone);
-        rule.ok_or((StatusCode::NOT_FOUND, "no rule for this host and path"))
+        self.table.load().route(arrival, host(request), request, rand::random()).cloned()
     }
 
     async fn respond(
-        &self,
+        self: &Arc<Self>,
         rule: &IngressBackend,
         request: Request<Incoming>,
         client: ClientInfo,
@@ -135,22 +169,22 @@ impl RequestHandler {
                 record.set_status(response.status().as_u16());
                 response.map(|body| ResponseBody::forwarded(body, lease, record, rule.policy.timeouts.read))
             }
-            Ok(RuleResponse::WithoutBody(status, location)) => {
+            Ok(RuleResponse::WithoutBody(status, fields)) => {
                 record.set_status(status.as_u16());
                 let mut response = Response::new(ResponseBody::generated(String::new(), record));
                 *response.status_mut() = status;
-                response.headers_mut().extend(location.map(|url| (header::LOCATION, url)));
+                *response.headers_mut() = fields;
                 response
             }
             Err((status, reason)) => error_response(status, reason, is_head, record),
         };
-        rule.policy.add_cors_fields(origin.as_ref(), response.headers_mut());
+        rule.policy.edit_response(origin.as_ref(), response.headers_mut());
         response
     }
 
     /// Carries out what the rule decides.
     async fn apply_rule(
-        &self,
+        self: &Arc<Self>,
         rule: &IngressBackend,
         request: Request<Incoming>,
         client: ClientInfo,
@@ -158,7 +192,7 @@ impl RequestHandler {
     ) -> Result<RuleResponse, ErrorReason> {
         let (mut head, body) = request.into_parts();
         let believed = client.load_balancer.map(|_| believed_fields(&head.headers));
-        prepare_for_endpoint(&mut head, &client.address, client.tls);
+        prepare_for_endpoint(&mut head, &client.address, client.has_tls());
         head.headers.extend(believed.unwrap_or_default());
         let is_https = is_forwarded_https(&head.headers);
         add_forwarded_port(&mut head.headers, is_https);
@@ -174,21 +208,23 @@ impl RequestHandler {
             if let Ok(RouteDecision::Forward(forwarding)) = &decision { forwarding.backend } else { rule };
         record.set_metrics(self.metrics.find(backend));
         let forwarding = match decision? {
-            RouteDecision::Redirect(status, url) => return Ok(RuleResponse::WithoutBody(status, Some(url))),
-            RouteDecision::Preflight => return Ok(RuleResponse::WithoutBody(StatusCode::NO_CONTENT, None)),
+            RouteDecision::Redirect(status, url) => {
+                return Ok(RuleResponse::WithoutBody(
+                    status,
+                    HeaderMap::from_iter([(header::LOCATION, url)]),
+                ));
+            }
+            RouteDecision::Preflight(fields) => {
+                return Ok(RuleResponse::WithoutBody(StatusCode::NO_CONTENT, fields));
+            }
             RouteDecision::Forward(forwarding) => forwarding,
         };
 
         let upgrade = head.headers.get(header::UPGRADE).cloned();
-        let body = adapt_request(&mut head, body, &rule.policy, &forwarding)?;
-        let exchange = EndpointExchange {
-            connections: &self.upstream,
-            suspects: &self.suspects,
-            forwarding: &forwarding,
-            timeouts: &rule.policy.timeouts,
-            record,
-        };
-        let (mut response, lease) = exchange.send(head, body).await?;
+        let body = adapt_request(&mut head, body, &rule.policy, &forwarding);
+        let exchange =
+            EndpointExchange::for_client(self, &rule.policy, &forwarding, client.arrival.pod_port, record);
+        let (mut response, lease) = attempts::send(exchange, head, body).await?;
         prepare_for_client(&mut response, upgrade)?;
         if let Some(cookie) = forwarding.new_session_cookie(lease.endpoint()) {
             response.headers_mut().append(header::SET_COOKIE, cookie);
@@ -197,31 +233,11 @@ impl RequestHandler {
     }
 }
 
-/// Removes the fields of the endpoint's connection, except those of an upgrade that the client has requested.
-fn prepare_for_client(
-    response: &mut Response<Incoming>,
-    requested_upgrade: Option<HeaderValue>,
-) -> Result<(), ErrorReason> {
-    let is_upgraded = response.status() == StatusCode::SWITCHING_PROTOCOLS;
-    let headers = response.headers_mut();
-    if headers.contains_key(header::TRANSFER_ENCODING) {
-        // Transfer-Encoding overrides Content-Length (RFC 9112, section 6.3), as hyper has applied.
-        headers.remove(header::CONTENT_LENGTH);
-    }
-    let accepted = headers.remove(header::UPGRADE);
-    strip_hop_by_hop(headers);
-    if is_upgraded {
-        let unasked = (StatusCode::BAD_GATEWAY, "the endpoint switched protocols without an upgrade request");
-        set_upgrade(headers, accepted.unwrap_or(requested_upgrade.ok_or(unasked)?));
-    }
-    Ok(())
-}
-
 fn request_line<'a>(request: &'a Request<Incoming>, client: &'a ClientInfo) -> RequestLine<'a> {
     RequestLine {
         client: client.text(),
         method: request.method().as_str(),
-        scheme: if client.tls { "https" } else { "http" },
+        scheme: if client.has_tls() { "https" } else { "http" },
         host: host(request),
         path: request.uri().path_and_query().map_or("", |path| path.as_str()),
         version: match request.version() {
@@ -251,9 +267,14 @@ fn error_response(
     response
         .headers_mut()
         .insert(header::CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    if matches!(status, StatusCode::BAD_REQUEST | StatusCode::REQUEST_TIMEOUT | StatusCode::PAYLOAD_TOO_LARGE)
-    {
-        // The start of the next request is unknown.
+    if matches!(
+        status,
+        StatusCode::BAD_REQUEST
+            | StatusCode::REQUEST_TIMEOUT
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::MISDIRECTED_REQUEST
+    ) {
+        // The start of the next request is unknown, or the connection is of no use.
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     }
     response

@@ -20,15 +20,19 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use xebec_dataplane::ingress::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
 use xebec_dataplane::ingress::{IngressTable, SecretName};
 use xebec_metrics::MetricsPage;
 
 use crate::access_log::AccessLog;
 use crate::certificates::{CertificateCache, CertificateError, Certificates};
 use crate::downstream::connection::ConnectionContext;
-use crate::downstream::listener::{Listener, acceptor, bind};
+use crate::downstream::gateway_sockets::GatewaySockets;
+use crate::downstream::handshake::TlsConfigs;
+use crate::downstream::listener::{Listener, bind};
 use crate::metrics::IngressMetrics;
 use crate::request_handler::RequestHandler;
+use crate::upstream::attempts::MAX_MIRRORED;
 use crate::upstream::endpoint_connections::EndpointConnections;
 use crate::upstream::endpoint_selection::SuspectEndpoints;
 
@@ -67,10 +71,11 @@ pub(crate) struct ServerSettings {
 
 /// The HTTP server. It needs a table before it listens, so that no request finds it without rules.
 pub(crate) struct IngressServer {
-    certificates: Arc<Certificates>,
     certificate_cache: CertificateCache,
     context: ConnectionContext,
     listeners: TaskGroup,
+    /// Set once the server listens.
+    gateway_sockets: Option<GatewaySockets>,
     connections: TaskTracker,
     abort: CancellationToken,
     log: TaskGroup,
@@ -107,6 +112,10 @@ impl IngressServer {
             metrics: IngressMetrics::default(),
             upstream: Arc::new(EndpointConnections::new(max_endpoint_connections)),
             suspects: SuspectEndpoints::default(),
+            certificates: Certificates::new()?,
+            tls_configs: TlsConfigs::new()?,
+            mirror_slots: Arc::new(Semaphore::new(MAX_MIRRORED)),
+            relay_slots: Semaphore::new(max_endpoint_connections / 2),
             stopping: AtomicBool::new(false),
         };
         let context = ConnectionContext { handler: Arc::new(handler), finish: CancellationToken::new() };
@@ -115,7 +124,7 @@ impl IngressServer {
         log_writer.tasks.push(tokio::spawn(async move { log.run(log_to, stop).await }));
         let cleanup = tokio::spawn(Arc::clone(&context.handler.upstream).run_cleanup());
         Ok(Self {
-            certificates: Arc::new(Certificates::new()?),
+            gateway_sockets: None,
             certificate_cache: CertificateCache::default(),
             context,
             listeners: TaskGroup::default(),
@@ -130,20 +139,20 @@ impl IngressServer {
     pub(crate) fn listen(&mut self, settings: &ServerSettings) -> Result<[SocketAddr; 2], ServerError> {
         let slots = Arc::new(Semaphore::new(settings.max_connections));
         let mut addresses = [settings.http, settings.https];
-        let tls = acceptor(self.certificates.clone())?;
-        for (address, tls) in addresses.iter_mut().zip([None, Some(tls)]) {
+        let listener = Listener {
+            context: self.context.clone(),
+            slots,
+            connections: self.connections.clone(),
+            abort: self.abort.clone(),
+            stop: self.listeners.stop.clone(),
+        };
+        // Before the port that tells that the pod is ready.
+        self.gateway_sockets.insert(GatewaySockets::new(settings.http.ip(), listener.clone())).follow_table();
+        for (address, pod_port) in addresses.iter_mut().zip([HTTP_POD_PORT, HTTPS_POD_PORT]) {
             let listen_error = |source| ServerError::Listen { address: *address, source };
             let socket = bind(*address).map_err(listen_error)?;
             let bound = socket.local_addr().map_err(listen_error)?;
-            let listener = Listener {
-                socket,
-                tls,
-                context: self.context.clone(),
-                slots: Arc::clone(&slots),
-                connections: self.connections.clone(),
-                abort: self.abort.clone(),
-            };
-            self.listeners.tasks.push(tokio::spawn(listener.run(self.listeners.stop.clone())));
+            self.listeners.tasks.push(tokio::spawn(listener.clone().run(socket, pod_port)));
             *address = bound;
         }
         Ok(addresses)
@@ -155,9 +164,10 @@ impl IngressServer {
         table: IngressTable,
         secret: impl Fn(&SecretName) -> Option<Arc<xebec_api::object::Object>>,
     ) {
-        self.certificates.update(&table, &mut self.certificate_cache, secret);
+        self.context.handler.certificates.update(&table, &mut self.certificate_cache, secret);
         self.context.handler.metrics.set_table(&table);
         self.context.handler.table.store(Arc::new(table));
+        self.gateway_sockets.iter_mut().for_each(GatewaySockets::follow_table);
         self.context.handler.upstream.remove_expired();
     }
 
@@ -171,7 +181,7 @@ impl IngressServer {
     pub(crate) async fn stop(self) {
         self.context.handler.stopping.store(true, Ordering::Release);
         self.connections.close();
-        if !self.connections.is_empty() {
+        if !self.connections.is_empty() || self.gateway_sockets.as_ref().is_some_and(|it| !it.is_empty()) {
             tokio::time::sleep(ACCEPT_AFTER_STOP).await;
         }
         self.listeners.stop().await;

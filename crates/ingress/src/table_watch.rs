@@ -13,6 +13,7 @@ use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use crate::certificates::trim_secret;
 use crate::config::IngressConfig;
+use crate::gateway_watch::GatewayWatch;
 use crate::memory_bounds::MAX_CONNECTIONS;
 use crate::metrics::METRICS_PORT;
 use crate::server::{IngressServer, ServerError, ServerSettings};
@@ -42,7 +43,7 @@ pub async fn run(config: IngressConfig, cancel: CancellationToken) -> Result<(),
         ServerSettings { http: config.http, https: config.https, max_connections: connection_limit() };
     let mut group = CacheGroup::new(config.api.copy_folder());
     let caches = IngressCaches::start(&mut group, &client);
-    let result = serve(&mut group, &caches, &settings, &cancel).await;
+    let result = serve(&mut group, &caches, client, &settings, &cancel).await;
     group.stop().await;
     result
 }
@@ -51,20 +52,29 @@ pub async fn run(config: IngressConfig, cancel: CancellationToken) -> Result<(),
 async fn serve(
     group: &mut CacheGroup,
     caches: &IngressCaches,
+    client: Client,
     settings: &ServerSettings,
     cancel: &CancellationToken,
 ) -> Result<(), IngressError> {
+    let gateways = GatewayWatch::start(group, client, Arc::clone(&caches.secrets));
+    let Some(mut gateways) = cancel.run_until_cancelled(gateways).await else { return Ok(()) };
     if !group.synced(cancel).await {
         return Ok(());
     }
     let mut server = IngressServer::new(tokio::io::stdout(), settings.max_connections)?;
-    caches.publish_table(&mut server);
+    gateways.refresh(group);
+    caches.publish_table(&gateways, &mut server);
     let [http, https] = server.listen(settings)?;
     let _metrics_server =
         xebec_metrics::server::spawn((http.ip(), METRICS_PORT).into(), |_| true, server.scraper());
     tracing::info!(%http, %https, "serving Ingresses");
-    while group.changed(cancel).await {
-        caches.publish_table(&mut server);
+    loop {
+        tokio::select! {
+            has_changed = group.changed(cancel) => if !has_changed { break },
+            () = gateways.listed(), if gateways.is_behind => {}
+        }
+        gateways.refresh(group);
+        caches.publish_table(&gateways, &mut server);
     }
     tracing::info!("stopping: waiting for running requests");
     server.stop().await;
@@ -97,16 +107,18 @@ impl IngressCaches {
     }
 
     /// Builds a table from the caches and gives it to the server.
-    fn publish_table(&self, server: &mut IngressServer) {
+    fn publish_table(&self, gateways: &GatewayWatch, server: &mut IngressServer) {
         let key = |secret: &Arc<Object>| (secret.namespace().to_owned(), secret.name().to_owned());
         let secrets: Vec<SecretName> = self.secrets.list().iter().map(key).collect();
-        let table = build_ingress_table(&IngressSources {
+        let (services, slices) = (self.services.list(), self.slices.list());
+        let mut table = build_ingress_table(&IngressSources {
             ingresses: &self.ingresses.list(),
             classes: &self.classes.list(),
-            services: &self.services.list(),
-            slices: &self.slices.list(),
+            services: &services,
+            slices: &slices,
             secrets: &secrets,
         });
+        gateways.add_routes(&mut table, &services, &slices);
         server.set_table(table, |(namespace, name)| self.secrets.get(namespace, name));
     }
 }

@@ -4,6 +4,7 @@ mod annotations;
 mod connection_limit;
 mod connection_reuse;
 mod endpoint_protocols;
+mod gateways;
 mod http2;
 mod lenient_parsing;
 mod lost_packets;

@@ -46,7 +46,11 @@ impl BundleVerifier {
             .with_custom_certificate_verifier(Arc::new(self))
     }
 
-    fn verify_chain(
+    /// Verifies the issuer and the dates, but no name.
+    ///
+    /// # Errors
+    /// If the bundle does not vouch for the certificate.
+    pub fn verify_chain(
         &self,
         server: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],

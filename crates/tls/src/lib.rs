@@ -16,6 +16,7 @@ pub mod fake;
 mod key_pair;
 mod key_type;
 mod p521_key_exchange;
+mod peer_trust;
 mod private_keys;
 mod provider;
 
@@ -23,4 +24,5 @@ pub use certificate_defect::CertificateDefect;
 pub use ecdsa_verification::signature_algorithms;
 pub use key_pair::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 pub use key_type::KeyType;
+pub use peer_trust::{ca_certificates, has_alternative_name};
 pub use provider::{client_provider, provider};

@@ -6,6 +6,7 @@ pub(crate) mod config_map;
 pub(crate) mod cron_job;
 pub(crate) mod definition;
 pub(crate) mod disruption_budget;
+pub(crate) mod gateway;
 pub(crate) mod generic;
 pub(crate) mod ingress;
 pub(crate) mod job;

@@ -29,8 +29,8 @@ pub use evidence::{condition_health, event_time};
 pub use explanation::Explanation;
 use kinds::generic::built_in_kind;
 use kinds::{
-    api_service, autoscaler, config_map, cron_job, definition, disruption_budget, generic, ingress, job,
-    load_balancer, namespace, node, persistent_volume, pod, service, volume_claim, workload,
+    api_service, autoscaler, config_map, cron_job, definition, disruption_budget, gateway, generic, ingress,
+    job, load_balancer, namespace, node, persistent_volume, pod, service, volume_claim, workload,
 };
 pub use similar::similar_name;
 
@@ -56,6 +56,7 @@ pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         "PodDisruptionBudget" => disruption_budget::explain(facts, object),
         "ConfigMap" | "Secret" => config_map::explain(facts, object),
         "APIService" => api_service::explain(facts, object),
+        _ if gateway::has_status(object) => gateway::explain(facts, object),
         _ => generic::explain(facts, object),
     };
     debug_assert!(!explanation.reasons.is_empty(), "an explanation starts with its cause");

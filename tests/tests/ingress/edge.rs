@@ -12,7 +12,7 @@ use crate::{TIMEOUT, curl_any_status, ingress_manifest, wait_for_page};
 const OUTSIDE: &str = "10.99.0.1";
 const SHOP: &str = "Host: www.mywebshop.com";
 const WEBSITE: &str = "A website served by busybox";
-const SERVER_PORT: u16 = 7000;
+pub(crate) const SERVER_PORT: u16 = 7000;
 const ADDRESSES: &str = "-o=jsonpath={.status.loadBalancer.ingress[*].ip}";
 const PORTS: &str = "-o=jsonpath={.status.loadBalancer.ingress[*].ports[*].port}";
 
@@ -148,12 +148,12 @@ pub(crate) fn port_80_goes_to_whoever_needs_it_first(demo: &Demo) {
     wait_for_fragment("<h1>Webshop</h1>", get);
 }
 
-fn start_server_pod(demo: &Demo) -> NetworkNamespace {
+pub(crate) fn start_server_pod(demo: &Demo) -> NetworkNamespace {
     demo.apply(include_str!("edge.yaml"));
     NetworkNamespace::for_pod(b"/bin/sleep\x007001\0")
 }
 
-fn wait_for_text(expected: &str, attempt: impl Fn() -> Result<String>) {
+pub(crate) fn wait_for_text(expected: &str, attempt: impl Fn() -> Result<String>) {
     eventually(expected, TIMEOUT, || {
         let text = attempt()?;
         ensure!(text.trim() == expected, "{text}");
@@ -161,7 +161,7 @@ fn wait_for_text(expected: &str, attempt: impl Fn() -> Result<String>) {
     });
 }
 
-fn wait_for_fragment(fragment: &str, attempt: impl Fn() -> Result<String>) -> String {
+pub(crate) fn wait_for_fragment(fragment: &str, attempt: impl Fn() -> Result<String>) -> String {
     eventually(fragment, TIMEOUT, || {
         let text = attempt()?;
         ensure!(text.contains(fragment), "{text}");
@@ -169,7 +169,7 @@ fn wait_for_fragment(fragment: &str, attempt: impl Fn() -> Result<String>) -> St
     })
 }
 
-fn wait_until_closed(address: &str) {
+pub(crate) fn wait_until_closed(address: &str) {
     eventually(&format!("no answer at {address}"), TIMEOUT, || {
         ensure!(tcp_peer(address).is_err(), "it answers");
         Ok(())

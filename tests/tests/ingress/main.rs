@@ -2,6 +2,7 @@
 //! backends, rule changes under load, and request smuggling.
 
 mod edge;
+mod gateways;
 mod peer_echo;
 mod raw_http;
 mod websocket;
@@ -52,6 +53,8 @@ fn main() -> ExitCode {
             edge::pods_keep_their_address_across_nodes,
             edge::load_balancers_answer_on_the_nodes,
             edge::host_ports_are_open_while_their_pod_exists,
+            gateways::the_manuals_gateway_shares_port_80,
+            gateways::tcp_and_udp_pass_through_a_service_that_follows_its_gateway,
             edge::only_configured_load_balancers_are_believed,
             edge::port_80_goes_to_whoever_needs_it_first
         ],

@@ -1,9 +1,9 @@
-//! Restricts the ingress's ServiceAccount to TLS Secrets.
+//! Restricts the ingress's ServiceAccount to TLS Secrets, and to the ConfigMaps that the leader writes for it.
 //!
-//! RBAC cannot restrict by field, so the role allows the account to list all Secrets. This rule
-//! allows only requests with the field selector `type=kubernetes.io/tls`, which is the only one
+//! RBAC cannot restrict by field or label, so the role allows the account to list all of them. This rule allows only the selectors
 //! that the ingress sends.
 
+use xebec_dataplane::ingress::gateway::INPUT_LABEL;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::AccessRequest;
@@ -11,12 +11,15 @@ use crate::User;
 
 const ACCOUNT: &str = "system:serviceaccount:kube-system:ingress";
 
-/// Whether this rule allows the request: it comes from another user, is not about Secrets, or selects
-/// only certificates.
+/// Whether this rule allows the request. It allows all those of other users, and about other resources.
 pub(super) fn allows_request(user: &User, request: &AccessRequest<'_>) -> bool {
-    if user.name != ACCOUNT || !request.group.is_empty() || request.resource != "secrets" {
+    if user.name != ACCOUNT || !request.group.is_empty() {
         return true;
     }
-    matches!(request.verb, "list" | "watch")
-        && request.required_field("type").as_deref() == Some(TLS_SECRET_TYPE)
+    let is_selected = match request.resource {
+        "secrets" => request.required_field("type").as_deref() == Some(TLS_SECRET_TYPE),
+        "configmaps" => request.namespace == "kube-system" && request.label_selector == INPUT_LABEL,
+        _ => return true,
+    };
+    is_selected && matches!(request.verb, "list" | "watch")
 }

@@ -264,13 +264,14 @@ pub(super) const CLUSTER_ROLES: &[(&str, &[DefaultRule])] = &[
         "system:kube-dns",
         &[Kinds(READ, "core", "namespaces services"), Kinds(READ, "discovery.k8s.io", "endpointslices")],
     ),
-    // The authorizer restricts the ingress to Secrets with certificates.
+    // The authorizer restricts which ConfigMaps and Secrets the ingress gets.
     (
         "system:ingress",
         &[
             Kinds(READ, "networking.k8s.io", "ingresses ingressclasses"),
-            Kinds(READ, "core", "services"),
-            Kinds("list watch", "core", "secrets"),
+            Kinds(READ, "gateway.networking.k8s.io", "*"),
+            Kinds(READ, "core", "namespaces services"),
+            Kinds("list watch", "core", "configmaps secrets"),
             Kinds(READ, "discovery.k8s.io", "endpointslices"),
         ],
     ),

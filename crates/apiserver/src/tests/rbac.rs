@@ -195,6 +195,8 @@ async fn ingress_reads_only_certificates() {
             ("list secrets - - type!=kubernetes.io/tls", false),
             ("list secrets - - type=Opaque", false),
             ("get secrets default web", false),
+            ("list configmaps - -", false),
+            ("list configmaps kube-system -", false),
             ("watch networking.k8s.io:ingresses - -", true),
             ("get services default web", true),
         ],

@@ -58,6 +58,18 @@ impl CacheGroup {
         selection: CacheSelection,
         extract: fn(Object) -> T,
     ) -> Arc<Cache<T>> {
+        let cache = self.start_unowned(client, selection, extract);
+        self.tasks.push(Arc::clone(&cache.task));
+        cache
+    }
+
+    /// Starts a cache whose changes the group reports. The group does not wait for its first list, and it stops when it is dropped.
+    pub fn start_unowned<T: PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static>(
+        &self,
+        client: &Client,
+        selection: CacheSelection,
+        extract: fn(Object) -> T,
+    ) -> Arc<Cache<T>> {
         let file_name = format!("{}.json", selection.resource.plural);
         let saving = self.copy_folder.as_ref().map(|folder| (folder, watch::Sender::new(())));
         let signals = saving.iter().map(|(_, signal)| signal).chain([&self.signal]).cloned().collect();
@@ -66,7 +78,6 @@ impl CacheGroup {
             let copy = SavedCopy::new(folder, &file_name, &cache).run(signal.subscribe());
             tokio::spawn(cache.task.cancel.clone().run_until_cancelled_owned(copy));
         }
-        self.tasks.push(Arc::clone(&cache.task));
         cache
     }
 

@@ -20,7 +20,7 @@ use xebec_model::{ServiceType, service};
 pub(crate) use endpoint::endpoint_for_pod;
 
 pub(crate) use port_groups::{PortGroup, PortGroups};
-use slices::{SliceContents, SliceSet};
+pub(crate) use slices::{SliceContents, SliceSet};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;

@@ -5,14 +5,14 @@
 //! conflict, so a single key stands for all of them.
 
 pub(crate) mod certificates;
-mod entry_points;
+pub(super) mod entry_points;
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{
-    IngressProblem, IngressSources, build_ingress_table, has_status_from, is_served,
+    IngressProblem, IngressSources, SHARED_GATEWAY, build_ingress_table, has_status_from, is_served,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::object::metadata;
@@ -91,12 +91,12 @@ impl Controller for Ingress {
     }
 }
 
-/// Notes on the ingress's Service since when it has Ingresses to serve. From then on, no other
+/// Notes on the ingress's Service since when it has Ingresses or a Gateway to serve. From then on, no other
 /// Service gets its ports of the nodes.
 fn record_use(view: &dyn ClusterView, in_use: bool, now: Timestamp, plan: &mut Plan) {
     let Some(service) = ingress_service(view) else { return };
     let mut new = service.clone();
-    if !in_use {
+    if !in_use && service.annotation(SHARED_GATEWAY).is_none() {
         metadata::ANNOTATIONS.remove_key(&mut new, IN_USE_SINCE);
     } else if service.annotation(IN_USE_SINCE).is_none() {
         metadata::ANNOTATIONS.insert(&mut new, IN_USE_SINCE, format!("{now:.0}"));
@@ -123,7 +123,7 @@ fn problems(
     build_ingress_table(&sources).problems
 }
 
-fn is_tls_secret(secret: &Object) -> bool {
+pub(super) fn is_tls_secret(secret: &Object) -> bool {
     secret::TYPE.get(secret) == TLS_SECRET_TYPE
 }
 

@@ -34,7 +34,7 @@ impl PlanBudget {
                 return self.events <= MAX_EVENTS_PER_PLAN;
             }
             Action::Create(object) => (&mut self.created_bytes, object),
-            Action::Update(object) | Action::UpdateSubresource(_, object) => {
+            Action::Update(object) | Action::OfferStatus(object) | Action::UpdateSubresource(_, object) => {
                 (&mut self.updated_bytes, object)
             }
         };

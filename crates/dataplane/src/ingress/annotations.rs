@@ -182,7 +182,7 @@ pub(super) fn describe_restriction(key: &str) -> String {
 }
 
 fn is_off(value: &str) -> bool {
-    ["", "false", "off"].iter().any(|off| value.eq_ignore_ascii_case(off))
+    ["", "false", "f", "0", "off"].iter().any(|off| value.eq_ignore_ascii_case(off))
 }
 
 /// An empty list allows nobody.

@@ -9,13 +9,13 @@ use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_model::service::spec;
 use xebec_model::{
-    ServiceBackendPort, ServiceType, ingress_backend, ingress_service_backend, service_backend_port,
-    service_port,
+    ServiceBackendPort, ServicePort, ServiceType, ingress_backend, ingress_service_backend,
+    service_backend_port, service_port,
 };
 
-use super::pattern::Pattern;
+use super::pattern::BoundedRegex;
 use super::problem::UNSUPPORTED_BACKEND;
-use super::route_policy::{Canary, RoutePolicy};
+use super::route_policy::{CanaryBackend, RoutePolicy};
 use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
 use crate::load_balancer::TransportPort;
 use crate::route_budget::services_over_budget;
@@ -26,9 +26,9 @@ const MAX_LISTED_PORTS: usize = 8;
 /// One port of a Service.
 #[derive(Clone, Debug, Default)]
 pub struct IngressBackend {
-    /// The namespace of the Service.
+    /// The namespace of the Ingress or route.
     pub namespace: String,
-    /// The name of the Ingress that leads here.
+    /// The name of the Ingress that leads here, or `KIND/NAME` of a route.
     pub ingress: String,
     /// The name of the Service.
     pub service: String,
@@ -42,13 +42,13 @@ pub struct IngressBackend {
     /// The place of the Ingress in the order of precedence, 0 being the first.
     pub(super) rank: usize,
     /// The rule's path, if it is a regular expression.
-    pub(super) pattern: Option<Arc<Pattern>>,
+    pub(super) pattern: Option<Arc<BoundedRegex>>,
     /// Whether the policy's rewrite applies to this rule.
     pub(super) is_rewritten: bool,
     /// The default path of the session cookie, unless it is `/`.
     pub(super) cookie_path: Option<String>,
     /// Set while the table is built.
-    pub(super) canary: OnceLock<Canary>,
+    pub(super) canary: OnceLock<CanaryBackend>,
 }
 
 /// Why the backend of a rule was not found.
@@ -60,8 +60,8 @@ pub(super) enum BackendError<'a> {
     ServiceNotFound { namespace: &'a str, name: &'a str },
     #[error("service {0:?} is of type ExternalName: use a Service with endpoints")]
     ExternalName(&'a str),
-    #[error("service {name:?} has no TCP port {requested}: it has {available}")]
-    PortNotFound { name: &'a str, requested: String, available: String },
+    #[error("service {name:?} has no {protocol} port {requested}: it has {available}")]
+    PortNotFound { name: &'a str, protocol: &'static str, requested: String, available: String },
 }
 
 impl BackendError<'_> {
@@ -82,7 +82,7 @@ pub(super) struct ServiceIndex<'a> {
     services: BTreeMap<ServiceName<'a>, &'a Object>,
     slices: [SlicesByService<'a>; 2],
     over_budget: BTreeSet<ServiceName<'a>>,
-    ports: BTreeMap<ServiceName<'a>, ServicePorts<'a>>,
+    ports: BTreeMap<(ServiceName<'a>, Protocol), ServicePorts<'a>>,
 }
 
 impl<'a> ServiceIndex<'a> {
@@ -106,6 +106,38 @@ impl<'a> ServiceIndex<'a> {
     ) -> Result<(&'a str, Arc<[SocketAddr]>), BackendError<'a>> {
         let reference = ingress_backend::SERVICE.find(backend).ok_or(BackendError::NotAService)?;
         let name = ingress_service_backend::NAME.get(reference);
+        let ports = self.ports_of(namespace, name, Protocol::Tcp)?;
+        let number = ports.number(ingress_service_backend::PORT.get(reference))?;
+        let endpoints = ports.resolve(number)?.endpoints;
+        if uses_cluster_ip
+            && !endpoints.is_empty()
+            && let Ok(address) = spec::CLUSTER_IP.get(ports.service).parse()
+        {
+            return Ok((name, [SocketAddr::new(address, number)].into()));
+        }
+        Ok((name, endpoints))
+    }
+
+    pub(super) fn find_port(
+        &mut self,
+        namespace: &'a str,
+        name: &'a str,
+        port: TransportPort,
+    ) -> Result<ResolvedPort<'a>, BackendError<'a>> {
+        self.ports_of(namespace, name, port.protocol)?.resolve(port.number)
+    }
+
+    pub(super) fn has_port_name(&mut self, namespace: &'a str, name: &'a str, port: &str) -> bool {
+        self.ports_of(namespace, name, Protocol::Tcp)
+            .is_ok_and(|ports| ports.numbers_by_name.contains_key(port))
+    }
+
+    fn ports_of(
+        &mut self,
+        namespace: &'a str,
+        name: &'a str,
+        protocol: Protocol,
+    ) -> Result<&mut ServicePorts<'a>, BackendError<'a>> {
         let key = (namespace, name);
         let service = *self.services.get(&key).ok_or(BackendError::ServiceNotFound { namespace, name })?;
         if spec::TYPE.is(service, ServiceType::ExternalName) {
@@ -117,23 +149,22 @@ impl<'a> ServiceIndex<'a> {
             .into_iter()
             .find(|slices| !slices.is_empty() && !self.over_budget.contains(&key))
             .unwrap_or_default();
-        let ports = self.ports.entry(key).or_insert_with(|| ServicePorts::new(service, slices));
-        let requested = ingress_service_backend::PORT.get(reference);
-        let endpoints = ports.endpoints(requested).ok_or_else(|| ports.port_not_found(name, requested))?;
-        if uses_cluster_ip
-            && !endpoints.is_empty()
-            && let Ok(address) = spec::CLUSTER_IP.get(service).parse()
-            && let Some(port) = ports.number(requested)
-        {
-            return Ok((name, [SocketAddr::new(address, port)].into()));
-        }
-        Ok((name, endpoints))
+        Ok(self.ports.entry((key, protocol)).or_insert_with(|| ServicePorts::new(service, slices, protocol)))
     }
 }
 
-/// The TCP ports of one Service.
+/// A port of a Service, with its endpoints in order.
+pub(super) struct ResolvedPort<'a> {
+    pub(super) name: &'a str,
+    pub(super) app_protocol: &'a str,
+    pub(super) endpoints: Arc<[SocketAddr]>,
+}
+
+/// The ports of one Service that have one protocol.
 struct ServicePorts<'a> {
-    names_by_number: BTreeMap<u16, &'a str>,
+    service: &'a Object,
+    protocol: Protocol,
+    by_number: BTreeMap<u16, &'a ServicePort>,
     numbers_by_name: BTreeMap<&'a str, u16>,
     /// By the port's name, once a rule needs them.
     endpoints: BTreeMap<&'a str, Arc<[SocketAddr]>>,
@@ -141,50 +172,67 @@ struct ServicePorts<'a> {
 }
 
 impl<'a> ServicePorts<'a> {
-    fn new(service: &'a Object, slices: &[&'a Object]) -> Self {
-        let tcp_port = |port| {
-            let declared = TransportPort::declared(port).filter(|it| it.protocol == Protocol::Tcp)?;
-            Some((declared.number, service_port::NAME.get(port)))
-        };
-        let names_by_number: BTreeMap<_, _> = spec::PORTS.get(service).filter_map(tcp_port).collect();
-
-        let numbers_by_name = names_by_number.iter().map(|(number, name)| (*name, *number)).collect();
+    fn new(service: &'a Object, slices: &[&'a Object], protocol: Protocol) -> Self {
+        let with_number =
+            |port| Some((TransportPort::declared(port).filter(|it| it.protocol == protocol)?.number, port));
+        let by_number: BTreeMap<_, _> = spec::PORTS.get(service).filter_map(with_number).collect();
+        let numbers_by_name = by_number
+            .iter()
+            .filter_map(|(number, port)| Some((service_port::NAME.non_empty(*port)?, *number)))
+            .collect();
         Self {
-            names_by_number,
+            service,
+            protocol,
+            by_number,
             numbers_by_name,
             endpoints: BTreeMap::new(),
             slices: SlicesByPort::new(slices),
         }
     }
 
-    fn number(&self, requested: &ServiceBackendPort) -> Option<u16> {
+    fn number(&self, requested: &ServiceBackendPort) -> Result<u16, BackendError<'a>> {
+        let name = service_backend_port::NAME.get(requested);
         match service_backend_port::NUMBER.find(requested) {
-            Some(number) => port_number(number),
-            None => self.numbers_by_name.get(service_backend_port::NAME.non_empty(requested)?).copied(),
+            Some(number) => port_number(number).ok_or_else(|| self.port_not_found(number.to_string())),
+            None => self
+                .numbers_by_name
+                .get(name)
+                .copied()
+                .ok_or_else(|| self.port_not_found(format!("{name:?}"))),
         }
     }
 
-    /// Selects endpoints like the Service proxy, on all nodes. `None` if there is no such port.
-    fn endpoints(&mut self, requested: &ServiceBackendPort) -> Option<Arc<[SocketAddr]>> {
-        let name = *self.names_by_number.get(&self.number(requested)?)?;
+    /// Selects endpoints like the Service proxy, on all nodes.
+    fn resolve(&mut self, number: u16) -> Result<ResolvedPort<'a>, BackendError<'a>> {
+        let port = *self.by_number.get(&number).ok_or_else(|| self.port_not_found(number.to_string()))?;
+        let name = service_port::NAME.get(port);
         let endpoints = self.endpoints.entry(name).or_insert_with(|| {
-            let states = self.slices.collect_endpoints(name, Protocol::Tcp, "");
+            let states = self.slices.collect_endpoints(name, self.protocol, "");
             select_endpoints(&states, false).into_iter().map(|it| it.address).collect()
         });
-        Some(Arc::clone(endpoints))
+        Ok(ResolvedPort {
+            name,
+            app_protocol: service_port::APP_PROTOCOL.get(port),
+            endpoints: Arc::clone(endpoints),
+        })
     }
 
-    fn port_not_found(&self, name: &'a str, requested: &ServiceBackendPort) -> BackendError<'a> {
-        let requested = match service_backend_port::NUMBER.find(requested) {
-            Some(number) => number.to_string(),
-            None => format!("{:?}", service_backend_port::NAME.get(requested)),
-        };
-        let describe = |(number, name): (&u16, &&str)| match *name {
+    fn port_not_found(&self, requested: String) -> BackendError<'a> {
+        let describe = |(number, port): (&u16, &&ServicePort)| match service_port::NAME.get(port) {
             "" => number.to_string(),
             name => format!("{number} ({name})"),
         };
-        let listed: Vec<String> = self.names_by_number.iter().take(MAX_LISTED_PORTS).map(describe).collect();
-        let more = if self.names_by_number.len() > MAX_LISTED_PORTS { " and more" } else { "" };
-        BackendError::PortNotFound { name, requested, available: listed.join(", ") + more }
+        let listed: Vec<String> = self.by_number.iter().take(MAX_LISTED_PORTS).map(describe).collect();
+        let end = match self.by_number.len() {
+            0 => "none",
+            1..=MAX_LISTED_PORTS => "",
+            _ => " and more",
+        };
+        BackendError::PortNotFound {
+            name: self.service.name(),
+            protocol: self.protocol.name(),
+            requested,
+            available: listed.join(", ") + end,
+        }
     }
 }

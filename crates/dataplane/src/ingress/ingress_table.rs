@@ -6,9 +6,12 @@ use std::sync::Arc;
 use xebec_api::trusted_proxies::TrustedProxies;
 
 use super::backend::IngressBackend;
+use super::gateway::GatewayPort;
 use super::path_normalization::{decode_fully, normalize_path};
+use super::pattern::MatchBudget;
 use super::problem::IngressProblem;
-use super::rules::{HostRules, PATH_TOO_LONG};
+use super::route_policy::ErrorReason;
+use super::rules::HostRules;
 
 /// A Secret's namespace and name.
 pub type SecretName = (String, String);
@@ -23,6 +26,8 @@ pub struct IngressTable {
     pub(super) any: HostRules,
     /// Whether any backend is a refusal.
     pub(super) has_refusals: bool,
+    /// The routes of Gateways, by the port of the pod.
+    pub gateway_ports: BTreeMap<u16, GatewayPort>,
     /// The backends of all rules.
     pub backends: Vec<Arc<IngressBackend>>,
     /// Secrets by host. `*.example.com` covers one more label.
@@ -41,31 +46,30 @@ impl IngressTable {
     /// a path is refused if its endpoint may read it as a refused one.
     ///
     /// `host` may have a port and any case. `path` has no query.
-    #[must_use]
-    pub fn find(&self, host: &str, path: &str) -> Option<&Arc<IngressBackend>> {
-        let host = normalize_host(host);
+    ///
+    /// # Errors
+    /// If the patterns of the host would take too long.
+    pub fn find(&self, host: &str, path: &str) -> Result<Option<&Arc<IngressBackend>>, ErrorReason> {
+        let (host, mut budget) = (normalize_host(host), MatchBudget::default());
+        let mut find_as_spelled = |path: &str| {
+            let normalized = normalize_path(path);
+            self.find_in_scopes(&host, |rules| rules.find(path, &normalized, &mut budget))
+        };
         if self.has_refusals
             && path.contains('%')
-            && let Some(refusal) = self
-                .find_as_spelled(&host, &decode_fully(path))
-                .filter(|it| it.is_refused || Arc::ptr_eq(it, &PATH_TOO_LONG))
+            && let Some(refusal) = find_as_spelled(&decode_fully(path))?.filter(|it| it.is_refused)
         {
-            return Some(refusal);
+            return Ok(Some(refusal));
         }
-        self.find_as_spelled(&host, path)
-    }
-
-    fn find_as_spelled(&self, host: &str, path: &str) -> Option<&Arc<IngressBackend>> {
-        let normalized = normalize_path(path);
-        self.find_in_scopes(host, |rules| rules.find(path, &normalized))
+        find_as_spelled(path)
     }
 
     /// Tries `find_path` on the rules of each host name that covers `host`, and then takes a default backend.
     pub(super) fn find_in_scopes<'a>(
         &'a self,
         host: &str,
-        find_path: impl Fn(&'a HostRules) -> Option<&'a Arc<IngressBackend>>,
-    ) -> Option<&'a Arc<IngressBackend>> {
+        mut find_path: impl FnMut(&'a HostRules) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason>,
+    ) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
         let wildcard = || self.wildcards.get(parent_domain(host)?);
         let scopes = [self.hosts.get(host), wildcard(), Some(&self.any)];
         let scopes = || scopes.into_iter().flatten();
@@ -73,10 +77,20 @@ impl IngressTable {
         let refused_default = |rules: &HostRules| {
             !std::ptr::eq(rules, &self.any) && rules.default_backend().is_some_and(|it| it.is_refused)
         };
-        let paths = scopes().find_map(|rules| {
-            find_path(rules).or_else(|| rules.default_backend().filter(|_| refused_default(rules)))
-        });
-        paths.or_else(|| scopes().find_map(HostRules::default_backend))
+        for rules in scopes() {
+            if let Some(backend) =
+                find_path(rules)?.or_else(|| rules.default_backend().filter(|_| refused_default(rules)))
+            {
+                return Ok(Some(backend));
+            }
+        }
+        Ok(scopes().find_map(HostRules::default_backend))
+    }
+
+    /// Whether an Ingress has rules for this host, by its name or by a wildcard.
+    pub(super) fn names_host(&self, host: &str) -> bool {
+        self.hosts.contains_key(host)
+            || parent_domain(host).is_some_and(|domain| self.wildcards.contains_key(domain))
     }
 
     /// The rules of a host as an Ingress names it, in lower case.

@@ -9,10 +9,10 @@ use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use xebec_api::object::Object;
 
 use self::reader::{AnnotationReader, parse_bool};
-use super::pattern::Pattern;
+use super::pattern::BoundedRegex;
 use super::route_policy::{
-    CanaryRule, CorsPolicy, EndpointProtocol, EndpointTimeouts, ErrorReason, HeaderCondition, HttpsRedirect,
-    RoutePolicy, SessionCookie, UrlTemplate,
+    CanaryRule, CorsDialect, CorsPolicy, EndpointProtocol, EndpointTimeouts, ErrorReason, HeaderCondition,
+    HttpsRedirect, RoutePolicy, SessionCookie, UrlTemplate,
 };
 
 const PREFIX: &str = "nginx.ingress.kubernetes.io/";
@@ -112,7 +112,7 @@ fn read_policy(reader: &mut AnnotationReader<'_>) -> RoutePolicy {
             .read("proxy-body-size", "a size such as 8m", parse_size)
             .filter(|bytes| *bytes > 0),
         endpoint_host: reader.read("upstream-vhost", "a host name", |host| parse_host(host)?.parse().ok()),
-        error: None,
+
         protocol: reader.read_essential("backend-protocol", protocols, parse_protocol).unwrap_or_default(),
         follows_scheme: reader
             .text("backend-protocol")
@@ -126,8 +126,9 @@ fn read_policy(reader: &mut AnnotationReader<'_>) -> RoutePolicy {
         redirect: read_redirect(reader, "temporal-redirect", StatusCode::FOUND)
             .or_else(|| read_redirect(reader, "permanent-redirect", StatusCode::MOVED_PERMANENTLY)),
         rewrite: reader.read_essential("rewrite-target", UrlTemplate::FORM, UrlTemplate::parse),
-        cors: read_cors(reader),
+        cors: read_cors(reader).map(Into::into),
         session_cookie: read_session_cookie(reader),
+        ..RoutePolicy::default()
     };
     policy.error = reader.is_unusable.then_some(UNUSABLE);
     policy
@@ -139,6 +140,7 @@ fn read_timeouts(reader: &mut AnnotationReader<'_>) -> EndpointTimeouts {
         connect: reader.timeout("proxy-connect-timeout"),
         send: reader.timeout("proxy-send-timeout").unwrap_or(default.send),
         read: reader.timeout("proxy-read-timeout").unwrap_or(default.read),
+        ..default
     }
 }
 
@@ -186,7 +188,7 @@ fn read_cors(reader: &mut AnnotationReader<'_>) -> Option<CorsPolicy> {
         let parse = |list| split_list(list).map(parse_origin).collect();
         reader.read_or_report(name, form, "no origin is allowed", parse).unwrap_or_default()
     });
-    Some(CorsPolicy { origins, fields })
+    Some(CorsPolicy { origins, fields, dialect: CorsDialect::Nginx })
 }
 
 fn read_session_cookie(reader: &mut AnnotationReader<'_>) -> Option<SessionCookie> {
@@ -217,7 +219,7 @@ fn read_session_cookie(reader: &mut AnnotationReader<'_>) -> Option<SessionCooki
 fn read_canary(reader: &mut AnnotationReader<'_>) -> CanaryRule {
     let value = reader.read("canary-by-header-value", "a header's value", |text| text.parse().ok());
     let pattern = reader.read("canary-by-header-pattern", "a small pattern in the syntax of RE2", |text| {
-        Pattern::new(text).ok()
+        BoundedRegex::new(text).ok()
     });
     let condition = value.map(HeaderCondition::Equals).or(pattern.map(HeaderCondition::Matches));
     let header = reader.read("canary-by-header", "a header's name", |text| text.parse().ok());

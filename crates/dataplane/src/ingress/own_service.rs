@@ -5,6 +5,9 @@ use std::borrow::Borrow;
 use xebec_api::object::Object;
 use xebec_api::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
 
+/// The annotation with `NAMESPACE/NAME` of the Gateway that shares ports 80 and 443 with the Ingresses.
+pub const SHARED_GATEWAY: &str = "ingress.xebec.io/gateway";
+
 /// Whether this is the Service `kube-system/ingress`.
 #[must_use]
 pub fn is_ingress_service(service: &Object) -> bool {

@@ -2,12 +2,22 @@
 //!
 //! As in nginx, they match bytes. `regex_lite` takes only text, so each byte becomes the character with its number.
 
+use http::StatusCode;
 use regex_lite::{Regex, RegexBuilder};
+
+use super::ErrorReason;
 
 /// A pattern counts as the first of these sizes that its compiled form fits into.
 const SIZE_CLASSES: [usize; 2] = [4 << 10, 16 << 10];
 const MAX_SOURCE_BYTES: usize = 1024;
 const MAX_GROUPS: usize = 15;
+/// The limit for the compiled patterns of a namespace: 1,024 of the usual size.
+const MAX_NAMESPACE_BYTES: usize = 4 << 20;
+/// The limit for one request: the sizes of the tried patterns, times the lengths of their texts.
+const MAX_WORK: usize = 128 << 20;
+const SCAN_WORK_PER_BYTE: usize = 32;
+const TOO_MUCH_WORK: ErrorReason =
+    (StatusCode::URI_TOO_LONG, "the request is too long for the patterns of this host");
 
 /// Why a pattern is not used.
 #[derive(Debug, thiserror::Error)]
@@ -37,20 +47,13 @@ impl ByteText {
 
 /// A compiled regular expression.
 #[derive(Debug)]
-pub(super) struct Pattern {
+pub(super) struct BoundedRegex {
     regex: Regex,
     /// Bounds its memory, and the work for each byte of a text.
-    pub(super) size_bytes: usize,
+    size_bytes: usize,
 }
 
-impl Pattern {
-    pub(super) const MAX_SIZE_BYTES: usize = SIZE_CLASSES[1];
-
-    /// A pattern that matches the start of a path, ignoring case.
-    pub(super) fn for_path(source: &str) -> Result<Self, PatternError> {
-        Self::new(&format!("(?i)^{source}"))
-    }
-
+impl BoundedRegex {
     pub(super) fn new(source: &str) -> Result<Self, PatternError> {
         if source.len() > MAX_SOURCE_BYTES {
             return Err(PatternError::TooLarge);
@@ -69,5 +72,44 @@ impl Pattern {
 
     pub(super) fn captures<'t>(&self, text: &'t ByteText) -> Option<regex_lite::Captures<'t>> {
         self.regex.captures(&text.0)
+    }
+}
+
+/// Counts the memory of one namespace's patterns.
+#[derive(Default)]
+pub(super) struct PatternAllowance {
+    used_bytes: usize,
+}
+
+impl PatternAllowance {
+    pub(super) fn compile(&mut self, source: &str) -> Result<BoundedRegex, PatternError> {
+        if self.used_bytes >= MAX_NAMESPACE_BYTES {
+            return Err(PatternError::TooMany);
+        }
+        let pattern = BoundedRegex::new(source);
+        self.used_bytes += pattern.as_ref().map_or(SIZE_CLASSES[1], |pattern| pattern.size_bytes);
+        pattern
+    }
+}
+
+/// Counts the work of finding one request's rule. Beyond the limit the request fails, so that no other rule serves it.
+#[derive(Default)]
+pub(super) struct MatchBudget {
+    work: usize,
+}
+
+impl MatchBudget {
+    pub(super) fn try_match(&mut self, pattern: &BoundedRegex, text: &ByteText) -> Result<bool, ErrorReason> {
+        self.spend(pattern.size_bytes * text.0.len()).map(|()| pattern.is_match(text))
+    }
+
+    /// For a plain pass over a text.
+    pub(super) fn spend_on_scan(&mut self, bytes: usize) -> Result<(), ErrorReason> {
+        self.spend(SCAN_WORK_PER_BYTE * bytes)
+    }
+
+    fn spend(&mut self, work: usize) -> Result<(), ErrorReason> {
+        self.work += work;
+        if self.work > MAX_WORK { Err(TOO_MUCH_WORK) } else { Ok(()) }
     }
 }

@@ -7,16 +7,11 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+use super::ErrorReason;
 use super::backend::IngressBackend;
 use super::path_guard::{certain_start, literal_start};
-use super::pattern::ByteText;
+use super::pattern::{ByteText, MatchBudget};
 use super::prefix_map::PrefixMap;
-
-/// The limit for one lookup: the sizes of the tried patterns, times the length of the path.
-const MAX_WORK: usize = 128 << 20;
-
-/// The path is too long for the patterns that it must be tried on.
-pub(super) struct TooMuchWork;
 
 /// A rule that may serve a path.
 #[derive(Clone, Copy)]
@@ -55,7 +50,10 @@ impl PatternRules {
 
     /// Adds a rule. If another backend keeps the same one, returns that.
     pub(super) fn add(&mut self, source: &str, backend: Arc<IngressBackend>) -> Option<Arc<IngressBackend>> {
-        let rules = self.0.entry(key_of(source)).or_default();
+        let likely_start = literal_start(source);
+        // An unusable pattern takes only the paths with that start.
+        let key = if backend.pattern.is_some() { key_of(source) } else { likely_start.clone() };
+        let rules = self.0.entry(key).or_default();
         if let Some(first) = rules.iter().find(|rule| rule.source == source) {
             return Some(Arc::clone(&first.backend));
         }
@@ -64,11 +62,7 @@ impl PatternRules {
             rule.backend.pattern.is_none() && rule.backend.namespace == backend.namespace
         };
         if backend.pattern.is_some() || !rules.iter().any(is_like) {
-            rules.push(PatternRule {
-                source: source.to_owned(),
-                likely_start: literal_start(source),
-                backend,
-            });
+            rules.push(PatternRule { source: source.to_owned(), likely_start, backend });
         }
         None
     }
@@ -87,7 +81,8 @@ impl PatternRules {
         &'a self,
         path: &ByteText,
         plain: Option<RuleCandidate<'a>>,
-    ) -> Result<Option<RuleCandidate<'a>>, TooMuchWork> {
+        budget: &mut MatchBudget,
+    ) -> Result<Option<RuleCandidate<'a>>, ErrorReason> {
         let lower_case = &path.0.to_ascii_lowercase();
         let patterns = self.0.matching(lower_case, |_| true).flat_map(|(length, rules)| {
             rules.iter().filter_map(move |rule| rule.candidate(length, lower_case))
@@ -95,7 +90,7 @@ impl PatternRules {
         let mut candidates: Vec<_> = plain.into_iter().chain(patterns).collect();
         candidates.sort_by_key(|it| (Reverse(it.literal_length), it.backend.rank));
 
-        let (mut best, mut work_left) = (None::<RuleCandidate<'a>>, MAX_WORK);
+        let mut best = None::<RuleCandidate<'a>>;
         for candidate in candidates {
             if best.is_some_and(|best| {
                 best.backend.namespace != candidate.backend.namespace
@@ -103,13 +98,14 @@ impl PatternRules {
             }) {
                 continue;
             }
-            if let Some(pattern) = &candidate.backend.pattern {
-                work_left = work_left.checked_sub(pattern.size_bytes * path.0.len()).ok_or(TooMuchWork)?;
-                if !pattern.is_match(path) {
-                    continue;
-                }
+            if candidate
+                .backend
+                .pattern
+                .as_ref()
+                .map_or(Ok(true), |pattern| budget.try_match(pattern, path))?
+            {
+                best = Some(candidate);
             }
-            best = Some(candidate);
         }
         Ok(best)
     }
@@ -119,8 +115,10 @@ impl PatternRule {
     fn candidate(&self, key_length: usize, path: &str) -> Option<RuleCandidate<'_>> {
         let likely_length =
             path.starts_with(&self.likely_start).then(|| self.likely_start.trim_end_matches('/').len());
-        let literal_length = likely_length.unwrap_or_default().max(key_length);
-        let written_length = if self.backend.pattern.is_some() { self.source.len() } else { likely_length? };
+        let (literal_length, written_length) = match self.backend.pattern {
+            Some(_) => (likely_length.unwrap_or_default().max(key_length), self.source.len()),
+            None => (likely_length?, likely_length?),
+        };
         Some(RuleCandidate { backend: &self.backend, literal_length, written_length })
     }
 }

@@ -17,6 +17,10 @@ impl<T> PrefixMap<T> {
         self.values.entry(prefix)
     }
 
+    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.values.values_mut()
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.values.is_empty()
     }
@@ -33,4 +37,9 @@ impl<T> PrefixMap<T> {
             Some((*length, self.values.get(prefix)?))
         })
     }
+}
+
+/// Whether a prefix with this rest consists of whole path elements.
+pub(super) fn ends_element(rest: &str) -> bool {
+    rest.is_empty() || rest.starts_with('/')
 }

@@ -1,25 +1,33 @@
 //! What a rule does with its requests, besides naming a Service. The default changes nothing.
 //!
-//! These types know nothing of annotations, so that other sources of routes can fill them too.
+//! Annotations and the filters of the Gateway API both become these types.
 
 mod canary;
 mod cors;
 mod decision;
+mod delivery;
+mod header_edits;
 mod session_cookie;
+mod url_change;
 mod url_template;
 
-use std::time::Duration;
+use std::sync::Arc;
 
 use http::{HeaderMap, HeaderValue, StatusCode, header};
 
-pub(super) use self::canary::{Canary, CanaryRule, HeaderCondition};
-pub(super) use self::cors::CorsPolicy;
-pub use self::decision::{BODY_TOO_LARGE, ErrorReason, Forwarding, RouteDecision, RoutedRequest};
+pub(super) use self::canary::{CanaryBackend, CanaryRule, HeaderCondition};
+pub(super) use self::cors::{CorsDialect, CorsPolicy};
+pub use self::decision::{BODY_TOO_LARGE, ErrorReason, ForwardingPlan, RouteDecision, RoutedRequest};
+pub use self::delivery::{
+    EndpointProtocol, EndpointTimeouts, EndpointVerification, RequestMirror, RetryPolicy,
+};
+pub(super) use self::header_edits::HeaderEdits;
 pub(super) use self::session_cookie::SessionCookie;
+pub(super) use self::url_change::{PathChange, UrlRedirect};
 pub(super) use self::url_template::UrlTemplate;
 
-/// The settings of all rules of one Ingress.
-#[derive(Debug, Default)]
+/// The settings of all rules of one Ingress, or of a backend of a route.
+#[derive(Clone, Debug, Default)]
 pub struct RoutePolicy {
     /// How long the endpoint may take.
     pub timeouts: EndpointTimeouts,
@@ -27,9 +35,17 @@ pub struct RoutePolicy {
     pub max_body_bytes: Option<u64>,
     /// The `Host` that the endpoint gets in place of the client's.
     pub endpoint_host: Option<HeaderValue>,
+    /// What the endpoints speak.
+    pub protocol: EndpointProtocol,
+    /// Without it, any certificate of an endpoint is accepted.
+    pub verification: Option<Arc<EndpointVerification>>,
+    /// When a request is sent again.
+    pub retry: Option<RetryPolicy>,
+    /// Who gets copies.
+    pub mirrors: Vec<RequestMirror>,
     /// The answer to every request, if the rule cannot work.
     pub(super) error: Option<ErrorReason>,
-    pub(super) protocol: EndpointProtocol,
+
     /// Whether the endpoint gets HTTPS if the client used it.
     pub(super) follows_scheme: bool,
     pub(super) https_redirect: HttpsRedirect,
@@ -38,34 +54,12 @@ pub struct RoutePolicy {
     pub(super) redirect: Option<(StatusCode, UrlTemplate)>,
     /// The new target of requests that a pattern has matched. A whole URL redirects.
     pub(super) rewrite: Option<UrlTemplate>,
-    pub(super) cors: Option<CorsPolicy>,
+    pub(super) url_redirect: Option<Arc<UrlRedirect>>,
+    pub(super) path_change: Option<PathChange>,
+    pub(super) request_edits: Vec<Arc<HeaderEdits>>,
+    pub(super) response_edits: Vec<Arc<HeaderEdits>>,
+    pub(super) cors: Option<Arc<CorsPolicy>>,
     pub(super) session_cookie: Option<SessionCookie>,
-}
-
-/// After these times the client gets a 504.
-#[derive(Clone, Copy, Debug)]
-pub struct EndpointTimeouts {
-    /// For a connection to one endpoint. By default it depends on whether others remain.
-    pub connect: Option<Duration>,
-    /// For taking the next part of the request.
-    pub send: Duration,
-    /// For sending the next part of the response.
-    pub read: Duration,
-}
-
-impl Default for EndpointTimeouts {
-    fn default() -> Self {
-        Self { connect: None, send: Duration::from_secs(60), read: Duration::from_secs(60) }
-    }
-}
-
-/// What an endpoint speaks. The default is HTTP/1.1 without TLS.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct EndpointProtocol {
-    /// Whether it is HTTP/2, which gRPC needs.
-    pub is_http2: bool,
-    /// Whether it is inside TLS.
-    pub has_tls: bool,
 }
 
 /// When a request without TLS is redirected.

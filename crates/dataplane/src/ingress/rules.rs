@@ -2,27 +2,20 @@
 //! or a pattern, then the default backend. A guard may come before any of them.
 
 use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 
-use http::StatusCode;
 use xebec_model::PathType;
 
 use super::backend::IngressBackend;
 use super::path_guard::{PathGuard, PathGuards, certain_start, literal_start};
 use super::path_normalization::{decode_for_patterns, normalize_path};
-use super::pattern_rules::{PatternRules, RuleCandidate, TooMuchWork};
-use super::prefix_map::PrefixMap;
-use super::route_policy::RoutePolicy;
+use super::pattern::MatchBudget;
+use super::pattern_rules::{PatternRules, RuleCandidate};
+use super::prefix_map::{PrefixMap, ends_element};
+use super::route_policy::ErrorReason;
 
 /// An exact rule counts as longer than every pattern. Only the guard of a whole host reaches it.
 const EXACT_LENGTH: usize = usize::MAX;
-
-/// Stands in for the rule that a lookup gave up on, so that no other serves its path.
-pub(super) static PATH_TOO_LONG: LazyLock<Arc<IngressBackend>> = LazyLock::new(|| {
-    let error = Some((StatusCode::URI_TOO_LONG, "the path is too long for the patterns of this host"));
-    let policy = Arc::new(RoutePolicy { error, ..RoutePolicy::default() });
-    Arc::new(IngressBackend { policy, ..IngressBackend::default() })
-});
 
 /// The rules of one host.
 #[derive(Clone, Debug, Default)]
@@ -104,15 +97,19 @@ impl HostRules {
     }
 
     /// Finds the backend for a path, which is given as it was sent and normalized.
-    pub(super) fn find(&self, sent: &str, path: &str) -> Option<&Arc<IngressBackend>> {
+    pub(super) fn find(
+        &self,
+        sent: &str,
+        path: &str,
+        budget: &mut MatchBudget,
+    ) -> Result<Option<&Arc<IngressBackend>>, ErrorReason> {
         if self.patterns.is_empty() {
-            return self.find_without_patterns(path);
+            return Ok(self.find_without_patterns(path));
         }
         let decoded = decode_for_patterns(sent);
-        let mut rule = match self.patterns.find(&decoded, self.find_plain(path)) {
-            Ok(Some(rule)) if rule.backend.pattern.is_some() => rule,
-            Ok(plain) => return self.guard_or(path, plain),
-            Err(TooMuchWork) => return Some(&PATH_TOO_LONG),
+        let mut rule = match self.patterns.find(&decoded, self.find_plain(path), budget)? {
+            Some(rule) if rule.backend.pattern.is_some() => rule,
+            plain => return Ok(self.guard_or(path, plain)),
         };
         let refusal = self.guard_over_pattern(&decoded.0, rule).or_else(|| {
             // An endpoint that does not decode `%2F` may see a path without the pattern's start.
@@ -121,7 +118,7 @@ impl HostRules {
             }
             self.guard_over_pattern(path, rule)
         });
-        refusal.or(Some(rule.backend))
+        Ok(refusal.or(Some(rule.backend)))
     }
 
     pub(super) fn find_without_patterns(&self, path: &str) -> Option<&Arc<IngressBackend>> {
@@ -135,7 +132,7 @@ impl HostRules {
 
     fn find_plain(&self, path: &str) -> Option<RuleCandidate<'_>> {
         let exact = self.exact.get(path).map(|slot| (EXACT_LENGTH, slot));
-        let ends_element = |rest: &str| rest.is_empty() || rest.starts_with('/');
+
         let (length, slot) = exact.or_else(|| self.prefixes.matching(path, ends_element).next())?;
         Some(RuleCandidate::plain(length, slot.0.as_ref()?))
     }

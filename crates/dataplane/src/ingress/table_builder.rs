@@ -25,6 +25,7 @@ use super::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotat
 use super::own_service::trusted_proxies;
 use super::path_guard::is_pattern;
 use super::path_normalization::normalize_path;
+use super::pattern::PatternAllowance;
 use super::problem::{CONFLICT, INVALID_ANNOTATION, IngressProblem, REFUSED_BY_OTHER, quoted_part};
 use super::route_policy::CanaryRule;
 
@@ -66,7 +67,7 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
         services: ServiceIndex::new(sources.services, sources.slices),
         secrets: sources.secrets,
         restricted_hosts: BTreeSet::new(),
-        pattern_bytes: HashMap::new(),
+        patterns: HashMap::new(),
         rules_for_canaries: served
             .iter()
             .any(|(_, annotations)| annotations.canary.is_some())
@@ -101,8 +102,8 @@ struct TableBuilder<'a> {
     secrets: &'a [SecretName],
     /// The hosts of refused Ingresses.
     restricted_hosts: BTreeSet<String>,
-    /// The size of the patterns so far, by namespace.
-    pattern_bytes: HashMap<&'a str, usize>,
+    /// By namespace.
+    patterns: HashMap<&'a str, PatternAllowance>,
     /// `None` if there is no canary.
     rules_for_canaries: Option<HashMap<RuleKey<'a>, Arc<IngressBackend>>>,
 }
@@ -292,7 +293,9 @@ fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<I
         let path = path_of(rule);
         let other = refuser(match syntax.is_pattern(path) {
             true => table.rules_mut(&host).refusal_of_pattern(path),
-            false => table.find_in_scopes(&host, |rules| rules.find_without_patterns(&normalize_path(path))),
+            false => table
+                .find_in_scopes(&host, |rules| Ok(rules.find_without_patterns(&normalize_path(path))))
+                .ok()?,
         })?;
         Some((describe_rule(&host, path), other))
     });

@@ -84,7 +84,7 @@ impl TestCluster {
 /// The backend of each request, one line each.
 fn route_all(table: &IngressTable, requests: &[(&str, &str)]) -> String {
     let line = |(host, path): &(&str, &str)| {
-        let found = table.find(host, path);
+        let found = table.find(host, path).expect("within the budget");
         let result =
             found.map_or("404".to_owned(), |backend| format!("{} {:?}", backend.service, backend.endpoints));
         format!("{host}{path} -> {result}\n")

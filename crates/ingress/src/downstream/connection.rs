@@ -78,6 +78,9 @@ fn handle_request(
         if http1 && response.status() != StatusCode::SWITCHING_PROTOCOLS {
             shared.refuse_upgrade();
         }
+        if response.status() == StatusCode::MISDIRECTED_REQUEST {
+            shared.misdirected.notify_one();
+        }
         Ok(response.map(|body| body.with_running_request(running)))
     })
 }
@@ -135,6 +138,7 @@ async fn serve_http2(context: ConnectionContext, guard: RequestGuard, client: Cl
     let should_stop = async {
         tokio::select! {
             () = finish => {}
+            () = state.misdirected.notified() => {}
             // A client that only answers pings would stay connected forever.
             () = state.wait_until_idle() => {}
         }
@@ -172,7 +176,7 @@ async fn send_rejection(
     client: ClientInfo,
     rejection: RequestRejection,
 ) {
-    let scheme = if client.tls { "https" } else { "http" };
+    let scheme = if client.has_tls() { "https" } else { "http" };
     let unknown_request =
         RequestLine { client: client.text(), method: "-", scheme, host: "-", path: "", version: "-" };
     let mut record = AccessRecord::new(&handler.log, &unknown_request);

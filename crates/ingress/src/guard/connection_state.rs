@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, Waker};
 
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::IDLE_TIMEOUT;
@@ -20,6 +21,8 @@ pub(crate) struct ConnectionState {
     upgrade_refused: AtomicBool,
     /// Woken when a request ends.
     waker: Mutex<Option<Waker>>,
+    /// Fires when the client needs a new connection.
+    pub(crate) misdirected: Notify,
 }
 
 impl ConnectionState {

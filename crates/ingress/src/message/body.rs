@@ -9,9 +9,10 @@ use bytes::Bytes;
 use http::StatusCode;
 use http_body_util::Full;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
-use tokio::time::{Duration, Instant, Sleep, sleep};
+use tokio::time::{Duration, Instant, Sleep, sleep_until};
 use xebec_dataplane::ingress::{BODY_TOO_LARGE, ErrorReason};
 
+use super::body_copy::BodyCopy;
 use super::upload_progress::{UploadProgress, UploadState};
 use crate::access_log::AccessRecord;
 use crate::downstream::response_progress::ResponseProgress;
@@ -49,24 +50,32 @@ pub(super) const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 struct TimedBody {
     body: Incoming,
     timeout: Duration,
+    /// When the whole body must have arrived.
+    deadline: Option<Instant>,
     /// Created at the first pause.
     timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl TimedBody {
     fn new(body: Incoming, timeout: Duration) -> Self {
-        Self { body, timeout, timer: None }
+        Self { body, timeout, deadline: None, timer: None }
+    }
+
+    fn next_expiry(&self) -> Instant {
+        let after_pause = Instant::now() + self.timeout;
+        self.deadline.map_or(after_pause, |deadline| deadline.min(after_pause))
     }
 
     fn poll_frame(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) {
-            if let Some(timer) = &mut self.timer {
-                timer.as_mut().reset(Instant::now() + self.timeout);
+            if let Some(mut timer) = self.timer.take() {
+                timer.as_mut().reset(self.next_expiry());
+                self.timer = Some(timer);
             }
             return Poll::Ready(frame.map(|frame| frame.map_err(BodyError::from)));
         }
-        let timeout = self.timeout;
-        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
+        let (timeout, expiry) = (self.timeout, self.next_expiry());
+        let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(expiry)));
         timer.as_mut().poll(context).map(|()| Some(Err(BodyError::TimedOut(timeout))))
     }
 
@@ -80,8 +89,10 @@ impl TimedBody {
 
 /// A request body on its way to an endpoint.
 pub(crate) struct RequestBody {
-    /// `None` if the request has no body.
+    /// `None` if the whole body is in `stored`.
     timed_body: Option<TimedBody>,
+    stored: Bytes,
+    copy: Option<Arc<BodyCopy>>,
     upload: Arc<UploadProgress>,
     /// How much more the rule allows.
     bytes_left: u64,
@@ -89,7 +100,21 @@ pub(crate) struct RequestBody {
 
 impl RequestBody {
     pub(crate) fn empty() -> Self {
-        Self { timed_body: None, upload: Arc::new(UploadProgress::new(UploadState::Sent)), bytes_left: 0 }
+        Self::from_bytes(Bytes::new())
+    }
+
+    pub(crate) fn from_bytes(stored: Bytes) -> Self {
+        Self {
+            timed_body: None,
+            stored,
+            copy: None,
+            upload: Arc::new(UploadProgress::new(UploadState::Sent)),
+            bytes_left: 0,
+        }
+    }
+
+    pub(crate) fn start_copy(&mut self) -> Arc<BodyCopy> {
+        Arc::clone(self.copy.insert(Arc::new(BodyCopy::new(Arc::clone(&self.upload)))))
     }
 
     pub(super) fn from_incoming(body: Incoming, idle_timeout: Duration, max_bytes: Option<u64>) -> Self {
@@ -98,6 +123,8 @@ impl RequestBody {
         }
         Self {
             timed_body: Some(TimedBody::new(body, idle_timeout)),
+            stored: Bytes::new(),
+            copy: None,
             upload: Arc::new(UploadProgress::new(UploadState::WaitsForEndpoint)),
             bytes_left: max_bytes.unwrap_or(u64::MAX),
         }
@@ -117,8 +144,10 @@ impl Body for RequestBody {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
-        let Self { timed_body, upload, bytes_left } = self.get_mut();
-        let Some(timed_body) = timed_body else { return Poll::Ready(None) };
+        let Self { timed_body, stored, copy, upload, bytes_left } = self.get_mut();
+        let Some(timed_body) = timed_body else {
+            return Poll::Ready((!stored.is_empty()).then(|| Ok(Frame::data(std::mem::take(stored)))));
+        };
         let Poll::Ready(frame) = timed_body.poll_frame(context) else {
             upload.set(UploadState::WaitsForClient);
             return Poll::Pending;
@@ -127,6 +156,9 @@ impl Body for RequestBody {
             let frame = frame?;
             let bytes = frame.data_ref().map_or(0, Bytes::len) as u64;
             *bytes_left = bytes_left.checked_sub(bytes).ok_or(BodyError::TooLarge)?;
+            if let Some((copy, data)) = copy.as_ref().zip(frame.data_ref()) {
+                copy.append(data);
+            }
             Ok::<_, BodyError>(frame)
         });
         upload.set(match &frame {
@@ -138,13 +170,14 @@ impl Body for RequestBody {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.timed_body.as_ref().is_none_or(|timed_body| timed_body.body.is_end_stream())
+        self.timed_body.as_ref().map_or(self.stored.is_empty(), |timed_body| timed_body.body.is_end_stream())
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.timed_body
-            .as_ref()
-            .map_or_else(|| SizeHint::with_exact(0), |timed_body| timed_body.body.size_hint())
+        self.timed_body.as_ref().map_or_else(
+            || SizeHint::with_exact(self.stored.len() as u64),
+            |timed_body| timed_body.body.size_hint(),
+        )
     }
 }
 
@@ -179,7 +212,10 @@ impl ResponseBody {
         record: AccessRecord,
         timeout: Duration,
     ) -> Self {
-        let mut forwarded = ForwardedBody { timed_body: TimedBody::new(body, timeout), lease: Some(lease) };
+        let mut forwarded = ForwardedBody {
+            timed_body: TimedBody { deadline: lease.deadline, ..TimedBody::new(body, timeout) },
+            lease: Some(lease),
+        };
         if forwarded.timed_body.body.is_end_stream() {
             forwarded.release_connection();
         }

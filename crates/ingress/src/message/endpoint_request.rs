@@ -4,7 +4,7 @@ use http::header::{self, HeaderValue};
 use http::uri::{Authority, Scheme};
 use http::{StatusCode, Uri, Version, request};
 use hyper::body::{Body as _, Incoming};
-use xebec_dataplane::ingress::{ErrorReason, Forwarding, RoutePolicy};
+use xebec_dataplane::ingress::{EndpointProtocol, ErrorReason, ForwardingPlan, RoutePolicy};
 
 use super::body::{RequestBody, UPLOAD_IDLE_TIMEOUT};
 
@@ -13,25 +13,38 @@ pub(crate) fn adapt_request(
     head: &mut request::Parts,
     body: Incoming,
     policy: &RoutePolicy,
-    forwarding: &Forwarding<'_>,
-) -> Result<RequestBody, ErrorReason> {
+    forwarding: &ForwardingPlan<'_>,
+) -> RequestBody {
     if let Some(target) = &forwarding.target {
         head.uri = target.clone().into();
     }
     if let Some(host) = &policy.endpoint_host {
         head.headers.insert(header::HOST, host.clone());
     }
-    let mut idle_timeout = UPLOAD_IDLE_TIMEOUT;
-    if forwarding.protocol.is_http2 {
-        convert_to_http2(head, forwarding.protocol.has_tls)
-            .ok_or((StatusCode::BAD_REQUEST, "invalid host"))?;
-        // A stream of gRPC may be quiet in either direction.
-        idle_timeout = idle_timeout.max(policy.timeouts.read);
-    } else if !body.is_end_stream() && body.size_hint().exact().is_none() {
+
+    // A stream of gRPC may be quiet in either direction.
+    let idle_timeout = if forwarding.protocol.is_http2 {
+        UPLOAD_IDLE_TIMEOUT.max(policy.timeouts.read)
+    } else {
+        UPLOAD_IDLE_TIMEOUT
+    };
+    RequestBody::from_incoming(body, idle_timeout, policy.max_body_bytes)
+}
+
+/// Writes a head of HTTP/1.1 as the endpoint's protocol needs it.
+pub(crate) fn frame_request(
+    head: &mut request::Parts,
+    body: &RequestBody,
+    protocol: EndpointProtocol,
+) -> Result<(), ErrorReason> {
+    if protocol.is_http2 {
+        return convert_to_http2(head, protocol.has_tls).ok_or((StatusCode::BAD_REQUEST, "invalid host"));
+    }
+    if !body.is_end_stream() && body.size_hint().exact().is_none() {
         // Without this, hyper would drop the body of a GET.
         head.headers.insert(header::TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
     }
-    Ok(RequestBody::from_incoming(body, idle_timeout, policy.max_body_bytes))
+    Ok(())
 }
 
 fn convert_to_http2(head: &mut request::Parts, has_tls: bool) -> Option<()> {

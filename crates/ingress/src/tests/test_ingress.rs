@@ -1,6 +1,7 @@
 //! A server with rules for its endpoints, and a client that sees raw bytes.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 
 use rustls::pki_types::CertificateDer;
@@ -66,20 +67,11 @@ pub(super) fn table(hosts: &[(&str, &[SocketAddr])]) -> IngressTable {
 
 /// A table with endpoints by host, from an Ingress with these annotations.
 pub(super) fn annotated_table(hosts: &[(&str, &[SocketAddr])], annotations: &Value) -> IngressTable {
-    let (mut rules, mut services, mut slices) = (Vec::new(), Vec::new(), Vec::new());
-    for (index, (host, endpoints)) in hosts.iter().enumerate() {
-        let name = format!("s{index}");
-        let backend = json!({"service": {"name": name, "port": {"number": 80}}});
-        rules.push(json!({"host": host, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}}));
-        services.push(object(
-            &json!({"metadata": {"namespace": "default", "name": name}, "spec": {"ports": [{"port": 80}]}}),
-        ));
-        for endpoint in *endpoints {
-            slices.push(object(&json!({"metadata": {"namespace": "default", "name": format!("{name}-{endpoint}"),
-                    "labels": {"kubernetes.io/service-name": name}}, "addressType": "IPv4",
-                "ports": [{"name": "", "port": endpoint.port()}], "endpoints": [{"addresses": [endpoint.ip().to_string()]}]})));
-        }
-    }
+    let [services, slices] = service_objects(hosts.iter().map(|(_, endpoints)| *endpoints), "TCP");
+    let rules = Vec::from_iter(hosts.iter().zip(&services).map(|((host, _), service)| {
+        let backend = json!({"service": {"name": service.name(), "port": {"number": 80}}});
+        json!({"host": host, "http": {"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]}})
+    }));
     let ingress =
         object(&json!({"metadata": {"namespace": "default", "name": "i", "annotations": annotations},
         "spec": {"ingressClassName": "xebec", "rules": rules}}));
@@ -90,6 +82,28 @@ pub(super) fn annotated_table(hosts: &[(&str, &[SocketAddr])], annotations: &Val
         slices: &slices,
         secrets: &[],
     })
+}
+
+/// The Services `s0`, `s1` and so on with the port 80, and their slices.
+pub(super) fn service_objects<'a>(
+    all: impl Iterator<Item = &'a [SocketAddr]>,
+    protocol: &str,
+) -> [Vec<Arc<Object>>; 2] {
+    let (mut services, mut slices) = (Vec::new(), Vec::new());
+    for (index, endpoints) in all.enumerate() {
+        let name = format!("s{index}");
+        let metadata =
+            json!({"namespace": "default", "name": name, "labels": {"kubernetes.io/service-name": name}});
+        services.push(object(
+            &json!({"metadata": metadata, "spec": {"ports": [{"port": 80, "protocol": protocol}]}}),
+        ));
+        for endpoint in endpoints {
+            let ports = json!([{"port": endpoint.port(), "protocol": protocol}]);
+            slices.push(object(&json!({"metadata": metadata, "addressType": "IPv4", "ports": ports,
+                "endpoints": [{"addresses": [endpoint.ip()]}]})));
+        }
+    }
+    [services, slices]
 }
 
 impl TestIngress {
@@ -106,7 +120,18 @@ impl TestIngress {
 
     /// Starts a server with a limit on connections to endpoints.
     pub(super) fn start_with(table: IngressTable, max_endpoint_connections: usize) -> Self {
-        let loopback = SocketAddr::from(([127, 0, 0, 1], 0));
+        Self::start_at([127, 0, 0, 1], table, max_endpoint_connections)
+    }
+
+    /// For Gateways, whose ports the table prescribes.
+    pub(super) fn start_at_own_address() -> Self {
+        static NEXT: AtomicU8 = AtomicU8::new(1);
+        let [.., high, low] = std::process::id().to_be_bytes();
+        Self::start_at([127, NEXT.fetch_add(1, Ordering::Relaxed), high, low], IngressTable::default(), 100)
+    }
+
+    fn start_at(address: [u8; 4], table: IngressTable, max_endpoint_connections: usize) -> Self {
+        let loopback = SocketAddr::from((address, 0));
         let settings = ServerSettings { http: loopback, https: loopback, max_connections: 100 };
         let log = CapturedLog::default();
         let mut server =

@@ -6,12 +6,17 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
-use xebec_dataplane::ingress::EndpointProtocol;
 
+use super::endpoint_tls::EndpointTls;
 use super::request_sender::RequestSender;
 
 /// Two rules may speak different protocols to one port.
-pub(crate) type PoolKey = (SocketAddr, EndpointProtocol);
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(crate) struct PoolKey {
+    pub(crate) endpoint: SocketAddr,
+    pub(crate) is_http2: bool,
+    pub(crate) tls: Option<EndpointTls>,
+}
 
 /// How long a connection takes new requests. A NetworkPolicy applies only to new connections, so a busy one must end too.
 pub(crate) const MAX_AGE: Duration = Duration::from_secs(30);
@@ -38,9 +43,9 @@ impl IdleConnection {
 
 impl ConnectionPool {
     /// Takes the most recently used connection to an endpoint, with the time at which it was opened.
-    pub(crate) fn take(&self, endpoint: PoolKey) -> Option<(RequestSender, Instant)> {
+    pub(crate) fn take(&self, endpoint: &PoolKey) -> Option<(RequestSender, Instant)> {
         let mut idle = self.lock();
-        let connections = idle.get_mut(&endpoint)?;
+        let connections = idle.get_mut(endpoint)?;
         let now = Instant::now();
         while let Some(last) = connections.pop() {
             if last.is_usable(now) {

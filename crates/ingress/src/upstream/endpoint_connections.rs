@@ -14,7 +14,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::keepalive::enable_keepalive;
 use crate::message::upload_progress::UploadProgress;
 use crate::upstream::connection_pool::{ConnectionPool, MAX_AGE, PoolKey};
-use crate::upstream::endpoint_stream::EndpointStream;
+use crate::upstream::endpoint_stream::{EndpointStream, EndpointTransport};
+use crate::upstream::endpoint_tls::EndpointTls;
 use crate::upstream::request_sender::RequestSender;
 
 /// How long to wait for a connection while other endpoints remain to be tried. The kernel
@@ -65,6 +66,8 @@ pub(crate) struct ConnectionLease {
     pub(crate) is_reused: bool,
     opened: Instant,
     upload: Option<Arc<UploadProgress>>,
+    /// When the whole response must have arrived.
+    pub(crate) deadline: Option<Instant>,
 }
 
 impl EndpointConnections {
@@ -78,35 +81,50 @@ impl EndpointConnections {
         self: &Arc<Self>,
         key: PoolKey,
         time_limit: Duration,
+        force_new: bool,
     ) -> Result<ConnectionLease, ConnectError> {
-        while let Some((mut sender, opened)) = self.pool.take(key) {
+        while !force_new && let Some((mut sender, opened)) = self.pool.take(&key) {
             // A connection whose endpoint has not read the previous request is as unusable as a
             // closed one.
             if matches!(timeout(READY_TIMEOUT, sender.ready()).await, Ok(Ok(()))) {
                 return Ok(self.new_lease(sender, key, opened, true));
             }
         }
-        self.connect(key, time_limit).await
+        // Boxed, so that the state of TLS does not enlarge the future of every request.
+        let sender = Box::pin(self.connect(&key, time_limit)).await?;
+        Ok(self.new_lease(sender, key, Instant::now(), false))
     }
 
-    /// Opens a new connection.
-    pub(crate) async fn connect(
-        self: &Arc<Self>,
-        key: PoolKey,
+    async fn connect(&self, key: &PoolKey, time_limit: Duration) -> Result<RequestSender, ConnectError> {
+        let mut stream = self.open_socket(key.endpoint, key.tls.is_some(), time_limit).await?;
+        let http2_owner = key.is_http2.then(|| stream.tie_to_owner());
+        let stream = secure(stream, key, time_limit).await?;
+        Ok(RequestSender::handshake(stream, key.endpoint, http2_owner).await?)
+    }
+
+    /// Opens a connection that is not for HTTP.
+    pub(crate) async fn open_stream(
+        &self,
+        endpoint: SocketAddr,
+        tls: Option<&EndpointTls>,
         time_limit: Duration,
-    ) -> Result<ConnectionLease, ConnectError> {
-        let (endpoint, protocol) = key;
+    ) -> Result<EndpointTransport, ConnectError> {
+        let stream = self.open_socket(endpoint, tls.is_some(), time_limit).await?;
+        secure(stream, &PoolKey { endpoint, is_http2: false, tls: tls.cloned() }, time_limit).await
+    }
+
+    async fn open_socket(
+        &self,
+        endpoint: SocketAddr,
+        has_tls: bool,
+        time_limit: Duration,
+    ) -> Result<EndpointStream, ConnectError> {
         let mut slot = self.reserve_slot().await?;
-        if protocol.has_tls {
+        if has_tls {
             // A slot stands for the memory of a plain connection.
             slot.merge(self.reserve_slot().await?);
         }
-        let stream = EndpointStream::new(open(endpoint, time_limit).await?, slot);
-        // Boxed, so that the state of TLS does not enlarge the future of every request.
-        let handshake = Box::pin(RequestSender::handshake(stream, endpoint, protocol));
-        let sender =
-            timeout(time_limit, handshake).await.map_err(|_| ConnectError::Timeout(time_limit))??;
-        Ok(self.new_lease(sender, key, Instant::now(), false))
+        Ok(EndpointStream::new(open(endpoint, time_limit).await?, slot))
     }
 
     /// Reserves a connection. At the limit, closes an idle one to make room.
@@ -131,7 +149,15 @@ impl EndpointConnections {
         opened: Instant,
         is_reused: bool,
     ) -> ConnectionLease {
-        ConnectionLease { sender, key, upstream: Arc::clone(self), opened, is_reused, upload: None }
+        ConnectionLease {
+            sender,
+            key,
+            upstream: Arc::clone(self),
+            opened,
+            is_reused,
+            upload: None,
+            deadline: None,
+        }
     }
 
     /// Removes expired connections. Called for each new table, which is when endpoints are removed.
@@ -148,6 +174,18 @@ impl EndpointConnections {
     }
 }
 
+async fn secure(
+    stream: EndpointStream,
+    key: &PoolKey,
+    time_limit: Duration,
+) -> Result<EndpointTransport, ConnectError> {
+    let Some(tls) = &key.tls else { return Ok(EndpointTransport::Left(stream)) };
+    let outcome = timeout(time_limit, tls.connect(stream, key.endpoint.ip(), key.is_http2))
+        .await
+        .map_err(|_| ConnectError::Timeout(time_limit))?;
+    Ok(EndpointTransport::Right(Box::new(outcome.map_err(ConnectError::Tls)?)))
+}
+
 /// Opens a socket to an endpoint within `time_limit`.
 pub(crate) async fn open(endpoint: SocketAddr, time_limit: Duration) -> Result<TcpStream, ConnectError> {
     let stream = timeout(time_limit, TcpStream::connect(endpoint)).await;
@@ -159,7 +197,7 @@ pub(crate) async fn open(endpoint: SocketAddr, time_limit: Duration) -> Result<T
 
 impl ConnectionLease {
     pub(crate) fn endpoint(&self) -> SocketAddr {
-        self.key.0
+        self.key.endpoint
     }
 
     /// Sets the progress of the request body. The connection is reusable only after the body was

@@ -7,12 +7,50 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
+use http::StatusCode;
 use tokio::time::Instant;
+use xebec_dataplane::ingress::ErrorReason;
+
+use super::endpoint_connections::{ConnectError, connect_timeout};
+use super::exchange::ENDPOINT_TIMEOUT;
 
 /// How long an endpoint that failed is tried last.
 const SUSPECT_TIME: Duration = Duration::from_secs(5);
 /// The maximum number of endpoints in the list.
 const MAX_SUSPECTS: usize = 1024;
+
+/// The maximum number of endpoints to try for one request.
+const MAX_ATTEMPTS: usize = 4;
+
+const CONNECTION_LIMIT_REACHED: ErrorReason =
+    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
+const HANDSHAKE_FAILED: ErrorReason = (StatusCode::BAD_GATEWAY, "the TLS handshake with the endpoint failed");
+const NO_READY_ENDPOINTS: ErrorReason =
+    (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
+
+/// Calls `connect` with an endpoint and a time limit, until one succeeds.
+pub(crate) async fn try_endpoints<T, F: Future<Output = Result<T, ConnectError>>>(
+    suspects: &SuspectEndpoints,
+    endpoints: &[SocketAddr],
+    start: usize,
+    mut connect: impl FnMut(SocketAddr, Duration) -> F,
+) -> Result<T, ErrorReason> {
+    let mut failure = NO_READY_ENDPOINTS;
+    for (attempt, remaining) in (0..endpoints.len().min(MAX_ATTEMPTS)).rev().enumerate() {
+        let Some(endpoint) = suspects.choose(endpoints, start, attempt, Instant::now()) else { break };
+        let outcome = connect(endpoint, connect_timeout(remaining)).await;
+        failure = match outcome.inspect_err(|error| tracing::debug!(%endpoint, %error, "cannot connect")) {
+            Ok(connection) => return Ok(connection),
+            Err(ConnectError::LimitReached) => return Err(CONNECTION_LIMIT_REACHED),
+            Err(ConnectError::Timeout(_)) => ENDPOINT_TIMEOUT,
+            // The rule is more likely wrong than the endpoint, which other rules may use.
+            Err(ConnectError::Tls(_)) => return Err(HANDSHAKE_FAILED),
+            Err(_) => (StatusCode::BAD_GATEWAY, "cannot connect to the endpoint"),
+        };
+        suspects.add(endpoint, Instant::now());
+    }
+    Err(failure)
+}
 
 /// Endpoints that refused a connection recently.
 #[derive(Debug, Default)]

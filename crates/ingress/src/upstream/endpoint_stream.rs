@@ -8,6 +8,11 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio_rustls::client::TlsStream;
+use tokio_util::either::Either;
+
+/// Plain on the left, TLS on the right.
+pub(crate) type EndpointTransport = Either<EndpointStream, Box<TlsStream<EndpointStream>>>;
 
 /// The socket and its slot.
 #[derive(Debug)]

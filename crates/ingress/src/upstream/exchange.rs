@@ -6,59 +6,98 @@ use std::sync::Arc;
 use http::{Request, Response, StatusCode, request};
 use hyper::body::{Body as _, Incoming};
 use tokio::time::{Instant, timeout_at};
-use xebec_dataplane::ingress::{EndpointTimeouts, ErrorReason, Forwarding};
+use xebec_dataplane::ingress::{
+    EndpointProtocol, EndpointTimeouts, ErrorReason, ForwardingPlan, IngressBackend, RoutePolicy,
+};
 
-use super::endpoint_connections::{ConnectError, ConnectionLease, EndpointConnections, connect_timeout};
-use super::endpoint_selection::SuspectEndpoints;
+use super::connection_pool::PoolKey;
+use super::endpoint_connections::ConnectionLease;
+use super::endpoint_selection::try_endpoints;
 use crate::access_log::AccessRecord;
 use crate::message::body::RequestBody;
+use crate::message::endpoint_request::frame_request;
 use crate::message::upload_progress::{UploadProgress, UploadState};
-
-/// The maximum number of endpoints to try for one request.
-const MAX_ATTEMPTS: usize = 4;
+use crate::request_handler::RequestHandler;
 
 const ENDPOINT_FAILED: ErrorReason =
     (StatusCode::BAD_GATEWAY, "the endpoint closed the connection or sent an invalid response");
-const CONNECTION_LIMIT_REACHED: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of connections to endpoints");
-const HANDSHAKE_FAILED: ErrorReason = (StatusCode::BAD_GATEWAY, "the TLS handshake with the endpoint failed");
-const NO_READY_ENDPOINTS: ErrorReason =
-    (StatusCode::SERVICE_UNAVAILABLE, "the service has no ready endpoints");
-const ENDPOINT_TIMEOUT: ErrorReason = (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
+pub(super) const ENDPOINT_TIMEOUT: ErrorReason =
+    (StatusCode::GATEWAY_TIMEOUT, "the endpoint did not answer in time");
 
 /// One request's attempts.
 pub(crate) struct EndpointExchange<'a> {
-    pub(crate) connections: &'a Arc<EndpointConnections>,
-    pub(crate) suspects: &'a SuspectEndpoints,
-    pub(crate) forwarding: &'a Forwarding<'a>,
-    pub(crate) timeouts: &'a EndpointTimeouts,
-    pub(crate) record: &'a mut AccessRecord,
+    pub(super) handler: &'a Arc<RequestHandler>,
+    pub(super) policy: &'a RoutePolicy,
+    pub(super) pod_port: u16,
+    /// Where the search among the endpoints starts.
+    pub(super) first_endpoint: usize,
+    has_session: bool,
+    backend: &'a IngressBackend,
+    protocol: EndpointProtocol,
+    record: Option<&'a mut AccessRecord>,
 }
 
-impl EndpointExchange<'_> {
+impl<'a> EndpointExchange<'a> {
+    /// For a request of the ingress itself.
+    pub(crate) fn new(handler: &'a Arc<RequestHandler>, backend: &'a IngressBackend, pod_port: u16) -> Self {
+        let (policy, first_endpoint) = (&backend.policy, rand::random::<u32>() as usize);
+        Self {
+            handler,
+            policy,
+            pod_port,
+            first_endpoint,
+            has_session: false,
+            backend,
+            protocol: policy.protocol,
+            record: None,
+        }
+    }
+
+    pub(crate) fn for_client(
+        handler: &'a Arc<RequestHandler>,
+        policy: &'a RoutePolicy,
+        plan: &ForwardingPlan<'a>,
+        pod_port: u16,
+        record: &'a mut AccessRecord,
+    ) -> Self {
+        let base = Self::new(handler, plan.backend, pod_port);
+        let first_endpoint = plan.session.unwrap_or(base.first_endpoint);
+        Self {
+            policy,
+            first_endpoint,
+            has_session: plan.session.is_some(),
+            protocol: plan.protocol,
+            record: Some(record),
+            ..base
+        }
+    }
+
     /// Sends the request. If a reused connection turns out to be closed, retries on a new one,
     /// provided that nothing was sent or the request can be repeated.
     pub(crate) async fn send(
-        mut self,
-        head: request::Parts,
+        &mut self,
+        mut head: request::Parts,
         body: RequestBody,
     ) -> Result<(Response<Incoming>, ConnectionLease), ErrorReason> {
-        let session = self.forwarding.session;
-        let start = session.unwrap_or_else(|| rand::random::<u32>() as usize);
-        let mut lease = self.lease(start, false).await?;
+        self.policy.edit_request(&mut head.headers);
+        frame_request(&mut head, &body, self.protocol)?;
+        let mut lease = self.lease(self.first_endpoint, false).await?;
         let mut retry_head =
             (body.is_end_stream() && lease.is_reused && head.method.is_idempotent()).then(|| head.clone());
         let mut request = Request::from_parts(head, body);
         loop {
             let upload = request.body().upload();
             lease.track_upload(&upload);
-            let mut failed =
-                match wait_for_response(self.timeouts, &upload, lease.sender.try_send_request(request))
-                    .await?
-                {
-                    Ok(response) => return Ok((response, lease)),
-                    Err(failed) => failed,
-                };
+            let mut failed = match wait_for_response(
+                &self.policy.timeouts,
+                &upload,
+                lease.sender.try_send_request(request),
+            )
+            .await?
+            {
+                Ok(response) => return Ok((response, lease)),
+                Err(failed) => failed,
+            };
             if let (UploadState::Failed(reason), _) = upload.get() {
                 return Err(reason);
             }
@@ -66,36 +105,25 @@ impl EndpointExchange<'_> {
             request =
                 failed.take_message().or_else(repeated).filter(|_| lease.is_reused).ok_or(ENDPOINT_FAILED)?;
             // The endpoint may be stopping, so only a session returns to it.
-            lease = self.lease(session.unwrap_or(start + 1), true).await?;
+            lease = self.lease(self.first_endpoint + usize::from(!self.has_session), true).await?;
         }
     }
 
     /// Gets a connection to an endpoint, a new one if `force_new` is set. Tries other endpoints if one refuses.
     async fn lease(&mut self, start: usize, force_new: bool) -> Result<ConnectionLease, ErrorReason> {
-        let endpoints = &self.forwarding.backend.endpoints;
-        let mut failure = NO_READY_ENDPOINTS;
-        for (attempt, remaining) in (0..endpoints.len().min(MAX_ATTEMPTS)).rev().enumerate() {
-            let Some(endpoint) = self.suspects.choose(endpoints, start, attempt, Instant::now()) else {
-                break;
+        let Self { handler, policy, protocol, pod_port, backend, .. } = *self;
+        let connect = |endpoint, time_limit| {
+            if let Some(record) = &mut self.record {
+                record.set_endpoint(endpoint);
+            }
+            let key = PoolKey {
+                endpoint,
+                is_http2: protocol.is_http2,
+                tls: protocol.has_tls.then(|| handler.endpoint_tls(policy, pod_port)),
             };
-            self.record.set_endpoint(endpoint);
-            let key = (endpoint, self.forwarding.protocol);
-            let limit = self.timeouts.connect.unwrap_or(connect_timeout(remaining));
-            let lease = match force_new {
-                true => self.connections.connect(key, limit).await,
-                false => self.connections.lease(key, limit).await,
-            };
-            failure = match lease.inspect_err(|error| tracing::debug!(%endpoint, %error, "cannot connect")) {
-                Ok(lease) => return Ok(lease),
-                Err(ConnectError::LimitReached) => return Err(CONNECTION_LIMIT_REACHED),
-                Err(ConnectError::Timeout(_)) => ENDPOINT_TIMEOUT,
-                // The rule is more likely wrong than the endpoint, which other rules may use.
-                Err(ConnectError::Tls(_)) => return Err(HANDSHAKE_FAILED),
-                Err(_) => (StatusCode::BAD_GATEWAY, "cannot connect to the endpoint"),
-            };
-            self.suspects.add(endpoint, Instant::now());
-        }
-        Err(failure)
+            handler.upstream.lease(key, policy.timeouts.connect.unwrap_or(time_limit), force_new)
+        };
+        try_endpoints(&handler.suspects, &backend.endpoints, start, connect).await
     }
 }
 

@@ -3,24 +3,16 @@
 //! A connection carries one request at a time, also in HTTP/2, so the limit on connections bounds the memory of requests.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, LazyLock};
 
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::{TrySendError, http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
-use xebec_dataplane::ingress::EndpointProtocol;
-use xebec_rpc::bundle_verifier::BundleVerifier;
 
-use super::endpoint_connections::{ConnectError, MAX_RESPONSE_HEAD_BYTES};
-use super::endpoint_stream::{EndpointStream, StreamOwner};
+use super::endpoint_connections::MAX_RESPONSE_HEAD_BYTES;
+use super::endpoint_stream::{EndpointTransport, StreamOwner};
 use crate::message::body::RequestBody;
-
-/// As in ingress-nginx, an endpoint's certificate is not verified: pods usually make their own.
-static TLS: LazyLock<TlsConnector> =
-    LazyLock::new(|| Arc::new(BundleVerifier::insecure().into_config().with_no_client_auth()).into());
 
 /// The sending side of a connection to an endpoint.
 #[derive(Debug)]
@@ -35,19 +27,11 @@ pub(crate) enum RequestSender {
 
 impl RequestSender {
     pub(super) async fn handshake(
-        mut stream: EndpointStream,
+        stream: EndpointTransport,
         endpoint: SocketAddr,
-        protocol: EndpointProtocol,
-    ) -> Result<Self, ConnectError> {
-        let http2_owner = protocol.is_http2.then(|| stream.tie_to_owner());
-        let stream = TokioIo::new(if protocol.has_tls {
-            let alpn = if protocol.is_http2 { vec![b"h2".to_vec()] } else { Vec::new() };
-            Either::Right(Box::new(
-                TLS.with_alpn(alpn).connect(endpoint.ip().into(), stream).await.map_err(ConnectError::Tls)?,
-            ))
-        } else {
-            Either::Left(stream)
-        });
+        http2_owner: Option<StreamOwner>,
+    ) -> hyper::Result<Self> {
+        let stream = TokioIo::new(stream);
         if let Some(owner) = http2_owner {
             let bytes = MAX_RESPONSE_HEAD_BYTES as u32;
             let mut builder = http2::Builder::new(TokioExecutor::new());

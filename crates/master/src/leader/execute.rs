@@ -72,6 +72,20 @@ async fn perform(term: &LeaderTerm, context: &RequestContext, action: Action) ->
             let target = target.subresource(subresource);
             api.update(context, &target, object).await.map(drop)
         }
+        Action::OfferStatus(object) => {
+            let (target, object) = resolve(api, object).await?;
+            match api.update(context, &target.subresource("status"), object).await {
+                // A change of the object brings a new plan.
+                Err(error) if matches!(error.reason, Reason::Conflict | Reason::NotFound) => Ok(()),
+                Err(error)
+                    if matches!(error.reason, Reason::Forbidden | Reason::Invalid | Reason::BadRequest) =>
+                {
+                    tracing::warn!(%error, "a status was refused");
+                    Ok(())
+                }
+                outcome => outcome.map(drop),
+            }
+        }
         Action::Scale { api_version, kind, scale } => {
             let kinds = api.kinds(&api.state());
             let row = kinds.by_kind(&api_version, &kind).ok_or_else(|| unknown_kind_error(&kind))?;

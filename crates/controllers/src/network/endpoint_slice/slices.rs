@@ -31,22 +31,22 @@ const MAX_REPEATED_BYTES: usize = 64 << 20;
 type EndpointIdentity = (String, String);
 
 /// The desired endpoints, by their IP family and their ports as text.
-pub(super) type SliceContents = BTreeMap<(IpFamily, String), PortGroup>;
+pub(crate) type SliceContents = BTreeMap<(IpFamily, String), PortGroup>;
 
 /// The EndpointSlices of one owner.
-pub(super) struct SliceSet<'a> {
+pub(crate) struct SliceSet<'a> {
     /// The controller that manages the slices.
-    pub(super) manager: &'static str,
+    pub(crate) manager: &'static str,
     /// The owner of the slices: a Service or an Endpoints object.
-    pub(super) owner: &'a Object,
+    pub(crate) owner: &'a Object,
     /// The name of the Service.
-    pub(super) service: &'a str,
-    pub(super) headless: bool,
+    pub(crate) service: &'a str,
+    pub(crate) headless: bool,
 }
 
 impl SliceSet<'_> {
     /// Creates and updates slices, then deletes those that are no longer needed.
-    pub(super) fn write(&self, view: &dyn ClusterView, contents: SliceContents, plan: &mut Plan) {
+    pub(crate) fn write(&self, view: &dyn ClusterView, contents: SliceContents, plan: &mut Plan) {
         // Selected by label, as clients do. This includes slices of a deleted Service with the same
         // name.
         let labeled = view.slices_for_service(self.owner.namespace(), self.service).into_iter();
@@ -86,7 +86,7 @@ impl SliceSet<'_> {
         stored.values().for_each(|stale| plan.delete(ENDPOINT_SLICES, stale));
     }
 
-    pub(super) fn warn_of_omissions(&self, view: &dyn ClusterView, plan: &mut Plan) {
+    pub(crate) fn warn_of_omissions(&self, view: &dyn ClusterView, plan: &mut Plan) {
         let message = "some endpoints are left out, because the EndpointSlices would be too many or too large: \
                        use fewer ports and labels, and the same port numbers for all endpoints";
         plan.warn_once(view, self.manager, self.owner, "TooManyEndpointSlices", message.to_owned());

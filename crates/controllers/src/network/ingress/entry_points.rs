@@ -2,6 +2,7 @@
 //! ports where something else has those.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
@@ -13,14 +14,15 @@ use crate::view::ClusterView;
 
 /// The addresses and ports of the ingress.
 #[derive(Default)]
-pub(super) struct EntryPoints {
+pub(crate) struct EntryPoints {
     entries: Vec<Value>,
+    pub(crate) addresses: Vec<IpAddr>,
     /// The cause and the fix for each port that is taken on some node.
-    pub(super) conflicts: BTreeMap<TransportPort, String>,
+    pub(crate) conflicts: BTreeMap<TransportPort, String>,
 }
 
 impl EntryPoints {
-    pub(super) fn new(view: &dyn ClusterView, services: &[Object]) -> Self {
+    pub(crate) fn new(view: &dyn ClusterView, services: &[Object]) -> Self {
         let ingress = services.iter().find(|service| is_ingress_service(service));
         let grants = |service| granted_ports(service).into_iter().map(move |port| (port, service));
         let granted = services.iter().flat_map(grants).collect();
@@ -33,12 +35,13 @@ impl EntryPoints {
                 None => json!({"ip": node.address}),
             };
             points.entries.push(entry);
+            points.addresses.push(node.address);
         }
         points
     }
 
     /// The value of `status.loadBalancer`.
-    pub(super) fn status(&self) -> Value {
+    pub(crate) fn status(&self) -> Value {
         if self.entries.is_empty() { json!({}) } else { json!({"ingress": self.entries}) }
     }
 

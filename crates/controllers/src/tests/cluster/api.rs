@@ -27,6 +27,7 @@ impl TestCluster {
                     self.check_version(object);
                     self.replace(&self.row(object).storage_name(), object);
                 }
+                Action::OfferStatus(object) => self.replace_subresource("status", object),
                 Action::UpdateSubresource(subresource, object) => {
                     self.log_write(subresource, object, "");
                     self.check_version(object);

@@ -5,10 +5,8 @@ use std::time::Duration;
 use xebec_api::object::Object;
 
 use super::{MAX_VALUE_BYTES, NAMES, PREFIX};
+use crate::ingress::EndpointTimeouts;
 use crate::ingress::problem::quoted_part;
-
-/// The longest timeout. Manifests write huge numbers to say "never".
-const MAX_TIMEOUT: Duration = Duration::from_secs(365 * 86_400);
 
 pub(super) struct AnnotationReader<'a> {
     /// By the name after the prefix.
@@ -84,7 +82,11 @@ impl<'a> AnnotationReader<'a> {
     pub(super) fn timeout(&mut self, name: &str) -> Option<Duration> {
         let seconds = self
             .read(name, "a number of seconds", |text| text.strip_suffix('s').unwrap_or(text).parse().ok())?;
-        Some(if seconds == 0 { MAX_TIMEOUT } else { Duration::from_secs(seconds).min(MAX_TIMEOUT) })
+        Some(if seconds == 0 {
+            EndpointTimeouts::MAX
+        } else {
+            Duration::from_secs(seconds).min(EndpointTimeouts::MAX)
+        })
     }
 }
 

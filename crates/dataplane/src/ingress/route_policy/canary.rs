@@ -6,13 +6,13 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 
 use super::cookies;
 use crate::ingress::IngressBackend;
-use crate::ingress::pattern::{ByteText, Pattern};
+use crate::ingress::pattern::{BoundedRegex, ByteText};
 
 /// A longer header matches no pattern, which bounds the work.
 const MAX_MATCHED_BYTES: usize = 1024;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Canary {
+pub(crate) struct CanaryBackend {
     pub(crate) backend: Arc<IngressBackend>,
     pub(crate) rule: Arc<CanaryRule>,
 }
@@ -30,7 +30,7 @@ pub(crate) struct CanaryRule {
 pub(in crate::ingress) enum HeaderCondition {
     AlwaysOrNever,
     Equals(HeaderValue),
-    Matches(Pattern),
+    Matches(BoundedRegex),
 }
 
 impl CanaryRule {

@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 
 use http::uri::PathAndQuery;
-use http::{HeaderValue, Method, StatusCode, header, request};
+use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request};
 
-use super::{EndpointProtocol, HttpsRedirect, UrlTemplate};
+use super::{EndpointProtocol, HttpsRedirect, SessionCookie, UrlTemplate};
 use crate::ingress::ingress_table::normalize_host;
 use crate::ingress::path_normalization::{decode_fully, normalize_path};
-use crate::ingress::pattern::Pattern;
+use crate::ingress::pattern::BoundedRegex;
 use crate::ingress::{IngressBackend, IngressTable, find_by_server_name};
 
 /// The status and reason of an error response.
@@ -55,14 +55,14 @@ impl RoutedRequest<'_> {
 pub enum RouteDecision<'a> {
     /// Answer with this status and `Location`.
     Redirect(StatusCode, HeaderValue),
-    /// Answer a preflight of CORS with 204.
-    Preflight,
+    /// Answer a preflight of CORS with 204 and these fields.
+    Preflight(HeaderMap),
     /// Send it to an endpoint.
-    Forward(Forwarding<'a>),
+    Forward(ForwardingPlan<'a>),
 }
 
 /// Where a request goes.
-pub struct Forwarding<'a> {
+pub struct ForwardingPlan<'a> {
     /// The rule's own backend, or its canary.
     pub backend: &'a IngressBackend,
     /// The index of the endpoint that has the client's session.
@@ -75,18 +75,16 @@ pub struct Forwarding<'a> {
     is_https: bool,
 }
 
-impl Forwarding<'_> {
+impl ForwardingPlan<'_> {
     /// The `Set-Cookie` for a response of this endpoint, if a session starts or moves.
     #[must_use]
     pub fn new_session_cookie(&self, endpoint: SocketAddr) -> Option<HeaderValue> {
-        let cookie =
-            self.backend.policy.session_cookie.as_ref().or(self.rule.policy.session_cookie.as_ref())?;
+        let cookie = self.rule.session_cookie_for(self.backend)?;
+        let path = self.rule.cookie_path.as_deref().or(self.backend.cookie_path.as_deref());
         let is_new = self
             .session
             .is_none_or(|index| cookie.changes_on_failure && self.backend.endpoints[index] != endpoint);
-        is_new.then(|| {
-            cookie.to_field(endpoint, self.rule.cookie_path.as_deref().unwrap_or("/"), self.is_https)
-        })?
+        is_new.then(|| cookie.to_field(endpoint, path.unwrap_or("/"), self.is_https))?
     }
 }
 
@@ -110,9 +108,9 @@ impl IngressBackend {
         }
         // A browser follows no redirect of a preflight.
         if head.method == Method::OPTIONS
-            && policy.cors.as_ref().is_some_and(|cors| cors.allow(head.headers.get(header::ORIGIN)).is_some())
+            && let Some(fields) = policy.cors.as_ref().and_then(|cors| cors.answer_preflight(&head.headers))
         {
-            return Ok(RouteDecision::Preflight);
+            return Ok(RouteDecision::Preflight(fields));
         }
         if let Some((status, url)) = self.find_redirect(request, table) {
             return Ok(RouteDecision::Redirect(status, to_location(url)?));
@@ -120,12 +118,14 @@ impl IngressBackend {
 
         let target = self
             .rewrite()
-            .map(|(target, pattern)| to_target(target.expand_with_query(request, pattern)))
+            .map(|(target, pattern)| target.expand_with_query(request, pattern))
+            .or_else(|| Some(policy.path_change.as_ref()?.apply(request)))
+            .map(to_target)
             .transpose()?;
         let (backend, session) = self.choose_backend(request);
         let has_tls = policy.protocol.has_tls || (policy.follows_scheme && request.is_https);
         let protocol = EndpointProtocol { has_tls, ..policy.protocol };
-        Ok(RouteDecision::Forward(Forwarding {
+        Ok(RouteDecision::Forward(ForwardingPlan {
             backend,
             session,
             target,
@@ -135,7 +135,7 @@ impl IngressBackend {
         }))
     }
 
-    fn rewrite(&self) -> Option<(&UrlTemplate, &Pattern)> {
+    fn rewrite(&self) -> Option<(&UrlTemplate, &BoundedRegex)> {
         self.policy.rewrite.as_ref().filter(|_| self.is_rewritten).zip(self.pattern.as_deref())
     }
 
@@ -149,6 +149,9 @@ impl IngressBackend {
         let host = || normalize_host(request.host());
         if let Some(url) = policy.root_redirect.as_ref().filter(|_| path() == "/") {
             return Some((StatusCode::FOUND, url.expand(request, None)));
+        }
+        if let Some(redirect) = &policy.url_redirect {
+            return Some((redirect.status, redirect.location(request)));
         }
         if let Some((status, url)) = &policy.redirect {
             return Some((*status, url.expand(request, pattern)));
@@ -169,12 +172,17 @@ impl IngressBackend {
             .then(|| (StatusCode::PERMANENT_REDIRECT, format!("https://{}{}", host(), request.target())))
     }
 
+    /// A canary's own cookie comes before that of this rule.
+    fn session_cookie_for<'a>(&'a self, backend: &'a Self) -> Option<&'a SessionCookie> {
+        backend.policy.session_cookie.as_ref().or(self.policy.session_cookie.as_ref())
+    }
+
     /// A session comes before a canary's rule. A canary without endpoints gets nothing.
     fn choose_backend(&self, request: &RoutedRequest<'_>) -> (&Self, Option<usize>) {
         let headers = &request.head.headers;
         let canary = self.canary.get().filter(|canary| !canary.backend.endpoints.is_empty());
         for backend in [self].into_iter().chain(canary.map(|canary| &*canary.backend)) {
-            let cookie = backend.policy.session_cookie.as_ref().or(self.policy.session_cookie.as_ref());
+            let cookie = self.session_cookie_for(backend);
             if let Some(index) = cookie.and_then(|cookie| cookie.find_endpoint(headers, &backend.endpoints)) {
                 return (backend, Some(index));
             }

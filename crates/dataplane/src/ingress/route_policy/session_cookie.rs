@@ -11,7 +11,7 @@ use super::cookies;
 /// How many cookies of the same name are tried.
 const MAX_COOKIES: usize = 4;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SessionCookie {
     pub(crate) name: String,
     /// By default, that of the rule.

@@ -8,7 +8,7 @@ use percent_encoding::{AsciiSet, CONTROLS, percent_encode};
 use super::RoutedRequest;
 use crate::ingress::ingress_table::normalize_host;
 use crate::ingress::path_normalization::decode_for_patterns;
-use crate::ingress::pattern::{ByteText, Pattern};
+use crate::ingress::pattern::{BoundedRegex, ByteText};
 
 /// Each variable may be as long as a request line.
 const MAX_VARIABLES: usize = 12;
@@ -28,11 +28,11 @@ const ENCODED_IN_PATH: &AsciiSet = &CONTROLS
     .add(b'}');
 const ENCODED_IN_QUERY: &AsciiSet = &ENCODED_IN_PATH.add(b'&').add(b'+').add(b';');
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct UrlTemplate {
     start: String,
     /// Each variable, and the text after it.
-    parts: Vec<(Variable, String)>,
+    parts: Vec<(TemplateVariable, String)>,
     /// Whether it has a scheme and a host.
     pub(crate) is_absolute: bool,
     /// A question mark at the end keeps a rewrite from appending the client's query.
@@ -40,7 +40,7 @@ pub(crate) struct UrlTemplate {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Variable {
+enum TemplateVariable {
     Capture(usize),
     Scheme,
     Host,
@@ -63,7 +63,10 @@ impl UrlTemplate {
             ["http://", "https://", "$scheme://", "${scheme}://"].iter().find_map(|it| text.strip_prefix(it));
         let is_host = |host: &str| match host.strip_prefix('$') {
             Some(variable) => {
-                matches!(split_variable(variable), Some((Variable::Host | Variable::HostAndPort, _)))
+                matches!(
+                    split_variable(variable),
+                    Some((TemplateVariable::Host | TemplateVariable::HostAndPort, _))
+                )
             }
             None => !host.is_empty() && !host.starts_with('/'),
         };
@@ -74,7 +77,7 @@ impl UrlTemplate {
     }
 
     /// The URL, or a path that starts with a slash.
-    pub(super) fn expand(&self, request: &RoutedRequest<'_>, pattern: Option<&Pattern>) -> String {
+    pub(super) fn expand(&self, request: &RoutedRequest<'_>, pattern: Option<&BoundedRegex>) -> String {
         let uri = &request.head.uri;
         let path = decode_for_patterns(uri.path());
         let captures = pattern.and_then(|pattern| pattern.captures(&path));
@@ -83,17 +86,17 @@ impl UrlTemplate {
             let encoded = if url.contains('?') { ENCODED_IN_QUERY } else { ENCODED_IN_PATH };
             let encode = |part: &str| percent_encode(&ByteText::bytes_of(part), encoded).to_string();
             match variable {
-                Variable::Scheme => url.push_str(if request.is_https { "https" } else { "http" }),
-                Variable::Host => url.push_str(&normalize_host(request.host())),
-                Variable::HostAndPort => url.push_str(request.host()),
-                Variable::Capture(group) => {
+                TemplateVariable::Scheme => url.push_str(if request.is_https { "https" } else { "http" }),
+                TemplateVariable::Host => url.push_str(&normalize_host(request.host())),
+                TemplateVariable::HostAndPort => url.push_str(request.host()),
+                TemplateVariable::Capture(group) => {
                     let capture = captures.as_ref().and_then(|captures| captures.get(*group));
                     self.push_after_host(&mut url, &encode(capture.map_or("", |it| it.as_str())));
                 }
-                Variable::Target => self.push_after_host(&mut url, request.target()),
-                Variable::Path => self.push_after_host(&mut url, &encode(&path.0)),
-                Variable::Query => self.push_after_host(&mut url, uri.query().unwrap_or_default()),
-                Variable::QuestionMark => url.extend(uri.query().map(|_| '?')),
+                TemplateVariable::Target => self.push_after_host(&mut url, request.target()),
+                TemplateVariable::Path => self.push_after_host(&mut url, &encode(&path.0)),
+                TemplateVariable::Query => self.push_after_host(&mut url, uri.query().unwrap_or_default()),
+                TemplateVariable::QuestionMark => url.extend(uri.query().map(|_| '?')),
             }
             url.push_str(text);
         }
@@ -101,9 +104,10 @@ impl UrlTemplate {
     }
 
     /// Like [`Self::expand`], followed by the client's query unless the template has it already.
-    pub(super) fn expand_with_query(&self, request: &RoutedRequest<'_>, pattern: &Pattern) -> String {
+    pub(super) fn expand_with_query(&self, request: &RoutedRequest<'_>, pattern: &BoundedRegex) -> String {
         let mut url = self.expand(request, Some(pattern));
-        let has_query = self.parts.iter().any(|(it, _)| matches!(it, Variable::Target | Variable::Query));
+        let has_query =
+            self.parts.iter().any(|(it, _)| matches!(it, TemplateVariable::Target | TemplateVariable::Query));
         if let Some(query) =
             request.head.uri.query().filter(|it| !it.is_empty() && !self.drops_query && !has_query)
         {
@@ -123,7 +127,7 @@ impl UrlTemplate {
 }
 
 /// Splits what follows a dollar sign.
-fn split_variable(piece: &str) -> Option<(Variable, String)> {
+fn split_variable(piece: &str) -> Option<(TemplateVariable, String)> {
     let (name, rest) = match piece.as_bytes().first()? {
         b'{' => piece[1..].split_once('}')?,
         b'1'..=b'9' => piece.split_at(1),
@@ -131,14 +135,14 @@ fn split_variable(piece: &str) -> Option<(Variable, String)> {
             .split_at(piece.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(piece.len())),
     };
     let variable = match name {
-        "scheme" => Variable::Scheme,
-        "host" => Variable::Host,
-        "http_host" => Variable::HostAndPort,
-        "request_uri" => Variable::Target,
-        "uri" => Variable::Path,
-        "args" | "query_string" => Variable::Query,
-        "is_args" => Variable::QuestionMark,
-        group => Variable::Capture(group.parse().ok().filter(|group| (1..=9).contains(group))?),
+        "scheme" => TemplateVariable::Scheme,
+        "host" => TemplateVariable::Host,
+        "http_host" => TemplateVariable::HostAndPort,
+        "request_uri" => TemplateVariable::Target,
+        "uri" => TemplateVariable::Path,
+        "args" | "query_string" => TemplateVariable::Query,
+        "is_args" => TemplateVariable::QuestionMark,
+        group => TemplateVariable::Capture(group.parse().ok().filter(|group| (1..=9).contains(group))?),
     };
     Some((variable, rest.to_owned()))
 }

@@ -9,12 +9,10 @@ use super::{IngressBuilder, describe_rule, host_or_star, hosts, owner_of, path_o
 use crate::ingress::backend::IngressBackend;
 use crate::ingress::nginx_annotations::parse_cookie_path;
 use crate::ingress::path_guard::{certain_start, is_pattern};
-use crate::ingress::pattern::{Pattern, PatternError};
-use crate::ingress::problem::{CANARY_WITHOUT_RULE, CONFLICT, INVALID_PATTERN};
-use crate::ingress::route_policy::{Canary, ErrorReason, RoutePolicy};
 
-/// The limit for the compiled patterns of a namespace: 1,024 of the usual size.
-const MAX_PATTERN_BYTES: usize = 4 << 20;
+use crate::ingress::problem::{CANARY_WITHOUT_RULE, CONFLICT, INVALID_PATTERN};
+use crate::ingress::route_policy::{CanaryBackend, ErrorReason, RoutePolicy};
+
 const UNUSABLE_PATTERN: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "a path of the Ingress is invalid");
 
 /// What a canary has in common with its rule.
@@ -105,11 +103,8 @@ impl<'a> IngressBuilder<'_, 'a> {
     }
 
     fn set_pattern(&mut self, backend: &mut IngressBackend, rule: &str, path: &str) {
-        let used = self.shared.pattern_bytes.entry(self.ingress.namespace()).or_default();
-        let pattern =
-            if *used < MAX_PATTERN_BYTES { Pattern::for_path(path) } else { Err(PatternError::TooMany) };
-        *used += pattern.as_ref().map_or(Pattern::MAX_SIZE_BYTES, |pattern| pattern.size_bytes);
-        match pattern {
+        let allowance = self.shared.patterns.entry(self.ingress.namespace()).or_default();
+        match allowance.compile(&format!("(?i)^{path}")) {
             Ok(pattern) => {
                 backend.pattern = Some(Arc::new(pattern));
                 backend.is_rewritten = self.path_syntax.is_rewritten(path);
@@ -139,7 +134,7 @@ impl<'a> IngressBuilder<'_, 'a> {
         match rules.get(&key).cloned() {
             Some(main) => {
                 let first =
-                    &main.canary.get_or_init(|| Canary { backend: Arc::clone(backend), rule }).backend;
+                    &main.canary.get_or_init(|| CanaryBackend { backend: Arc::clone(backend), rule }).backend;
                 if !Arc::ptr_eq(first, backend) {
                     self.report_conflict(&describe_rule(host, path), first, "a canary for it");
                 }

@@ -76,7 +76,7 @@ fn expected<'a>(rules: &'a [Rule], host: &str, path: &str) -> Option<&'a str> {
 }
 
 fn answer<'a>(table: &'a IngressTable, host: &str, path: &str) -> Option<&'a str> {
-    table.find(host, path).map(|backend| backend.service.as_str())
+    table.find(host, path).expect("within the budget").map(|backend| backend.service.as_str())
 }
 
 fn arbitrary_json() -> impl Strategy<Value = Value> {

@@ -117,3 +117,11 @@ fn many_patterns_cost_only_their_own_namespace() {
     ingresses.push(in_other_namespace(site("older", 1, "x.com/", "Prefix")));
     assert_eq!(answers(&ingresses, &[&format!("x.com{long}")]), ["older"]);
 }
+
+#[test]
+fn each_unusable_pattern_closes_its_own_start() {
+    let mut ingresses = vec![site("root", 1, "x.com/", "Prefix")];
+    ingresses.extend(["/v1.0/(?!a)", "/v1.1/(?!a)"].map(|path| pattern("broken", 2, path)));
+    assert_eq!(["/v1.0/b", "/v1.1/b"].map(|path| get(&ingresses, path)), ["503", "503"]);
+    assert_eq!(answers(&ingresses, &["x.com/v1.2/b"]), ["root"]);
+}

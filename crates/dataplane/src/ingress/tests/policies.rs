@@ -34,11 +34,15 @@ fn table(ingresses: &[Object]) -> IngressTable {
 /// A status with its location, or the Service with the target and a new cookie.
 fn outcome(table: &IngressTable, request: request::Builder, random: u32) -> String {
     let (head, ()) = request.header("host", "x.com:80").body(()).expect("a request").into_parts();
-    let Some(rule) = table.find("x.com", head.uri.path()) else { return "404".to_owned() };
+    let rule = match table.find("x.com", head.uri.path()) {
+        Ok(Some(rule)) => rule,
+        Ok(None) => return "404".to_owned(),
+        Err((status, _)) => return status.as_str().to_owned(),
+    };
     let is_https = head.uri.scheme_str() == Some("https");
     match rule.decide(&RoutedRequest { head: &head, is_https, body_bytes: 0, random }, table) {
         Err((status, _)) => status.as_str().to_owned(),
-        Ok(RouteDecision::Preflight) => "204".to_owned(),
+        Ok(RouteDecision::Preflight(_)) => "204".to_owned(),
         Ok(RouteDecision::Redirect(status, url)) => {
             format!("{} {}", status.as_str(), url.to_str().expect("text"))
         }
@@ -168,7 +172,7 @@ fn a_canary_needs_endpoints_and_a_rule_of_its_namespace() {
     let (main, canary) = (annotated("/", ""), canary("/", "canary-weight=100"));
     let foreign = table(&[in_other_namespace(main.clone()), canary.clone()]);
     assert_eq!(foreign.problems[0].reason, "CanaryWithoutRule");
-    assert!(foreign.find("x.com", "/").expect("a rule").canary.get().is_none());
+    assert!(foreign.find("x.com", "/").ok().flatten().expect("a rule").canary.get().is_none());
     let mut cluster = TestCluster::new(vec![main, canary]);
     cluster.slices.remove(1);
     assert_eq!(outcome(&cluster.table(), Request::get("/"), 0), "a /");

@@ -38,7 +38,7 @@ pub(super) fn answers(ingresses: &[Object], requests: &[&str]) -> Vec<String> {
             let table = TestCluster::new(all).table();
             let answer = |request: &&str| {
                 let (host, path) = request.split_at(request.find('/').expect("a path"));
-                match table.find(host, path) {
+                match table.find(host, path).expect("within the budget") {
                     Some(backend) if backend.is_refused && backend.endpoints.is_empty() => "403".to_owned(),
                     Some(backend) => backend.ingress.clone(),
                     None => "404".to_owned(),

@@ -45,5 +45,5 @@ fn problems_are_few_and_short() {
     assert!(table.problems.iter().all(|problem| problem.message.len() < 300));
     assert_eq!(table.certificates.len(), MANY);
     // Trying every element of this path would hash 10 GB.
-    assert!(table.find("y.com", &"/b".repeat(100_000)).is_none());
+    assert!(table.find("y.com", &"/b".repeat(100_000)).expect("within the budget").is_none());
 }

@@ -1,0 +1,85 @@
+//! Reads the Secrets and ConfigMaps that the Gateway API names. Each is checked once in a pass, however many objects name it.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use xebec_api::object::Object;
+use xebec_dataplane::ingress::gateway::{BUNDLE_KEY, ObjectName, ReferenceLookup};
+use xebec_model::config_map;
+use xebec_tls::{ca_certificates, key_pair_of_secret};
+
+use crate::network::ingress::is_tls_secret;
+use crate::resources::{CONFIG_MAPS, NAMESPACES, SECRETS};
+use crate::view::ClusterView;
+
+/// The limit for the bundles of a namespace, which every ingress pod holds.
+const MAX_NAMESPACE_BYTES: usize = 1 << 20;
+
+pub(super) struct StoredReferences<'a> {
+    view: &'a dyn ClusterView,
+    secret_problems: RefCell<BTreeMap<ObjectName, Option<String>>>,
+    bundles: RefCell<BTreeMap<ObjectName, Option<Arc<str>>>>,
+    /// By namespace.
+    bundle_bytes: RefCell<BTreeMap<String, usize>>,
+}
+
+impl<'a> StoredReferences<'a> {
+    pub(super) fn new(view: &'a dyn ClusterView) -> Self {
+        Self {
+            view,
+            secret_problems: RefCell::default(),
+            bundles: RefCell::default(),
+            bundle_bytes: RefCell::default(),
+        }
+    }
+
+    pub(super) fn used_bundles(&self) -> Vec<(ObjectName, Arc<str>)> {
+        self.bundles
+            .borrow()
+            .iter()
+            .filter_map(|(name, bundle)| Some((name.clone(), bundle.clone()?)))
+            .collect()
+    }
+}
+
+impl ReferenceLookup for StoredReferences<'_> {
+    fn certificate_problem(&self, key @ (namespace, name): &ObjectName) -> Option<String> {
+        let check = || match self.view.get(SECRETS, namespace, name).filter(is_tls_secret) {
+            Some(secret) => {
+                key_pair_of_secret(&secret).err().map(|error| format!("{error}: {}", error.cure()))
+            }
+            None => Some(format!("create it in namespace {namespace}, with the type kubernetes.io/tls")),
+        };
+        self.secret_problems.borrow_mut().entry(key.clone()).or_insert_with(check).clone()
+    }
+
+    fn ca_bundle(&self, key @ (namespace, name): &ObjectName) -> Option<Arc<str>> {
+        let read = || {
+            let stored = self.view.get(CONFIG_MAPS, namespace, name)?;
+            let (bundle, mut totals) = (bundle_of(&stored), self.bundle_bytes.borrow_mut());
+            let total = totals.entry(namespace.clone()).or_default();
+            ca_certificates(bundle).next().filter(|_| *total + bundle.len() <= MAX_NAMESPACE_BYTES)?;
+            *total += bundle.len();
+            Some(bundle.into())
+        };
+        self.bundles.borrow_mut().entry(key.clone()).or_insert_with(read).clone()
+    }
+
+    fn namespace(&self, name: &str) -> Option<Object> {
+        self.view.get(NAMESPACES, "", name)
+    }
+}
+
+fn bundle_of(config_map: &Object) -> &str {
+    config_map::DATA.get(config_map).text(BUNDLE_KEY)
+}
+
+/// Whether a ConfigMap has a bundle, or had one before its change.
+pub(super) fn is_bundle_change(view: &dyn ClusterView, config_map: &Object) -> bool {
+    let had_one = || {
+        view.previous(CONFIG_MAPS, config_map.namespace(), config_map.name())
+            .is_some_and(|it| !bundle_of(&it).is_empty())
+    };
+    !bundle_of(config_map).is_empty() || had_one()
+}

@@ -1,0 +1,166 @@
+//! The fields of the Gateway API that are read. Its CRDs have validated them and filled in their defaults.
+
+mod gateways;
+mod policies;
+mod routes;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use xebec_api::object::Object;
+use xebec_model::object;
+
+pub use self::gateways::GatewaySpec;
+pub(super) use self::gateways::*;
+pub(super) use self::policies::*;
+pub(super) use self::routes::*;
+
+/// The API group.
+pub const GATEWAY_GROUP: &str = "gateway.networking.k8s.io";
+/// The `controllerName` of the GatewayClasses that are served.
+pub const GATEWAY_CONTROLLER: &str = "xebec.io/gateway-controller";
+
+/// A kind of the Gateway API.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "each variant is the kind of that name")]
+pub enum GatewayKind {
+    GatewayClass,
+    Gateway,
+    ListenerSet,
+    HttpRoute,
+    GrpcRoute,
+    TlsRoute,
+    TcpRoute,
+    UdpRoute,
+    ReferenceGrant,
+    BackendTlsPolicy,
+}
+
+impl GatewayKind {
+    /// All kinds.
+    pub const ALL: [Self; 10] = [
+        Self::GatewayClass,
+        Self::Gateway,
+        Self::ListenerSet,
+        Self::HttpRoute,
+        Self::GrpcRoute,
+        Self::TlsRoute,
+        Self::TcpRoute,
+        Self::UdpRoute,
+        Self::ReferenceGrant,
+        Self::BackendTlsPolicy,
+    ];
+
+    /// The value of `kind`.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        self.names().0
+    }
+
+    /// The name of the resource.
+    #[must_use]
+    pub fn plural(self) -> &'static str {
+        self.names().1
+    }
+
+    /// Whether each controller has entries of its own in the status.
+    #[must_use]
+    pub fn has_shared_status(self) -> bool {
+        !matches!(self, Self::GatewayClass | Self::Gateway | Self::ListenerSet | Self::ReferenceGrant)
+    }
+
+    fn names(self) -> (&'static str, &'static str) {
+        match self {
+            Self::GatewayClass => ("GatewayClass", "gatewayclasses"),
+            Self::Gateway => ("Gateway", "gateways"),
+            Self::ListenerSet => ("ListenerSet", "listenersets"),
+            Self::HttpRoute => ("HTTPRoute", "httproutes"),
+            Self::GrpcRoute => ("GRPCRoute", "grpcroutes"),
+            Self::TlsRoute => ("TLSRoute", "tlsroutes"),
+            Self::TcpRoute => ("TCPRoute", "tcproutes"),
+            Self::UdpRoute => ("UDPRoute", "udproutes"),
+            Self::ReferenceGrant => ("ReferenceGrant", "referencegrants"),
+            Self::BackendTlsPolicy => ("BackendTLSPolicy", "backendtlspolicies"),
+        }
+    }
+}
+
+/// What routing reads of one object. A change of its status or annotations leaves this as it is.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub struct GatewayResource {
+    pub(super) identity: ResourceIdentity,
+    pub(super) spec: ResourceSpec,
+}
+
+/// Sorts in the order of precedence.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct ResourceIdentity {
+    created: String,
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) kind: GatewayKind,
+    pub(super) uid: String,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) enum ResourceSpec {
+    Class(Box<ClassSpec>),
+    Gateway(Box<GatewaySpec>),
+    ListenerSet(Box<ListenerSetSpec>),
+    Route(RouteSpec),
+    Grant(GrantSpec),
+    Policy(Box<PolicySpec>),
+}
+
+impl GatewayResource {
+    /// `None` for an object that the published CRDs would not admit.
+    #[must_use]
+    pub fn from_object(object: &Object) -> Option<Self> {
+        let kind = GatewayKind::ALL.into_iter().find(|kind| kind.name() == object.kind())?;
+        let spec = match kind {
+            GatewayKind::GatewayClass => ResourceSpec::Class(read_spec(object)?),
+            GatewayKind::Gateway => ResourceSpec::Gateway(read_spec(object)?),
+            GatewayKind::ListenerSet => ResourceSpec::ListenerSet(read_spec(object)?),
+            GatewayKind::ReferenceGrant => ResourceSpec::Grant(read_spec(object)?),
+            GatewayKind::BackendTlsPolicy => ResourceSpec::Policy(read_spec(object)?),
+            _ => ResourceSpec::Route(read_spec(object)?),
+        };
+        let created = object::metadata::CREATION_TIMESTAMP.text(object);
+        let [created, namespace, name, uid] =
+            [created, object.namespace(), object.name(), object.uid()].map(str::to_owned);
+        Some(Self { identity: ResourceIdentity { created, namespace, name, kind, uid }, spec })
+    }
+}
+
+pub(super) fn read_spec<T: DeserializeOwned>(object: &Object) -> Option<T> {
+    T::deserialize(object::SPEC.json(object)?).ok()
+}
+
+/// A reference of any sort. Each sort has some of these fields.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct ObjectReference {
+    pub(super) group: String,
+    pub(super) kind: String,
+    pub(super) name: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) namespace: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) section_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) port: Option<u16>,
+}
+
+impl ObjectReference {
+    pub(super) fn is_core(&self, kind: &str) -> bool {
+        self.group.is_empty() && self.kind == kind
+    }
+
+    pub(super) fn is(&self, kind: GatewayKind) -> bool {
+        self.group == GATEWAY_GROUP && self.kind == kind.name()
+    }
+
+    /// The namespace and the name that it means in the object `from`.
+    pub(super) fn target<'a>(&'a self, from: &'a ResourceIdentity) -> (&'a str, &'a str) {
+        (self.namespace.as_deref().unwrap_or(&from.namespace), &self.name)
+    }
+}

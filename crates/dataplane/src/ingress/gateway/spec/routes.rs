@@ -1,0 +1,166 @@
+//! The five kinds of routes. Each has a part of these fields.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::ObjectReference;
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct RouteSpec {
+    pub(crate) parent_refs: Vec<ObjectReference>,
+    pub(crate) hostnames: Vec<String>,
+    pub(crate) rules: Vec<RuleSpec>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct RuleSpec {
+    pub(crate) matches: Vec<MatchSpec>,
+    pub(crate) filters: Vec<FilterSpec>,
+    pub(crate) backend_refs: Vec<BackendSpec>,
+    pub(crate) timeouts: Option<Box<TimeoutsSpec>>,
+    pub(crate) retry: Option<Box<RetrySpec>>,
+    pub(crate) session_persistence: Option<Box<Value>>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct MatchSpec {
+    pub(crate) path: Option<ValueMatchSpec>,
+    pub(crate) method: Option<Box<MethodSpec>>,
+    pub(crate) headers: Vec<ValueMatchSpec>,
+    pub(crate) query_params: Vec<ValueMatchSpec>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ValueMatchSpec {
+    #[serde(rename = "type")]
+    pub(crate) kind: MatchType,
+    pub(crate) name: String,
+    pub(crate) value: String,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct GrpcMethodSpec {
+    #[serde(rename = "type")]
+    pub(crate) kind: MatchType,
+    pub(crate) service: Option<String>,
+    pub(crate) method: Option<String>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct BackendSpec {
+    #[serde(flatten)]
+    pub(crate) reference: ObjectReference,
+    pub(crate) weight: u32,
+    pub(crate) filters: Vec<FilterSpec>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct TimeoutsSpec {
+    pub(crate) request: Option<String>,
+    pub(crate) backend_request: Option<String>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RetrySpec {
+    pub(crate) codes: Vec<u16>,
+    pub(crate) attempts: Option<i64>,
+    pub(crate) backoff: Option<String>,
+}
+
+/// Only the field that belongs to its type is set.
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct FilterSpec {
+    #[serde(rename = "type")]
+    pub(crate) kind: String,
+    pub(crate) request_header_modifier: Option<Box<HeaderEditsSpec>>,
+    pub(crate) response_header_modifier: Option<Box<HeaderEditsSpec>>,
+    pub(crate) request_redirect: Option<Box<UrlChangeSpec>>,
+    pub(crate) url_rewrite: Option<Box<UrlChangeSpec>>,
+    pub(crate) request_mirror: Option<Box<MirrorSpec>>,
+    pub(crate) cors: Option<Box<CorsSpec>>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HeaderEditsSpec {
+    pub(crate) set: Vec<HeaderSpec>,
+    pub(crate) add: Vec<HeaderSpec>,
+    pub(crate) remove: Vec<String>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct HeaderSpec {
+    pub(crate) name: String,
+    pub(crate) value: String,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct UrlChangeSpec {
+    pub(crate) scheme: Option<String>,
+    pub(crate) hostname: Option<String>,
+    pub(crate) port: Option<u16>,
+    pub(crate) path: PathChangeSpec,
+    pub(crate) status_code: u16,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct PathChangeSpec {
+    pub(crate) replace_full_path: Option<String>,
+    pub(crate) replace_prefix_match: Option<String>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct MirrorSpec {
+    pub(crate) backend_ref: ObjectReference,
+    pub(crate) percent: Option<u32>,
+    pub(crate) fraction: Option<FractionSpec>,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct FractionSpec {
+    pub(crate) numerator: u32,
+    pub(crate) denominator: u32,
+}
+
+#[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct CorsSpec {
+    pub(crate) allow_origins: Vec<String>,
+    pub(crate) allow_methods: Vec<String>,
+    pub(crate) allow_headers: Vec<String>,
+    pub(crate) expose_headers: Vec<String>,
+    pub(crate) allow_credentials: bool,
+    pub(crate) max_age: u32,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum MethodSpec {
+    Http(String),
+    Grpc(GrpcMethodSpec),
+}
+
+/// Sorts in the order of precedence.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum MatchType {
+    #[default]
+    Exact,
+    RegularExpression,
+    PathPrefix,
+    #[serde(other)]
+    Unknown,
+}

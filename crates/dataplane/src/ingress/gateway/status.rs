@@ -1,0 +1,174 @@
+//! Writes a status of the Gateway API over the stored one. What other controllers wrote stays, and so does the time of a condition
+//! that has not turned.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use xebec_api::object::Object;
+use xebec_model::object;
+
+use super::references::GatewayProblem;
+use super::spec::{GATEWAY_CONTROLLER, ObjectReference};
+
+const OWN_CONDITIONS: [&str; 8] = [
+    "OverlappingTLSConfig",
+    "Accepted",
+    "Programmed",
+    "ResolvedRefs",
+    "Conflicted",
+    "PartiallyInvalid",
+    "InsecureFrontendValidationMode",
+    "DefaultGateway",
+];
+/// The limits of the CRDs.
+const MAX_PARENTS: usize = 32;
+pub(super) const MAX_ANCESTORS: usize = 16;
+
+/// The status of any kind, or an entry in one. The default withdraws this controller's entries from a route or a policy.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct GatewayStatus {
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) conditions: Vec<StatusCondition>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) listeners: Vec<Self>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) parents: Option<Vec<Self>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) ancestors: Option<Vec<Self>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) controller_name: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) parent_ref: Option<ObjectReference>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) ancestor_ref: Option<ObjectReference>,
+    /// The fields that are simply replaced.
+    #[serde(flatten)]
+    pub(super) details: Map<String, Value>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct StatusCondition {
+    #[serde(rename = "type")]
+    kind: String,
+    status: String,
+    reason: String,
+    message: String,
+    last_transition_time: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    observed_generation: Option<i64>,
+}
+
+impl StatusCondition {
+    pub(super) fn new(kind: &str, is_true: bool, reason: &str, message: &str) -> Self {
+        debug_assert!(OWN_CONDITIONS.contains(&kind), "{kind} would never be removed");
+        let [kind, status, reason, message] =
+            [kind, if is_true { "True" } else { "False" }, reason, message].map(str::to_owned);
+        Self { kind, status, reason, message, ..Self::default() }
+    }
+
+    /// True unless there is a problem.
+    pub(super) fn unless(kind: &str, problem: Option<&GatewayProblem>) -> Self {
+        problem.map_or_else(
+            || Self::new(kind, true, kind, ""),
+            |it| Self::new(kind, false, it.reason, &it.message),
+        )
+    }
+
+    fn is_problem(&self) -> bool {
+        match self.kind.as_str() {
+            "Accepted" | "Programmed" | "ResolvedRefs" => self.status != "True",
+            "PartiallyInvalid" => self.status == "True",
+            _ => false,
+        }
+    }
+}
+
+impl GatewayStatus {
+    /// The stored status.
+    #[must_use]
+    pub fn from_object(object: &Object) -> Self {
+        object::STATUS.json(object).and_then(|status| Self::deserialize(status).ok()).unwrap_or_default()
+    }
+
+    /// The object with this status, unless that changes nothing.
+    #[must_use]
+    pub fn apply(mut self, object: &Object, now: &str) -> Option<Object> {
+        let stored = Self::from_object(object);
+        self.merge(&stored, object.generation(), now);
+        (self != stored).then(|| {
+            let mut new = object.clone();
+            object::STATUS.set(&mut new, json!(self));
+            new
+        })
+    }
+
+    /// Whether any controller has written a condition.
+    #[must_use]
+    pub fn is_written(&self) -> bool {
+        self.conditions.iter().any(|it| it.status != "Unknown") || self.entries().next().is_some()
+    }
+
+    /// The reason and the message of the first problem. Causes come before their effects.
+    #[must_use]
+    pub fn first_problem(&self) -> Option<(&str, String)> {
+        let of_entries = self.entries().find_map(|entry| {
+            let (reason, message) = entry.first_problem()?;
+            let parent = entry.parent_ref.as_ref().or(entry.ancestor_ref.as_ref());
+            let (kind, name) = parent
+                .map(|it| (it.kind.as_str(), &it.name))
+                .or(entry.name.as_ref().map(|name| ("listener", name)))?;
+            Some((reason, format!("{kind} {name}: {message}")))
+        });
+        let own =
+            self.conditions.iter().filter(|it| it.is_problem()).min_by_key(|it| it.kind != "ResolvedRefs");
+        of_entries.or(own.map(|it| (it.reason.as_str(), it.message.clone())))
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &Self> {
+        self.listeners.iter().chain([&self.parents, &self.ancestors].into_iter().flatten().flatten())
+    }
+
+    fn merge(&mut self, stored: &Self, generation: i64, now: &str) {
+        for new in &mut self.conditions {
+            let same =
+                stored.conditions.iter().find(|old| (&old.kind, &old.status) == (&new.kind, &new.status));
+            new.last_transition_time = same.map_or(now, |old| &old.last_transition_time).to_owned();
+            new.observed_generation = Some(generation);
+        }
+        self.conditions.extend(
+            stored.conditions.iter().filter(|it| !OWN_CONDITIONS.contains(&it.kind.as_str())).cloned(),
+        );
+        let shared = [&mut self.parents, &mut self.ancestors].into_iter().flatten().flatten();
+        for entry in self.listeners.iter_mut().chain(shared) {
+            let old = stored.entries().find(|old| {
+                (&old.name, &old.controller_name, &old.parent_ref, &old.ancestor_ref)
+                    == (&entry.name, &entry.controller_name, &entry.parent_ref, &entry.ancestor_ref)
+            });
+            entry.merge(old.unwrap_or(&Self::default()), generation, now);
+        }
+        self.parents = share_list(self.parents.take(), stored.parents.as_deref(), MAX_PARENTS);
+        self.ancestors = share_list(self.ancestors.take(), stored.ancestors.as_deref(), MAX_ANCESTORS);
+    }
+}
+
+/// Own entries take the places of the stored ones. Two controllers that each moved theirs to the end would never stop writing.
+fn share_list(
+    own: Option<Vec<GatewayStatus>>,
+    stored: Option<&[GatewayStatus]>,
+    limit: usize,
+) -> Option<Vec<GatewayStatus>> {
+    let Some(stored) = stored else { return own };
+    let mut own = own.into_iter().flatten();
+    let replace = |old: &GatewayStatus| {
+        if old.controller_name.as_deref() == Some(GATEWAY_CONTROLLER) {
+            own.next()
+        } else {
+            Some(old.clone())
+        }
+    };
+    let kept: Vec<_> = stored.iter().filter_map(replace).collect();
+    Some(kept.into_iter().chain(own).take(limit).collect())
+}

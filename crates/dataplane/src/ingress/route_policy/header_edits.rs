@@ -1,0 +1,39 @@
+//! Changes the header of a request or a response.
+
+use http::{HeaderMap, HeaderName, HeaderValue};
+
+use super::RoutePolicy;
+
+#[derive(Debug)]
+pub(crate) struct HeaderEdits {
+    pub(crate) remove: Vec<HeaderName>,
+    pub(crate) set: Vec<(HeaderName, HeaderValue)>,
+    pub(crate) add: Vec<(HeaderName, HeaderValue)>,
+}
+
+impl HeaderEdits {
+    fn apply(&self, headers: &mut HeaderMap) {
+        for name in &self.remove {
+            headers.remove(name);
+        }
+        for (name, value) in &self.set {
+            headers.insert(name, value.clone());
+        }
+        headers.extend(self.add.iter().cloned());
+    }
+}
+
+impl RoutePolicy {
+    /// Changes the fields that the endpoint gets.
+    pub fn edit_request(&self, headers: &mut HeaderMap) {
+        self.request_edits.iter().for_each(|edits| edits.apply(headers));
+    }
+
+    /// Changes the fields of any response of the rule, given the request's `Origin`.
+    pub fn edit_response(&self, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
+        if let Some(cors) = &self.cors {
+            cors.add_fields(origin, headers);
+        }
+        self.response_edits.iter().for_each(|edits| edits.apply(headers));
+    }
+}

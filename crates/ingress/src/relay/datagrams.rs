@@ -1,0 +1,150 @@
+//! Relays the datagrams of one port.
+//!
+//! Each address and port of a client is a flow with a socket of its own. It keeps its endpoint while the route has that. When flows
+//! run out, the port's least recently used one ends. Nothing waits for a full buffer: the datagram is dropped.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use lru::LruCache;
+use rand::seq::IndexedRandom as _;
+use tokio::net::UdpSocket;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_util::task::AbortOnDropHandle;
+use xebec_api::ip::IpFamily;
+use xebec_dataplane::ingress::gateway::WeightedBackends;
+
+use crate::request_handler::RequestHandler;
+
+/// The limit for all ports together.
+pub(crate) const MAX_FLOWS: usize = 16_384;
+const MAX_FLOWS_PER_PORT: usize = 4096;
+/// So many need no slot, so that other ports cannot silence this one.
+const RESERVED_FLOWS: usize = 8;
+/// A flow ends after a whole period without a datagram.
+const IDLE_PERIOD: Duration = Duration::from_secs(60);
+const MAX_DATAGRAM_BYTES: usize = 65_535;
+
+pub(crate) struct DatagramRelay {
+    socket: Arc<UdpSocket>,
+    pod_port: u16,
+    handler: Arc<RequestHandler>,
+    slots: Arc<Semaphore>,
+    flows: LruCache<SocketAddr, DatagramFlow>,
+}
+
+struct DatagramFlow {
+    endpoint: SocketAddr,
+    link: Arc<EndpointLink>,
+    slot: Option<OwnedSemaphorePermit>,
+    _replies: AbortOnDropHandle<()>,
+}
+
+struct EndpointLink {
+    socket: UdpSocket,
+    is_used: AtomicBool,
+}
+
+impl DatagramRelay {
+    pub(crate) fn bind(
+        address: SocketAddr,
+        handler: Arc<RequestHandler>,
+        slots: Arc<Semaphore>,
+    ) -> io::Result<Self> {
+        let socket = Arc::new(register(std::net::UdpSocket::bind(address)?)?);
+        Ok(Self { socket, pod_port: address.port(), handler, slots, flows: LruCache::unbounded() })
+    }
+
+    /// Never returns.
+    pub(crate) async fn run(mut self) {
+        let (mut buffer, mut sweeps) =
+            (Vec::with_capacity(MAX_DATAGRAM_BYTES), tokio::time::interval(IDLE_PERIOD));
+        loop {
+            buffer.clear();
+            tokio::select! {
+                received = self.socket.recv_buf_from(&mut buffer) => {
+                    if let Err(error) = received.and_then(|(_, client)| self.forward(client, &buffer)) {
+                        tracing::debug!(%error, "dropped a datagram");
+                    }
+                }
+                _ = sweeps.tick() => self.end_idle_flows(),
+            }
+        }
+    }
+
+    fn forward(&mut self, client: SocketAddr, datagram: &[u8]) -> io::Result<()> {
+        let table = self.handler.table.load();
+        let backends =
+            table.gateway_ports.get(&self.pod_port).and_then(|port| port.listener("")?.relay_backends(""));
+        if let Some(flow) =
+            self.flows.get(&client).filter(|flow| backends.is_some_and(|it| it.has_endpoint(flow.endpoint)))
+        {
+            flow.link.is_used.store(true, Ordering::Relaxed);
+            // Past tokio, which takes a new socket for full until it has polled it.
+            return socket2::SockRef::from(&flow.link.socket).send(datagram).map(drop);
+        }
+        self.flows.pop(&client);
+        self.start_flow(client, backends.ok_or(io::ErrorKind::NotFound)?, datagram)
+    }
+
+    fn start_flow(
+        &mut self,
+        client: SocketAddr,
+        backends: &WeightedBackends,
+        datagram: &[u8],
+    ) -> io::Result<()> {
+        let endpoint =
+            backends.choose(rand::random()).and_then(|backend| backend.endpoints.choose(&mut rand::rng()));
+        let endpoint = *endpoint.ok_or(io::ErrorKind::NotFound)?;
+        let free = Arc::clone(&self.slots)
+            .try_acquire_owned()
+            .ok()
+            .filter(|_| self.flows.len() < MAX_FLOWS_PER_PORT);
+        let slot = if self.flows.len() < RESERVED_FLOWS {
+            None
+        } else {
+            free.or_else(|| self.flows.pop_lru()?.1.slot)
+        };
+        let socket = std::net::UdpSocket::bind((IpFamily::of(endpoint.ip()).unspecified(), 0))?;
+        socket.connect(endpoint)?;
+        socket.send(datagram)?;
+        let link = Arc::new(EndpointLink { socket: register(socket)?, is_used: AtomicBool::new(true) });
+        let replies = tokio::spawn(Arc::clone(&link).return_replies(Arc::clone(&self.socket), client));
+        self.flows
+            .put(client, DatagramFlow { endpoint, link, slot, _replies: AbortOnDropHandle::new(replies) });
+        Ok(())
+    }
+
+    fn end_idle_flows(&mut self) {
+        let idle = self.flows.iter().filter(|(_, flow)| !flow.link.is_used.swap(false, Ordering::Relaxed));
+        for client in Vec::from_iter(idle.map(|(client, _)| *client)) {
+            self.flows.pop(&client);
+        }
+    }
+}
+
+impl EndpointLink {
+    async fn return_replies(self: Arc<Self>, listener: Arc<UdpSocket>, client: SocketAddr) {
+        while self.socket.readable().await.is_ok() {
+            tokio::task::consume_budget().await;
+            // A waiting flow has no buffer.
+            let mut buffer = Vec::with_capacity(MAX_DATAGRAM_BYTES);
+            if self
+                .socket
+                .try_recv_buf(&mut buffer)
+                .and_then(|_| listener.try_send_to(&buffer, client))
+                .is_ok()
+            {
+                self.is_used.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+}
+
+fn register(socket: std::net::UdpSocket) -> io::Result<UdpSocket> {
+    socket.set_nonblocking(true)?;
+    UdpSocket::from_std(socket)
+}

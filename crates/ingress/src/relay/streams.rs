@@ -1,0 +1,85 @@
+//! Relays one connection until both directions have ended. It counts as one request in the log and the metrics.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::StatusCode;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, copy, split};
+use tokio::time::timeout;
+use xebec_dataplane::ingress::{ErrorReason, IngressBackend};
+
+use crate::access_log::{AccessRecord, RequestLine};
+use crate::downstream::transport::Transport;
+use crate::request_handler::{ClientInfo, RequestHandler};
+use crate::upstream::endpoint_selection::try_endpoints;
+use crate::upstream::endpoint_tls::EndpointTls;
+
+/// How long a client may go on sending after the endpoint has ended.
+const HALF_CLOSED_TIME: Duration = Duration::from_secs(60);
+const TOO_MANY: ErrorReason =
+    (StatusCode::SERVICE_UNAVAILABLE, "the ingress has reached its limit of relayed connections");
+const INTERRUPTED: ErrorReason = (StatusCode::BAD_GATEWAY, "the connection was interrupted");
+
+pub(crate) struct StreamRelay {
+    pub(crate) backend: Arc<IngressBackend>,
+    pub(crate) tls: Option<EndpointTls>,
+    /// What was read from the client to find the backend.
+    pub(crate) first_bytes: Vec<u8>,
+}
+
+impl StreamRelay {
+    pub(crate) async fn run(self, handler: &RequestHandler, transport: Transport, client: &ClientInfo) {
+        let (scheme, host) = client.arrival.server_name.as_deref().map_or(("tcp", "-"), |name| ("tls", name));
+        let line = RequestLine { client: client.text(), method: "-", scheme, host, path: "", version: "-" };
+        let mut record = AccessRecord::new(&handler.log, &line);
+        record.set_metrics(handler.metrics.find(&self.backend));
+        let (status, reason) =
+            self.relay(handler, transport, &mut record).await.err().unwrap_or((StatusCode::OK, ""));
+        record.set_status(status.as_u16());
+        record.set_reason(reason);
+    }
+
+    async fn relay(
+        self,
+        handler: &RequestHandler,
+        transport: Transport,
+        record: &mut AccessRecord,
+    ) -> Result<(), ErrorReason> {
+        let _slot = handler.relay_slots.try_acquire().map_err(|_| TOO_MANY)?;
+        let start = rand::random::<u32>() as usize;
+        let connect = |endpoint, time_limit| {
+            record.set_endpoint(endpoint);
+            handler.upstream.open_stream(endpoint, self.tls.as_ref(), time_limit)
+        };
+        let mut endpoint = try_endpoints(&handler.suspects, &self.backend.endpoints, start, connect).await?;
+        endpoint.write_all(&self.first_bytes).await.map_err(|_| INTERRUPTED)?;
+        drop(self);
+        let ((from_client, to_client), (from_endpoint, to_endpoint)) = (split(transport), split(endpoint));
+        let (mut upload, mut download) =
+            (pin!(pass_on(from_client, to_endpoint)), pin!(pass_on(from_endpoint, to_client)));
+        let bytes = tokio::select! {
+            sent = &mut upload => {
+                sent?;
+                download.await?
+            }
+            received = &mut download => {
+                let bytes = received?;
+                let _ = timeout(HALF_CLOSED_TIME, upload).await;
+                bytes
+            }
+        };
+        record.add_bytes(bytes as usize);
+        Ok(())
+    }
+}
+
+async fn pass_on(
+    mut from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
+) -> Result<u64, ErrorReason> {
+    let bytes = copy(&mut from, &mut to).await.map_err(|_| INTERRUPTED)?;
+    // The receiver may have closed already.
+    let _ = to.shutdown().await;
+    Ok(bytes)
+}

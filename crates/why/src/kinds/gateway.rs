@@ -1,0 +1,34 @@
+//! Explains the kinds of the Gateway API, whose conditions lie in the entries of their listeners and parents.
+
+use xebec_api::object::Object;
+use xebec_dataplane::ingress::gateway::{GATEWAY_GROUP, GatewayKind, GatewayStatus};
+
+use super::generic;
+use crate::evidence::cluster_facts::ClusterFacts;
+use crate::explanation::Explanation;
+use crate::wording::inline_message;
+
+pub(crate) fn has_status(object: &Object) -> bool {
+    object.api_version().split('/').next() == Some(GATEWAY_GROUP)
+        && object.kind() != GatewayKind::ReferenceGrant.name()
+}
+
+pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
+    let status = GatewayStatus::from_object(object);
+    if !status.is_written() {
+        let fix = match object.kind() {
+            "GatewayClass" => "Deploy the controller that spec.controllerName names, or use the class xebec.",
+            "Gateway" => "Set its spec.gatewayClassName to xebec, or deploy a controller for its class.",
+            "BackendTLSPolicy" => "Check that a route leads to a Service in its spec.targetRefs.",
+            _ => "Check the name and the namespace of its parent, and that the parent is accepted.",
+        };
+        return Explanation::unhealthy(object, "has no effect: no controller has taken it.".to_owned())
+            .fix(fix);
+    }
+    match status.first_problem() {
+        Some((reason, message)) => {
+            Explanation::unhealthy(object, format!("has the problem {reason}: {}.", inline_message(&message)))
+        }
+        None => generic::explain(facts, object),
+    }
+}
