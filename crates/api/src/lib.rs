@@ -6,6 +6,7 @@
 
 pub mod error;
 pub mod excerpt;
+pub mod ingress_switches;
 pub mod ip;
 pub mod json_path;
 pub mod json_size;

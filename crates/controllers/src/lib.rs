@@ -74,6 +74,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(network::endpoints::Endpoints),
         Box::new(network::ingress::Ingress),
         Box::new(network::ingress::certificates::IngressCertificates),
+        Box::new(network::ingress::credentials::IngressCredentials),
         Box::new(network::gateway::Gateway),
         Box::new(network::gateway::classes::GatewayClasses),
         Box::new(network::gateway::services::GatewayServices),

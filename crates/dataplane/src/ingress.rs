@@ -9,6 +9,7 @@
 //!
 //! The time and memory of a table grow with the size of the objects, never with a product of two.
 
+pub mod access;
 mod annotations;
 mod backend;
 mod class;
@@ -28,11 +29,12 @@ mod rules;
 mod table_builder;
 
 pub use annotations::{annotation_warnings, unenforced_restrictions};
+pub(crate) use backend::AUTH_NAMESPACES;
 pub use backend::IngressBackend;
 pub use class::{CONTROLLER, has_status_from, is_served};
 pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
-pub use nginx_annotations::only_redirects;
-pub use own_service::{SHARED_GATEWAY, is_ingress_service, needs_true_peers};
+pub use nginx_annotations::{access_policy, only_redirects};
+pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY, is_disabled, is_ingress_service, needs_true_peers};
 pub use problem::{
     CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem, REFUSED_BY_OTHER,
     UNSUPPORTED_BACKEND,

@@ -23,7 +23,7 @@ use xebec_model::{ServiceType, SessionAffinity, TrafficPolicy, load_balancer_ing
 use crate::address_claims::AddressClaims;
 use crate::endpoints::{Endpoint, Protocol, SlicesByPort, SlicesByService, port_number, select_endpoints};
 use crate::host_port_routes::HostPortRoute;
-use crate::ingress::{is_ingress_service, needs_true_peers};
+use crate::ingress::{is_disabled, is_ingress_service, needs_true_peers};
 use crate::load_balancer::{
     TransportPort, claim_order, declared_ports, granted_ports, has_foreign_addresses, health_check_port,
     pool_addresses,
@@ -143,7 +143,7 @@ pub fn build_route_table<O: Borrow<Object>>(
 /// The ports of a Service that are open on the node's addresses. `granted` are those of all load
 /// balancers.
 fn ports_on_node(service: &Object, granted: &BTreeSet<TransportPort>) -> BTreeSet<TransportPort> {
-    if !is_ingress_service(service) {
+    if !is_ingress_service(service) || is_disabled(service) {
         return granted_ports(service);
     }
     declared_ports(service).map(|(port, _)| port).filter(|port| !granted.contains(port)).collect()

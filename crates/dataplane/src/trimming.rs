@@ -9,14 +9,16 @@ use xebec_model::field::{Field, Map, Parent as _, Text};
 use xebec_model::well_known::SERVICE_NAME;
 use xebec_model::{ObjectMeta, condition, endpoint, endpoint_slice, ingress, object, object_meta, service};
 
-use crate::ingress::{is_ingress_service, routing_annotations};
+use crate::ingress::{AUTH_NAMESPACES, is_ingress_service, routing_annotations};
 use crate::load_balancer::{ADDRESS_FROM_POOL, SERVED_BY_NODES};
 use crate::source_ranges::SOURCE_RANGES_ANNOTATION;
 
 /// The part of a Service that the proxy and the ingress read.
 #[must_use]
 pub fn trim_service(mut service: Object) -> Object {
-    let is_read = |(key, _): &(&str, &str)| *key == SOURCE_RANGES_ANNOTATION || is_ingress_service(&service);
+    let is_read = |(key, _): &(&str, &str)| {
+        [SOURCE_RANGES_ANNOTATION, AUTH_NAMESPACES].contains(key) || is_ingress_service(&service)
+    };
     let annotations = to_map(service.annotations().filter(is_read));
     let conditions: Vec<_> = [SERVED_BY_NODES, ADDRESS_FROM_POOL]
         .into_iter()

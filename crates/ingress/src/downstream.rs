@@ -1,6 +1,7 @@
 //! The client side of the ingress: listeners, connections, and timeouts for clients that stop
 //! reading.
 
+pub(crate) mod client_info;
 pub(crate) mod connection;
 pub(crate) mod gateway_sockets;
 pub(crate) mod handshake;

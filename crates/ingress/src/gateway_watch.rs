@@ -16,7 +16,7 @@ use xebec_dataplane::ingress::gateway::{
     PORTS_CONFIG_MAP, PORTS_KEY, RESOURCES_KEY, ReferenceLookup, bundle_copy_name,
 };
 use xebec_model::object::metadata;
-use xebec_model::{config_map, namespace};
+use xebec_model::{ResourceName, config_map, namespace};
 
 /// How long a broken CRD may keep a new pod from serving Ingresses.
 const FIRST_LISTS: Duration = Duration::from_secs(60);
@@ -38,9 +38,7 @@ pub(crate) struct GatewayWatch {
 impl GatewayWatch {
     /// Returns when everything is listed.
     pub(crate) async fn start(group: &CacheGroup, client: Client, secrets: Arc<Cache>) -> Self {
-        let (namespace, label_selector) = (INPUT_NAMESPACE.to_owned(), INPUT_LABEL.to_owned());
-        let selection = CacheSelection { namespace, label_selector, ..CacheSelection::all(config_map::KIND) };
-        let inputs = group.start_unowned(&client, selection, |it| {
+        let inputs = group.start_unowned(&client, input_selection(config_map::KIND), |it| {
             config_map::DATA.get(&it).into_iter().map(|(key, text)| (key.to_owned(), text.into())).collect()
         });
         wait_for_answer(&inputs).await;
@@ -124,8 +122,17 @@ impl ReferenceLookup for GatewayWatch {
     }
 }
 
+/// What the leader writes for the ingress.
+pub(crate) fn input_selection(resource: impl Into<ResourceName>) -> CacheSelection {
+    CacheSelection {
+        namespace: INPUT_NAMESPACE.to_owned(),
+        label_selector: INPUT_LABEL.to_owned(),
+        ..CacheSelection::all(resource)
+    }
+}
+
 /// Waits for the first list, or for its refusal: Ingresses must be served under masters of release 0.2.0.
-async fn wait_for_answer<T: PartialEq + Send + Sync + 'static>(cache: &Cache<T>) {
+pub(crate) async fn wait_for_answer<T: PartialEq + Send + Sync + 'static>(cache: &Cache<T>) {
     let is_refused =
         |state: &ListState| matches!(state, ListState::Failed(error) if error.reason == Reason::Forbidden);
     let mut state = cache.list_state();

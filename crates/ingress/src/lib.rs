@@ -9,6 +9,7 @@
 
 #![cfg_attr(test, allow(clippy::disallowed_methods))]
 
+mod access;
 mod access_log;
 mod certificates;
 mod config;

@@ -3,6 +3,7 @@
 pub(crate) mod body;
 pub(crate) mod body_copy;
 pub(crate) mod client_response;
+pub(crate) mod compression;
 pub(crate) mod endpoint_request;
 pub(crate) mod forwarded;
 pub(crate) mod headers;

@@ -1,6 +1,5 @@
 //! Handles one request: finds its rule, forwards it to an endpoint, and returns the response.
 
-use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,11 +14,16 @@ use xebec_dataplane::ingress::{
     ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutePolicy, RoutedRequest,
 };
 
+use crate::access::limits::ClientCounters;
+use crate::access::passwords::PasswordVerifier;
+use crate::access::{AccessCheck, AccessEffects};
 use crate::access_log::{AccessLog, AccessRecord, RequestLine};
 use crate::certificates::Certificates;
+use crate::downstream::client_info::ClientInfo;
 use crate::downstream::handshake::TlsConfigs;
 use crate::message::body::ResponseBody;
 use crate::message::client_response::prepare_for_client;
+use crate::message::compression::{BodyEncoder, accepts_gzip};
 use crate::message::endpoint_request::adapt_request;
 use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
@@ -44,38 +48,10 @@ pub(crate) struct RequestHandler {
     pub(crate) mirror_slots: Arc<Semaphore>,
     /// Relayed connections may be idle for ever, so they must leave room for requests.
     pub(crate) relay_slots: Semaphore,
+    pub(crate) passwords: PasswordVerifier,
+    pub(crate) limits: ClientCounters,
     /// True when the server is stopping. HTTP/1 responses then close their connection.
     pub(crate) stopping: AtomicBool,
-}
-
-/// The client of a request.
-#[derive(Clone, Debug)]
-pub(crate) struct ClientInfo {
-    /// The address as a header value, formatted once per connection.
-    pub(crate) address: HeaderValue,
-    pub(crate) arrival: Arc<Arrival>,
-    /// The trusted load balancer that sends requests for its clients, if there is one.
-    pub(crate) load_balancer: Option<IpAddr>,
-}
-
-impl ClientInfo {
-    pub(crate) fn new(address: IpAddr, arrival: Arc<Arrival>) -> Self {
-        let address = HeaderValue::try_from(address.to_string());
-        Self {
-            address: address.expect("an IP address is a valid header value"),
-            arrival,
-            load_balancer: None,
-        }
-    }
-
-    pub(crate) fn has_tls(&self) -> bool {
-        self.arrival.server_name.is_some()
-    }
-
-    /// The address as text, for the log.
-    pub(crate) fn text(&self) -> &str {
-        self.address.to_str().unwrap_or("-")
-    }
 }
 
 /// Passes the endpoint's side of an upgrade from the request to its connection.
@@ -123,7 +99,11 @@ impl RequestHandler {
             return ClientInfo { load_balancer: None, ..sender };
         }
         let address = original_client(request.headers(), peer, &table.trusted_proxies);
-        ClientInfo { load_balancer: Some(peer), ..ClientInfo::new(address, sender.arrival) }
+        ClientInfo {
+            load_balancer: Some(peer),
+            certificate: sender.certificate,
+            ..ClientInfo::new(address, sender.arrival)
+        }
     }
 
     /// TLS to the endpoints of a rule, for a client that came to this port.
@@ -152,7 +132,7 @@ impl RequestHandler {
 
     async fn respond(
         self: &Arc<Self>,
-        rule: &IngressBackend,
+        rule: &Arc<IngressBackend>,
         request: Request<Incoming>,
         client: ClientInfo,
         mut record: AccessRecord,
@@ -160,14 +140,19 @@ impl RequestHandler {
     ) -> Response<ResponseBody> {
         let (origin, is_head) =
             (request.headers().get(header::ORIGIN).cloned(), request.method() == Method::HEAD);
-        let mut response = match self.apply_rule(rule, request, client, &mut record).await {
+        let (gzip, mut effects) =
+            (self.table.load().compresses.then(|| accepts_gzip(request.headers())), AccessEffects::default());
+        let mut response = match self.apply_rule(rule, request, client, &mut record, &mut effects).await {
             Ok(RuleResponse::FromEndpoint(mut response, lease)) => {
                 if response.status() == StatusCode::SWITCHING_PROTOCOLS {
                     *upgrade_slot.lock().unwrap_or_else(PoisonError::into_inner) =
                         Some(hyper::upgrade::on(&mut response));
                 }
                 record.set_status(response.status().as_u16());
-                response.map(|body| ResponseBody::forwarded(body, lease, record, rule.policy.timeouts.read))
+                let encoder = gzip.and_then(|is_accepted| BodyEncoder::start(&mut response, is_accepted));
+                response.map(|body| {
+                    ResponseBody::forwarded(body, lease, record, rule.policy.timeouts.read, encoder)
+                })
             }
             Ok(RuleResponse::WithoutBody(status, fields)) => {
                 record.set_status(status.as_u16());
@@ -178,6 +163,8 @@ impl RequestHandler {
             }
             Err((status, reason)) => error_response(status, reason, is_head, record),
         };
+        response.headers_mut().extend(effects.fields);
+        response.body_mut().client_slot = effects.slot;
         rule.policy.edit_response(origin.as_ref(), response.headers_mut());
         response
     }
@@ -185,10 +172,11 @@ impl RequestHandler {
     /// Carries out what the rule decides.
     async fn apply_rule(
         self: &Arc<Self>,
-        rule: &IngressBackend,
+        rule: &Arc<IngressBackend>,
         request: Request<Incoming>,
         client: ClientInfo,
         record: &mut AccessRecord,
+        effects: &mut AccessEffects,
     ) -> Result<RuleResponse, ErrorReason> {
         let (mut head, body) = request.into_parts();
         let believed = client.load_balancer.map(|_| believed_fields(&head.headers));
@@ -203,7 +191,10 @@ impl RequestHandler {
             body_bytes: body.size_hint().lower(),
             random: rand::random(),
         };
-        let decision = rule.decide(&routed, &self.table.load());
+        let (decision, demander) = {
+            let table = self.table.load();
+            (rule.decide(&routed, &table), table.certificate_demander(rule, &routed).cloned())
+        };
         let backend =
             if let Ok(RouteDecision::Forward(forwarding)) = &decision { forwarding.backend } else { rule };
         record.set_metrics(self.metrics.find(backend));
@@ -220,6 +211,13 @@ impl RequestHandler {
             RouteDecision::Forward(forwarding) => forwarding,
         };
 
+        if rule.policy.access.is_some() || demander.is_some() {
+            Box::pin(
+                AccessCheck { handler: self, client: &client, head: &mut head, is_https, effects }
+                    .run(rule, demander),
+            )
+            .await?;
+        }
         let upgrade = head.headers.get(header::UPGRADE).cloned();
         let body = adapt_request(&mut head, body, &rule.policy, &forwarding);
         let exchange =

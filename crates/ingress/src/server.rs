@@ -24,6 +24,8 @@ use xebec_dataplane::ingress::gateway::{HTTP_POD_PORT, HTTPS_POD_PORT};
 use xebec_dataplane::ingress::{IngressTable, SecretName};
 use xebec_metrics::MetricsPage;
 
+use crate::access::limits::ClientCounters;
+use crate::access::passwords::PasswordVerifier;
 use crate::access_log::AccessLog;
 use crate::certificates::{CertificateCache, CertificateError, Certificates};
 use crate::downstream::connection::ConnectionContext;
@@ -116,6 +118,8 @@ impl IngressServer {
             tls_configs: TlsConfigs::new()?,
             mirror_slots: Arc::new(Semaphore::new(MAX_MIRRORED)),
             relay_slots: Semaphore::new(max_endpoint_connections / 2),
+            passwords: PasswordVerifier::new(),
+            limits: ClientCounters::new(),
             stopping: AtomicBool::new(false),
         };
         let context = ConnectionContext { handler: Arc::new(handler), finish: CancellationToken::new() };

@@ -7,13 +7,14 @@ use nix::sys::resource::{Resource, getrlimit};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
+use xebec_dataplane::ingress::access::CredentialCopies;
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use crate::certificates::trim_secret;
 use crate::config::IngressConfig;
-use crate::gateway_watch::GatewayWatch;
+use crate::gateway_watch::{GatewayWatch, input_selection, wait_for_answer};
 use crate::memory_bounds::MAX_CONNECTIONS;
 use crate::metrics::METRICS_PORT;
 use crate::server::{IngressServer, ServerError, ServerSettings};
@@ -58,6 +59,7 @@ async fn serve(
 ) -> Result<(), IngressError> {
     let gateways = GatewayWatch::start(group, client, Arc::clone(&caches.secrets));
     let Some(mut gateways) = cancel.run_until_cancelled(gateways).await else { return Ok(()) };
+    cancel.run_until_cancelled(wait_for_answer(&caches.credentials)).await;
     if !group.synced(cancel).await {
         return Ok(());
     }
@@ -88,6 +90,7 @@ struct IngressCaches {
     services: Arc<Cache>,
     slices: Arc<Cache>,
     secrets: Arc<Cache>,
+    credentials: Arc<Cache<CredentialCopies>>,
 }
 
 impl IngressCaches {
@@ -103,6 +106,11 @@ impl IngressCaches {
             services: watch(("", "services"), trim_service),
             slices: watch(("discovery.k8s.io", "endpointslices"), trim_slice),
             secrets: group.start_with(client, secrets, trim_secret),
+            credentials: group.start_unowned(
+                client,
+                input_selection(("", "secrets")),
+                CredentialCopies::from_secret,
+            ),
         }
     }
 
@@ -118,6 +126,7 @@ impl IngressCaches {
             slices: &slices,
             secrets: &secrets,
         });
+        table.credentials.extend(self.credentials.list().into_iter().map(|it| (it.namespace.clone(), it)));
         gateways.add_routes(&mut table, &services, &slices);
         server.set_table(table, |(namespace, name)| self.secrets.get(namespace, name));
     }

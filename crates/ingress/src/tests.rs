@@ -1,6 +1,8 @@
 //! Tests of the whole server on real sockets, with endpoints that behave well and badly.
 
+mod access;
 mod annotations;
+mod compression;
 mod connection_limit;
 mod connection_reuse;
 mod endpoint_protocols;

@@ -24,5 +24,5 @@ pub use certificate_defect::CertificateDefect;
 pub use ecdsa_verification::signature_algorithms;
 pub use key_pair::{KeyPairError, MAX_SECRET_FIELD_BYTES, key_pair, key_pair_of_secret};
 pub use key_type::KeyType;
-pub use peer_trust::{ca_certificates, has_alternative_name};
+pub use peer_trust::{ca_certificates, distinguished_names, has_alternative_name};
 pub use provider::{client_provider, provider};

@@ -4,7 +4,9 @@ use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use x509_parser::extensions::GeneralName;
+use x509_parser::objects::{oid_registry, oid2abbrev};
 use x509_parser::parse_x509_certificate;
+use x509_parser::x509::X509Name;
 
 /// Enough for all public CAs.
 const MAX_BUNDLE_BYTES: usize = 256 << 10;
@@ -29,4 +31,28 @@ pub fn has_alternative_name(certificate: &CertificateDer<'_>, hosts: &[String], 
         }
         _ => false,
     })
+}
+
+/// The subject and the issuer as RFC 4514 writes them, such as `CN=a,O=b`.
+#[must_use]
+pub fn distinguished_names(certificate: &CertificateDer<'_>) -> Option<(String, String)> {
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    Some((format_name(parsed.subject())?, format_name(parsed.issuer())?))
+}
+
+/// `=` is escaped too, so that no value looks like another attribute to a pattern.
+fn format_name(name: &X509Name<'_>) -> Option<String> {
+    let escape = |byte: u8| match char::from(byte) {
+        special @ (',' | '+' | '"' | '\\' | '<' | '>' | ';' | '=') => format!("\\{special}"),
+        plain @ ' '..='~' => plain.to_string(),
+        _ => format!("\\{byte:02X}"),
+    };
+    let mut parts = Vec::new();
+    for attribute in name.iter_attributes() {
+        let kind = oid2abbrev(attribute.attr_type(), oid_registry())
+            .map_or_else(|_| attribute.attr_type().to_string(), str::to_owned);
+        parts.push(format!("{kind}={}", String::from_iter(attribute.as_str().ok()?.bytes().map(escape))));
+    }
+    parts.reverse();
+    Some(parts.join(","))
 }

@@ -10,11 +10,11 @@ use crate::peer_echo::{tcp_peer, udp_peer};
 
 const MANUAL: &str = include_str!("../../../docs/network/gateways.md");
 
-fn run(demo: &Demo, line: &str) -> Result<String> {
+pub(crate) fn run(demo: &Demo, line: &str) -> Result<String> {
     demo.xctl(&Vec::from_iter(line.split(' ')))
 }
 
-fn why(demo: &Demo, object: &str) -> Result<String> {
+pub(crate) fn why(demo: &Demo, object: &str) -> Result<String> {
     Ok(String::from_utf8(demo.xctl_output(&["why", object])?.stdout)?)
 }
 

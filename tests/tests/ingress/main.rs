@@ -1,6 +1,7 @@
 //! The ingress on the demo cluster: routing through every node, TLS, HTTP/2, WebSockets, failing
 //! backends, rule changes under load, and request smuggling.
 
+mod access;
 mod edge;
 mod gateways;
 mod peer_echo;
@@ -56,6 +57,8 @@ fn main() -> ExitCode {
             gateways::the_manuals_gateway_shares_port_80,
             gateways::tcp_and_udp_pass_through_a_service_that_follows_its_gateway,
             edge::only_configured_load_balancers_are_believed,
+            access::an_ingress_for_nginx_gets_its_login_and_its_source_range,
+            access::the_ingress_can_be_switched_off_and_on,
             edge::port_80_goes_to_whoever_needs_it_first
         ],
     )

@@ -1,4 +1,4 @@
-//! Restricts the ingress's ServiceAccount to TLS Secrets, and to the ConfigMaps that the leader writes for it.
+//! Restricts the ingress's ServiceAccount to TLS Secrets, and to the ConfigMaps and Secrets that the leader writes for it.
 //!
 //! RBAC cannot restrict by field or label, so the role allows the account to list all of them. This rule allows only the selectors
 //! that the ingress sends.
@@ -16,9 +16,10 @@ pub(super) fn allows_request(user: &User, request: &AccessRequest<'_>) -> bool {
     if user.name != ACCOUNT || !request.group.is_empty() {
         return true;
     }
+    let is_input = request.namespace == "kube-system" && request.label_selector == INPUT_LABEL;
     let is_selected = match request.resource {
-        "secrets" => request.required_field("type").as_deref() == Some(TLS_SECRET_TYPE),
-        "configmaps" => request.namespace == "kube-system" && request.label_selector == INPUT_LABEL,
+        "secrets" => is_input || request.required_field("type").as_deref() == Some(TLS_SECRET_TYPE),
+        "configmaps" => is_input,
         _ => return true,
     };
     is_selected && matches!(request.verb, "list" | "watch")

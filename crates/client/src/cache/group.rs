@@ -70,7 +70,10 @@ impl CacheGroup {
         selection: CacheSelection,
         extract: fn(Object) -> T,
     ) -> Arc<Cache<T>> {
-        let file_name = format!("{}.json", selection.resource.plural);
+        let file_name = match selection.namespace.as_str() {
+            "" => format!("{}.json", selection.resource.plural),
+            namespace => format!("{}.{namespace}.json", selection.resource.plural),
+        };
         let saving = self.copy_folder.as_ref().map(|folder| (folder, watch::Sender::new(())));
         let signals = saving.iter().map(|(_, signal)| signal).chain([&self.signal]).cloned().collect();
         let (cache, _) = Cache::spawn(client.clone(), selection, extract, signals);

@@ -35,7 +35,7 @@ impl Controller for Gateway {
     }
 
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
-        let is_in_use = || ingress_inputs::stored_ports_map(view).is_some();
+        let is_in_use = || has_served_gateway(view);
         let is_relevant = match resource {
             DEFINITIONS => object.name().ends_with(GATEWAY_GROUP),
             SERVICES | NAMESPACES => is_in_use(),
@@ -97,6 +97,10 @@ impl Controller for Gateway {
     fn initial_keys(&self, _view: &dyn ClusterView) -> Vec<ObjectKey> {
         vec![ObjectKey::new(GATEWAYS, "", "*")]
     }
+}
+
+pub(super) fn has_served_gateway(view: &dyn ClusterView) -> bool {
+    ingress_inputs::stored_ports_map(view).is_some()
 }
 
 fn storage_name(kind: GatewayKind) -> String {

@@ -5,14 +5,18 @@
 //! conflict, so a single key stands for all of them.
 
 pub(crate) mod certificates;
+pub(crate) mod credentials;
 pub(super) mod entry_points;
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
+use xebec_api::trusted_proxies::TRUSTED_PROXIES;
+use xebec_dataplane::ingress::access::AccessPolicy;
 use xebec_dataplane::ingress::{
-    IngressProblem, IngressSources, SHARED_GATEWAY, build_ingress_table, has_status_from, is_served,
+    DISABLED_MESSAGE, IngressProblem, IngressSources, SHARED_GATEWAY, access_policy, build_ingress_table,
+    has_status_from, is_disabled, is_served, needs_true_peers,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::object::metadata;
@@ -54,18 +58,30 @@ impl Controller for Ingress {
         let classes = view.list(INGRESS_CLASSES, None);
         let (served, others): (Vec<&Object>, Vec<&Object>) =
             ingresses.iter().partition(|ingress| is_served(ingress, &classes));
-        record_use(view, !served.is_empty(), now, &mut plan);
+        let policies: Vec<_> = served.iter().filter_map(|ingress| access_policy(ingress)).collect();
+        record_use(
+            view,
+            !served.is_empty(),
+            policies.iter().any(AccessPolicy::has_source_ranges),
+            now,
+            &mut plan,
+        );
         if ingresses.is_empty() {
             return plan;
         }
         let entry_points = EntryPoints::new(view, &view.related(&ObjectLink::EdgeServices));
-        let namespaces: BTreeSet<&str> = served.iter().map(|ingress| ingress.namespace()).collect();
+        let others_named = policies.iter().filter_map(AccessPolicy::check_namespace).chain(["kube-system"]);
+        let namespaces: BTreeSet<&str> =
+            served.iter().map(|ingress| ingress.namespace()).chain(others_named).collect();
         let services: Vec<_> =
             namespaces.into_iter().flat_map(|namespace| view.scan(SERVICES, Some(namespace))).collect();
         for ingress in served {
             let mut new = ingress.clone();
             ingress::status::LOAD_BALANCER.set(&mut new, entry_points.status());
             plan.update_status(ingress, new);
+            if entry_points.is_disabled {
+                plan.warn_once(view, COMPONENT, ingress, "IngressDisabled", DISABLED_MESSAGE.to_owned());
+            }
             for message in entry_points.conflicts.values() {
                 plan.warn_once(view, COMPONENT, ingress, PORT_CONFLICT, message.clone());
             }
@@ -93,10 +109,20 @@ impl Controller for Ingress {
 
 /// Notes on the ingress's Service since when it has Ingresses or a Gateway to serve. From then on, no other
 /// Service gets its ports of the nodes.
-fn record_use(view: &dyn ClusterView, in_use: bool, now: Timestamp, plan: &mut Plan) {
+fn record_use(
+    view: &dyn ClusterView,
+    in_use: bool,
+    has_source_ranges: bool,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
     let Some(service) = ingress_service(view) else { return };
     let mut new = service.clone();
-    if !in_use && service.annotation(SHARED_GATEWAY).is_none() {
+    // A client that appeared with a node's address could pass a source range.
+    if has_source_ranges && !needs_true_peers(&service) {
+        metadata::ANNOTATIONS.insert(&mut new, TRUSTED_PROXIES, "");
+    }
+    if is_disabled(&service) || (!in_use && service.annotation(SHARED_GATEWAY).is_none()) {
         metadata::ANNOTATIONS.remove_key(&mut new, IN_USE_SINCE);
     } else if service.annotation(IN_USE_SINCE).is_none() {
         metadata::ANNOTATIONS.insert(&mut new, IN_USE_SINCE, format!("{now:.0}"));

@@ -2,11 +2,11 @@
 //!
 //! Most only earn a warning. One that restricts access makes its Ingress answer 403, since serving it
 //! would open to everybody what its author meant to protect. [`RESTRICTIONS`] is the one table of these.
-//! A restriction that becomes enforced must be left out by [`ignored_annotations`].
+//! Those of ingress-nginx that are implemented count only while one of them is invalid.
 
 use xebec_api::object::Object;
 
-use super::nginx_annotations::{NginxAnnotations, is_implemented};
+use super::nginx_annotations::{NginxAnnotations, access_policy, is_implemented};
 use RestrictionScope::{Hosts, Paths};
 
 /// What the keys of other controllers start with.
@@ -50,6 +50,7 @@ const RESTRICTIONS: &[(&str, RestrictionScope, IsHarmless)] = &[
     ("auth-tls-verify-client", Hosts, is_off),
     ("auth-tls-* router.tls.options mutual-authentication", Hosts, str::is_empty),
     // Passwords, tokens and external authentication
+    ("auth-cache-* auth-keepalive* auth-always-set-cookie", Paths, |_| true),
     ("auth-* basic-auth-* jwt-* oauth frontend.auth.*", Paths, str::is_empty),
     ("allowed_* allow_any_authenticated_user policy", Paths, is_off),
     ("enable-global-auth", Paths, is_off),
@@ -70,6 +71,7 @@ const RESTRICTIONS: &[(&str, RestrictionScope, IsHarmless)] = &[
 
 /// Annotations that turn the paths of their Ingress into regular expressions.
 const PATTERN_ANNOTATIONS: &[&str] = &["use-regex", "rewrite-target", "router.pathmatcher", "path-regex"];
+
 const CANARY: &str = "canary";
 /// A longer value is never harmless, so that nobody needs to keep it.
 const MAX_HARMLESS_BYTES: usize = 256;
@@ -133,16 +135,22 @@ pub(super) struct ForeignAnnotations<'a> {
 impl<'a> ForeignAnnotations<'a> {
     pub(super) fn from_ingress(ingress: &'a Object) -> Self {
         let mut found = Self::default();
+        let is_invalid = access_policy(ingress).is_none();
         for annotation in ignored_annotations(ingress) {
-            let scope = annotation.restriction();
+            let scope = match is_implemented(annotation.key) {
+                true => is_invalid.then(|| annotation.restriction().unwrap_or(Paths)),
+                false => annotation.restriction(),
+            };
             if scope > found.restriction.map(|(_, scope)| scope) {
                 found.restriction = scope.map(|scope| (annotation.key, scope));
-            } else if PATTERN_ANNOTATIONS.contains(&annotation.name.as_str()) && annotation.is_on() {
+            }
+            if PATTERN_ANNOTATIONS.contains(&annotation.name.as_str()) && annotation.is_on() {
                 found.patterns = Some(annotation.key);
             } else if annotation.name == CANARY && annotation.is_on() {
                 found.canary = Some(annotation.key);
             }
         }
+
         found
     }
 
@@ -158,18 +166,21 @@ impl<'a> ForeignAnnotations<'a> {
 /// The keys of the annotations that restrict access, and so make a served Ingress answer 403.
 #[must_use]
 pub fn unenforced_restrictions(ingress: &Object) -> Vec<&str> {
-    ignored_annotations(ingress).filter(|it| it.restriction().is_some()).map(|it| it.key).collect()
+    ignored_annotations(ingress)
+        .filter(|it| it.restriction().is_some() && !is_implemented(it.key))
+        .map(|it| it.key)
+        .collect()
 }
 
 /// The warnings for the writer of a served Ingress, those about restrictions first.
 #[must_use]
 pub fn annotation_warnings(ingress: &Object) -> Vec<String> {
-    let (restricting, others): (Vec<_>, Vec<_>) =
-        ignored_annotations(ingress).partition(|annotation| annotation.restriction().is_some());
+    let (restricting, others): (Vec<_>, Vec<_>) = ignored_annotations(ingress)
+        .filter(|it| !is_implemented(it.key))
+        .partition(|annotation| annotation.restriction().is_some());
     let refusals = restricting.iter().map(|it| describe_restriction(it.key));
     let others = others
         .iter()
-        .filter(|it| !is_implemented(it.key))
         .map(|it| format!("annotation {} has no effect: it is for another ingress controller", it.key));
     refusals.chain(NginxAnnotations::from_ingress(ingress).problems).chain(others).collect()
 }

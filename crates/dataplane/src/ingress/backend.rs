@@ -20,6 +20,8 @@ use crate::endpoints::{Protocol, SlicesByPort, SlicesByService, port_number, sel
 use crate::load_balancer::TransportPort;
 use crate::route_budget::services_over_budget;
 
+/// The annotation of a Service with the other namespaces whose `auth-url` may name it, or `*`.
+pub(crate) const AUTH_NAMESPACES: &str = "ingress.xebec.io/auth-for-namespaces";
 /// How many ports of a Service a message lists.
 const MAX_LISTED_PORTS: usize = 8;
 
@@ -49,6 +51,31 @@ pub struct IngressBackend {
     pub(super) cookie_path: Option<String>,
     /// Set while the table is built.
     pub(super) canary: OnceLock<CanaryBackend>,
+    /// Who answers `auth-url`. Set while the table is built.
+    pub check_server: OnceLock<Arc<IngressBackend>>,
+}
+
+/// How many clients a rule keeps out.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Strictness {
+    Open,
+    Protected,
+    Refused,
+}
+
+impl IngressBackend {
+    pub(super) fn strictness(&self) -> Strictness {
+        match &self.policy.access {
+            _ if self.is_refused => Strictness::Refused,
+            Some(access) if access.protects() => Strictness::Protected,
+            _ => Strictness::Open,
+        }
+    }
+
+    /// Whoever adds a stricter copy of a rule in its own namespace wants that one.
+    pub(super) fn replaces(&self, older: &Self) -> bool {
+        self.strictness() > older.strictness() && self.namespace == older.namespace
+    }
 }
 
 /// Why the backend of a rule was not found.
@@ -125,6 +152,25 @@ impl<'a> ServiceIndex<'a> {
         port: TransportPort,
     ) -> Result<ResolvedPort<'a>, BackendError<'a>> {
         self.ports_of(namespace, name, port.protocol)?.resolve(port.number)
+    }
+
+    /// The endpoints for an `auth-url` of the namespace `user`.
+    pub(super) fn find_for_checks(
+        &mut self,
+        namespace: &str,
+        name: &str,
+        port: TransportPort,
+        user: &str,
+    ) -> Option<Arc<[SocketAddr]>> {
+        let service: &'a Object = self.services.get(&(namespace, name)).copied()?;
+        let mut admitted = service
+            .annotation(AUTH_NAMESPACES)
+            .unwrap_or_default()
+            .split(',')
+            .map(str::trim)
+            .chain([namespace]);
+        admitted.find(|it| [user, "*"].contains(it))?;
+        Some(self.find_port(service.namespace(), service.name(), port).ok()?.endpoints)
     }
 
     pub(super) fn has_port_name(&mut self, namespace: &'a str, name: &'a str, port: &str) -> bool {

@@ -12,20 +12,30 @@ use xebec_model::{ingress_class, object};
 pub const CONTROLLER: &str = "xebec.io/ingress-controller";
 /// The class that exists in every cluster.
 const CLASS: &str = "xebec";
+/// Its annotation with the names of other classes to serve, separated by commas.
+const ALSO_SERVES: &str = "ingress.xebec.io/also-serves";
 
 /// Whether this controller serves an Ingress: by its class, by the legacy annotation, or, if it has
 /// neither, because the default class is one of this controller's.
 #[must_use]
 pub fn is_served<O: Borrow<Object>>(ingress: &Object, classes: &[O]) -> bool {
+    let is_adopted = |name: &str| {
+        let own = classes.iter().map(Borrow::borrow).find(|class| class.name() == CLASS);
+        own.and_then(|class| class.annotation(ALSO_SERVES))
+            .is_some_and(|names| names.split(',').any(|it| it.trim() == name))
+    };
     if let Some(class) = ingress.annotation(INGRESS_CLASS) {
-        return class == CLASS;
+        return class == CLASS || is_adopted(class);
     }
-    let is_own_class = |class: &Object| ingress_class::spec::CONTROLLER.get(class) == CONTROLLER;
+    let is_own_class =
+        |class: &Object| ingress_class::spec::CONTROLLER.get(class) == CONTROLLER || is_adopted(class.name());
     let mut classes = classes.iter().map(Borrow::borrow);
     match spec::INGRESS_CLASS_NAME.get(ingress) {
         "" => classes
             .any(|class| class.annotation(IS_DEFAULT_INGRESS_CLASS) == Some("true") && is_own_class(class)),
-        name => classes.find(|class| class.name() == name).map_or(name == CLASS, is_own_class),
+        name => {
+            classes.find(|class| class.name() == name).map_or(name == CLASS || is_adopted(name), is_own_class)
+        }
     }
 }
 

@@ -3,15 +3,20 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use http::StatusCode;
 use xebec_api::trusted_proxies::TrustedProxies;
 
-use super::backend::IngressBackend;
+use super::access::CredentialCopies;
+use super::backend::{IngressBackend, Strictness};
 use super::gateway::GatewayPort;
 use super::path_normalization::{decode_fully, normalize_path};
 use super::pattern::MatchBudget;
 use super::problem::IngressProblem;
 use super::route_policy::ErrorReason;
 use super::rules::HostRules;
+
+const AMBIGUOUS_PATH: ErrorReason =
+    (StatusCode::BAD_REQUEST, "the path may be read as that of two protected rules");
 
 /// A Secret's namespace and name.
 pub type SecretName = (String, String);
@@ -24,8 +29,15 @@ pub struct IngressTable {
     pub(super) wildcards: HashMap<String, HostRules>,
     /// Rules without a host, and default backends for all hosts.
     pub(super) any: HostRules,
-    /// Whether any backend is a refusal.
-    pub(super) has_refusals: bool,
+    /// Whether any backend is refused or protected.
+    pub(super) has_restrictions: bool,
+    pub(super) has_exclusive_hosts: bool,
+    /// Whether no client from outside can appear with the address of a node.
+    pub has_true_peers: bool,
+    /// Whether responses are compressed.
+    pub compresses: bool,
+    /// By namespace. The caller fills them in.
+    pub credentials: HashMap<String, Arc<CredentialCopies>>,
     /// The routes of Gateways, by the port of the pod.
     pub gateway_ports: BTreeMap<u16, GatewayPort>,
     /// The backends of all rules.
@@ -42,8 +54,8 @@ impl IngressTable {
     /// Finds the backend for a request. The most specific host with a matching path wins: the exact
     /// host, a wildcard, rules without a host; then the default backends in the same order.
     ///
-    /// A refusal is never passed over: a refused default backend comes before the rules of wider hosts, and
-    /// a path is refused if its endpoint may read it as a refused one.
+    /// A restriction is never passed over: such a default backend comes before the rules of wider hosts, and
+    /// a path gets the restricted rule that its endpoint may read it as.
     ///
     /// `host` may have a port and any case. `path` has no query.
     ///
@@ -55,13 +67,18 @@ impl IngressTable {
             let normalized = normalize_path(path);
             self.find_in_scopes(&host, |rules| rules.find(path, &normalized, &mut budget))
         };
-        if self.has_refusals
-            && path.contains('%')
-            && let Some(refusal) = find_as_spelled(&decode_fully(path))?.filter(|it| it.is_refused)
-        {
-            return Ok(Some(refusal));
+        let as_sent = find_as_spelled(path)?;
+        if !self.has_restrictions || !path.contains('%') {
+            return Ok(as_sent);
         }
-        find_as_spelled(path)
+        let is_restricted = |backend: &&Arc<IngressBackend>| backend.strictness() != Strictness::Open;
+        match (as_sent.filter(is_restricted), find_as_spelled(&decode_fully(path))?.filter(is_restricted)) {
+            (None, decoded) => Ok(decoded.or(as_sent)),
+            (Some(sent), Some(decoded)) if sent.rank != decoded.rank || decoded.is_refused => {
+                [sent, decoded].into_iter().find(|it| it.is_refused).map(Some).ok_or(AMBIGUOUS_PATH)
+            }
+            (sent, _) => Ok(sent),
+        }
     }
 
     /// Tries `find_path` on the rules of each host name that covers `host`, and then takes a default backend.
@@ -72,14 +89,22 @@ impl IngressTable {
     ) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
         let wildcard = || self.wildcards.get(parent_domain(host)?);
         let scopes = [self.hosts.get(host), wildcard(), Some(&self.any)];
-        let scopes = || scopes.into_iter().flatten();
+        let owner = scopes
+            .into_iter()
+            .flatten()
+            .next()
+            .map(|rules| &rules.owner)
+            .filter(|_| self.has_exclusive_hosts);
+        let scopes =
+            || scopes.into_iter().flatten().filter(|rules| owner.is_none_or(|owner| rules.owner == *owner));
         // The default backend of all hosts is the last resort, also if it is refused.
-        let refused_default = |rules: &HostRules| {
-            !std::ptr::eq(rules, &self.any) && rules.default_backend().is_some_and(|it| it.is_refused)
+        let restricted_default = |rules: &HostRules| {
+            !std::ptr::eq(rules, &self.any)
+                && rules.default_backend().is_some_and(|it| it.strictness() != Strictness::Open)
         };
         for rules in scopes() {
             if let Some(backend) =
-                find_path(rules)?.or_else(|| rules.default_backend().filter(|_| refused_default(rules)))
+                find_path(rules)?.or_else(|| rules.default_backend().filter(|_| restricted_default(rules)))
             {
                 return Ok(Some(backend));
             }
@@ -87,10 +112,28 @@ impl IngressTable {
         Ok(scopes().find_map(HostRules::default_backend))
     }
 
+    /// Who gets a connection with this server name without its TLS being ended.
+    #[must_use]
+    pub fn passthrough(&self, name: &str) -> Option<&Arc<IngressBackend>> {
+        self.narrowest_rules(name).passthrough.as_ref()
+    }
+
+    pub(super) fn narrowest_rules(&self, host: &str) -> &HostRules {
+        self.hosts.get(host).or_else(|| self.wildcards.get(parent_domain(host)?)).unwrap_or(&self.any)
+    }
+
+    /// Like [`Self::rules_mut`], without creating them.
+    pub(super) fn rules_of(&self, host: &str) -> Option<&HostRules> {
+        match host.strip_prefix("*.") {
+            Some(rest) => self.wildcards.get(rest),
+            None if host.is_empty() => Some(&self.any),
+            None => self.hosts.get(host),
+        }
+    }
+
     /// Whether an Ingress has rules for this host, by its name or by a wildcard.
     pub(super) fn names_host(&self, host: &str) -> bool {
-        self.hosts.contains_key(host)
-            || parent_domain(host).is_some_and(|domain| self.wildcards.contains_key(domain))
+        !std::ptr::eq(self.narrowest_rules(host), &self.any)
     }
 
     /// The rules of a host as an Ingress names it, in lower case.

@@ -1,6 +1,7 @@
 //! Translates the annotations of ingress-nginx into a [`RoutePolicy`]. Only what is written counts: the defaults of that
 //! controller, such as its limit on bodies, would change Ingresses that work without it.
 
+mod access_rules;
 mod reader;
 
 use std::num::NonZeroU32;
@@ -8,6 +9,8 @@ use std::num::NonZeroU32;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use xebec_api::object::Object;
 
+pub use self::access_rules::access_policy;
+use self::access_rules::read_access;
 use self::reader::{AnnotationReader, parse_bool};
 use super::pattern::BoundedRegex;
 use super::route_policy::{
@@ -26,7 +29,13 @@ const NAMES: &str = "ssl-redirect force-ssl-redirect app-root use-regex rewrite-
     affinity session-cookie-name session-cookie-path session-cookie-domain session-cookie-samesite
     session-cookie-secure session-cookie-max-age session-cookie-expires session-cookie-change-on-failure
     canary canary-by-header canary-by-header-value canary-by-header-pattern canary-by-cookie
-    canary-weight canary-weight-total";
+    canary-weight canary-weight-total ssl-passthrough satisfy
+    whitelist-source-range allowlist-source-range denylist-source-range
+    auth-type auth-secret auth-secret-type auth-realm
+    auth-url auth-method auth-signin auth-signin-redirect-param auth-response-headers
+    auth-tls-secret auth-tls-verify-client auth-tls-verify-depth auth-tls-error-page auth-tls-match-cn
+    auth-tls-pass-certificate-to-upstream
+    limit-rps limit-rpm limit-burst-multiplier limit-connections limit-allowlist limit-whitelist";
 const MAX_VALUE_BYTES: usize = 4096;
 
 const CORS_METHODS: &str = "GET, PUT, POST, DELETE, PATCH, OPTIONS";
@@ -90,7 +99,7 @@ impl<'a> NginxAnnotations<'a> {
     pub(super) fn from_ingress(ingress: &'a Object) -> Self {
         let mut reader = AnnotationReader::new(ingress);
         Self {
-            policy: read_policy(&mut reader),
+            policy: read_policy(&mut reader, ingress.namespace()),
             path_syntax: PathSyntax {
                 uses_regex: reader.is_on("use-regex"),
                 rewrite_target: reader.text("rewrite-target"),
@@ -102,11 +111,17 @@ impl<'a> NginxAnnotations<'a> {
     }
 }
 
-fn read_policy(reader: &mut AnnotationReader<'_>) -> RoutePolicy {
+fn read_policy(reader: &mut AnnotationReader<'_>, namespace: &str) -> RoutePolicy {
     let parse_root =
         |path: &str| UrlTemplate::parse(&format!("$scheme://$http_host/{}", path.strip_prefix('/')?));
     let protocols = "HTTP, HTTPS, AUTO_HTTP, GRPC or GRPCS";
+    let access = read_access(reader, namespace).filter(|it| it.protects() || it.has_limits());
+    // Whoever writes a login for ingress-nginx counts on its redirect.
+    let needs_tls = !reader.has("ssl-redirect")
+        && access.as_ref().is_some_and(|it| it.has_login() || it.certificate.is_some());
     let mut policy = RoutePolicy {
+        access: access.map(Into::into),
+        is_passthrough: reader.is_on("ssl-passthrough"),
         timeouts: read_timeouts(reader),
         max_body_bytes: reader
             .read("proxy-body-size", "a size such as 8m", parse_size)
@@ -117,7 +132,8 @@ fn read_policy(reader: &mut AnnotationReader<'_>) -> RoutePolicy {
         follows_scheme: reader
             .text("backend-protocol")
             .is_some_and(|it| it.eq_ignore_ascii_case("AUTO_HTTP")),
-        https_redirect: match (reader.is_on("force-ssl-redirect"), reader.is_on("ssl-redirect")) {
+        https_redirect: match (reader.is_on("force-ssl-redirect"), reader.is_on("ssl-redirect") || needs_tls)
+        {
             (true, _) => HttpsRedirect::Always,
             (false, true) => HttpsRedirect::IfHostHasCertificate,
             (false, false) => HttpsRedirect::Never,

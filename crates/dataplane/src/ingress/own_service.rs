@@ -2,11 +2,17 @@
 
 use std::borrow::Borrow;
 
+use xebec_api::ingress_switches::{COMPRESSION, DISABLED, EXCLUSIVE_HOSTS};
 use xebec_api::object::Object;
-use xebec_api::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
+use xebec_api::trusted_proxies::TRUSTED_PROXIES;
+
+use super::IngressTable;
 
 /// The annotation with `NAMESPACE/NAME` of the Gateway that shares ports 80 and 443 with the Ingresses.
 pub const SHARED_GATEWAY: &str = "ingress.xebec.io/gateway";
+
+/// What an Ingress or a Gateway reports while the ingress is switched off.
+pub const DISABLED_MESSAGE: &str = "the built-in ingress is switched off: use another class, or run `xctl annotate -n kube-system service ingress ingress.xebec.io/disabled-`";
 
 /// Whether this is the Service `kube-system/ingress`.
 #[must_use]
@@ -21,8 +27,21 @@ pub fn needs_true_peers(service: &Object) -> bool {
     is_ingress_service(service) && service.annotation(TRUSTED_PROXIES).is_some()
 }
 
-/// The configured load balancers. An invalid list, which only an older master accepts, has none.
-pub(super) fn trusted_proxies<O: Borrow<Object>>(services: &[O]) -> TrustedProxies {
+/// Whether the ingress's Service says that it is switched off.
+#[must_use]
+pub fn is_disabled(service: &Object) -> bool {
+    service.annotation(DISABLED) == Some("true")
+}
+
+/// A table with the settings and no rules. An invalid list of proxies, which only an older master accepts, trusts nobody.
+pub(super) fn configured_table<O: Borrow<Object>>(services: &[O]) -> IngressTable {
     let service = services.iter().map(Borrow::borrow).find(|service| is_ingress_service(service));
-    service.and_then(|service| service.annotation(TRUSTED_PROXIES)?.parse().ok()).unwrap_or_default()
+    let setting = |key| service?.annotation(key);
+    IngressTable {
+        trusted_proxies: setting(TRUSTED_PROXIES).and_then(|list| list.parse().ok()).unwrap_or_default(),
+        has_true_peers: service.is_some_and(needs_true_peers),
+        has_exclusive_hosts: setting(EXCLUSIVE_HOSTS) == Some("true"),
+        compresses: setting(COMPRESSION) == Some("true"),
+        ..IngressTable::default()
+    }
 }

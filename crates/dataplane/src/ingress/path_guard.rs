@@ -16,7 +16,7 @@ const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '{', '*', '+', '?', '|', '^', 
 /// How much of a pattern's start is compared, which bounds the work per request.
 const MAX_START_BYTES: usize = 128;
 
-/// The refusal of all paths with a common start.
+/// Sends to a refusal, or to a protected rule, all paths with a common start.
 #[derive(Clone, Debug)]
 pub(super) struct PathGuard {
     pub(super) backend: Arc<IngressBackend>,
@@ -33,16 +33,20 @@ impl PathGuard {
     }
 }
 
-/// Guards by the start of their paths, one for each namespace.
+/// Guards by the start of their paths, one of each sort for each namespace.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PathGuards(PrefixMap<Vec<PathGuard>>);
 
 impl PathGuards {
     pub(super) fn add(&mut self, start: String, guard: PathGuard) {
         let guards = self.0.entry(start).or_default();
-        match guards.iter_mut().find(|other| other.backend.namespace == guard.backend.namespace) {
+        match guards.iter_mut().find(|other| {
+            (&other.backend.namespace, other.backend.is_refused)
+                == (&guard.backend.namespace, guard.backend.is_refused)
+        }) {
             Some(other) if other.reach < guard.reach => *other = guard,
             Some(_) => {}
+            None if guard.backend.is_refused => guards.insert(0, guard),
             None => guards.push(guard),
         }
     }

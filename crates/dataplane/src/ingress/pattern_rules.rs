@@ -54,6 +54,7 @@ impl PatternRules {
         // An unusable pattern takes only the paths with that start.
         let key = if backend.pattern.is_some() { key_of(source) } else { likely_start.clone() };
         let rules = self.0.entry(key).or_default();
+        rules.retain(|rule| rule.source != source || !backend.replaces(&rule.backend));
         if let Some(first) = rules.iter().find(|rule| rule.source == source) {
             return Some(Arc::clone(&first.backend));
         }

@@ -18,13 +18,15 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 pub(super) use self::canary::{CanaryBackend, CanaryRule, HeaderCondition};
 pub(super) use self::cors::{CorsDialect, CorsPolicy};
 pub use self::decision::{BODY_TOO_LARGE, ErrorReason, ForwardingPlan, RouteDecision, RoutedRequest};
+pub(super) use self::decision::{to_location, to_target};
 pub use self::delivery::{
     EndpointProtocol, EndpointTimeouts, EndpointVerification, RequestMirror, RetryPolicy,
 };
-pub(super) use self::header_edits::HeaderEdits;
+pub(super) use self::header_edits::{HeaderEdits, editable_field};
 pub(super) use self::session_cookie::SessionCookie;
 pub(super) use self::url_change::{PathChange, UrlRedirect};
 pub(super) use self::url_template::UrlTemplate;
+use super::access::AccessPolicy;
 
 /// The settings of all rules of one Ingress, or of a backend of a route.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +45,10 @@ pub struct RoutePolicy {
     pub retry: Option<RetryPolicy>,
     /// Who gets copies.
     pub mirrors: Vec<RequestMirror>,
+    /// Who may use the rule.
+    pub access: Option<Arc<AccessPolicy>>,
+    /// Whether the endpoint ends TLS itself.
+    pub(super) is_passthrough: bool,
     /// The answer to every request, if the rule cannot work.
     pub(super) error: Option<ErrorReason>,
 

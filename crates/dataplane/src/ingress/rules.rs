@@ -25,9 +25,15 @@ pub(super) struct HostRules {
     prefixes: PrefixMap<RuleSlot>,
     pub(super) patterns: PatternRules,
     guards: PathGuards,
-    /// One for each refused rule. They apply only to patterns, which ignore case and may come before a narrower rule.
+    /// One for each refused or protected rule. They apply only to patterns, which ignore case and may come before a narrower rule.
     guards_against_patterns: PathGuards,
     default_backend: RuleSlot,
+    /// The namespace of the oldest Ingress. Empty for the rules without a host.
+    pub(super) owner: String,
+    /// The oldest Ingress of each namespace that asks for client certificates.
+    pub(super) certificate_demanders: Vec<Arc<IngressBackend>>,
+    /// Who gets the connections with TLS, unopened.
+    pub(super) passthrough: Option<Arc<IngressBackend>>,
 }
 
 /// The backend that has won a rule.
@@ -35,13 +41,9 @@ pub(super) struct HostRules {
 struct RuleSlot(Option<Arc<IngressBackend>>);
 
 impl RuleSlot {
-    /// The first backend keeps the rule, and is returned. Only a refusal from its own namespace
-    /// replaces it: whoever adds a protected copy of a rule wants it protected.
+    /// The first backend keeps the rule, and is returned.
     fn claim(&mut self, backend: Arc<IngressBackend>) -> Option<Arc<IngressBackend>> {
-        let is_replaced = |first: &IngressBackend| {
-            backend.is_refused && !first.is_refused && backend.namespace == first.namespace
-        };
-        let winner = self.0.clone().filter(|first| !is_replaced(first));
+        let winner = self.0.clone().filter(|first| !backend.replaces(first));
         if winner.is_none() {
             self.0 = Some(backend);
         }
@@ -94,6 +96,19 @@ impl HostRules {
             false => decode_for_patterns(path).0.trim_end_matches('/').to_ascii_lowercase(),
         };
         self.guards_against_patterns.add(start, PathGuard { backend, reach: path.len() });
+    }
+
+    /// Gives a protected rule what would otherwise fall to a wider one: its paths in any case if that is a pattern, and with
+    /// `ImplementationSpecific` all that start like it.
+    pub(super) fn extend_protection(&mut self, path: &str, kind: PathType, backend: &Arc<IngressBackend>) {
+        let start = literal_start(path);
+        let Some(reach) = start.trim_end_matches('/').len().checked_sub(1) else { return };
+        let guard = PathGuard { backend: Arc::clone(backend), reach };
+        self.guards_against_patterns
+            .add(decode_for_patterns(path).0.trim_end_matches('/').to_ascii_lowercase(), guard.clone());
+        if kind == PathType::ImplementationSpecific {
+            self.guards.add(start, guard);
+        }
     }
 
     /// Finds the backend for a path, which is given as it was sent and normalized.

@@ -1,7 +1,9 @@
 //! Builds the ingress table. Ingresses are added by age, so that the oldest one wins a conflict. Canaries
 //! come last: they get a share of another Ingress's requests, never its place.
 
+mod host_owners;
 mod path_rules;
+mod protection;
 
 use std::borrow::Borrow;
 use std::collections::btree_map::Entry;
@@ -18,11 +20,11 @@ use self::path_rules::RuleKey;
 use super::annotations::{
     ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,
 };
-use super::backend::{IngressBackend, ServiceIndex};
+use super::backend::{IngressBackend, ServiceIndex, Strictness};
 use super::class::is_served;
 use super::ingress_table::{IngressTable, SecretName};
 use super::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
-use super::own_service::trusted_proxies;
+use super::own_service::configured_table;
 use super::path_guard::is_pattern;
 use super::path_normalization::normalize_path;
 use super::pattern::PatternAllowance;
@@ -63,10 +65,11 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
         (annotations.canary.is_some(), created, ingress.namespace(), ingress.name())
     });
     let mut builder = TableBuilder {
-        table: IngressTable { trusted_proxies: trusted_proxies(sources.services), ..IngressTable::default() },
+        table: configured_table(sources.services),
         services: ServiceIndex::new(sources.services, sources.slices),
         secrets: sources.secrets,
-        restricted_hosts: BTreeSet::new(),
+        restricted_hosts: HashMap::new(),
+        unlinked: Vec::new(),
         patterns: HashMap::new(),
         rules_for_canaries: served
             .iter()
@@ -76,10 +79,11 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
     for (rank, (ingress, annotations)) in served.iter().enumerate() {
         IngressBuilder::new(&mut builder, ingress, rank).add(annotations);
     }
+    builder.link_rules();
     let mut table = builder.table;
-    if table.has_refusals {
+    if table.backends.iter().any(|it| it.is_refused) {
         for (ingress, _) in served.iter().filter(|(_, annotations)| annotations.restriction.is_none()) {
-            let problem = find_refusal_by_other(&mut table, ingress);
+            let problem = find_refusal_by_other(&table, ingress);
             table.problems.extend(problem);
         }
     }
@@ -100,8 +104,10 @@ struct TableBuilder<'a> {
     table: IngressTable,
     services: ServiceIndex<'a>,
     secrets: &'a [SecretName],
-    /// The hosts of refused Ingresses.
-    restricted_hosts: BTreeSet<String>,
+    /// How many refused or protected Ingresses each host has.
+    restricted_hosts: HashMap<String, usize>,
+    /// The rules that need all others to be added first, with their hosts.
+    unlinked: Vec<(String, Arc<IngressBackend>)>,
     /// By namespace.
     patterns: HashMap<&'a str, PatternAllowance>,
     /// `None` if there is no canary.
@@ -120,6 +126,8 @@ struct IngressBuilder<'b, 'a> {
     is_canary: bool,
     canary_rule: Option<Arc<CanaryRule>>,
     problem_count: usize,
+    /// Those that belong to another namespace.
+    foreign_hosts: BTreeSet<String>,
 }
 
 impl<'b, 'a> IngressBuilder<'b, 'a> {
@@ -135,21 +143,26 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
             is_canary: false,
             canary_rule: None,
             problem_count: 0,
+            foreign_hosts: BTreeSet::new(),
         }
     }
 
     fn add(mut self, annotations: &ForeignAnnotations<'_>) {
+        self.claim_hosts();
         if let Some((_, scope)) = annotations.restriction {
             self.refuse(scope, annotations.patterns.is_some());
         }
         self.read_annotations();
+        if self.template.strictness() != Strictness::Open {
+            self.restrict_hosts();
+        }
         self.is_canary = annotations.canary.is_some();
-        for (host, rule) in paths(self.ingress) {
+        for (host, rule) in self.paths() {
             // Another controller's canary becomes a rule of its own, without the restrictions that it would inherit there.
             if self.is_canary
                 && self.canary_rule.is_none()
-                && !self.template.is_refused
-                && self.shared.restricted_hosts.contains(&host)
+                && self.template.strictness() == Strictness::Open
+                && self.shared.restricted_hosts.contains_key(&host)
             {
                 let message =
                     "another Ingress restricts access to it, so the rules of this canary are not used";
@@ -188,15 +201,11 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         }
         self.template.is_refused = true;
         let refusal = self.register(self.template.clone());
-        let TableBuilder { table, restricted_hosts, .. } = &mut *self.shared;
-        table.has_refusals = true;
-        for host in hosts(self.ingress) {
-            if scope == RestrictionScope::Hosts {
-                table.rules_mut(&host).guard_host(Arc::clone(&refusal));
-            }
-            restricted_hosts.insert(host);
+        let (hosts, paths, table) = (self.hosts(), self.paths(), &mut self.shared.table);
+        for host in hosts.iter().filter(|_| scope == RestrictionScope::Hosts) {
+            table.rules_mut(host).guard_host(Arc::clone(&refusal));
         }
-        for (host, rule) in paths(self.ingress) {
+        for (host, rule) in paths {
             let path = path_of(rule);
             table.rules_mut(&host).guard_against_patterns(
                 path,
@@ -231,8 +240,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 
     /// Adds each certificate for the hosts in its entry, or else for those in the rules.
     fn add_certificates(&mut self) {
-        let mut rule_hosts: Vec<String> =
-            hosts(self.ingress).into_iter().filter(|it| !it.is_empty()).collect();
+        let mut rule_hosts: Vec<String> = self.hosts().into_iter().filter(|it| !it.is_empty()).collect();
         for tls in spec::TLS.get(self.ingress) {
             let name = ingress_tls::SECRET_NAME.get(tls);
             // Without a name the default certificate is used.
@@ -255,6 +263,9 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
     }
 
     fn add_certificate(&mut self, host: String, secret: &SecretName) {
+        if self.shared.table.has_exclusive_hosts && !self.claim_host(&host) {
+            return;
+        }
         match self.shared.table.certificates.entry(host) {
             Entry::Vacant(entry) => {
                 entry.insert(secret.clone());
@@ -284,15 +295,20 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
 }
 
 /// The first rule of an Ingress without restrictions that answers 403 all the same.
-fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<IngressProblem> {
-    let refuser =
-        |backend: Option<&Arc<IngressBackend>>| backend.filter(|it| it.is_refused).map(|it| owner_of(it));
+fn find_refusal_by_other(table: &IngressTable, ingress: &Object) -> Option<IngressProblem> {
+    let refuser = |backend: Option<&Arc<IngressBackend>>| {
+        backend
+            .filter(|it| {
+                it.is_refused && (&*it.namespace, &*it.ingress) != (ingress.namespace(), ingress.name())
+            })
+            .map(|it| owner_of(it))
+    };
     let syntax = NginxAnnotations::from_ingress(ingress).path_syntax;
     // No pattern runs here, which would multiply the rules by the patterns.
     let of_paths = paths(ingress).find_map(|(host, rule)| {
         let path = path_of(rule);
         let other = refuser(match syntax.is_pattern(path) {
-            true => table.rules_mut(&host).refusal_of_pattern(path),
+            true => table.rules_of(&host)?.refusal_of_pattern(path),
             false => table
                 .find_in_scopes(&host, |rules| Ok(rules.find_without_patterns(&normalize_path(path))))
                 .ok()?,
@@ -302,7 +318,7 @@ fn find_refusal_by_other(table: &mut IngressTable, ingress: &Object) -> Option<I
     let (rule, other) = of_paths.or_else(|| {
         spec::DEFAULT_BACKEND.find(ingress)?;
         let other =
-            hosts(ingress).iter().find_map(|host| refuser(table.rules_mut(host).default_backend()))?;
+            hosts(ingress).iter().find_map(|host| refuser(table.rules_of(host)?.default_backend()))?;
         Some(("default backend".to_owned(), other))
     })?;
     let message = format!(

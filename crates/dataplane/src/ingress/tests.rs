@@ -1,5 +1,6 @@
 //! Tests of whole tables of small clusters.
 
+mod access;
 mod model;
 mod patterns;
 mod policies;

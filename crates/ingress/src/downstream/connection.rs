@@ -18,13 +18,14 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::access_log::{AccessRecord, RequestLine};
+use crate::downstream::client_info::ClientInfo;
 use crate::downstream::response_progress::StreamExecutor;
 use crate::downstream::transport::Transport;
 use crate::guard::head::{MAX_HEAD_BYTES, RequestRejection};
 use crate::guard::{ConnectionState, RequestGuard};
 use crate::memory_bounds::{CLIENT_BUFFER, HTTP2_WINDOW};
 use crate::message::body::ResponseBody;
-use crate::request_handler::{ClientInfo, RequestHandler, UpgradeSlot, error_text};
+use crate::request_handler::{RequestHandler, UpgradeSlot, error_text};
 
 /// The maximum number of concurrent requests on an HTTP/2 connection.
 const MAX_STREAMS: u32 = 128;

@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use lru::LruCache;
-use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{Accepted, Acceptor, ResolvesServerCertUsingSni, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -86,7 +87,8 @@ fn validating_config(validation: &ClientValidation) -> io::Result<ServerConfig> 
     base_config(verifier).map_err(io::Error::other)
 }
 
-fn client_verifier(bundles: &[Arc<str>]) -> io::Result<Arc<dyn ClientCertVerifier>> {
+/// Lists of revoked certificates in the bundles count too.
+pub(crate) fn client_verifier(bundles: &[Arc<str>]) -> io::Result<Arc<dyn ClientCertVerifier>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(bundles.iter().flat_map(|bundle| ca_certificates(bundle)));
     // The handshake names the CAs in a list of at most 64 KiB. Without it, a client offers any certificate.
@@ -94,7 +96,12 @@ fn client_verifier(bundles: &[Arc<str>]) -> io::Result<Arc<dyn ClientCertVerifie
     let builder =
         WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::new(xebec_tls::provider()));
     let builder = if has_room { builder } else { builder.clear_root_hint_subjects() };
-    builder.build().map_err(io::Error::other)
+    let revoked =
+        bundles.iter().flat_map(|bundle| CertificateRevocationListDer::pem_slice_iter(bundle.as_bytes()));
+    builder
+        .with_crls(revoked.collect::<Result<Vec<_>, _>>().map_err(io::Error::other)?)
+        .build()
+        .map_err(io::Error::other)
 }
 
 /// Checks only that a client has the key of the certificate that it presents.

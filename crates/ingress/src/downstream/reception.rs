@@ -11,14 +11,18 @@ use rustls::server::ClientHello;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::StartHandshake;
-use xebec_dataplane::ingress::gateway::{Arrival, ListenerProtocol, PortProtocol, is_shared_port};
+use xebec_dataplane::ingress::gateway::{
+    Arrival, ClientValidation, ListenerProtocol, PortProtocol, is_shared_port,
+};
 
 use super::handshake::read_hello;
 use super::proxy_protocol::{ProxyHeader, read_header};
 use super::transport::Transport;
+use crate::access::client_certificates::PresentedChain;
+use crate::downstream::client_info::ClientInfo;
 use crate::guard::HEAD_TIMEOUT;
 use crate::relay::streams::StreamRelay;
-use crate::request_handler::{ClientInfo, RequestHandler};
+use crate::request_handler::RequestHandler;
 
 pub(super) struct Reception<'a> {
     handler: &'a RequestHandler,
@@ -57,7 +61,11 @@ impl<'a> Reception<'a> {
                 Transport::Left(stream)
             }
         };
-        let client = ClientInfo::new(sender.unwrap_or(peer), Arc::new(self.arrival));
+        let mut client = ClientInfo::new(sender.unwrap_or(peer), Arc::new(self.arrival));
+        if let Transport::Right(tls) = &transport {
+            client.certificate =
+                tls.get_ref().1.peer_certificates().and_then(PresentedChain::new).map(Arc::new);
+        }
         Ok((
             transport,
             ClientInfo { load_balancer: sender.filter(|address| is_trusted(*address)), ..client },
@@ -81,9 +89,16 @@ impl<'a> Reception<'a> {
 
     fn find_relay(&self, name: &str, protocol: ListenerProtocol) -> Option<StreamRelay> {
         let (table, pod_port) = (self.handler.table.load(), self.arrival.pod_port);
-        let listener =
-            table.gateway_for(pod_port, name)?.listener(name).filter(|it| it.protocol == protocol)?;
-        let backend = Arc::clone(listener.relay_backends(name)?.choose(rand::random())?);
+        let backend = Arc::clone(match table.gateway_for(pod_port, name) {
+            Some(port) => port
+                .listener(name)
+                .filter(|it| it.protocol == protocol)?
+                .relay_backends(name)?
+                .choose(rand::random())?,
+            None => table
+                .passthrough(name)
+                .filter(|_| is_shared_port(pod_port) && protocol == ListenerProtocol::TlsPassthrough)?,
+        });
         let tls =
             backend.policy.protocol.has_tls.then(|| self.handler.endpoint_tls(&backend.policy, pod_port));
         Some(StreamRelay { backend, tls, first_bytes: Vec::new() })
@@ -93,7 +108,11 @@ impl<'a> Reception<'a> {
         let RequestHandler { table, certificates, tls_configs, .. } = self.handler;
         let (table, is_http) = (table.load(), self.relay.is_none());
         let certificate = match table.gateway_for(self.arrival.pod_port, name) {
-            None => is_shared_port(self.arrival.pod_port).then(|| certificates.find(Some(name))),
+            None => {
+                self.arrival.validation =
+                    table.asks_for_certificate(name).then_some(ClientValidation::Requested);
+                is_shared_port(self.arrival.pod_port).then(|| certificates.find(Some(name)))
+            }
             Some(port) => {
                 let listener = port
                     .listener(name)

@@ -13,7 +13,9 @@ use tokio::time::{Duration, Instant, Sleep, sleep_until};
 use xebec_dataplane::ingress::{BODY_TOO_LARGE, ErrorReason};
 
 use super::body_copy::BodyCopy;
+use super::compression::BodyEncoder;
 use super::upload_progress::{UploadProgress, UploadState};
+use crate::access::limits::ConcurrencySlot;
 use crate::access_log::AccessRecord;
 use crate::downstream::response_progress::ResponseProgress;
 use crate::guard::RunningRequest;
@@ -28,6 +30,9 @@ pub(crate) enum BodyError {
     /// The sender stopped in the middle of the body.
     #[error("no data received for {0:?}")]
     TimedOut(Duration),
+    /// Compressing a response failed.
+    #[error(transparent)]
+    Encoding(#[from] std::io::Error),
     /// A request body has passed the limit of its rule.
     #[error("the body is too large")]
     TooLarge,
@@ -36,7 +41,9 @@ pub(crate) enum BodyError {
 impl BodyError {
     fn reason_for_client(&self) -> ErrorReason {
         match self {
-            Self::Http(_) => (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed"),
+            Self::Http(_) | Self::Encoding(_) => {
+                (StatusCode::BAD_REQUEST, "the request body is incomplete or malformed")
+            }
             Self::TimedOut(_) => (StatusCode::REQUEST_TIMEOUT, "timed out reading the request body"),
             Self::TooLarge => BODY_TOO_LARGE,
         }
@@ -189,6 +196,8 @@ pub(crate) struct ResponseBody {
     running: Option<RunningRequest>,
     /// Tracks whether an HTTP/2 client accepts the response.
     progress: Option<Arc<ResponseProgress>>,
+    /// Counts against the limit of its client.
+    pub(crate) client_slot: Option<ConcurrencySlot>,
 }
 
 enum ResponseKind {
@@ -203,6 +212,7 @@ enum ResponseKind {
 struct ForwardedBody {
     timed_body: TimedBody,
     lease: Option<ConnectionLease>,
+    encoder: Option<Box<BodyEncoder>>,
 }
 
 impl ResponseBody {
@@ -211,19 +221,33 @@ impl ResponseBody {
         lease: ConnectionLease,
         record: AccessRecord,
         timeout: Duration,
+        encoder: Option<Box<BodyEncoder>>,
     ) -> Self {
         let mut forwarded = ForwardedBody {
             timed_body: TimedBody { deadline: lease.deadline, ..TimedBody::new(body, timeout) },
             lease: Some(lease),
+            encoder,
         };
         if forwarded.timed_body.body.is_end_stream() {
             forwarded.release_connection();
         }
-        Self { kind: ResponseKind::Forwarded(Box::new(forwarded)), record, running: None, progress: None }
+        Self {
+            kind: ResponseKind::Forwarded(Box::new(forwarded)),
+            record,
+            client_slot: None,
+            running: None,
+            progress: None,
+        }
     }
 
     pub(crate) fn generated(text: String, record: AccessRecord) -> Self {
-        Self { kind: ResponseKind::Generated(Full::from(text)), record, running: None, progress: None }
+        Self {
+            kind: ResponseKind::Generated(Full::from(text)),
+            record,
+            client_slot: None,
+            running: None,
+            progress: None,
+        }
     }
 
     /// Ties the running request to this body.
@@ -253,11 +277,19 @@ impl ForwardedBody {
     }
 
     fn poll_frame(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        if self.lease.is_none() {
+            return Poll::Ready(None);
+        }
         let frame = ready!(self.timed_body.poll_frame(context));
-        if self.timed_body.is_complete_after(&frame) {
+        let is_complete = self.timed_body.is_complete_after(&frame);
+        if is_complete {
             self.release_connection();
         }
-        Poll::Ready(frame)
+        let Some(mut encoder) = self.encoder.take() else { return Poll::Ready(frame) };
+        let data = frame.transpose()?.and_then(|frame| frame.into_data().ok()).unwrap_or_default();
+        let encoded = encoder.encode(&data, is_complete)?;
+        self.encoder = (!is_complete).then_some(encoder);
+        Poll::Ready(Some(Ok(Frame::data(encoded))))
     }
 }
 
@@ -292,13 +324,16 @@ impl Body for ResponseBody {
     fn is_end_stream(&self) -> bool {
         match &self.kind {
             ResponseKind::Generated(body) => body.is_end_stream(),
-            ResponseKind::Forwarded(forwarded) => forwarded.timed_body.body.is_end_stream(),
+            ResponseKind::Forwarded(forwarded) => {
+                forwarded.encoder.is_none() && forwarded.timed_body.body.is_end_stream()
+            }
         }
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.kind {
             ResponseKind::Generated(body) => body.size_hint(),
+            ResponseKind::Forwarded(forwarded) if forwarded.encoder.is_some() => SizeHint::default(),
             ResponseKind::Forwarded(forwarded) => forwarded.timed_body.body.size_hint(),
         }
     }

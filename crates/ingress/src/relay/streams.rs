@@ -9,9 +9,11 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, copy, split};
 use tokio::time::timeout;
 use xebec_dataplane::ingress::{ErrorReason, IngressBackend};
 
+use crate::access::admit_address;
 use crate::access_log::{AccessRecord, RequestLine};
+use crate::downstream::client_info::ClientInfo;
 use crate::downstream::transport::Transport;
-use crate::request_handler::{ClientInfo, RequestHandler};
+use crate::request_handler::RequestHandler;
 use crate::upstream::endpoint_selection::try_endpoints;
 use crate::upstream::endpoint_tls::EndpointTls;
 
@@ -35,7 +37,7 @@ impl StreamRelay {
         let mut record = AccessRecord::new(&handler.log, &line);
         record.set_metrics(handler.metrics.find(&self.backend));
         let (status, reason) =
-            self.relay(handler, transport, &mut record).await.err().unwrap_or((StatusCode::OK, ""));
+            self.relay(handler, transport, client, &mut record).await.err().unwrap_or((StatusCode::OK, ""));
         record.set_status(status.as_u16());
         record.set_reason(reason);
     }
@@ -44,8 +46,11 @@ impl StreamRelay {
         self,
         handler: &RequestHandler,
         transport: Transport,
+        client: &ClientInfo,
         record: &mut AccessRecord,
     ) -> Result<(), ErrorReason> {
+        let mut client_slot = None;
+        admit_address(handler, &self.backend, client, &mut client_slot)?;
         let _slot = handler.relay_slots.try_acquire().map_err(|_| TOO_MANY)?;
         let start = rand::random::<u32>() as usize;
         let connect = |endpoint, time_limit| {

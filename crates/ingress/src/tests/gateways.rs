@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::IngressTable;
 use xebec_dataplane::ingress::gateway::{
@@ -21,13 +22,13 @@ use super::test_endpoint::TestEndpoint;
 use super::test_ingress::{RawClient, TestIngress, certificate, object, service_objects};
 
 /// A certificate for `a.com`. It is every Secret and every CA bundle.
-struct TestIdentity {
-    pem: String,
+pub(super) struct TestIdentity {
+    pub(super) pem: String,
     secret: Arc<Object>,
 }
 
 impl TestIdentity {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         let (pem, key, _) = certificate("a.com");
         Self { secret: Arc::new(tls_secret(&pem, &key)), pem }
     }
@@ -122,8 +123,10 @@ async fn exchange(address: SocketAddr, body: &str) -> String {
     client.rest().await
 }
 
-/// Whether a request inside TLS gets a 200.
-async fn is_served_over_tls(address: SocketAddr, identity: Option<&TestIdentity>) -> bool {
+pub(super) async fn connect_tls(
+    address: SocketAddr,
+    identity: Option<&TestIdentity>,
+) -> RawClient<TlsStream<TcpStream>> {
     let mut config = BundleVerifier::insecure().into_config().with_no_client_auth();
     if let Some(identity) = identity {
         config.client_auth_cert_resolver =
@@ -132,8 +135,12 @@ async fn is_served_over_tls(address: SocketAddr, identity: Option<&TestIdentity>
     let stream = TlsConnector::from(Arc::new(config))
         .connect("a.com".try_into().expect("a name"), connect(address).await.0)
         .await;
-    let (mut client, mut start) =
-        (RawClient(stream.expect("a client's certificate is judged later")), [0; 12]);
+    RawClient(stream.expect("a client's certificate is judged later"))
+}
+
+/// Whether a request inside TLS gets a 200.
+async fn is_served_over_tls(address: SocketAddr, identity: Option<&TestIdentity>) -> bool {
+    let (mut client, mut start) = (connect_tls(address, identity).await, [0; 12]);
     client.send(&post("")).await;
     client.0.read_exact(&mut start).await.is_ok() && &start == b"HTTP/1.1 200"
 }

@@ -13,7 +13,7 @@ async fn a_new_restriction_also_closes_the_door_to_open_connections() {
     let mut ingress = TestIngress::start(table(&hosts));
     let mut client = ingress.connect().await;
     assert_eq!(client.get("a.com", "/").await.status, 200);
-    let annotations = json!({"nginx.ingress.kubernetes.io/whitelist-source-range": "192.0.2.0/24"});
+    let annotations = json!({"nginx.ingress.kubernetes.io/configuration-snippet": "deny all;"});
     ingress.server.set_table(annotated_table(&hosts, &annotations), |_| None);
     let response = client.get("a.com", "/").await;
     assert_eq!(response.status, 403);

@@ -106,6 +106,11 @@ pub(super) fn service_objects<'a>(
     [services, slices]
 }
 
+pub(super) fn nginx_annotations(text: &str) -> Value {
+    let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
+    pairs.map(|(name, value)| (format!("nginx.ingress.kubernetes.io/{name}"), value)).collect()
+}
+
 impl TestIngress {
     pub(super) fn start(table: IngressTable) -> Self {
         Self::start_with(table, 100)
@@ -113,9 +118,7 @@ impl TestIngress {
 
     /// Serves `a.com`. `annotations` are such as `a=1 b=2`, without the prefix.
     pub(super) fn with_nginx_annotations(endpoints: &[SocketAddr], annotations: &str) -> Self {
-        let pairs = annotations.split(' ').filter_map(|pair| pair.split_once('='));
-        let annotations = pairs.map(|(name, value)| (format!("nginx.ingress.kubernetes.io/{name}"), value));
-        Self::start(annotated_table(&[("a.com", endpoints)], &annotations.collect()))
+        Self::start(annotated_table(&[("a.com", endpoints)], &nginx_annotations(annotations)))
     }
 
     /// Starts a server with a limit on connections to endpoints.

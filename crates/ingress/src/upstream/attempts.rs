@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Response, request};
-use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use xebec_dataplane::ingress::{ErrorReason, IngressBackend, RoutePolicy};
@@ -101,11 +100,7 @@ async fn send_copy(
     body: Bytes,
 ) {
     let mut exchange = EndpointExchange::new(&handler, &backend, pod_port);
-    let Ok((mut response, lease)) = exchange.send(head, RequestBody::from_bytes(body)).await else { return };
-    while let Some(frame) = response.body_mut().frame().await {
-        if frame.is_err() {
-            return;
-        }
+    if let Ok((response, lease)) = exchange.send(head, RequestBody::from_bytes(body)).await {
+        lease.discard_body(response.into_body()).await;
     }
-    lease.release();
 }

@@ -7,6 +7,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
@@ -204,6 +206,16 @@ impl ConnectionLease {
     /// sent.
     pub(crate) fn track_upload(&mut self, upload: &Arc<UploadProgress>) {
         self.upload = Some(Arc::clone(upload));
+    }
+
+    /// Reads a response that nobody needs, so that the connection can be used again.
+    pub(crate) async fn discard_body(self, mut body: Incoming) {
+        while let Some(frame) = body.frame().await {
+            if frame.is_err() {
+                return;
+            }
+        }
+        self.release();
     }
 
     /// Returns the connection to the pool after a complete response.

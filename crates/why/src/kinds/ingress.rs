@@ -3,8 +3,9 @@
 
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::{
-    CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources, REFUSED_BY_OTHER,
-    UNSUPPORTED_BACKEND, build_ingress_table, is_served, only_redirects, unenforced_restrictions,
+    CANARY_WITHOUT_RULE, CONFLICT, DISABLED_MESSAGE, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources,
+    REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_disabled,
+    is_ingress_service, is_served, only_redirects, unenforced_restrictions,
 };
 use xebec_model::field::IntOrString;
 use xebec_model::ingress::{spec, status};
@@ -31,7 +32,12 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
     let classes: Vec<&Object> = facts.objects("IngressClass").collect();
     let is_ours = is_served(ingress, &classes);
     let mut problems: Vec<Explanation> = if is_ours {
-        restriction_problem(facts, ingress).into_iter().chain(unused_rule(facts, ingress, &classes)).collect()
+        disabled_problem(facts, ingress)
+            .into_iter()
+            .chain(restriction_problem(facts, ingress))
+            .chain(credential_problem(facts, ingress))
+            .chain(unused_rule(facts, ingress, &classes))
+            .collect()
     } else {
         class_problem(facts, ingress).into_iter().collect()
     };
@@ -79,6 +85,23 @@ fn describe_port_conflict(facts: &ClusterFacts, ingress: &Object) -> Option<Stri
     Some(match facts.latest_event(ingress, "PortConflict") {
         Some(event) => format!("But {}.", inline_message(event::MESSAGE.get(event))),
         None => format!("It answers at port {unusual} where a Service or a hostPort has the usual port."),
+    })
+}
+
+fn disabled_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
+    facts.objects("Service").find(|it| is_ingress_service(it) && is_disabled(it))?;
+    Some(Explanation::unhealthy(ingress, format!("is not served, because {DISABLED_MESSAGE}.")))
+}
+
+fn credential_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explanation> {
+    access_policy(ingress)?.credential_sources().find_map(|source| {
+        let (namespace, name) = (ingress.namespace(), &source.secret);
+        let secret = facts.find("Secret", namespace, name);
+        let error = source
+            .extract(secret)
+            .err()
+            .filter(|_| secret.is_some() || facts.is_missing("Secret", namespace, name))?;
+        Some(Explanation::unhealthy(ingress, format!("answers 503 because of the Secret {name:?}: {error}.")))
     })
 }
 

@@ -143,14 +143,14 @@ fn ingress_with_annotations_of_nginx() {
 
 #[test]
 fn ingress_with_a_restriction() {
-    let restricted = annotated(shop(), "nginx.ingress.kubernetes.io/auth-tls-secret", "default/ca");
+    let restricted = annotated(shop(), "nginx.ingress.kubernetes.io/server-snippet", "default/ca");
     let mut sibling = shop();
     sibling["metadata"]["name"] = "sibling".into();
     sibling["spec"]["rules"][0]["http"]["paths"][0]["path"] = "/cart".into();
     served()
         .with(restricted)
         .with(sibling)
-        .check("Ingress/shop", &expect!["Ingress shop answers 403 to everybody: the built-in ingress does not enforce nginx.ingress.kubernetes.io/auth-tls-secret, and will not serve it unprotected; protect the application in another way, then open it with `xctl annotate ingress shop nginx.ingress.kubernetes.io/auth-tls-secret-`. Or set spec.ingressClassName to a controller that enforces the restriction."])
+        .check("Ingress/shop", &expect!["Ingress shop answers 403 to everybody: the built-in ingress does not enforce nginx.ingress.kubernetes.io/server-snippet, and will not serve it unprotected; protect the application in another way, then open it with `xctl annotate ingress shop nginx.ingress.kubernetes.io/server-snippet-`. Or set spec.ingressClassName to a controller that enforces the restriction."])
         .check("Ingress/sibling", &expect![[r#"Ingress sibling has a rule without effect: host "shop.example.com" path "/cart" answers 403: ingress default/shop asks for a restriction that covers it and is not enforced; remove the restriction from that Ingress, or use another host."#]]);
 }
 

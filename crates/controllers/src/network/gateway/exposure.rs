@@ -3,16 +3,17 @@
 use std::net::IpAddr;
 
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::SHARED_GATEWAY;
 use xebec_dataplane::ingress::gateway::{
     GatewayExposure, GatewayProblem, GatewaySpec, PodPorts, gateway_service_name, is_shared_port,
 };
+use xebec_dataplane::ingress::{DISABLED_MESSAGE, SHARED_GATEWAY, is_disabled};
 use xebec_dataplane::load_balancer::{TransportPort, declared_ports, granted_ports, has_foreign_addresses};
 use xebec_model::well_known::LOAD_BALANCER_PORTS_ERROR;
 use xebec_model::{condition, load_balancer_ingress, service};
 
 use super::services::own_service;
 use crate::network::ingress::entry_points::EntryPoints;
+use crate::network::system_components::ingress_service;
 use crate::object_link::ObjectLink;
 use crate::view::ClusterView;
 
@@ -23,8 +24,11 @@ pub(super) fn find(view: &dyn ClusterView, gateway: &Object, ports: &PodPorts) -
     let addresses = usable_addresses(&GatewaySpec::from_object(gateway), &service);
     let mut exposure =
         GatewayExposure { addresses: addresses.clone().unwrap_or_default(), ..GatewayExposure::default() };
+    let is_off = ingress_service(view).is_some_and(|it| is_disabled(&it));
     for &(port, pod_port) in ports.of_gateway(gateway.uid()) {
-        let problem = if is_shared_port(pod_port) {
+        let problem = if is_off {
+            Some(GatewayProblem::new("NoResources", DISABLED_MESSAGE))
+        } else if is_shared_port(pod_port) {
             let mut ingress = EntryPoints::new(view, &view.related(&ObjectLink::EdgeServices));
             exposure.addresses.extend(ingress.addresses);
             ingress.conflicts.remove(&port).map(|message| GatewayProblem::new(NOT_ASSIGNED, message))

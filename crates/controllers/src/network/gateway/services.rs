@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use xebec_api::ip::IpFamily;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::gateway::{GatewaySpec, SERVICE_PREFIX, gateway_service_name, is_shared_port};
-use xebec_dataplane::ingress::needs_true_peers;
+use xebec_dataplane::ingress::{is_disabled, needs_true_peers};
 use xebec_dataplane::load_balancer::TransportPort;
 use xebec_model::object::metadata;
 
@@ -95,7 +95,9 @@ struct ServiceWriter {
 impl ServiceWriter {
     fn write(&self, view: &dyn ClusterView, plan: &mut Plan) {
         let name = gateway_service_name(self.gateway.name());
-        let is_needed = !self.ports.is_empty() && self.spec.requested_addresses().len() <= 1;
+        let is_needed = !is_disabled(&self.ingress)
+            && !self.ports.is_empty()
+            && self.spec.requested_addresses().len() <= 1;
         match own_service(view, &self.gateway) {
             Some(stored) if !is_needed || stored.is_terminating() => plan.delete(SERVICES, &stored),
             Some(stored) => {

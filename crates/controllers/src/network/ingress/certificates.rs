@@ -56,11 +56,11 @@ impl Controller for IngressCertificates {
     }
 }
 
-fn namespace_key(namespace: &str) -> ObjectKey {
+pub(super) fn namespace_key(namespace: &str) -> ObjectKey {
     ObjectKey::new(NAMESPACES, "", namespace)
 }
 
-fn is_status_write(view: &dyn ClusterView, ingress: &Object) -> bool {
+pub(super) fn is_status_write(view: &dyn ClusterView, ingress: &Object) -> bool {
     view.previous(INGRESSES, ingress.namespace(), ingress.name()).is_some_and(|previous| {
         (previous.uid(), previous.generation()) == (ingress.uid(), ingress.generation())
             && previous.annotations().eq(ingress.annotations())

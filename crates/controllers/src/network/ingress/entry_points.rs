@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::is_ingress_service;
+use xebec_dataplane::ingress::{is_disabled, is_ingress_service};
 use xebec_dataplane::load_balancer::{TransportPort, declared_ports, granted_ports};
 
 use crate::network::edge_nodes::{EdgeNode, describe_service, port_status};
@@ -16,6 +16,7 @@ use crate::view::ClusterView;
 #[derive(Default)]
 pub(crate) struct EntryPoints {
     entries: Vec<Value>,
+    pub(super) is_disabled: bool,
     pub(crate) addresses: Vec<IpAddr>,
     /// The cause and the fix for each port that is taken on some node.
     pub(crate) conflicts: BTreeMap<TransportPort, String>,
@@ -24,6 +25,9 @@ pub(crate) struct EntryPoints {
 impl EntryPoints {
     pub(crate) fn new(view: &dyn ClusterView, services: &[Object]) -> Self {
         let ingress = services.iter().find(|service| is_ingress_service(service));
+        if ingress.is_some_and(is_disabled) {
+            return Self { is_disabled: true, ..Self::default() };
+        }
         let grants = |service| granted_ports(service).into_iter().map(move |port| (port, service));
         let granted = services.iter().flat_map(grants).collect();
         let mut points = Self::default();

@@ -7,7 +7,8 @@
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, needs_true_peers};
+use xebec_dataplane::ingress::{CONTROLLER, MEMORY_LIMIT_GIB, is_disabled, needs_true_peers};
+use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::well_known::IS_DEFAULT_INGRESS_CLASS;
 use xebec_model::{Container, PodSpec, container};
 
@@ -15,8 +16,9 @@ use super::manifests::{KUBE_SYSTEM, account, daemon_set_beside, metrics_service,
 use super::pod_templates::ensure_workload;
 use super::{node_spread, privileges};
 use crate::ensure::{ensure, object};
+use crate::network::gateway::has_served_gateway;
 use crate::plan::Plan;
-use crate::resources::{DAEMON_SETS, DEPLOYMENTS, INGRESS_CLASSES, SERVICE_ACCOUNTS, SERVICES};
+use crate::resources::{DAEMON_SETS, DEPLOYMENTS, INGRESS_CLASSES, NODES, SERVICE_ACCOUNTS, SERVICES};
 use crate::view::{ClusterSettings, ClusterView};
 
 const NAME: &str = "ingress";
@@ -46,7 +48,21 @@ pub(super) fn is_managed(resource: &str, object: &Object) -> bool {
 
 /// Creates missing objects and corrects changed ones.
 pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan) {
-    ensure(view, INGRESS_CLASSES, class(), plan);
+    let settings = ingress_service(view).unwrap_or_default();
+    if is_disabled(&settings) {
+        for (resource, namespace, name) in [
+            (INGRESS_CLASSES, "", CLASS),
+            (DEPLOYMENTS, KUBE_SYSTEM, NAME),
+            (DAEMON_SETS, KUBE_SYSTEM, PER_NODE),
+        ] {
+            view.get(resource, namespace, name).iter().for_each(|stored| plan.delete(resource, stored));
+        }
+        return;
+    }
+    // Its spec cannot change, and whether it is the default is up to the user.
+    if view.get(INGRESS_CLASSES, "", CLASS).is_none() {
+        plan.create(class());
+    }
     ensure(view, SERVICE_ACCOUNTS, account(NAME), plan);
     ensure(view, SERVICES, service(view.settings()), plan);
     ensure(view, SERVICES, metrics_service(NAME, METRICS_PORT), plan);
@@ -57,7 +73,9 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
         plan,
     );
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
-    if ingress_service(view).is_some_and(|service| needs_true_peers(&service)) {
+    // A pod sees the address only of those clients that come through its own node.
+    let is_in_use = settings.annotation(IN_USE_SINCE).is_some() || has_served_gateway(view);
+    if needs_true_peers(&settings) || (is_in_use && view.names(NODES).len() > REPLICAS as usize) {
         ensure_workload(
             view,
             DAEMON_SETS,

@@ -13,12 +13,10 @@ use super::spec::{
 use crate::ingress::path_normalization::normalize_path;
 use crate::ingress::problem::quoted_part;
 use crate::ingress::route_policy::{
-    CorsDialect, CorsPolicy, EndpointTimeouts, HeaderEdits, PathChange, RetryPolicy, RoutePolicy, UrlRedirect,
+    CorsDialect, CorsPolicy, EndpointTimeouts, HeaderEdits, PathChange, RetryPolicy, RoutePolicy,
+    UrlRedirect, editable_field,
 };
 
-/// Changing one of these would let a route forge the boundaries of messages on a connection that others use too.
-const FRAMING_FIELDS: [HeaderName; 4] =
-    [header::CONTENT_LENGTH, header::TRANSFER_ENCODING, header::CONNECTION, header::UPGRADE];
 const MAX_RETRIES: u8 = 10;
 const DEFAULT_BACKOFF: Duration = Duration::from_millis(25);
 
@@ -111,8 +109,7 @@ fn read_edits(spec: &HeaderEditsSpec) -> Result<Arc<HeaderEdits>, GatewayProblem
 }
 
 fn read_name(text: &str) -> Result<HeaderName, GatewayProblem> {
-    let name = text.parse().ok().filter(|name| !FRAMING_FIELDS.contains(name));
-    name.ok_or_else(|| {
+    editable_field(text).ok_or_else(|| {
         GatewayProblem::unsupported(format!(
             "the header {:?} cannot be changed: remove it",
             quoted_part(text)

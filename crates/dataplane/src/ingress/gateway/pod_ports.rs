@@ -16,7 +16,7 @@ use super::references::ObjectName;
 
 use crate::load_balancer::TransportPort;
 
-/// The label of the ConfigMaps that the leader writes for the ingress.
+/// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
 pub const INPUT_LABEL: &str = "ingress.xebec.io/input";
 /// The ConfigMap that exists while a Gateway is served.
 pub const PORTS_CONFIG_MAP: &str = "gateway-ports";
@@ -57,7 +57,7 @@ pub fn bundle_copy_name((namespace, name): &ObjectName) -> String {
     format!("gateway-ca-{}", digest(&format!("{namespace}/{name}")))
 }
 
-fn digest(text: &str) -> String {
+pub(crate) fn digest(text: &str) -> String {
     format!("{:.40x}", Sha256::digest(text))
 }
 

@@ -8,24 +8,28 @@ use super::{MAX_VALUE_BYTES, NAMES, PREFIX};
 use crate::ingress::EndpointTimeouts;
 use crate::ingress::problem::quoted_part;
 
+const CLOSED: &str = "this Ingress answers 403";
+
 pub(super) struct AnnotationReader<'a> {
     /// By the name after the prefix.
     values: Vec<(&'a str, &'a str)>,
     pub(super) problems: Vec<String>,
     /// Whether a value is invalid that no default can stand in for.
     pub(super) is_unusable: bool,
+    /// Whether a restriction is invalid.
+    pub(super) is_closed: bool,
 }
 
 impl<'a> AnnotationReader<'a> {
     pub(super) fn new(ingress: &'a Object) -> Self {
         let values =
             super::implemented_annotations(ingress).map(|(key, value)| (&key[PREFIX.len()..], value));
-        Self { values: values.collect(), problems: Vec::new(), is_unusable: false }
+        Self { values: values.collect(), problems: Vec::new(), is_unusable: false, is_closed: false }
     }
 
     /// An empty value counts as none.
     pub(super) fn text(&self, name: &str) -> Option<&'a str> {
-        debug_assert!(NAMES.split_whitespace().any(|known| known == name), "{name} is not listed");
+        debug_assert!(NAMES.contains(name), "{name} is not listed");
         self.values.iter().find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| *value)
     }
 
@@ -49,6 +53,27 @@ impl<'a> AnnotationReader<'a> {
         let value = self.read_or_report(name, form, "this Ingress answers 503", parse);
         self.is_unusable |= value.is_none() && self.text(name).is_some();
         value
+    }
+
+    pub(super) fn read_restriction<T>(
+        &mut self,
+        name: &str,
+        form: &str,
+        parse: impl FnOnce(&'a str) -> Option<T>,
+    ) -> Option<T> {
+        let value = self.read_or_report(name, form, CLOSED, parse);
+        self.is_closed |= value.is_none() && self.text(name).is_some();
+        value
+    }
+
+    pub(super) fn close(&mut self, problem: String) {
+        self.problems.push(format!("{problem}; {CLOSED}"));
+        self.is_closed = true;
+    }
+
+    /// Also if it is empty.
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.values.iter().any(|(key, _)| *key == name)
     }
 
     pub(super) fn read_or_report<T>(

@@ -37,11 +37,18 @@ pub struct RoutedRequest<'a> {
 }
 
 impl RoutedRequest<'_> {
-    pub(super) fn host(&self) -> &str {
+    pub(crate) fn host(&self) -> &str {
         self.head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default()
     }
 
-    pub(super) fn target(&self) -> &str {
+    /// Only in the spelling that no endpoint reads as another path.
+    pub(crate) fn is_acme_challenge(&self) -> bool {
+        self.head.uri.path().strip_prefix(ACME_CHALLENGES).is_some_and(|token| {
+            token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+        })
+    }
+
+    pub(crate) fn target(&self) -> &str {
         self.head
             .uri
             .path_and_query()
@@ -167,8 +174,8 @@ impl IngressBackend {
             }
             HttpsRedirect::Always => true,
         };
-        let is_challenge = || path().starts_with(ACME_CHALLENGES) && !path().contains('%');
-        (needs_https && !is_challenge())
+
+        (needs_https && !request.is_acme_challenge())
             .then(|| (StatusCode::PERMANENT_REDIRECT, format!("https://{}{}", host(), request.target())))
     }
 
@@ -195,13 +202,13 @@ impl IngressBackend {
 }
 
 /// A browser reads a path that starts with two slashes as another host.
-fn to_location(url: String) -> Result<HeaderValue, ErrorReason> {
+pub(crate) fn to_location(url: String) -> Result<HeaderValue, ErrorReason> {
     let url = if url.starts_with('/') { format!("/{}", url.trim_start_matches(['/', '\\'])) } else { url };
     url.try_into().map_err(|_| INVALID_TARGET)
 }
 
 /// `/files(.*)` to `/public/$1` must not turn `/files../secret` into a way out of `/public`.
-fn to_target(target: String) -> Result<PathAndQuery, ErrorReason> {
+pub(crate) fn to_target(target: String) -> Result<PathAndQuery, ErrorReason> {
     let target = PathAndQuery::try_from(target).map_err(|_| INVALID_TARGET)?;
     let climbs =
         decode_fully(target.path()).split(['/', '\\']).any(|element| element.split(';').next() == Some(".."));

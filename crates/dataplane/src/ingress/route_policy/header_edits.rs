@@ -1,8 +1,17 @@
 //! Changes the header of a request or a response.
 
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::{HeaderMap, HeaderName, HeaderValue, header};
 
 use super::RoutePolicy;
+
+/// Changing one of these would let a route forge the boundaries of messages on a connection that others use too.
+const FRAMING_FIELDS: [HeaderName; 4] =
+    [header::CONTENT_LENGTH, header::TRANSFER_ENCODING, header::CONNECTION, header::UPGRADE];
+
+/// The name of a field, if a rule may change it.
+pub(crate) fn editable_field(text: &str) -> Option<HeaderName> {
+    text.parse().ok().filter(|name| !FRAMING_FIELDS.contains(name))
+}
 
 #[derive(Debug)]
 pub(crate) struct HeaderEdits {

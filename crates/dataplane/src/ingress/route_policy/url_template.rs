@@ -46,6 +46,8 @@ enum TemplateVariable {
     Host,
     HostAndPort,
     Target,
+    EscapedTarget,
+    Method,
     Path,
     Query,
     QuestionMark,
@@ -77,7 +79,7 @@ impl UrlTemplate {
     }
 
     /// The URL, or a path that starts with a slash.
-    pub(super) fn expand(&self, request: &RoutedRequest<'_>, pattern: Option<&BoundedRegex>) -> String {
+    pub(crate) fn expand(&self, request: &RoutedRequest<'_>, pattern: Option<&BoundedRegex>) -> String {
         let uri = &request.head.uri;
         let path = decode_for_patterns(uri.path());
         let captures = pattern.and_then(|pattern| pattern.captures(&path));
@@ -94,6 +96,10 @@ impl UrlTemplate {
                     self.push_after_host(&mut url, &encode(capture.map_or("", |it| it.as_str())));
                 }
                 TemplateVariable::Target => self.push_after_host(&mut url, request.target()),
+                TemplateVariable::EscapedTarget => self.push_after_host(&mut url, &escape(request.target())),
+                TemplateVariable::Method => {
+                    self.push_after_host(&mut url, &escape(request.head.method.as_str()))
+                }
                 TemplateVariable::Path => self.push_after_host(&mut url, &encode(&path.0)),
                 TemplateVariable::Query => self.push_after_host(&mut url, uri.query().unwrap_or_default()),
                 TemplateVariable::QuestionMark => url.extend(uri.query().map(|_| '?')),
@@ -126,6 +132,10 @@ impl UrlTemplate {
     }
 }
 
+fn escape(text: &str) -> String {
+    form_urlencoded::byte_serialize(text.as_bytes()).collect()
+}
+
 /// Splits what follows a dollar sign.
 fn split_variable(piece: &str) -> Option<(TemplateVariable, String)> {
     let (name, rest) = match piece.as_bytes().first()? {
@@ -135,7 +145,9 @@ fn split_variable(piece: &str) -> Option<(TemplateVariable, String)> {
             .split_at(piece.find(|it: char| !it.is_ascii_alphanumeric() && it != '_').unwrap_or(piece.len())),
     };
     let variable = match name {
-        "scheme" => TemplateVariable::Scheme,
+        "request_method" => TemplateVariable::Method,
+        "escaped_request_uri" => TemplateVariable::EscapedTarget,
+        "scheme" | "pass_access_scheme" => TemplateVariable::Scheme,
         "host" => TemplateVariable::Host,
         "http_host" => TemplateVariable::HostAndPort,
         "request_uri" => TemplateVariable::Target,

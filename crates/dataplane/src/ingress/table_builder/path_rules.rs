@@ -5,8 +5,8 @@ use std::sync::Arc;
 use http::StatusCode;
 use xebec_model::{HttpIngressPath, PathType, http_ingress_path};
 
-use super::{IngressBuilder, describe_rule, host_or_star, hosts, owner_of, path_of};
-use crate::ingress::backend::IngressBackend;
+use super::{IngressBuilder, describe_rule, host_or_star, owner_of, path_of};
+use crate::ingress::backend::{IngressBackend, Strictness};
 use crate::ingress::nginx_annotations::parse_cookie_path;
 use crate::ingress::path_guard::{certain_start, is_pattern};
 
@@ -42,6 +42,10 @@ impl<'a> IngressBuilder<'_, 'a> {
         if self.pair_canary(host, path, kind == PathType::Exact, &backend) {
             return;
         }
+        self.link_later(host, &backend);
+        if !is_pattern && backend.strictness() == Strictness::Protected {
+            self.protect_path(host, path, kind, &backend);
+        }
         let rules = self.shared.table.rules_mut(host);
         let first =
             if is_pattern { rules.patterns.add(path, backend) } else { rules.add(kind, path, backend) };
@@ -54,9 +58,10 @@ impl<'a> IngressBuilder<'_, 'a> {
     pub(super) fn add_default(&mut self, reference: &'a xebec_model::IngressBackend) {
         let backend = self.backend("default backend", reference);
         let backend = self.register(backend);
-        for host in hosts(self.ingress) {
+        for host in self.hosts() {
             // Each host may get another canary.
             let backend = Arc::new(IngressBackend::clone(&backend));
+            self.link_later(&host, &backend);
             if !self.pair_canary(&host, "", false, &backend)
                 && let Some(first) = self.shared.table.rules_mut(&host).add_default(backend)
             {
@@ -72,7 +77,7 @@ impl<'a> IngressBuilder<'_, 'a> {
     /// `app-root` also applies to a host whose rules do not cover `/`.
     pub(super) fn add_root_redirects(&mut self) {
         let backend = self.register(self.template.clone());
-        for host in hosts(self.ingress) {
+        for host in self.hosts() {
             let first = self.shared.table.rules_mut(&host).add(PathType::Exact, "/", Arc::clone(&backend));
             // Charts repeat their annotations on each Ingress.
             if let Some(first) =
@@ -132,6 +137,10 @@ impl<'a> IngressBuilder<'_, 'a> {
             return false;
         };
         match rules.get(&key).cloned() {
+            Some(main) if backend.strictness() > main.strictness() => {
+                let problem = "only the access rules of the main Ingress apply, and it has none, so this canary gets no requests";
+                self.report_problem(CONFLICT, format!("{}: {problem}", describe_rule(host, path)));
+            }
             Some(main) => {
                 let first =
                     &main.canary.get_or_init(|| CanaryBackend { backend: Arc::clone(backend), rule }).backend;

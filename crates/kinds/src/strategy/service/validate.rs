@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use xebec_api::error::FieldError;
+use xebec_api::ingress_switches;
 use xebec_api::name;
 use xebec_api::object::Object;
 use xebec_api::trusted_proxies::{TRUSTED_PROXIES, TrustedProxies};
@@ -36,6 +37,12 @@ pub(super) fn service(object: &Object) -> Vec<FieldError> {
     let proxies = FieldRef::in_object(object, object::metadata::ANNOTATIONS).key(TRUSTED_PROXIES);
     if let Err(error) = proxies.text().parse::<TrustedProxies>() {
         errors.push(proxies.invalid(&error.to_string()));
+    }
+    for key in ingress_switches::ALL {
+        let switch = FieldRef::in_object(object, object::metadata::ANNOTATIONS).key(key);
+        if !matches!(switch.text(), "" | "true" | "false") {
+            errors.push(switch.invalid("must be \"true\" or \"false\""));
+        }
     }
     errors
 }

@@ -1,0 +1,97 @@
+//! Judges the certificate that a client has presented, and describes it to the endpoint in `ssl-client-*`.
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use http::{HeaderName, HeaderValue, StatusCode};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use rustls::pki_types::{CertificateDer, UnixTime};
+use xebec_dataplane::ingress::ErrorReason;
+use xebec_dataplane::ingress::access::{CertificateCheck, CertificateDemand};
+use xebec_tls::distinguished_names;
+
+use super::{AccessCheck, remove_fields};
+use crate::downstream::handshake::client_verifier;
+
+const FIELDS: [&str; 4] =
+    ["ssl-client-verify", "ssl-client-subject-dn", "ssl-client-issuer-dn", "ssl-client-cert"];
+const NOT_VALID: ErrorReason = (StatusCode::BAD_REQUEST, "this host needs a valid client certificate");
+
+/// A certificate whose key the client has.
+#[derive(Debug)]
+pub(crate) struct PresentedChain {
+    certificate: CertificateDer<'static>,
+    intermediates: Vec<CertificateDer<'static>>,
+    /// The last bundle and depth, and whether it was valid for them.
+    verdict: Mutex<Option<(Arc<str>, usize, bool)>>,
+}
+
+impl PresentedChain {
+    pub(crate) fn new(chain: &[CertificateDer<'static>]) -> Option<Self> {
+        let (certificate, intermediates) = chain.split_first()?;
+        Some(Self {
+            certificate: certificate.clone(),
+            intermediates: intermediates.to_vec(),
+            verdict: Mutex::default(),
+        })
+    }
+
+    fn is_valid(&self, bundle: &Arc<str>, depth: usize) -> bool {
+        let mut verdict = self.verdict.lock().unwrap_or_else(PoisonError::into_inner);
+        verdict.take_if(|(known, known_depth, _)| (&*known, *known_depth) != (bundle, depth));
+        let (.., is_valid) = verdict.get_or_insert_with(|| {
+            let intermediates = self.intermediates.get(..depth).unwrap_or(&self.intermediates);
+            let verifier = client_verifier(std::slice::from_ref(bundle));
+            (
+                Arc::clone(bundle),
+                depth,
+                verifier.is_ok_and(|it| {
+                    it.verify_client_cert(&self.certificate, intermediates, UnixTime::now()).is_ok()
+                }),
+            )
+        });
+        *is_valid
+    }
+
+    fn to_escaped_pem(&self) -> String {
+        let text = pem::encode(&pem::Pem::new("CERTIFICATE", self.certificate.to_vec())).replace('\r', "");
+        utf8_percent_encode(&text, const { &NON_ALPHANUMERIC.remove(b'-') }).to_string()
+    }
+}
+
+impl AccessCheck<'_> {
+    pub(super) fn check_certificate(&mut self, check: &CertificateCheck) -> Result<(), ErrorReason> {
+        if self.client.has_tls() && self.client.arrival.validation.is_none() {
+            return Err((
+                StatusCode::MISDIRECTED_REQUEST,
+                "the handshake did not ask for a client certificate",
+            ));
+        }
+        let (bundle, chain) = (self.credential(&check.issuers)?, self.client.certificate.as_deref());
+        let is_valid = chain.map(|chain| chain.is_valid(&bundle, check.depth));
+        let verdict = match (is_valid, check.demand) {
+            (Some(true), _) => "SUCCESS",
+            (Some(false), CertificateDemand::Any) => "FAILED:unable to verify the certificate",
+            (None, CertificateDemand::Any | CertificateDemand::ValidOrNone) => "NONE",
+            _ => return Err(self.redirect(check.error_page.clone(), NOT_VALID)),
+        };
+        let (subject, issuer) = chain.and_then(|chain| distinguished_names(&chain.certificate)).unzip();
+        if !check.allows_subject(subject.as_deref().filter(|_| is_valid == Some(true))) {
+            return Err((StatusCode::FORBIDDEN, "the client certificate's subject is not allowed"));
+        }
+        let names = FIELDS.map(HeaderName::from_static);
+        remove_fields(&mut self.head.headers, &names);
+        let values = [
+            Some(verdict.to_owned()),
+            subject,
+            issuer,
+            chain.filter(|_| check.is_passed_on).map(PresentedChain::to_escaped_pem),
+        ];
+        self.head.headers.extend(
+            names
+                .into_iter()
+                .zip(values)
+                .filter_map(|(name, value)| Some((name, HeaderValue::try_from(value?).ok()?))),
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,109 @@
+//! Counts the requests of each address to each Ingress. The counts outlast tables.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::hash::{BuildHasher as _, RandomState};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use http::StatusCode;
+use lru::LruCache;
+use tokio::time::Instant;
+use xebec_dataplane::ingress::access::{ClientLimits, RequestRate};
+use xebec_dataplane::ingress::{ErrorReason, IngressBackend};
+
+/// Beyond these, the client that was quiet the longest starts afresh.
+const MAX_RATES: usize = 65_536;
+const TOO_MANY: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "too many requests from this address");
+
+/// A hash of the Ingress, and the client.
+type ClientKey = (u64, IpAddr);
+type RunningCounts = Arc<Mutex<HashMap<ClientKey, u32>>>;
+
+pub(crate) struct ClientCounters {
+    hasher: RandomState,
+    /// Until when a client has used up its time.
+    used_until: Mutex<LruCache<(ClientKey, RequestRate), Instant>>,
+    running: RunningCounts,
+}
+
+/// A request that counts as running until this is dropped.
+pub(crate) struct ConcurrencySlot(RunningCounts, ClientKey);
+
+impl ClientCounters {
+    pub(crate) fn new() -> Self {
+        Self {
+            hasher: RandomState::new(),
+            used_until: Mutex::new(LruCache::unbounded()),
+            running: Arc::default(),
+        }
+    }
+
+    pub(super) fn admit(
+        &self,
+        rule: &IngressBackend,
+        client: IpAddr,
+        limits: &ClientLimits,
+        now: Instant,
+    ) -> Result<Option<ConcurrencySlot>, ErrorReason> {
+        let key = (self.hasher.hash_one((&rule.namespace, &rule.ingress)), client);
+        let slot = limits.concurrency.map(|limit| self.start(key, limit)).transpose()?;
+        limits.rates.iter().try_for_each(|rate| self.spend(key, *rate, now))?;
+        Ok(slot)
+    }
+
+    fn start(&self, key: ClientKey, limit: u32) -> Result<ConcurrencySlot, ErrorReason> {
+        let mut running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        let count = running.entry(key).or_default();
+        if *count >= limit {
+            return Err(TOO_MANY);
+        }
+        *count += 1;
+        Ok(ConcurrencySlot(Arc::clone(&self.running), key))
+    }
+
+    fn spend(&self, key: ClientKey, rate: RequestRate, now: Instant) -> Result<(), ErrorReason> {
+        let mut all = self.used_until.lock().unwrap_or_else(PoisonError::into_inner);
+        if all.len() > MAX_RATES {
+            all.pop_lru();
+        }
+        let until = all.get_or_insert_mut((key, rate), || now);
+        if until.saturating_duration_since(now) > rate.credit {
+            return Err(TOO_MANY);
+        }
+        *until = now.max(*until) + rate.interval;
+        Ok(())
+    }
+}
+
+impl Drop for ConcurrencySlot {
+    fn drop(&mut self) {
+        if let Entry::Occupied(mut count) =
+            self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(self.1)
+        {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_burst_is_followed_by_the_rate() {
+        let (counters, start, key) = (ClientCounters::new(), Instant::now(), (0, [192, 0, 2, 1].into()));
+        let rate = RequestRate { interval: Duration::from_millis(500), credit: Duration::from_secs(5) };
+        let admitted = |second| {
+            (0..100)
+                .filter(|_| counters.spend(key, rate, start + Duration::from_secs(second)).is_ok())
+                .count()
+        };
+        assert_eq!([0, 1, 2, 60].map(admitted), [11, 2, 2, 11]);
+    }
+}
