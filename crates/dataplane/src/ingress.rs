@@ -10,6 +10,7 @@
 //! The time and memory of a table grow with the size of the objects, never with a product of two.
 
 pub mod access;
+pub mod acme;
 mod annotations;
 mod backend;
 mod class;

@@ -102,7 +102,7 @@ impl GatewayWatch {
         }
     }
 
-    fn input(&self, config_map: &str, key: &str) -> Option<Arc<str>> {
+    pub(crate) fn input(&self, config_map: &str, key: &str) -> Option<Arc<str>> {
         self.inputs.get(INPUT_NAMESPACE, config_map)?.get(key).cloned()
     }
 }

@@ -11,6 +11,7 @@
 
 mod access;
 mod access_log;
+mod acme_challenges;
 mod certificates;
 mod config;
 mod downstream;

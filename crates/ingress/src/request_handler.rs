@@ -9,6 +9,7 @@ use http::{HeaderMap, Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use tokio::sync::Semaphore;
+use xebec_dataplane::ingress::acme::CHALLENGE_PATH;
 use xebec_dataplane::ingress::gateway::Arrival;
 use xebec_dataplane::ingress::{
     ErrorReason, IngressBackend, IngressTable, RouteDecision, RoutePolicy, RoutedRequest,
@@ -18,6 +19,7 @@ use crate::access::limits::ClientCounters;
 use crate::access::passwords::PasswordVerifier;
 use crate::access::{AccessCheck, AccessEffects};
 use crate::access_log::{AccessLog, AccessRecord, RequestLine};
+use crate::acme_challenges::answer_for_token;
 use crate::certificates::Certificates;
 use crate::downstream::client_info::ClientInfo;
 use crate::downstream::handshake::TlsConfigs;
@@ -73,8 +75,14 @@ impl RequestHandler {
         upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
         let client = self.identify_client(&request, client);
-        let record = AccessRecord::new(&self.log, &request_line(&request, &client));
+        let mut record = AccessRecord::new(&self.log, &request_line(&request, &client));
         let (version, is_head) = (request.version(), request.method() == Method::HEAD);
+        if let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH).filter(|_| !is_head)
+            && let Some(answer) = answer_for_token(&self.table.load().acme_challenges, token)
+        {
+            record.set_status(StatusCode::OK.as_u16());
+            return Response::new(ResponseBody::generated(answer, record));
+        }
         let mut response = match self.find_rule(&request, &client.arrival) {
             Ok(rule) => self.respond(&rule, request, client, record, upgrade_slot).await,
             Err((status, reason)) => error_response(status, reason, is_head, record),

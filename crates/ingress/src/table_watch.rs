@@ -8,6 +8,7 @@ use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
 use xebec_dataplane::ingress::access::CredentialCopies;
+use xebec_dataplane::ingress::acme::CHALLENGES;
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
@@ -127,6 +128,10 @@ impl IngressCaches {
             secrets: &secrets,
         });
         table.credentials.extend(self.credentials.list().into_iter().map(|it| (it.namespace.clone(), it)));
+        table.acme_challenges = gateways
+            .input(CHALLENGES, CHALLENGES)
+            .and_then(|text| serde_json::from_str(&text).ok())
+            .unwrap_or_default();
         gateways.add_routes(&mut table, &services, &slices);
         server.set_table(table, |(namespace, name)| self.secrets.get(namespace, name));
     }

@@ -10,6 +10,7 @@
 //!        └──────────────── API server, fenced by the term ◄─ execute ◄──────┘
 //! ```
 
+mod acme;
 mod api_services;
 mod certificate_signer;
 mod csi_calls;
@@ -229,6 +230,7 @@ fn start(term: &LeaderTerm) -> JoinSet<()> {
     loops.spawn(until_stopped(stop, scheduling::run(term.clone())));
     loops.spawn(until_stopped(stop, api_services::run(term.clone())));
     loops.spawn(until_stopped(stop, certificate_signer::run(term.clone())));
+    loops.spawn(until_stopped(stop, acme::run(term.clone())));
     loops.spawn(until_stopped(stop, lease_expiry::run(term.clone())));
     loops.spawn(until_stopped(stop, csi_calls::run(term.clone())));
     loops.spawn(until_stopped(stop, event_expiry::run(term.clone())));

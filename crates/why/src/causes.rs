@@ -1,6 +1,7 @@
 //! One file for each cause of a problem. Each recognizes its cause and suggests a fix.
 
 pub(crate) mod admission;
+pub(crate) mod certificate_orders;
 pub(crate) mod failed_pod;
 pub(crate) mod image;
 pub(crate) mod log_clue;

@@ -18,7 +18,7 @@ pub(crate) fn why(demo: &Demo, object: &str) -> Result<String> {
     Ok(String::from_utf8(demo.xctl_output(&["why", object])?.stdout)?)
 }
 
-fn install_definitions(demo: &Demo) {
+pub(crate) fn install_definitions(demo: &Demo) {
     let folder = kubernetes_program("gateway-api").join("config/crd/standard");
     demo.xctl(&["apply", "--server-side", "-f", &folder.to_string_lossy()]).expect("the CRDs are valid");
     wait_for_fragment("True", || run(demo, "get gatewayclass xebec"));

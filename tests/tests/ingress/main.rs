@@ -2,6 +2,7 @@
 //! backends, rule changes under load, and request smuggling.
 
 mod access;
+mod acme;
 mod edge;
 mod gateways;
 mod peer_echo;
@@ -59,6 +60,8 @@ fn main() -> ExitCode {
             edge::only_configured_load_balancers_are_believed,
             access::an_ingress_for_nginx_gets_its_login_and_its_source_range,
             access::the_ingress_can_be_switched_off_and_on,
+            acme::an_order_outlives_its_leader_and_failures_are_explained,
+            acme::a_gateways_certificate_is_proven_by_tls_and_renewed,
             edge::port_80_goes_to_whoever_needs_it_first
         ],
     )

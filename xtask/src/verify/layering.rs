@@ -43,6 +43,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "apiserver",
             "backup",
             "controllers",
+            "dataplane",
             "kinds",
             "netlink",
             "raft",

@@ -7,6 +7,7 @@ use http::StatusCode;
 use xebec_api::trusted_proxies::TrustedProxies;
 
 use super::access::CredentialCopies;
+use super::acme::AcmeChallenge;
 use super::backend::{IngressBackend, Strictness};
 use super::gateway::GatewayPort;
 use super::path_normalization::{decode_fully, normalize_path};
@@ -34,6 +35,8 @@ pub struct IngressTable {
     pub(super) has_exclusive_hosts: bool,
     /// Whether no client from outside can appear with the address of a node.
     pub has_true_peers: bool,
+    /// Those of the open order. The caller fills them in.
+    pub acme_challenges: Vec<AcmeChallenge>,
     /// Whether responses are compressed.
     pub compresses: bool,
     /// By namespace. The caller fills them in.
@@ -156,7 +159,7 @@ pub fn find_by_server_name<'a, T>(by_host: &'a BTreeMap<String, T>, name: &str) 
 }
 
 /// The host without its first label, which a star stands for.
-fn parent_domain(host: &str) -> Option<&str> {
+pub(super) fn parent_domain(host: &str) -> Option<&str> {
     let (label, rest) = host.split_once('.')?;
     (!label.is_empty()).then_some(rest)
 }

@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use xebec_dataplane::ingress::gateway::ClientValidation;
 use xebec_tls::ca_certificates;
 
+pub(crate) const HTTP_PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
 const MAX_HELLO_BYTES: usize = 64 << 10;
 const USUAL_HELLO_BYTES: usize = 2048;
 const MAX_VALIDATIONS: NonZeroUsize = NonZeroUsize::new(64).expect("not zero");
@@ -57,12 +58,12 @@ impl TlsConfigs {
         })
     }
 
-    /// The configuration of one connection. With `is_http`, it prefers HTTP/2.
+    /// The configuration of one connection.
     pub(crate) fn for_connection(
         &self,
         certificate: Arc<CertifiedKey>,
         validation: Option<&ClientValidation>,
-        is_http: bool,
+        protocols: &[&[u8]],
     ) -> io::Result<Arc<ServerConfig>> {
         let mut config = match validation {
             None => self.open.clone(),
@@ -72,9 +73,7 @@ impl TlsConfigs {
             }
         };
         config.cert_resolver = Arc::new(SingleCertAndKey::from(certificate));
-        if is_http {
-            config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        }
+        config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
         Ok(Arc::new(config))
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::StartHandshake;
@@ -15,10 +16,11 @@ use xebec_dataplane::ingress::gateway::{
     Arrival, ClientValidation, ListenerProtocol, PortProtocol, is_shared_port,
 };
 
-use super::handshake::read_hello;
+use super::handshake::{HTTP_PROTOCOLS, read_hello};
 use super::proxy_protocol::{ProxyHeader, read_header};
 use super::transport::Transport;
 use crate::access::client_certificates::PresentedChain;
+use crate::acme_challenges::{ACME_PROTOCOL, certificate_for_hello};
 use crate::downstream::client_info::ClientInfo;
 use crate::guard::HEAD_TIMEOUT;
 use crate::relay::streams::StreamRelay;
@@ -75,6 +77,12 @@ impl<'a> Reception<'a> {
 
     async fn shake_hands(&mut self, mut stream: TcpStream) -> io::Result<Transport> {
         let (hello, first_bytes) = read_hello(&mut stream).await?;
+        let proof = certificate_for_hello(&self.handler.table.load().acme_challenges, &hello.client_hello());
+        if let Some(certificate) = proof {
+            let config = self.handler.tls_configs.for_connection(certificate, None, &[ACME_PROTOCOL])?;
+            StartHandshake::from_parts(hello, stream).into_stream(config).await?.shutdown().await?;
+            return Err(io::Error::other("an ACME challenge ends with its handshake"));
+        }
         let name =
             hello.client_hello().server_name().unwrap_or_default().trim_end_matches('.').to_ascii_lowercase();
         self.arrival.server_name = Some(name.clone());
@@ -125,7 +133,7 @@ impl<'a> Reception<'a> {
         tls_configs.for_connection(
             certificate.ok_or_else(no_route)?,
             self.arrival.validation.as_ref(),
-            is_http,
+            if is_http { HTTP_PROTOCOLS } else { &[] },
         )
     }
 }

@@ -14,7 +14,7 @@ use tokio_util::either::Either;
 
 use super::test_ingress::TestIngress;
 use crate::certificates::Certificates;
-use crate::downstream::handshake::TlsConfigs;
+use crate::downstream::handshake::{HTTP_PROTOCOLS, TlsConfigs};
 
 /// Streams the body back, with its trailers. The path `/whole` reads to the end first.
 async fn echo(request: Request<Incoming>) -> Result<Response<Incoming>, Infallible> {
@@ -31,7 +31,7 @@ async fn start_endpoint(has_tls: bool) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
     let certificate = Certificates::new().expect("a certificate").find(None);
-    let config = TlsConfigs::new().expect("TLS").for_connection(certificate, None, true);
+    let config = TlsConfigs::new().expect("TLS").for_connection(certificate, None, HTTP_PROTOCOLS);
     let tls = tokio_rustls::TlsAcceptor::from(config.expect("TLS"));
     tokio::spawn(async move {
         let (stream, _) = listener.accept().await?;

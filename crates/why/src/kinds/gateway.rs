@@ -3,7 +3,7 @@
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::gateway::{GATEWAY_GROUP, GatewayKind, GatewayStatus};
 
-use super::generic;
+use crate::causes::certificate_orders;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::explanation::Explanation;
 use crate::wording::inline_message;
@@ -25,10 +25,13 @@ pub(crate) fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {
         return Explanation::unhealthy(object, "has no effect: no controller has taken it.".to_owned())
             .fix(fix);
     }
+    if let Some(failure) = certificate_orders::explain_failure(facts, object) {
+        return failure;
+    }
     match status.first_problem() {
         Some((reason, message)) => {
             Explanation::unhealthy(object, format!("has the problem {reason}: {}.", inline_message(&message)))
         }
-        None => generic::explain(facts, object),
+        None => Explanation::healthy(object, "is healthy: its status reports no problem.".to_owned()),
     }
 }

@@ -2,6 +2,7 @@
 //! backends and certificates work.
 
 use xebec_api::object::Object;
+use xebec_dataplane::ingress::acme::asks_for_certificates;
 use xebec_dataplane::ingress::{
     CANARY_WITHOUT_RULE, CONFLICT, DISABLED_MESSAGE, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources,
     REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_disabled,
@@ -21,6 +22,7 @@ use xebec_model::{
 use xebec_tls::key_pair_of_secret;
 
 use super::service;
+use crate::causes::certificate_orders;
 use crate::evidence::cluster_facts::ClusterFacts;
 use crate::evidence::container::format_ports;
 use crate::explanation::Explanation;
@@ -50,7 +52,10 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
             problems.push(problem);
         }
     }
-    problems.extend(certificate_problems(facts, ingress, is_ours));
+    match certificate_orders::explain_failure(facts, ingress) {
+        Some(failure) => problems.push(failure),
+        None => problems.extend(certificate_problems(facts, ingress, is_ours)),
+    }
     let mut problems = problems.into_iter();
     match problems.next() {
         Some(first) => problems.fold(first, Explanation::merge),
@@ -321,6 +326,12 @@ fn certificate_problem(
     let create = format!("create secret tls {name} --cert FILE --key FILE");
     let create = format!("Create it with {}.", facts.command(ingress.namespace(), create));
     if facts.is_missing("Secret", ingress.namespace(), name) {
+        if asks_for_certificates(ingress) {
+            return Some(Explanation::unhealthy(
+                ingress,
+                format!("{opening} waits for its order at the CA."),
+            ));
+        }
         return Some(Explanation::unhealthy(ingress, format!("{opening} does not exist.")).fix(create));
     }
     let secret = facts.find("Secret", ingress.namespace(), name)?;

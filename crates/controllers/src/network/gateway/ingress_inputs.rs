@@ -23,8 +23,9 @@ pub(super) fn is_input(config_map: &Object) -> bool {
     config_map.namespace() == NAMESPACE && (config_map.name() == PORTS_CONFIG_MAP || is_labeled(config_map))
 }
 
+/// Others write ConfigMaps for the ingress too.
 fn is_labeled(config_map: &Object) -> bool {
-    config_map.labels().any(|(key, _)| key == INPUT_LABEL)
+    config_map.name().starts_with("gateway-") && config_map.labels().any(|(key, _)| key == INPUT_LABEL)
 }
 
 pub(super) fn is_installed(view: &dyn ClusterView, kind: GatewayKind) -> bool {

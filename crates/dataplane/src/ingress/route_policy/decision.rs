@@ -6,6 +6,7 @@ use http::uri::PathAndQuery;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, header, request};
 
 use super::{EndpointProtocol, HttpsRedirect, SessionCookie, UrlTemplate};
+use crate::ingress::acme::CHALLENGE_PATH;
 use crate::ingress::ingress_table::normalize_host;
 use crate::ingress::path_normalization::{decode_fully, normalize_path};
 use crate::ingress::pattern::BoundedRegex;
@@ -21,8 +22,6 @@ const RESTRICTION_NOT_ENFORCED: ErrorReason =
     (StatusCode::FORBIDDEN, "the Ingress asks for an access restriction that is not enforced");
 const INVALID_TARGET: ErrorReason =
     (StatusCode::BAD_REQUEST, "the rewritten path is invalid or contains \"..\"");
-/// A CA asks here before the host has a valid certificate.
-const ACME_CHALLENGES: &str = "/.well-known/acme-challenge/";
 
 /// What a decision depends on.
 pub struct RoutedRequest<'a> {
@@ -43,7 +42,7 @@ impl RoutedRequest<'_> {
 
     /// Only in the spelling that no endpoint reads as another path.
     pub(crate) fn is_acme_challenge(&self) -> bool {
-        self.head.uri.path().strip_prefix(ACME_CHALLENGES).is_some_and(|token| {
+        self.head.uri.path().strip_prefix(CHALLENGE_PATH).is_some_and(|token| {
             token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         })
     }

@@ -126,7 +126,7 @@ pub(crate) struct ClientValidationSpec {
 }
 
 impl GatewaySpec {
-    /// Reads a Gateway.
+    /// Reads a Gateway, or the listeners of a ListenerSet.
     #[must_use]
     pub fn from_object(gateway: &Object) -> Self {
         read_spec(gateway).unwrap_or_default()
@@ -154,6 +154,16 @@ impl GatewaySpec {
     #[must_use]
     pub fn annotations(&self) -> &BTreeMap<String, String> {
         &self.infrastructure.annotations
+    }
+
+    /// The host of each listener, with its first Secret if that is in this namespace.
+    pub(crate) fn into_hosts(self, namespace: &str) -> Vec<(String, Option<String>)> {
+        let is_own = |it: &ObjectReference| {
+            it.is_core("Secret") && it.namespace.as_ref().is_none_or(|named| named == namespace)
+        };
+        let first_secret =
+            |tls: ListenerTlsSpec| Some(tls.certificate_refs.into_iter().next().filter(is_own)?.name);
+        self.listeners.into_iter().map(|listener| (listener.hostname, first_secret(listener.tls))).collect()
     }
 
     pub(crate) fn client_validation(&self, port: u16) -> Option<&ClientValidationSpec> {

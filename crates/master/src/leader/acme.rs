@@ -1,0 +1,191 @@
+//! Orders and renews certificates from an ACME CA, one at a time.
+//!
+//! ```text
+//! Ingresses, Gateways ─► wishes ─► due? ─► ledger admits ─► order ─► Secret
+//!                                                            │
+//!                                     ingress pods ◄─ challenges
+//! ```
+//!
+//! The account, each order's URL and key, and all waiting times are in the store before they matter. A new leader resumes an order instead
+//! of placing another, and keeps to the waits of the old one.
+
+mod issued_secret;
+mod ledger;
+mod order;
+mod settings;
+mod storage;
+mod transport;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, sleep, timeout_at};
+use xebec_api::error::ApiError;
+use xebec_api::object::Object;
+use xebec_apiserver::RequestContext;
+use xebec_controllers::{EventRecord, EventType};
+use xebec_dataplane::ingress::acme::{ACME, CertificateWishes, ISSUED, ORDER_FAILED, WantedCertificate};
+
+use self::issued_secret::renewal_time;
+use self::ledger::OrderLedger;
+use self::order::OrderRun;
+use self::settings::AcmeSettings;
+use self::storage::{AcmeStorage, SECRETS};
+use crate::leader::LeaderTerm;
+
+const COMPONENT: &str = "acme-controller";
+const ASKING_KINDS: [&str; 3] = [
+    "networking.k8s.io/ingresses",
+    "gateway.networking.k8s.io/gateways",
+    "gateway.networking.k8s.io/listenersets",
+];
+/// The pause after each look at the state, so that other writes rarely wake this loop.
+const PAUSE: Duration = Duration::from_secs(1);
+const AFTER_WRITE_ERROR: Duration = Duration::from_secs(10);
+/// How often a lasting problem becomes an event, since events expire.
+const REMINDER: Duration = Duration::from_secs(900);
+
+/// Runs until the term ends.
+pub(crate) async fn run(term: LeaderTerm) {
+    let (mut revisions, api) = (term.context.revisions.clone(), &term.context.api);
+    let mut issuer =
+        CertificateIssuer { term: &term, reported: BTreeSet::new(), reported_since: Instant::now() };
+    loop {
+        let seen = api.state().revision();
+        let wait = Box::pin(issuer.step()).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "failed to store the state of certificate orders; will retry");
+            AFTER_WRITE_ERROR
+        });
+        let deadline = Instant::now() + wait.min(REMINDER);
+        loop {
+            sleep(PAUSE).await;
+            if Instant::now() >= deadline
+                || ASKING_KINDS.iter().chain([&SECRETS]).any(|kind| api.state().changed_at(kind) > seen)
+            {
+                break;
+            }
+            if let Ok(Err(_)) = timeout_at(deadline, revisions.changed()).await {
+                return;
+            }
+        }
+    }
+}
+
+struct CertificateIssuer<'a> {
+    term: &'a LeaderTerm,
+    /// The uid and the message of each recent warning.
+    reported: BTreeSet<(String, String)>,
+    reported_since: Instant,
+}
+
+impl CertificateIssuer<'_> {
+    /// Runs at most one order. Returns the time until the next is due.
+    async fn step(&mut self) -> Result<Duration, ApiError> {
+        let (storage, now) = (AcmeStorage(self.term), self.term.context.clock.now().as_second());
+        let CertificateWishes { wanted, mut problems } = self.read_wishes();
+        let settings = match AcmeSettings::from_secret(storage.settings().as_ref()) {
+            Ok(settings) => settings,
+            Err(error) => {
+                problems.extend(wanted.into_values().map(|it| (it.owner, error.to_string())));
+                self.report(problems).await;
+                return Ok(REMINDER);
+            }
+        };
+        let mut due_times = BTreeMap::new();
+        for (key, certificate) in &wanted {
+            match renewal_time(storage.secret_of(certificate).as_ref(), certificate, &settings.directory) {
+                Ok(time) => drop(due_times.insert(key.as_str(), time)),
+                Err(error) => problems.push((certificate.owner.clone(), error.to_string())),
+            }
+        }
+        let mut ledger = storage.ledger();
+        ledger.adopt_settings(&settings);
+        ledger.retain(now, |key| due_times.get(key).filter(|time| **time <= now).and(wanted.get(key)));
+        storage.save_ledger(&ledger).await?;
+        problems.extend(
+            wanted.iter().filter_map(|(key, it)| Some((it.owner.clone(), ledger.describe_failure(key, it)?))),
+        );
+        self.report(problems).await;
+
+        match due_times.into_iter().map(|(key, time)| (time.max(ledger.earliest_attempt(key)), key)).min() {
+            Some((time, key)) if time <= now => {
+                self.order(&settings, ledger, key, &wanted[key]).await.map(|()| Duration::ZERO)
+            }
+            next => storage
+                .publish(&[])
+                .await
+                .map(|()| next.map_or(REMINDER, |(time, _)| Duration::from_secs(time.abs_diff(now)))),
+        }
+    }
+
+    /// Decodes nothing in a cluster that does not use the annotation.
+    fn read_wishes(&self) -> CertificateWishes {
+        let state = self.term.context.api.state();
+        let entries = || ASKING_KINDS.iter().flat_map(|kind| state.list(kind, None)).map(|(.., entry)| entry);
+        let is_used =
+            entries().any(|entry| str::from_utf8(&entry.value).is_ok_and(|text| text.contains(ACME)));
+        CertificateWishes::new(
+            entries().take_while(|_| is_used).filter_map(|entry| self.term.objects.read_in_passing(entry)),
+        )
+    }
+
+    async fn order(
+        &mut self,
+        settings: &AcmeSettings,
+        mut ledger: OrderLedger,
+        key: &str,
+        certificate: &WantedCertificate,
+    ) -> Result<(), ApiError> {
+        let (storage, now) = (AcmeStorage(self.term), || self.term.context.clock.now().as_second());
+        // The CA hears nothing from a leader that cannot write.
+        ledger.begin(key, certificate, now());
+        storage.save_ledger(&ledger).await?;
+        match (OrderRun { storage, settings, ledger: &mut ledger, key, certificate }).complete().await {
+            Ok(()) => {
+                ledger.finish(key);
+                self.record(
+                    &certificate.owner,
+                    EventType::Normal,
+                    ISSUED,
+                    format!("secret {:?} has a new certificate", certificate.secret),
+                )
+                .await;
+                // The object's other problems must come after that event.
+                self.reported.retain(|(uid, _)| uid != certificate.owner.uid());
+            }
+            Err((error, retry_after)) => ledger.fail(key, &error.to_string(), now(), retry_after),
+        }
+        storage.save_ledger(&ledger).await
+    }
+
+    async fn report(&mut self, problems: Vec<(Object, String)>) {
+        let mut known = std::mem::take(&mut self.reported);
+        if self.reported_since.elapsed() >= REMINDER {
+            (known, self.reported_since) = (BTreeSet::new(), Instant::now());
+        }
+        for (object, message) in problems {
+            let key = (object.uid().to_owned(), message.clone());
+            if self.reported.insert(key.clone()) && !known.contains(&key) {
+                self.record(&object, EventType::Warning, ORDER_FAILED, message).await;
+            }
+        }
+    }
+
+    async fn record(&self, object: &Object, kind: EventType, reason: &str, message: String) {
+        let context = RequestContext::system(COMPONENT, self.term.number);
+        self.term.events.record(&context, &EventRecord::new(object, COMPONENT, kind, reason, message)).await;
+    }
+}
+
+/// Stands for a text that is too long or too secret to store.
+fn fingerprint(text: &str) -> String {
+    hex::encode(&Sha256::digest(text)[..16])
+}
+
+/// The value of a Secret's key.
+fn secret_text(secret: &Object, key: &str) -> String {
+    let bytes = BASE64_STANDARD.decode(xebec_model::secret::DATA.get(secret).text(key)).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').trim().to_owned()
+}

@@ -1,0 +1,96 @@
+//! The Secret with an issued certificate. An annotation has the fingerprint of what the leader wrote, so whoever stores another certificate
+//! in it owns it from then on.
+
+use x509_parser::extensions::GeneralName;
+use x509_parser::pem::parse_x509_pem;
+use xebec_api::object::Object;
+use xebec_dataplane::ingress::acme::{WantedCertificate, belongs_to_cert_manager};
+use xebec_model::object::metadata;
+use xebec_model::secret;
+use xebec_model::tls_secret::TLS_SECRET_TYPE;
+
+use super::{fingerprint, secret_text};
+
+const FINGERPRINT: &str = "ingress.xebec.io/acme-fingerprint";
+const DIRECTORY: &str = "ingress.xebec.io/acme-directory";
+
+#[derive(Debug, PartialEq, thiserror::Error)]
+#[error("secret {0:?} is somebody else's, and is left alone: delete it, or name another")]
+pub(super) struct ForeignSecret(String);
+
+/// The second from which the Secret needs a new certificate: after two thirds of the present one's life, or 0 if that does not fit.
+pub(super) fn renewal_time(
+    stored: Option<&Object>,
+    wanted: &WantedCertificate,
+    directory: &str,
+) -> Result<i64, ForeignSecret> {
+    let Some(stored) = stored else { return Ok(0) };
+    let chain = secret_text(stored, "tls.crt");
+    if stored.annotation(FINGERPRINT) != Some(&fingerprint(&chain)) || belongs_to_cert_manager(stored) {
+        return Err(ForeignSecret(wanted.secret.clone()));
+    }
+    Ok(renewal_of_chain(&chain, wanted)
+        .filter(|_| stored.annotation(DIRECTORY) == Some(&fingerprint(directory)))
+        .unwrap_or(0))
+}
+
+/// `None` unless it covers all hosts.
+pub(super) fn renewal_of_chain(chain: &str, wanted: &WantedCertificate) -> Option<i64> {
+    let (_, first) = parse_x509_pem(chain.as_bytes()).ok()?;
+    let certificate = first.parse_x509().ok()?;
+    let names = &certificate.subject_alternative_name().ok()??.value.general_names;
+    let (start, end) =
+        (certificate.validity.not_before.timestamp(), certificate.validity.not_after.timestamp());
+    wanted
+        .hosts
+        .iter()
+        .all(|host| names.contains(&GeneralName::DNSName(host)))
+        .then(|| end - (end - start) / 3)
+}
+
+pub(super) fn fill(secret: &mut Object, chain: &str, key: &str, directory: &str) {
+    secret::TYPE.set(secret, TLS_SECRET_TYPE);
+    secret::DATA.insert(secret, "tls.crt", chain.as_bytes());
+    secret::DATA.insert(secret, "tls.key", key.as_bytes());
+    metadata::ANNOTATIONS.insert(secret, FINGERPRINT, fingerprint(chain.trim()));
+    metadata::ANNOTATIONS.insert(secret, DIRECTORY, fingerprint(directory));
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+
+    use super::*;
+
+    #[test]
+    fn only_an_own_secret_is_renewed() {
+        let mut params = CertificateParams::new(["a.com".to_owned()]).expect("a name");
+        (params.not_before, params.not_after) = (date_time_ymd(2027, 1, 1), date_time_ymd(2027, 1, 31));
+        let mut own = Object::default();
+        fill(
+            &mut own,
+            &params.self_signed(&KeyPair::generate().expect("a key")).expect("signed").pem(),
+            "",
+            "first",
+        );
+        let time = |stored: &Object, host: &str, directory| {
+            let wanted = WantedCertificate {
+                owner: Object::default(),
+                secret: String::new(),
+                hosts: [host.to_owned()].into(),
+            };
+            renewal_time(Some(stored), &wanted, directory).ok()
+        };
+        assert_eq!(time(&own, "a.com", "first"), Some(date_time_ymd(2027, 1, 21).unix_timestamp()));
+        assert_eq!([time(&own, "b.com", "first"), time(&own, "a.com", "second")], [Some(0); 2]);
+        for path in [
+            &["data", "tls.crt"][..],
+            &["metadata", "annotations", "cert-manager.io/issuer-name"],
+            &["metadata"],
+        ] {
+            let mut taken = own.clone();
+            taken.set(path, "eA==");
+            assert_eq!(time(&taken, "b.com", "first"), None, "{path:?}");
+        }
+    }
+}

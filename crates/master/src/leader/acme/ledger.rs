@@ -1,0 +1,163 @@
+//! What a leader must know of its predecessor's orders, and the waits that keep the cluster within a CA's rate limits. Times are seconds
+//! since 1970.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use xebec_dataplane::ingress::acme::WantedCertificate;
+
+use super::fingerprint;
+use super::settings::AcmeSettings;
+
+/// It triples with each failure, which gives four attempts in the first hour. Let's Encrypt allows five.
+const FIRST_WAIT: i64 = 120;
+const MAX_WAIT: i64 = 6 * 3600;
+const MAX_DEMANDED_WAIT: i64 = 7 * 86_400;
+/// A namespace may make so many attempts at once, and then one in each interval.
+const BURST: i64 = 20;
+const INTERVAL: i64 = 300;
+/// With these, the ledger fits into a Secret.
+const MAX_ENTRIES: usize = 500;
+const MAX_MESSAGE_BYTES: usize = 512;
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct OrderLedger {
+    /// The credentials, as `instant_acme` writes them.
+    pub(super) account: Option<Value>,
+    account_fingerprint: String,
+    settings_version: String,
+    /// The certificates that are due and were attempted, by `NAMESPACE/SECRET`.
+    entries: BTreeMap<String, LedgerEntry>,
+    /// Until when each namespace has used up its attempts.
+    used_until: BTreeMap<String, i64>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct LedgerEntry {
+    pub(super) order: Option<PlacedOrder>,
+    pub(super) failures: u32,
+    hosts_fingerprint: String,
+    message: String,
+    retry_at: i64,
+    /// What the CA has said in `Retry-After`.
+    demanded_until: i64,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct PlacedOrder {
+    pub(super) url: String,
+    pub(super) key_pem: String,
+}
+
+impl OrderLedger {
+    /// Any change of the settings ends the own waits. Only another account ends those that the CA demands.
+    pub(super) fn adopt_settings(&mut self, settings: &AcmeSettings) {
+        if self.account_fingerprint != settings.account_fingerprint {
+            *self = Self { account_fingerprint: settings.account_fingerprint.clone(), ..Self::default() };
+        }
+        if self.settings_version != settings.version {
+            self.settings_version.clone_from(&settings.version);
+            self.entries.values_mut().for_each(|entry| entry.retry_at = 0);
+        }
+    }
+
+    /// Forgets what is no longer due, or has other hosts.
+    pub(super) fn retain<'a>(&mut self, now: i64, find_due: impl Fn(&str) -> Option<&'a WantedCertificate>) {
+        self.entries.retain(|key, entry| {
+            find_due(key).is_some_and(|it| hosts_fingerprint(it) == entry.hosts_fingerprint)
+        });
+        self.used_until.retain(|_, until| *until > now);
+    }
+
+    pub(super) fn earliest_attempt(&self, key: &str) -> i64 {
+        let of_namespace =
+            self.used_until.get(namespace_of(key)).map_or(0, |until| until - (BURST - 1) * INTERVAL);
+        self.entries.get(key).map_or(0, |entry| entry.retry_at.max(entry.demanded_until)).max(of_namespace)
+    }
+
+    pub(super) fn begin(&mut self, key: &str, certificate: &WantedCertificate, now: i64) {
+        let until = self.used_until.entry(namespace_of(key).to_owned()).or_default();
+        *until = now.max(*until) + INTERVAL;
+        if self.entries.len() >= MAX_ENTRIES && !self.entries.contains_key(key) {
+            self.entries.pop_last();
+        }
+        self.entry(key).hosts_fingerprint = hosts_fingerprint(certificate);
+    }
+
+    pub(super) fn entry(&mut self, key: &str) -> &mut LedgerEntry {
+        self.entries.entry(key.to_owned()).or_default()
+    }
+
+    pub(super) fn finish(&mut self, key: &str) {
+        self.entries.remove(key);
+    }
+
+    pub(super) fn fail(&mut self, key: &str, message: &str, now: i64, retry_after: Option<String>) {
+        let entry = self.entry(key);
+        entry.retry_at = now + FIRST_WAIT.saturating_mul(3_i64.saturating_pow(entry.failures)).min(MAX_WAIT);
+        let parse = |text: String| {
+            text.parse()
+                .ok()
+                .or_else(|| Some(jiff::fmt::rfc2822::parse(&text).ok()?.timestamp().as_second() - now))
+        };
+        entry.demanded_until = now + retry_after.and_then(parse).unwrap_or(0).clamp(0, MAX_DEMANDED_WAIT);
+        entry.failures += 1;
+        entry.message =
+            message[..message.floor_char_boundary(MAX_MESSAGE_BYTES)].replace(char::is_control, " ");
+    }
+
+    pub(super) fn describe_failure(&self, key: &str, certificate: &WantedCertificate) -> Option<String> {
+        let entry = self.entries.get(key).filter(|entry| entry.retry_at > 0)?;
+        let next = Timestamp::from_second(entry.retry_at.max(entry.demanded_until)).ok()?;
+        Some(format!("secret {:?}: {}; the next attempt is after {next}", certificate.secret, entry.message))
+    }
+}
+
+fn namespace_of(key: &str) -> &str {
+    key.split_once('/').map_or(key, |(namespace, _)| namespace)
+}
+
+fn hosts_fingerprint(certificate: &WantedCertificate) -> String {
+    fingerprint(&String::from_iter(certificate.hosts.iter().flat_map(|host| [host, " "])))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn waits_grow_and_follow_the_ca() {
+        let mut ledger = OrderLedger::default();
+        let minutes = [
+            None,
+            None,
+            Some("7200"),
+            Some("Thu, 01 Jan 1970 03:00:00 GMT"),
+            Some("-1"),
+            None,
+            Some("9223372036854775807"),
+        ]
+        .map(|demand| {
+            ledger.fail("a/b", "", 0, demand.map(str::to_owned));
+            ledger.earliest_attempt("a/b") / 60
+        });
+        assert_eq!(minutes, [2, 6, 120, 180, 162, 360, 10_080]);
+    }
+
+    #[test]
+    fn a_namespace_that_keeps_ordering_slows_only_itself() {
+        let (mut ledger, now) = (OrderLedger::default(), 1_000_000);
+        let certificate =
+            WantedCertificate { owner: Default::default(), secret: String::new(), hosts: [].into() };
+        for _ in 0..BURST {
+            assert!(ledger.earliest_attempt("a/b") <= now);
+            ledger.begin("a/b", &certificate, now);
+            ledger.finish("a/b");
+        }
+        assert_eq!(["a/c", "other/b"].map(|key| ledger.earliest_attempt(key)), [now + INTERVAL, 0]);
+    }
+}

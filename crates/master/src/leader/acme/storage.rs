@@ -1,0 +1,80 @@
+//! The objects that orders read and write. Each write is fenced by the leader's term.
+
+use serde_json::json;
+use xebec_api::error::ApiError;
+use xebec_api::object::Object;
+use xebec_apiserver::store::decode_entry;
+use xebec_controllers::Action;
+use xebec_dataplane::ingress::acme::{AcmeChallenge, CHALLENGES, WantedCertificate};
+use xebec_dataplane::ingress::gateway::INPUT_LABEL;
+use xebec_model::object::metadata;
+use xebec_model::{config_map, secret};
+use xebec_state::Key;
+
+use super::ledger::OrderLedger;
+use super::{COMPONENT, secret_text};
+use crate::leader::LeaderTerm;
+use crate::leader::execute::execute;
+
+pub(super) const SECRETS: &str = "secrets";
+const NAMESPACE: &str = "kube-system";
+/// The Secret with the ledger, and its key.
+const LEDGER: &str = "acme-ledger";
+
+#[derive(Clone, Copy)]
+pub(super) struct AcmeStorage<'a>(pub(super) &'a LeaderTerm);
+
+impl AcmeStorage<'_> {
+    pub(super) fn settings(self) -> Option<Object> {
+        self.read(SECRETS, NAMESPACE, "acme")
+    }
+
+    pub(super) fn secret_of(self, certificate: &WantedCertificate) -> Option<Object> {
+        self.read(SECRETS, certificate.owner.namespace(), &certificate.secret)
+    }
+
+    pub(super) fn ledger(self) -> OrderLedger {
+        self.read(SECRETS, NAMESPACE, LEDGER)
+            .and_then(|it| serde_json::from_str(&secret_text(&it, LEDGER)).ok())
+            .unwrap_or_default()
+    }
+
+    pub(super) async fn save_ledger(self, ledger: &OrderLedger) -> Result<(), ApiError> {
+        let fill =
+            |object: &mut Object| secret::DATA.insert(object, LEDGER, json!(ledger).to_string().as_bytes());
+        self.write(self.read(SECRETS, NAMESPACE, LEDGER), ["Secret", NAMESPACE, LEDGER], fill).await
+    }
+
+    /// Replaces the challenges that the ingress answers.
+    pub(super) async fn publish(self, challenges: &[AcmeChallenge]) -> Result<(), ApiError> {
+        let fill = |object: &mut Object| {
+            metadata::LABELS.insert(object, INPUT_LABEL, "true");
+            config_map::DATA.insert(object, CHALLENGES, json!(challenges).to_string());
+        };
+        self.write(self.read("configmaps", NAMESPACE, CHALLENGES), ["ConfigMap", NAMESPACE, CHALLENGES], fill)
+            .await
+    }
+
+    /// Fails if the object has changed since `stored` was read.
+    pub(super) async fn write(
+        self,
+        stored: Option<Object>,
+        [kind, namespace, name]: [&str; 3],
+        fill: impl FnOnce(&mut Object),
+    ) -> Result<(), ApiError> {
+        let empty =
+            json!({"apiVersion": "v1", "kind": kind, "metadata": {"namespace": namespace, "name": name}});
+        let mut new = stored.clone().unwrap_or_else(|| Object::from_typed(&empty));
+        fill(&mut new);
+        let action = match stored {
+            Some(stored) if stored == new => return Ok(()),
+            Some(_) => Action::Update(new),
+            None => Action::Create(new),
+        };
+        Box::pin(execute(self.0, COMPONENT, vec![action])).await
+    }
+
+    fn read(self, resource: &str, namespace: &str, name: &str) -> Option<Object> {
+        decode_entry(self.0.context.api.state().get(&Key::new(resource, namespace, name))?)
+    }
+}

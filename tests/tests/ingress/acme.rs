@@ -1,0 +1,149 @@
+//! Certificates from pebble, the test CA of Let's Encrypt. It runs on the demo's bridge, and every name leads it to the first node.
+
+use std::fs::{self, File};
+use std::process::{Command, Stdio};
+
+use serde_json::json;
+use tempfile::TempDir;
+use xebec_tests::child_process::KillOnDrop;
+use xebec_tests::demo::{Demo, NODE_ADDRESSES};
+use xebec_tests::go;
+
+use crate::curl_any_status;
+use crate::edge::{wait_for_fragment, wait_for_text};
+use crate::gateways::{install_definitions, run, why};
+
+const BRIDGE: &str = "10.99.0.1";
+
+struct Pebble {
+    folder: TempDir,
+    _processes: [KillOnDrop; 2],
+}
+
+impl Pebble {
+    /// Returns when the cluster's setting names it.
+    fn start(demo: &Demo, challenge: &str, validity_seconds: u32) -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let identity = rcgen::generate_simple_self_signed([BRIDGE.to_owned()]).expect("a certificate");
+        let config = json!({"pebble": {
+            "listenAddress": format!("{BRIDGE}:14000"), "managementListenAddress": format!("{BRIDGE}:15000"),
+            "certificate": "ca.crt", "privateKey": "key", "httpPort": 80, "tlsPort": 443, "keyAlgorithm": "ecdsa",
+            "retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": validity_seconds}},
+        }});
+        for (name, text) in [
+            ("ca.crt", identity.cert.pem()),
+            ("key", identity.signing_key.serialize_pem()),
+            ("config", config.to_string()),
+        ] {
+            fs::write(folder.path().join(name), text).expect("written");
+        }
+        let dns = format!(
+            "-http01= -https01= -tlsalpn01= -doh= -management={BRIDGE}:8055 -defaultIPv6= -defaultIPv4={}",
+            NODE_ADDRESSES[0]
+        );
+        let processes =
+            [("pebble-challtestsrv", dns.as_str()), ("pebble", "-config=config")].map(|(name, arguments)| {
+                let mut command = Command::new(go::install(&format!(
+                    "github.com/letsencrypt/pebble/v2/cmd/{name}@v2.10.3"
+                )));
+                command
+                    .args(arguments.split(' '))
+                    .arg(format!("-dnsserver={BRIDGE}:8053"))
+                    .current_dir(&folder)
+                    .env_clear();
+                command.envs([
+                    ("PEBBLE_VA_NOSLEEP", "1"),
+                    ("PEBBLE_WFE_NONCEREJECT", "0"),
+                    ("PEBBLE_AUTHZREUSE", "0"),
+                ]);
+                KillOnDrop(
+                    command
+                        .stdout(File::create(folder.path().join(name)).expect("a log"))
+                        .stderr(Stdio::null())
+                        .spawn()
+                        .expect("it starts"),
+                )
+            });
+        let pebble = Self { folder, _processes: processes };
+        let root = wait_for_fragment("BEGIN", || {
+            curl_any_status(&["-k", &format!("https://{BRIDGE}:15000/roots/0")])
+        });
+        fs::write(pebble.path("root"), root).expect("written");
+        wait_for_fragment("newOrder", || curl_any_status(&["-k", &format!("https://{BRIDGE}:14000/dir")]));
+        let keys = format!(
+            "directory=https://{BRIDGE}:14000/dir --from-literal challenge={challenge} --from-file {}",
+            pebble.path("ca.crt")
+        );
+        run(demo, &format!("create secret generic acme -n kube-system --from-literal {keys}"))
+            .expect("created");
+        pebble
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.folder.path().join(name).display().to_string()
+    }
+
+    fn count(&self, line: &str) -> usize {
+        fs::read_to_string(self.path("pebble")).expect("a log").matches(line).count()
+    }
+
+    fn wait_for_trusted(&self, host_and_port: &str, page: &str) {
+        let (resolve, url) =
+            (format!("{host_and_port}:{}", NODE_ADDRESSES[1]), format!("https://{host_and_port}/"));
+        wait_for_fragment(page, || {
+            curl_any_status(&["--cacert", &self.path("root"), "--resolve", &resolve, &url])
+        });
+    }
+}
+
+fn ask(demo: &Demo, name: &str) {
+    let annotations = "--annotation ingress.xebec.io/acme=true --annotation nginx.ingress.kubernetes.io/force-ssl-redirect=true";
+    run(demo, &format!("create ingress {name} --rule {name}.test/*=website:http,tls={name} {annotations}"))
+        .expect("created");
+}
+
+pub(crate) fn an_order_outlives_its_leader_and_failures_are_explained(demo: &Demo) {
+    ask(demo, "first");
+    wait_for_fragment("the cluster has no CA", || why(demo, "ingress/first"));
+    let (leader, pebble) = (demo.leader().expect("a leader"), Pebble::start(demo, "http-01", 86_400));
+    // By now the order is stored, and the leader waits before it starts the validation.
+    wait_for_text("true", || Ok((pebble.count("POST /authZ/") > 0).to_string()));
+    demo.kill_component(&leader);
+    pebble.wait_for_trusted("first.test:443", "A website");
+    assert_eq!([pebble.count("Added order"), pebble.count("Issued certificate")], [1, 1]);
+    demo.restart_master(&leader);
+    wait_for_fragment("is healthy", || why(demo, "ingress/first"));
+
+    // A master's host has no ingress.
+    curl_any_status(&[
+        "-d",
+        r#"{"host": "astray.test", "addresses": ["10.99.0.11"]}"#,
+        &format!("{BRIDGE}:8055/add-a"),
+    ])
+    .expect("added");
+    run(demo, "create secret generic manual").expect("created");
+    ["astray", "manual"].into_iter().for_each(|name| ask(demo, name));
+    wait_for_fragment("check that astray.test leads to port 80", || why(demo, "ingress/astray"));
+    wait_for_fragment("is somebody else's", || why(demo, "ingress/manual"));
+    assert_eq!(pebble.count("Added order"), 2);
+    run(demo, "delete ingress first astray manual").expect("deleted");
+    run(demo, "delete secret -n kube-system acme acme-ledger").expect("deleted");
+}
+
+pub(crate) fn a_gateways_certificate_is_proven_by_tls_and_renewed(demo: &Demo) {
+    install_definitions(demo);
+    let pebble = Pebble::start(demo, "tls-alpn-01", 15);
+    let listener = json!({"name": "https", "port": 7443, "protocol": "HTTPS", "hostname": "brief.test", "tls": {"certificateRefs": [{"name": "brief"}]}});
+    let gateway = json!({
+        "apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway",
+        "metadata": {"name": "brief", "annotations": {"ingress.xebec.io/acme": "true"}},
+        "spec": {"gatewayClassName": "xebec", "listeners": [listener]},
+    });
+    demo.apply(&gateway.to_string());
+    pebble.wait_for_trusted("brief.test:7443", "404");
+    let stored = || run(demo, "get secret brief -o=jsonpath={.data}");
+    let first = stored().expect("a Secret");
+    wait_for_text("true", || Ok((stored()? != first).to_string()));
+    pebble.wait_for_trusted("brief.test:7443", "404");
+    run(demo, "delete gateway brief").expect("deleted");
+}
