@@ -42,14 +42,9 @@ pub(crate) struct AccessCheck<'a> {
 }
 
 impl AccessCheck<'_> {
-    /// `demander` is the Ingress that asks for a client certificate.
-    pub(crate) async fn run(
-        mut self,
-        rule: &IngressBackend,
-        demander: Option<Arc<IngressBackend>>,
-    ) -> Result<(), ErrorReason> {
+    pub(crate) async fn run(mut self, rule: &IngressBackend) -> Result<(), ErrorReason> {
         let login = admit_address(self.handler, rule, self.client, &mut self.effects.slot)?;
-        if let Some(check) = demander.as_ref().and_then(|it| it.certificate_check()) {
+        if let Some(check) = rule.certificate_check() {
             self.check_certificate(check)?;
         }
         let Some(policy) = rule.policy.access.as_deref() else { return Ok(()) };
@@ -66,7 +61,12 @@ impl AccessCheck<'_> {
 
     async fn log_in(&mut self, rule: &IngressBackend, policy: &AccessPolicy) -> Result<(), ErrorReason> {
         if let Some((users, challenge)) = &policy.passwords {
-            if self.handler.passwords.verify(&self.credential(users)?, &self.head.headers).await? {
+            if self
+                .handler
+                .passwords
+                .verify(&rule.namespace, &self.credential(users)?, &self.head.headers)
+                .await?
+            {
                 self.head.headers.remove(header::AUTHORIZATION);
                 if policy.is_one_enough {
                     return Ok(());

@@ -140,7 +140,7 @@ impl RequestHandler {
 
     async fn respond(
         self: &Arc<Self>,
-        rule: &Arc<IngressBackend>,
+        rule: &IngressBackend,
         request: Request<Incoming>,
         client: ClientInfo,
         mut record: AccessRecord,
@@ -180,7 +180,7 @@ impl RequestHandler {
     /// Carries out what the rule decides.
     async fn apply_rule(
         self: &Arc<Self>,
-        rule: &Arc<IngressBackend>,
+        rule: &IngressBackend,
         request: Request<Incoming>,
         client: ClientInfo,
         record: &mut AccessRecord,
@@ -199,10 +199,7 @@ impl RequestHandler {
             body_bytes: body.size_hint().lower(),
             random: rand::random(),
         };
-        let (decision, demander) = {
-            let table = self.table.load();
-            (rule.decide(&routed, &table), table.certificate_demander(rule, &routed).cloned())
-        };
+        let decision = rule.decide(&routed, &self.table.load());
         let backend =
             if let Ok(RouteDecision::Forward(forwarding)) = &decision { forwarding.backend } else { rule };
         record.set_metrics(self.metrics.find(backend));
@@ -219,10 +216,9 @@ impl RequestHandler {
             RouteDecision::Forward(forwarding) => forwarding,
         };
 
-        if rule.policy.access.is_some() || demander.is_some() {
+        if rule.policy.access.is_some() || rule.certificate_check().is_some() {
             Box::pin(
-                AccessCheck { handler: self, client: &client, head: &mut head, is_https, effects }
-                    .run(rule, demander),
+                AccessCheck { handler: self, client: &client, head: &mut head, is_https, effects }.run(rule),
             )
             .await?;
         }

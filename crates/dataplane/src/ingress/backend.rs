@@ -13,6 +13,7 @@ use xebec_model::{
     service_backend_port, service_port,
 };
 
+use super::access::AccessPolicy;
 use super::pattern::BoundedRegex;
 use super::problem::UNSUPPORTED_BACKEND;
 use super::route_policy::{CanaryBackend, RoutePolicy};
@@ -51,6 +52,8 @@ pub struct IngressBackend {
     pub(super) cookie_path: Option<String>,
     /// Set while the table is built.
     pub(super) canary: OnceLock<CanaryBackend>,
+    /// The rules of the Ingress that asks for client certificates on its host. Set while the table is built.
+    pub(super) host_access: OnceLock<Arc<AccessPolicy>>,
     /// Who answers `auth-url`. Set while the table is built.
     pub check_server: OnceLock<Arc<IngressBackend>>,
 }

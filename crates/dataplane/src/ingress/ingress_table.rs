@@ -75,7 +75,12 @@ impl IngressTable {
             return Ok(as_sent);
         }
         let is_restricted = |backend: &&Arc<IngressBackend>| backend.strictness() != Strictness::Open;
-        match (as_sent.filter(is_restricted), find_as_spelled(&decode_fully(path))?.filter(is_restricted)) {
+        // Patterns see a decoded path, so this is how they see one whose `%2F` separates nothing.
+        let undecoded = find_as_spelled(&path.replace("%2F", "%252F").replace("%2f", "%252F"))?;
+        match (
+            [undecoded, as_sent].into_iter().flatten().find(is_restricted),
+            find_as_spelled(&decode_fully(path))?.filter(is_restricted),
+        ) {
             (None, decoded) => Ok(decoded.or(as_sent)),
             (Some(sent), Some(decoded)) if sent.rank != decoded.rank || decoded.is_refused => {
                 [sent, decoded].into_iter().find(|it| it.is_refused).map(Some).ok_or(AMBIGUOUS_PATH)
@@ -90,29 +95,28 @@ impl IngressTable {
         host: &str,
         mut find_path: impl FnMut(&'a HostRules) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason>,
     ) -> Result<Option<&'a Arc<IngressBackend>>, ErrorReason> {
-        let wildcard = || self.wildcards.get(parent_domain(host)?);
-        let scopes = [self.hosts.get(host), wildcard(), Some(&self.any)];
+        let scopes = self.scopes(host);
         let owner = scopes
-            .into_iter()
-            .flatten()
+            .clone()
             .next()
             .map(|rules| &rules.owner)
-            .filter(|_| self.has_exclusive_hosts);
-        let scopes =
-            || scopes.into_iter().flatten().filter(|rules| owner.is_none_or(|owner| rules.owner == *owner));
+            .filter(|it| self.has_exclusive_hosts && !it.is_empty());
+        let is_allowed =
+            |backend: &&Arc<IngressBackend>| owner.is_none_or(|owner| backend.namespace == *owner);
         // The default backend of all hosts is the last resort, also if it is refused.
         let restricted_default = |rules: &HostRules| {
             !std::ptr::eq(rules, &self.any)
                 && rules.default_backend().is_some_and(|it| it.strictness() != Strictness::Open)
         };
-        for rules in scopes() {
-            if let Some(backend) =
-                find_path(rules)?.or_else(|| rules.default_backend().filter(|_| restricted_default(rules)))
+        for rules in scopes.clone() {
+            if let Some(backend) = find_path(rules)?
+                .or_else(|| rules.default_backend().filter(|_| restricted_default(rules)))
+                .filter(is_allowed)
             {
                 return Ok(Some(backend));
             }
         }
-        Ok(scopes().find_map(HostRules::default_backend))
+        Ok(scopes.filter_map(HostRules::default_backend).find(is_allowed))
     }
 
     /// Who gets a connection with this server name without its TLS being ended.
@@ -122,7 +126,18 @@ impl IngressTable {
     }
 
     pub(super) fn narrowest_rules(&self, host: &str) -> &HostRules {
-        self.hosts.get(host).or_else(|| self.wildcards.get(parent_domain(host)?)).unwrap_or(&self.any)
+        self.scopes(host).next().unwrap_or(&self.any)
+    }
+
+    /// The rules of the exact host, of its wildcard, and of all hosts.
+    pub(super) fn scopes(&self, host: &str) -> impl Iterator<Item = &HostRules> + Clone {
+        [
+            self.hosts.get(host),
+            parent_domain(host).and_then(|domain| self.wildcards.get(domain)),
+            Some(&self.any),
+        ]
+        .into_iter()
+        .flatten()
     }
 
     /// Like [`Self::rules_mut`], without creating them.

@@ -6,10 +6,12 @@
 
 use std::sync::Arc;
 
+use xebec_model::PathType;
+
 use super::backend::IngressBackend;
 use super::path_normalization::normalize_path;
 use super::pattern_rules::RuleCandidate;
-use super::prefix_map::PrefixMap;
+use super::prefix_map::{PrefixMap, ends_element};
 
 /// The characters that make a path a pattern. A dot alone is far more often meant as itself.
 const PATTERN_CHARACTERS: [char; 10] = ['(', '[', '{', '*', '+', '?', '|', '^', '$', '\\'];
@@ -22,12 +24,31 @@ pub(super) struct PathGuard {
     pub(super) backend: Arc<IngressBackend>,
     /// The length of the pattern. As in ingress-nginx, a longer rule comes before it.
     pub(super) reach: usize,
+    /// What may follow its start.
+    pub(super) kind: PathType,
 }
 
 impl PathGuard {
-    /// Whether the guard comes before a rule with a path of this length. It never takes a rule from an
+    /// A guard after whose start anything may follow.
+    pub(super) fn new(backend: Arc<IngressBackend>, reach: usize) -> Self {
+        Self { backend, reach, kind: PathType::ImplementationSpecific }
+    }
+
+    fn covers(&self, rest: &str) -> bool {
+        match self.kind {
+            PathType::Exact => rest.is_empty(),
+            PathType::Prefix => ends_element(rest),
+            PathType::ImplementationSpecific => true,
+        }
+    }
+
+    /// Whether the guard comes before a rule. It never takes a rule from an
     /// older Ingress of another namespace, which cannot lead to the protected Service anyway.
-    fn overrides(&self, length: usize, rule: &IngressBackend) -> bool {
+    fn overrides(&self, candidate: RuleCandidate<'_>) -> bool {
+        let rule = candidate.backend;
+        // Between two protected rules, ingress-nginx's order holds.
+        let is_peer = rule.pattern.is_some() && rule.strictness() == self.backend.strictness();
+        let length = if is_peer { candidate.written_length } else { candidate.literal_length };
         let has_precedence = self.backend.namespace == rule.namespace || self.backend.rank < rule.rank;
         !rule.is_refused && length <= self.reach && has_precedence
     }
@@ -41,8 +62,8 @@ impl PathGuards {
     pub(super) fn add(&mut self, start: String, guard: PathGuard) {
         let guards = self.0.entry(start).or_default();
         match guards.iter_mut().find(|other| {
-            (&other.backend.namespace, other.backend.is_refused)
-                == (&guard.backend.namespace, guard.backend.is_refused)
+            (&other.backend.namespace, other.backend.is_refused, other.kind)
+                == (&guard.backend.namespace, guard.backend.is_refused, guard.kind)
         }) {
             Some(other) if other.reach < guard.reach => *other = guard,
             Some(_) => {}
@@ -56,11 +77,12 @@ impl PathGuards {
         if self.0.is_empty() {
             return None;
         }
-        let path = path.to_ascii_lowercase();
-        let mut guards = self.0.matching(&path, |_| true).flat_map(|(_, guards)| guards);
-        guards
-            .find(|guard| rule.is_none_or(|rule| guard.overrides(rule.literal_length, rule.backend)))
-            .map(|guard| &guard.backend)
+        let path = &path.to_ascii_lowercase();
+        let mut guards = self
+            .0
+            .matching(path, |_| true)
+            .flat_map(|(length, guards)| guards.iter().filter(move |it| it.covers(&path[length..])));
+        guards.find(|guard| rule.is_none_or(|rule| guard.overrides(rule))).map(|guard| &guard.backend)
     }
 }
 

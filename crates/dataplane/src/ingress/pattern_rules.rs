@@ -8,8 +8,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::ErrorReason;
-use super::backend::IngressBackend;
-use super::path_guard::{certain_start, literal_start};
+use super::backend::{IngressBackend, Strictness};
+use super::path_guard::{certain_start, is_pattern, literal_start};
 use super::pattern::{ByteText, MatchBudget};
 use super::prefix_map::PrefixMap;
 
@@ -19,7 +19,7 @@ pub(super) struct RuleCandidate<'a> {
     pub(super) backend: &'a Arc<IngressBackend>,
     /// How many bytes of the path the rule spells out.
     pub(super) literal_length: usize,
-    written_length: usize,
+    pub(super) written_length: usize,
 }
 
 impl<'a> RuleCandidate<'a> {
@@ -117,6 +117,10 @@ impl PatternRule {
         let likely_length =
             path.starts_with(&self.likely_start).then(|| self.likely_start.trim_end_matches('/').len());
         let (literal_length, written_length) = match self.backend.pattern {
+            // A protected rule comes before a plain one with the same path.
+            Some(_) if self.backend.strictness() != Strictness::Open && !is_pattern(&self.source) => {
+                (likely_length.unwrap_or(key_length), self.source.len() + 2)
+            }
             Some(_) => (likely_length.unwrap_or_default().max(key_length), self.source.len()),
             None => (likely_length?, likely_length?),
         };

@@ -76,12 +76,12 @@ impl HostRules {
 
     /// Refuses the paths that a pattern may match.
     pub(super) fn guard_pattern(&mut self, pattern: &str, backend: Arc<IngressBackend>) {
-        self.guards.add(literal_start(pattern), PathGuard { backend, reach: pattern.len() });
+        self.guards.add(literal_start(pattern), PathGuard::new(backend, pattern.len()));
     }
 
     /// Refuses every path.
     pub(super) fn guard_host(&mut self, backend: Arc<IngressBackend>) {
-        self.guards.add(String::new(), PathGuard { backend, reach: EXACT_LENGTH });
+        self.guards.add(String::new(), PathGuard::new(backend, EXACT_LENGTH));
     }
 
     /// Keeps patterns from serving what a refused rule matches.
@@ -95,7 +95,7 @@ impl HostRules {
             true => certain_start(path),
             false => decode_for_patterns(path).0.trim_end_matches('/').to_ascii_lowercase(),
         };
-        self.guards_against_patterns.add(start, PathGuard { backend, reach: path.len() });
+        self.guards_against_patterns.add(start, PathGuard::new(backend, path.len()));
     }
 
     /// Gives a protected rule what would otherwise fall to a wider one: its paths in any case if that is a pattern, and with
@@ -103,7 +103,8 @@ impl HostRules {
     pub(super) fn extend_protection(&mut self, path: &str, kind: PathType, backend: &Arc<IngressBackend>) {
         let start = literal_start(path);
         let Some(reach) = start.trim_end_matches('/').len().checked_sub(1) else { return };
-        let guard = PathGuard { backend: Arc::clone(backend), reach };
+        let kind = if path.ends_with('/') { PathType::Prefix } else { kind };
+        let guard = PathGuard { backend: Arc::clone(backend), reach, kind };
         self.guards_against_patterns
             .add(decode_for_patterns(path).0.trim_end_matches('/').to_ascii_lowercase(), guard.clone());
         if kind == PathType::ImplementationSpecific {
@@ -134,6 +135,11 @@ impl HostRules {
             self.guard_over_pattern(path, rule)
         });
         Ok(refusal.or(Some(rule.backend)))
+    }
+
+    /// The prefix rule for `/`.
+    pub(super) fn root(&self) -> Option<&Arc<IngressBackend>> {
+        self.find_without_patterns("")
     }
 
     pub(super) fn find_without_patterns(&self, path: &str) -> Option<&Arc<IngressBackend>> {

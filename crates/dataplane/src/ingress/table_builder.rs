@@ -104,9 +104,9 @@ struct TableBuilder<'a> {
     table: IngressTable,
     services: ServiceIndex<'a>,
     secrets: &'a [SecretName],
-    /// How many refused or protected Ingresses each host has.
-    restricted_hosts: HashMap<String, usize>,
-    /// The rules that need all others to be added first, with their hosts.
+    /// How many refused or protected Ingresses each host has, by their namespace.
+    restricted_hosts: HashMap<(String, String), usize>,
+    /// All rules with their hosts, for the steps that need the others to be added first.
     unlinked: Vec<(String, Arc<IngressBackend>)>,
     /// By namespace.
     patterns: HashMap<&'a str, PatternAllowance>,
@@ -162,7 +162,7 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
             if self.is_canary
                 && self.canary_rule.is_none()
                 && self.template.strictness() == Strictness::Open
-                && self.shared.restricted_hosts.contains_key(&host)
+                && self.shared.restricted_hosts.contains_key(&(host.clone(), self.template.namespace.clone()))
             {
                 let message =
                     "another Ingress restricts access to it, so the rules of this canary are not used";

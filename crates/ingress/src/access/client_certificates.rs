@@ -9,7 +9,7 @@ use xebec_dataplane::ingress::ErrorReason;
 use xebec_dataplane::ingress::access::{CertificateCheck, CertificateDemand};
 use xebec_tls::distinguished_names;
 
-use super::{AccessCheck, remove_fields};
+use super::{AccessCheck, UNUSABLE_SECRET, remove_fields};
 use crate::downstream::handshake::client_verifier;
 
 const FIELDS: [&str; 4] =
@@ -35,21 +35,18 @@ impl PresentedChain {
         })
     }
 
-    fn is_valid(&self, bundle: &Arc<str>, depth: usize) -> bool {
+    fn is_valid(&self, bundle: &Arc<str>, depth: usize) -> Result<bool, ErrorReason> {
         let mut verdict = self.verdict.lock().unwrap_or_else(PoisonError::into_inner);
-        verdict.take_if(|(known, known_depth, _)| (&*known, *known_depth) != (bundle, depth));
-        let (.., is_valid) = verdict.get_or_insert_with(|| {
-            let intermediates = self.intermediates.get(..depth).unwrap_or(&self.intermediates);
-            let verifier = client_verifier(std::slice::from_ref(bundle));
-            (
-                Arc::clone(bundle),
-                depth,
-                verifier.is_ok_and(|it| {
-                    it.verify_client_cert(&self.certificate, intermediates, UnixTime::now()).is_ok()
-                }),
-            )
-        });
-        *is_valid
+        if let Some((.., is_valid)) =
+            verdict.as_ref().filter(|(known, known_depth, _)| (known, *known_depth) == (bundle, depth))
+        {
+            return Ok(*is_valid);
+        }
+        let intermediates = self.intermediates.get(..depth).unwrap_or(&self.intermediates);
+        let verifier = client_verifier(std::slice::from_ref(bundle)).map_err(|_| UNUSABLE_SECRET)?;
+        let is_valid = verifier.verify_client_cert(&self.certificate, intermediates, UnixTime::now()).is_ok();
+        *verdict = Some((Arc::clone(bundle), depth, is_valid));
+        Ok(is_valid)
     }
 
     fn to_escaped_pem(&self) -> String {
@@ -67,7 +64,7 @@ impl AccessCheck<'_> {
             ));
         }
         let (bundle, chain) = (self.credential(&check.issuers)?, self.client.certificate.as_deref());
-        let is_valid = chain.map(|chain| chain.is_valid(&bundle, check.depth));
+        let is_valid = chain.map(|chain| chain.is_valid(&bundle, check.depth)).transpose()?;
         let verdict = match (is_valid, check.demand) {
             (Some(true), _) => "SUCCESS",
             (Some(false), CertificateDemand::Any) => "FAILED:unable to verify the certificate",

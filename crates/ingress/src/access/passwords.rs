@@ -18,6 +18,7 @@ use xebec_dataplane::ingress::ErrorReason;
 use super::password_hashes::matches;
 
 const MAX_REMEMBERED: NonZeroUsize = NonZeroUsize::new(4096).expect("not zero");
+const LANES: usize = 32;
 const MAX_FIELD_BYTES: usize = 1024;
 const MAX_WAIT: Duration = Duration::from_secs(10);
 const BUSY: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "too many passwords are being checked");
@@ -27,21 +28,35 @@ pub(crate) struct PasswordVerifier {
     /// The signatures of hashes with their passwords.
     remembered: Mutex<LruCache<Vec<u8>, ()>>,
     turn: Arc<Semaphore>,
+    /// Namespaces queue in these first, so that a guesser's queue is not in front of everybody.
+    lanes: [Semaphore; LANES],
 }
 
 impl PasswordVerifier {
     pub(crate) fn new() -> Self {
         let key = hmac::Key::new(hmac::HMAC_SHA256, &rand::random::<[u8; 32]>());
-        Self { key, remembered: Mutex::new(LruCache::new(MAX_REMEMBERED)), turn: Arc::new(Semaphore::new(1)) }
+        Self {
+            key,
+            remembered: Mutex::new(LruCache::new(MAX_REMEMBERED)),
+            turn: Arc::new(Semaphore::new(1)),
+            lanes: [const { Semaphore::const_new(1) }; LANES],
+        }
     }
 
     /// `users` has lines of `USER:HASH`.
-    pub(super) async fn verify(&self, users: &str, headers: &HeaderMap) -> Result<bool, ErrorReason> {
+    pub(super) async fn verify(
+        &self,
+        namespace: &str,
+        users: &str,
+        headers: &HeaderMap,
+    ) -> Result<bool, ErrorReason> {
         let Some((hash, password)) = find_user(users, headers) else { return Ok(false) };
         let signature = hmac::sign(&self.key, &[hash.as_bytes(), b":", &password].concat()).as_ref().to_vec();
         if self.remembered().get(&signature).is_some() {
             return Ok(true);
         }
+        let lane = usize::from(hmac::sign(&self.key, namespace.as_bytes()).as_ref()[0]) % LANES;
+        let _place = timeout(MAX_WAIT, self.lanes[lane].acquire()).await.map_err(|_| BUSY)?;
         let turn = timeout(MAX_WAIT, Arc::clone(&self.turn).acquire_owned()).await.map_err(|_| BUSY)?;
         // The thread keeps the turn, also if the client leaves.
         let (is_right, _turn) =

@@ -61,10 +61,12 @@ pub(super) fn namespace_key(namespace: &str) -> ObjectKey {
 }
 
 pub(super) fn is_status_write(view: &dyn ClusterView, ingress: &Object) -> bool {
-    view.previous(INGRESSES, ingress.namespace(), ingress.name()).is_some_and(|previous| {
-        (previous.uid(), previous.generation()) == (ingress.uid(), ingress.generation())
-            && previous.annotations().eq(ingress.annotations())
-    })
+    let exists = view.get(INGRESSES, ingress.namespace(), ingress.name()).is_some();
+    exists
+        && view.previous(INGRESSES, ingress.namespace(), ingress.name()).is_some_and(|previous| {
+            (previous.uid(), previous.generation()) == (ingress.uid(), ingress.generation())
+                && previous.annotations().eq(ingress.annotations())
+        })
 }
 
 fn find_problem(view: &dyn ClusterView, namespace: &str, name: &str) -> Option<String> {

@@ -1,13 +1,10 @@
 //! Client certificates for Ingresses. As in ingress-nginx they hold for a whole host, and a request fails instead of its handshake.
 
-use std::sync::Arc;
-
 use http::HeaderValue;
 
 use super::CredentialSource;
-use crate::ingress::ingress_table::normalize_host;
 use crate::ingress::pattern::{BoundedRegex, ByteText, MatchBudget};
-use crate::ingress::{IngressBackend, IngressTable, RoutedRequest};
+use crate::ingress::{IngressBackend, IngressTable};
 
 /// What a client's certificate must be.
 #[derive(Debug)]
@@ -49,37 +46,21 @@ impl CertificateCheck {
 }
 
 impl IngressBackend {
-    /// The check that its own Ingress asks for.
+    /// The check that its own Ingress asks for, or else another Ingress of its host.
     #[must_use]
     pub fn certificate_check(&self) -> Option<&CertificateCheck> {
-        self.policy.access.as_ref()?.certificate.as_ref()
+        [self.policy.access.as_ref(), self.host_access.get()]
+            .into_iter()
+            .find_map(|access| access?.certificate.as_ref())
     }
 }
 
 impl IngressTable {
-    /// Whether a handshake for this name asks for a certificate.
+    /// Whether a handshake for this name asks for a certificate: whether a request can reach a rule that needs one.
     #[must_use]
     pub fn asks_for_certificate(&self, name: &str) -> bool {
-        !self.narrowest_rules(name).certificate_demanders.is_empty()
-    }
-
-    /// The Ingress whose check applies to a request. One never reaches the rules of an older Ingress of another namespace, or the solver of
-    /// an ACME challenge.
-    #[must_use]
-    pub fn certificate_demander<'a>(
-        &'a self,
-        rule: &'a Arc<IngressBackend>,
-        request: &RoutedRequest<'_>,
-    ) -> Option<&'a Arc<IngressBackend>> {
-        if rule.certificate_check().is_some() {
-            return Some(rule);
-        }
-        if !self.has_restrictions || (!request.is_https && request.is_acme_challenge()) {
-            return None;
-        }
-        let of_host = || self.narrowest_rules(&normalize_host(request.host())).certificate_demanders.iter();
-        of_host()
-            .find(|it| it.namespace == rule.namespace)
-            .or_else(|| of_host().find(|it| it.rank < rule.rank))
+        let decisive =
+            self.scopes(name).find(|rules| !rules.certificate_demanders.is_empty() || rules.root().is_some());
+        decisive.is_some_and(|rules| !rules.certificate_demanders.is_empty())
     }
 }

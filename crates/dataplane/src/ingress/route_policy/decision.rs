@@ -41,7 +41,7 @@ impl RoutedRequest<'_> {
     }
 
     /// Only in the spelling that no endpoint reads as another path.
-    pub(crate) fn is_acme_challenge(&self) -> bool {
+    fn is_acme_challenge(&self) -> bool {
         self.head.uri.path().strip_prefix(CHALLENGE_PATH).is_some_and(|token| {
             token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         })

@@ -6,6 +6,7 @@ use http::StatusCode;
 use xebec_model::{HttpIngressPath, PathType, http_ingress_path};
 
 use super::{IngressBuilder, describe_rule, host_or_star, owner_of, path_of};
+use crate::ingress::acme::CHALLENGE_PATH;
 use crate::ingress::backend::{IngressBackend, Strictness};
 use crate::ingress::nginx_annotations::parse_cookie_path;
 use crate::ingress::path_guard::{certain_start, is_pattern};
@@ -13,6 +14,8 @@ use crate::ingress::path_guard::{certain_start, is_pattern};
 use crate::ingress::problem::{CANARY_WITHOUT_RULE, CONFLICT, INVALID_PATTERN};
 use crate::ingress::route_policy::{CanaryBackend, ErrorReason, RoutePolicy};
 
+/// Begins the names of the Services with which cert-manager answers challenges.
+const SOLVER_PREFIX: &str = "cm-acme-http-solver-";
 const UNUSABLE_PATTERN: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "a path of the Ingress is invalid");
 
 /// What a canary has in common with its rule.
@@ -31,7 +34,12 @@ impl<'a> IngressBuilder<'_, 'a> {
         let kind = http_ingress_path::PATH_TYPE.find(rule).unwrap_or(PathType::Prefix);
         let description = format!("{} ({kind:?})", describe_rule(host, path));
         let mut backend = self.backend(&description, http_ingress_path::BACKEND.get(rule));
-        let is_pattern = !backend.is_refused && self.path_syntax.is_pattern(path);
+        // A CA has no password and no certificate.
+        let is_solver = path.starts_with(CHALLENGE_PATH) && backend.service.starts_with(SOLVER_PREFIX);
+        if is_solver {
+            backend.policy = Arc::default();
+        }
+        let is_pattern = !backend.is_refused && !is_solver && self.path_syntax.is_pattern(path);
         if is_pattern {
             self.set_pattern(&mut backend, &description, path);
         }
@@ -42,7 +50,12 @@ impl<'a> IngressBuilder<'_, 'a> {
         if self.pair_canary(host, path, kind == PathType::Exact, &backend) {
             return;
         }
-        self.link_later(host, &backend);
+        if !is_solver {
+            self.link_later(host, &backend);
+        }
+        if is_pattern && backend.pattern.is_none() && self.template.strictness() == Strictness::Protected {
+            self.close_pattern(host, path);
+        }
         if !is_pattern && backend.strictness() == Strictness::Protected {
             self.protect_path(host, path, kind, &backend);
         }
@@ -117,7 +130,8 @@ impl<'a> IngressBuilder<'_, 'a> {
             Err(error) => {
                 backend.policy =
                     Arc::new(RoutePolicy { error: Some(UNUSABLE_PATTERN), ..RoutePolicy::default() });
-                self.report_problem(INVALID_PATTERN, format!("{rule} answers 503: {error}"));
+                let status = if self.template.strictness() == Strictness::Open { 503 } else { 403 };
+                self.report_problem(INVALID_PATTERN, format!("{rule} answers {status}: {error}"));
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Keeps other rules from serving what an access rule protects, and connects what depends on the finished rules: `auth-url` and
+//! Keeps other rules from serving what an access rule protects, and connects what depends on the finished rules: client certificates, `auth-url` and
 //! `ssl-passthrough`.
 
 use std::collections::HashMap;
@@ -25,7 +25,7 @@ impl IngressBuilder<'_, '_> {
             if demanders.iter().all(|it| it.namespace != self.template.namespace) {
                 demanders.extend(demander.clone());
             }
-            *self.shared.restricted_hosts.entry(host).or_default() += 1;
+            *self.shared.restricted_hosts.entry((host, self.template.namespace.clone())).or_default() += 1;
         }
     }
 
@@ -38,8 +38,7 @@ impl IngressBuilder<'_, '_> {
         backend: &Arc<IngressBackend>,
     ) {
         if is_pattern(path) {
-            let refusal = self.register(IngressBackend { is_refused: true, ..self.template.clone() });
-            self.shared.table.rules_mut(host).guard_pattern(path, refusal);
+            self.close_pattern(host, path);
             self.report_problem(
                 INVALID_PATTERN,
                 format!(
@@ -52,9 +51,14 @@ impl IngressBuilder<'_, '_> {
         }
     }
 
+    /// For a protected pattern that is not matched as one.
+    pub(super) fn close_pattern(&mut self, host: &str, pattern: &str) {
+        let refusal = self.register(IngressBackend { is_refused: true, ..self.template.clone() });
+        self.shared.table.rules_mut(host).guard_pattern(pattern, refusal);
+    }
+
     pub(super) fn link_later(&mut self, host: &str, backend: &Arc<IngressBackend>) {
-        let has_check = backend.policy.access.as_ref().is_some_and(|it| it.external.is_some());
-        if (has_check || backend.policy.is_passthrough) && !backend.is_refused {
+        if !backend.is_refused {
             self.shared.unlinked.push((host.to_owned(), Arc::clone(backend)));
         }
     }
@@ -65,6 +69,15 @@ impl TableBuilder<'_> {
         // All lookups of a namespace together get the work of one request.
         let mut budgets = HashMap::<String, MatchBudget>::new();
         for (host, rule) in std::mem::take(&mut self.unlinked) {
+            // A check never reaches the rules of an older Ingress of another namespace.
+            let demanders =
+                || self.table.rules_of(&host).into_iter().flat_map(|rules| &rules.certificate_demanders);
+            let demander = demanders()
+                .find(|it| it.namespace == rule.namespace)
+                .or_else(|| demanders().find(|it| it.rank < rule.rank));
+            if let Some(access) = demander.and_then(|it| it.policy.access.clone()) {
+                rule.host_access.get_or_init(|| access);
+            }
             let problems = [
                 self.link_check(&host, &rule, budgets.entry(rule.namespace.clone()).or_default()),
                 self.link_passthrough(&host, &rule),
@@ -117,17 +130,19 @@ impl TableBuilder<'_> {
 
     /// Returns the problem. Nobody sees the requests inside, so the host must have no restriction but the rule's own source ranges.
     fn link_passthrough(&mut self, host: &str, rule: &Arc<IngressBackend>) -> Option<String> {
+        let rules = rule.policy.is_passthrough.then(|| self.table.rules_mut(host))?;
         let has_only_ranges = rule
             .policy
             .access
             .as_ref()
             .is_some_and(|it| it.has_source_ranges() && !it.has_login() && it.certificate.is_none());
-        let is_unrestricted =
-            self.restricted_hosts.get(host).is_none_or(|count| has_only_ranges && *count == 1);
-        let rules = rule.policy.is_passthrough.then(|| self.table.rules_mut(host))?;
-        let root = rules
-            .find_without_patterns("/")
-            .filter(|it| it.rank == rule.rank && rules.owner == it.namespace && is_unrestricted);
+        let is_unrestricted = self
+            .restricted_hosts
+            .get(&(host.to_owned(), rule.namespace.clone()))
+            .is_none_or(|count| has_only_ranges && *count == 1);
+
+        let root =
+            rules.root().filter(|it| it.rank == rule.rank && rules.owner == it.namespace && is_unrestricted);
         let Some(root) = root.cloned() else {
             return Some("ssl-passthrough has no effect: it needs the path / of a host that this namespace used first, and that has no login".to_owned());
         };

@@ -4,7 +4,7 @@ use serde_json::json;
 use xebec_api::object::Object;
 
 use super::restrictions::{answers, in_other_namespace, site, with};
-use super::{TestCluster, object};
+use super::{TestCluster, backend, ingress, object, web};
 use crate::ingress::{AUTH_NAMESPACES, is_served};
 use crate::trimming::trim_service;
 
@@ -148,4 +148,51 @@ fn the_built_in_class_may_adopt_others() {
         ];
         assert_eq!(forms.map(|it| is_served(&object(it), &classes)), [expected; 2], "{class}");
     }
+}
+
+#[test]
+fn protected_patterns_keep_their_paths() {
+    let pattern = |rule| with(guarded("pattern", rule, "Prefix"), "use-regex", "true");
+    let open = |rule| site("open", 1, rule, "Prefix");
+    for (ingresses, request, expected) in [
+        ([open("x.com/"), pattern("x.com/(?!public).*")], "x.com/a", "403"),
+        ([open("x.com/"), pattern("x.com/admin(/|$)(.*)")], "x.com/admin/x%2f..%2F..", "pattern"),
+        ([open("x.com/admin"), pattern("x.com/admin")], "x.com/admin/x", "pattern"),
+        ([guarded("plain", "x.com/api", "Prefix"), pattern("x.com/.*/admin")], "x.com/api/admin", "pattern"),
+        (
+            [guarded("plain", "x.com/c/", "Prefix"), with(open("x.com/(.*)"), "use-regex", "true")],
+            "x.com/css",
+            "open",
+        ),
+    ] {
+        assert_eq!(answers(&ingresses, &[request]), [expected], "{request}");
+    }
+}
+
+#[test]
+fn client_certificates_hold_for_the_rules_of_a_host_but_not_for_a_solver() {
+    let paths =
+        json!([{"path": "/.well-known/acme-challenge/token", "backend": backend("cm-acme-http-solver-a")}]);
+    let mut cluster = TestCluster::new(vec![
+        in_other_namespace(site("older", 1, "*.x.com/older", "Prefix")),
+        site("sibling", 1, "*.x.com/", "Prefix"),
+        with(
+            ingress("demander", 2, json!({"rules": [{"host": "*.x.com", "http": {"paths": paths}}]})),
+            "auth-tls-secret",
+            "ca",
+        ),
+        in_other_namespace(site("narrower", 3, "a.x.com/own", "Prefix")),
+        site("whole", 3, "b.x.com/", "Prefix"),
+    ]);
+    let [solver, _] = web("cm-acme-http-solver-a", 4);
+    cluster.services.push(solver);
+    let table = cluster.table();
+    let is_checked =
+        |path| table.find("a.x.com", path).ok().flatten().expect("a rule").certificate_check().is_some();
+    assert_eq!(
+        ["/", "/.well-known/acme-challenge/other", "/.well-known/acme-challenge/token", "/older"]
+            .map(is_checked),
+        [true, true, false, false]
+    );
+    assert_eq!(["a.x.com", "b.x.com"].map(|name| table.asks_for_certificate(name)), [true, false]);
 }
