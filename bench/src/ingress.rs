@@ -1,13 +1,14 @@
-//! The ingress compared with nginx and haproxy, each on one core. The other core runs wrk with
+//! The ingress compared with nginx, haproxy and Traefik, each on one core. The other core runs wrk with
 //! keep-alive connections, and the backend: an nginx with a fixed response.
 //!
-//! All three do the same work per request. They reuse backend connections, set `X-Forwarded-For`,
+//! All do the same work per request. They reuse backend connections, set `X-Forwarded-For`,
 //! `-Proto`, `-Host` and `X-Real-IP`, and write an access log line with the same fields. Xebec and
 //! nginx (`buffer=`) buffer the log. haproxy would need a system call per line, so it logs to a ring in
 //! memory. All use TLS 1.3 with the same P-256 certificate.
 
 mod baselines;
 mod cluster;
+mod routes;
 
 use std::process::Command;
 
@@ -51,11 +52,11 @@ struct MedianStats {
 }
 
 /// Runs the benchmark with and without TLS, and adds its table to the report. Needs nginx, haproxy and
-/// wrk.
+/// wrk. Traefik takes part if it is in `PATH`.
 pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Result<()> {
     let cluster = IngressCluster::start(options).await?;
     let baselines = Baselines::start(&cluster.certificate)?;
-    let proxies = [
+    let mut proxies = vec![
         ReverseProxy {
             name: "xebec ingress",
             process: &cluster.ingress,
@@ -75,6 +76,12 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
             https: baselines::HAPROXY_HTTPS_PORT,
         },
     ];
+    proxies.extend(baselines.traefik.iter().map(|process| ReverseProxy {
+        name: "traefik",
+        process,
+        http: baselines::TRAEFIK_HTTP_PORT,
+        https: baselines::TRAEFIK_HTTPS_PORT,
+    }));
     report.start_table(
         "HTTP by host and path on one core, 64 keep-alive connections",
         &[
@@ -94,7 +101,8 @@ pub(crate) async fn measure(options: &BenchOptions, report: &mut Report) -> Resu
     for tls in [false, true] {
         compare_proxies(options, report, &proxies, tls)?;
     }
-    Ok(())
+    report.print_last();
+    routes::measure(&cluster, report).await
 }
 
 /// Measures the proxies in alternation and adds a row for each.

@@ -110,7 +110,7 @@ enum Subject {
     Proxy,
     /// DNS queries for 10,000 names on one core, compared with Knot and CoreDNS.
     Dns,
-    /// HTTP through the ingress on one core, compared with nginx and haproxy.
+    /// HTTP through the ingress on one core, compared with nginx, haproxy and Traefik; and changes of routes.
     Ingress,
     /// Time until proxies, DNS and the ingress use a ready endpoint.
     Endpoints,
@@ -163,6 +163,10 @@ fn enter_sandbox(options: &BenchOptions) -> anyhow::Result<()> {
     let subjects = options.chosen_subjects();
     if subjects.contains(&Subject::Dns) {
         dns::ensure_coredns()?;
+    }
+    if subjects.contains(&Subject::Ingress) {
+        // The sandbox has no network.
+        drop(["kubectl", "gateway-api"].map(xebec_tests::go::kubernetes_program));
     }
     let needs_kubernetes =
         subjects.iter().any(|subject| matches!(subject, Subject::Api | Subject::Memory | Subject::Writes));

@@ -1,10 +1,11 @@
-//! The baselines for the ingress, nginx and haproxy as reverse proxies, and the shared backend.
+//! The baselines for the ingress, nginx, haproxy and Traefik as reverse proxies, and the shared backend.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::cluster::{Certificate, HOST};
@@ -17,17 +18,20 @@ pub(crate) const NGINX_HTTP_PORT: u16 = 8082;
 pub(crate) const NGINX_HTTPS_PORT: u16 = 8442;
 pub(crate) const HAPROXY_HTTP_PORT: u16 = 8083;
 pub(crate) const HAPROXY_HTTPS_PORT: u16 = 8443;
+pub(crate) const TRAEFIK_HTTP_PORT: u16 = 8084;
+pub(crate) const TRAEFIK_HTTPS_PORT: u16 = 8444;
 
 /// The running servers. Dropping this kills them.
 pub(crate) struct Baselines {
     pub(crate) nginx: ChildProcess,
     pub(crate) haproxy: ChildProcess,
+    pub(crate) traefik: Option<ChildProcess>,
     _backend: ChildProcess,
     _dir: TempDir,
 }
 
 impl Baselines {
-    /// Starts the backend and both proxies.
+    /// Starts the backend and the proxies.
     pub(crate) fn start(certificate: &Certificate) -> Result<Self> {
         let dir = TempDir::with_prefix("xebec-bench-peers-")?;
         let path = |name: &str| dir.path().join(name).display().to_string();
@@ -42,7 +46,16 @@ impl Baselines {
         let flags = ["-p", &prefix, "-c"];
         let backend = nginx_config("endpoint", &backend_config());
         let proxy = nginx_config("proxy", &proxy_config(certificate));
+        let folders = std::env::var_os("PATH").unwrap_or_default();
+        let traefik =
+            std::env::split_paths(&folders).map(|folder| folder.join("traefik")).find(|it| it.exists());
+        let [settings, routes] = traefik_config(certificate, dir.path()).map(|it| it.to_string());
+        fs::write(path("routes.yaml"), routes)?;
+        let start_traefik = |program: PathBuf| {
+            start(PROXY_CORE, "traefik.yaml", &program.to_string_lossy(), &settings, &["--configFile"])
+        };
         Ok(Self {
+            traefik: traefik.map(start_traefik).transpose()?,
             _backend: start(LOAD_CORE, "endpoint", "/usr/sbin/nginx", &backend, &flags)?,
             nginx: start(PROXY_CORE, "proxy", "/usr/sbin/nginx", &proxy, &flags)?,
             haproxy: start(
@@ -117,4 +130,24 @@ fn haproxy_config(certificate: &Certificate) -> String {
          \x20 acl ours hdr(host),field(1,:) {HOST}\n  use_backend endpoint if ours\n\
          backend endpoint\n  http-reuse always\n  server e {HOST_ADDRESS}:{BACKEND_PORT} pool-max-conn 256\n"
     )
+}
+
+/// The settings, and the routes.
+fn traefik_config(certificate: &Certificate, folder: &Path) -> [Value; 2] {
+    let address = |port: u16| json!({"address": format!("127.0.0.1:{port}")});
+    let settings = json!({
+        "global": {"checkNewVersion": false, "sendAnonymousUsage": false},
+        "entryPoints": {"plain": address(TRAEFIK_HTTP_PORT), "tls": address(TRAEFIK_HTTPS_PORT)},
+        "accessLog": {"filePath": folder.join("traefik.log"), "bufferingSize": 1000},
+        "providers": {"file": {"filename": folder.join("routes.yaml")}},
+    });
+    let (rule, url) = (format!("Host(`{HOST}`)"), format!("http://{HOST_ADDRESS}:{BACKEND_PORT}"));
+    let routes = json!({
+        "http": {
+            "routers": {"plain": {"rule": rule, "service": "s"}, "tls": {"rule": rule, "service": "s", "tls": {}}},
+            "services": {"s": {"loadBalancer": {"servers": [{"url": url}]}}},
+        },
+        "tls": {"certificates": [{"certFile": certificate.path("crt"), "keyFile": certificate.path("key")}]},
+    });
+    [settings, routes]
 }

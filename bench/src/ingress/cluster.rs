@@ -30,7 +30,7 @@ pub(crate) struct IngressCluster {
     pub(crate) ingress: ChildProcess,
     pub(crate) certificate: Certificate,
     _credentials: PodCredentials,
-    _masters: MasterGroup,
+    pub(crate) masters: MasterGroup,
 }
 
 /// The certificate and key for [`HOST`], shared by all proxies.
@@ -62,7 +62,7 @@ impl IngressCluster {
         command.env("XEBEC_INGRESS_HTTPS", format!("127.0.0.1:{HTTPS_PORT}"));
         let ingress = ChildProcess::start(&mut command, &masters.path(0, "ingress-log"))?;
         eventually("the ingress", || Ok(TcpStream::connect(("127.0.0.1", HTTP_PORT)).map(drop)?))?;
-        Ok(Self { ingress, certificate, _credentials: credentials, _masters: masters })
+        Ok(Self { ingress, certificate, _credentials: credentials, masters })
     }
 }
 

@@ -2,8 +2,10 @@
 //! server a new table after each change.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit};
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
@@ -22,6 +24,9 @@ use crate::server::{IngressServer, ServerError, ServerSettings};
 
 /// File descriptors that are reserved for uses other than connections.
 const RESERVED_FILES: u64 = 256;
+/// The bounds of the pause after a new table.
+const MIN_PAUSE: Duration = Duration::from_millis(10);
+const MAX_PAUSE: Duration = Duration::from_millis(500);
 
 /// Why the ingress cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +48,7 @@ pub async fn run(config: IngressConfig, cancel: CancellationToken) -> Result<(),
     let client = config.api.connect()?;
     let settings =
         ServerSettings { http: config.http, https: config.https, max_connections: connection_limit() };
-    let mut group = CacheGroup::new(config.api.copy_folder());
+    let mut group = CacheGroup::new(config.api.copy_folder()).without_debounce();
     let caches = IngressCaches::start(&mut group, &client);
     let result = serve(&mut group, &caches, client, &settings, &cancel).await;
     group.stop().await;
@@ -76,8 +81,11 @@ async fn serve(
             has_changed = group.changed(cancel) => if !has_changed { break },
             () = gateways.listed(), if gateways.is_behind => {}
         }
+        let started = Instant::now();
         gateways.refresh(group);
         caches.publish_table(&gateways, &mut server);
+        // A single change is served at once. A burst takes about a third of one core.
+        sleep((2 * started.elapsed()).clamp(MIN_PAUSE, MAX_PAUSE)).await;
     }
     tracing::info!("stopping: waiting for running requests");
     server.stop().await;

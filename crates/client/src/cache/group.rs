@@ -29,6 +29,7 @@ pub struct CacheGroup {
     /// Marked as changed while the owner's table is out of date.
     pending: watch::Receiver<()>,
     copy_folder: Option<CopyFolder>,
+    debounce: Duration,
 }
 
 impl Default for CacheGroup {
@@ -43,7 +44,19 @@ impl CacheGroup {
     #[must_use]
     pub fn new(copy_folder: Option<PathBuf>) -> Self {
         let (signal, pending) = watch::channel(());
-        Self { tasks: Vec::new(), signal, pending, copy_folder: copy_folder.map(CopyFolder::new) }
+        Self {
+            tasks: Vec::new(),
+            signal,
+            pending,
+            copy_folder: copy_folder.map(CopyFolder::new),
+            debounce: DEBOUNCE,
+        }
+    }
+
+    /// For an owner that paces its rebuilds itself.
+    #[must_use]
+    pub fn without_debounce(self) -> Self {
+        Self { debounce: Duration::ZERO, ..self }
     }
 
     /// Starts a cache of whole objects in this group.
@@ -105,7 +118,7 @@ impl CacheGroup {
             self.pending.changed().await.expect("the group holds a sender");
             // Keep the change pending, in case this future is dropped while it sleeps.
             self.pending.mark_changed();
-            sleep(DEBOUNCE).await;
+            sleep(self.debounce).await;
             self.pending.mark_unchanged();
         };
         cancel.run_until_cancelled(burst).await.is_some()
