@@ -39,7 +39,7 @@ impl GatewayWatch {
     /// Returns when everything is listed.
     pub(crate) async fn start(group: &CacheGroup, client: Client, secrets: Arc<Cache>) -> Self {
         let inputs = group.start_unowned(&client, input_selection(config_map::KIND), |it| {
-            config_map::DATA.get(&it).into_iter().map(|(key, text)| (key.to_owned(), text.into())).collect()
+            config_map::DATA.get(&it).map(|(key, text)| (key.to_owned(), text.into())).collect()
         });
         wait_for_answer(&inputs).await;
         let mut watch = Self {

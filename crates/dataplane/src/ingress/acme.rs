@@ -1,6 +1,7 @@
 //! The certificates that objects ask an ACME CA for, and the challenges that the ingress answers for the leader.
 //!
-//! The ingress can prove every host that leads to it. So a host's certificate goes only to the namespace of the oldest object that names it.
+//! The ingress can prove every host that leads to it. So a host's certificate stays with the namespace that has one,
+//! and otherwise goes only to that of the oldest object that names the host.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -8,8 +9,7 @@ use serde::{Deserialize, Serialize};
 use xebec_api::object::Object;
 use xebec_model::{ingress, ingress_rule, ingress_tls, object};
 
-use super::gateway::GatewaySpec;
-use super::ingress_table::parent_domain;
+use super::gateway::{GatewaySpec, admitting_namespace};
 
 /// The annotation with which an Ingress, a Gateway or a ListenerSet asks.
 pub const ACME: &str = "ingress.xebec.io/acme";
@@ -69,8 +69,8 @@ pub fn belongs_to_cert_manager(object: &Object) -> bool {
 }
 
 impl CertificateWishes {
-    /// Reads all Ingresses, Gateways and ListenerSets, of any class.
-    pub fn new(objects: impl Iterator<Item = Object>) -> Self {
+    /// Reads all Ingresses, Gateways and ListenerSets, of any class. `is_held` tells whether a namespace has got a host's certificate.
+    pub fn new(objects: impl Iterator<Item = Object>, is_held: impl Fn(&str, &str) -> bool) -> Self {
         let (mut owners, mut asking) = (HashMap::new(), Vec::new());
         for object in objects {
             let age = (
@@ -78,26 +78,24 @@ impl CertificateWishes {
                 object.namespace().to_owned(),
             );
             let hosts = named_hosts(&object);
-            // Others attach their own hosts below the wildcard of a Gateway.
-            for (host, _) in hosts.iter().filter(|(host, _)| is_ingress(&object) || !host.starts_with('*')) {
-                let oldest = owners.entry(host.clone()).or_insert_with(|| age.clone());
-                *oldest = age.clone().min(oldest.clone());
+            for (host, _) in &hosts {
+                let claim = (!is_held(object.namespace(), host), age.clone());
+                let best = owners.entry(host.clone()).or_insert_with(|| claim.clone());
+                *best = claim.min(best.clone());
             }
             asking.extend(asks_for_certificates(&object).then_some((age, object, hosts)));
         }
         asking.sort_by(|(one, ..), (other, ..)| one.cmp(other));
         let mut wishes = Self::default();
         for (_, object, hosts) in asking {
-            let mut problems = BTreeSet::new();
+            let (mut problems, admitter) = (BTreeSet::new(), admitting_namespace(&object));
             for (host, secret) in hosts.iter().filter_map(|(host, secret)| Some((host, secret.as_ref()?))) {
-                let wildcard = parent_domain(host).map(|domain| format!("*.{domain}"));
-                let oldest = wildcard.iter().chain([host]).filter_map(|name| owners.get(name)).min();
-                problems.extend(wishes.add(
-                    &object,
-                    secret,
-                    host,
-                    oldest.map_or("", |(_, namespace)| namespace),
-                ));
+                // A Gateway lends the names below its wildcards to its ListenerSets.
+                let wildcards =
+                    host.match_indices('.').filter_map(|(dot, _)| owners.get(&format!("*{}", &host[dot..])));
+                let rivals = wildcards.filter(|(_, (_, namespace))| Some(namespace) != admitter.as_ref());
+                let owner = rivals.chain(owners.get(host)).min().map_or("", |(_, (_, namespace))| namespace);
+                problems.extend(wishes.add(&object, secret, host, owner));
             }
             if hosts.iter().all(|(_, secret)| secret.is_none()) {
                 problems.insert(
@@ -119,7 +117,7 @@ impl CertificateWishes {
             return Some(format!("secret {secret:?}: only DNS can prove a wildcard: name each host"));
         } else if host_owner != object.namespace() {
             return Some(format!(
-                "host {host:?} belongs to namespace {host_owner}, which named it first: ask for its certificate there"
+                "host {host:?} belongs to namespace {host_owner}: ask for its certificate there"
             ));
         }
         let new =
@@ -133,13 +131,9 @@ impl CertificateWishes {
     }
 }
 
-fn is_ingress(object: &Object) -> bool {
-    object.kind() == "Ingress"
-}
-
 /// Each host, with the Secret for it if that is in the object's namespace.
 fn named_hosts(object: &Object) -> Vec<(String, Option<String>)> {
-    if !is_ingress(object) {
+    if object.kind() != "Ingress" {
         return GatewaySpec::from_object(object).into_hosts(object.namespace());
     }
     let of_rules = ingress::spec::RULES.get(object).map(|rule| (ingress_rule::HOST.get(rule), None));
@@ -167,7 +161,11 @@ mod tests {
             object.set(&["metadata", "annotations", ACME], "true");
             object
         };
-        let mut older = ingress("older", 1, json!({"rules": [{"host": "bank.com"}, {"host": "*.bank.com"}]}));
+        let mut older = ingress(
+            "older",
+            1,
+            json!({"rules": [{"host": "b.com"}, {"host": "bank.com"}, {"host": "*.bank.com"}]}),
+        );
         older.set(&["metadata", "namespace"], "bank");
         let mut both = asking("both", 4, &["c.com"]);
         both.set(&["metadata", "annotations", "cert-manager.io/issuer"], "x");
@@ -178,17 +176,21 @@ mod tests {
             both,
             older,
         ];
-        let CertificateWishes { wanted, problems } = CertificateWishes::new(objects.into_iter());
+        let CertificateWishes { wanted, problems } =
+            CertificateWishes::new(objects.into_iter(), |namespace, host| {
+                (namespace, host) == ("default", "b.com")
+            });
         let wanted =
             wanted.iter().map(|(key, it)| format!("{key} for {}: {:?}\n", it.owner.name(), it.hosts));
         let problems = problems.iter().map(|(object, message)| format!("{}: {message}\n", object.name()));
         expect![[r#"
             default/site for a: {"a.com", "b.com"}
-            b: host "bank.com" belongs to namespace bank, which named it first: ask for its certificate there
-            b: host "www.bank.com" belongs to namespace bank, which named it first: ask for its certificate there
+            b: host "bank.com" belongs to namespace bank: ask for its certificate there
+            b: host "www.bank.com" belongs to namespace bank: ask for its certificate there
             b: secret "site": only DNS can prove a wildcard: name each host
             both: it also has annotations for cert-manager: remove those, or ingress.xebec.io/acme
             empty: there is nothing to order: name hosts and a Secret of this namespace for TLS
-        "#]].assert_eq(&String::from_iter(wanted.chain(problems)));
+        "#]]
+        .assert_eq(&String::from_iter(wanted.chain(problems)));
     }
 }

@@ -27,6 +27,7 @@ mod spec;
 mod status;
 
 pub use compiler::{CompiledGateways, GatewayObjects};
+pub(super) use parents::admitting_namespace;
 pub(super) use pod_ports::digest;
 pub use pod_ports::{
     BUNDLE_KEY, HTTP_POD_PORT, HTTPS_POD_PORT, INPUT_LABEL, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts,

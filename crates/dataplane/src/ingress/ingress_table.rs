@@ -174,7 +174,7 @@ pub fn find_by_server_name<'a, T>(by_host: &'a BTreeMap<String, T>, name: &str) 
 }
 
 /// The host without its first label, which a star stands for.
-pub(super) fn parent_domain(host: &str) -> Option<&str> {
+fn parent_domain(host: &str) -> Option<&str> {
     let (label, rest) = host.split_once('.')?;
     (!label.is_empty()).then_some(rest)
 }

@@ -84,7 +84,8 @@ impl CertificateIssuer<'_> {
     /// Runs at most one order. Returns the time until the next is due.
     async fn step(&mut self) -> Result<Duration, ApiError> {
         let (storage, now) = (AcmeStorage(self.term), self.term.context.clock.now().as_second());
-        let CertificateWishes { wanted, mut problems } = self.read_wishes();
+        let mut ledger = storage.ledger();
+        let CertificateWishes { wanted, mut problems } = self.read_wishes(&ledger);
         let settings = match AcmeSettings::from_secret(storage.settings().as_ref()) {
             Ok(settings) => settings,
             Err(error) => {
@@ -100,12 +101,14 @@ impl CertificateIssuer<'_> {
                 Err(error) => problems.push((certificate.owner.clone(), error.to_string())),
             }
         }
-        let mut ledger = storage.ledger();
+
         ledger.adopt_settings(&settings);
-        ledger.retain(now, |key| due_times.get(key).filter(|time| **time <= now).and(wanted.get(key)));
+        ledger.retain(now, &wanted, |key| due_times.get(key).is_some_and(|time| *time <= now));
         storage.save_ledger(&ledger).await?;
         problems.extend(
-            wanted.iter().filter_map(|(key, it)| Some((it.owner.clone(), ledger.describe_failure(key, it)?))),
+            wanted
+                .iter()
+                .filter_map(|(key, it)| Some((it.owner.clone(), ledger.describe_failure(key, it, now)?))),
         );
         self.report(problems).await;
 
@@ -121,13 +124,14 @@ impl CertificateIssuer<'_> {
     }
 
     /// Decodes nothing in a cluster that does not use the annotation.
-    fn read_wishes(&self) -> CertificateWishes {
+    fn read_wishes(&self, ledger: &OrderLedger) -> CertificateWishes {
         let state = self.term.context.api.state();
         let entries = || ASKING_KINDS.iter().flat_map(|kind| state.list(kind, None)).map(|(.., entry)| entry);
         let is_used =
             entries().any(|entry| str::from_utf8(&entry.value).is_ok_and(|text| text.contains(ACME)));
         CertificateWishes::new(
             entries().take_while(|_| is_used).filter_map(|entry| self.term.objects.read_in_passing(entry)),
+            |namespace, host| ledger.is_held(namespace, host),
         )
     }
 
@@ -144,7 +148,7 @@ impl CertificateIssuer<'_> {
         storage.save_ledger(&ledger).await?;
         match (OrderRun { storage, settings, ledger: &mut ledger, key, certificate }).complete().await {
             Ok(()) => {
-                ledger.finish(key);
+                ledger.finish(key, certificate);
                 self.record(
                     &certificate.owner,
                     EventType::Normal,

@@ -5,11 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use xebec_api::object::Object;
+
 use super::host_map::HostMap;
 use super::listeners::CompiledListener;
 use super::port_routes::PortProtocol;
 use super::references::{FirstProblem, GatewayProblem, NamespaceRule, ObjectName, ReferenceResolver};
-use super::spec::{ClassSpec, GatewaySpec, ListenerSetSpec, ListenerSpec, ResourceIdentity};
+use super::spec::{ClassSpec, GatewaySpec, ListenerSetSpec, ListenerSpec, ResourceIdentity, read_spec};
+use super::status::GatewayStatus;
 use crate::load_balancer::TransportPort;
 
 pub(super) struct CompiledGateway<'a> {
@@ -162,4 +165,12 @@ fn find_refusal(spec: &GatewaySpec) -> Option<GatewayProblem> {
         "UnsupportedAddress",
         format!("spec.addresses: the type {kind:?} is not supported: use IPAddress"),
     ))
+}
+
+/// The namespace of the Gateway that has admitted a ListenerSet, by the set's status.
+pub(crate) fn admitting_namespace(set: &Object) -> Option<String> {
+    read_spec::<ListenerSetSpec>(set)?
+        .parent_ref
+        .namespace
+        .filter(|_| GatewayStatus::from_object(set).has_listeners_of(set.generation()))
 }

@@ -127,6 +127,13 @@ impl GatewayStatus {
         of_entries.or(own.map(|it| (it.reason.as_str(), it.message.clone())))
     }
 
+    pub(super) fn has_listeners_of(&self, generation: i64) -> bool {
+        self.listeners
+            .iter()
+            .flat_map(|it| &it.conditions)
+            .any(|it| it.observed_generation == Some(generation))
+    }
+
     fn entries(&self) -> impl Iterator<Item = &Self> {
         self.listeners.iter().chain([&self.parents, &self.ancestors].into_iter().flatten().flatten())
     }

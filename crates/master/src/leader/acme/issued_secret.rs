@@ -1,6 +1,7 @@
 //! The Secret with an issued certificate. An annotation has the fingerprint of what the leader wrote, so whoever stores another certificate
 //! in it owns it from then on.
 
+use rcgen::{KeyPair, PublicKeyData as _};
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 use xebec_api::object::Object;
@@ -29,15 +30,18 @@ pub(super) fn renewal_time(
     if stored.annotation(FINGERPRINT) != Some(&fingerprint(&chain)) || belongs_to_cert_manager(stored) {
         return Err(ForeignSecret(wanted.secret.clone()));
     }
-    Ok(renewal_of_chain(&chain, wanted)
+    Ok(renewal_of_chain(&chain, &secret_text(stored, "tls.key"), wanted)
         .filter(|_| stored.annotation(DIRECTORY) == Some(&fingerprint(directory)))
         .unwrap_or(0))
 }
 
-/// `None` unless it covers all hosts.
-pub(super) fn renewal_of_chain(chain: &str, wanted: &WantedCertificate) -> Option<i64> {
+/// `None` unless it covers all hosts and belongs to the key.
+pub(super) fn renewal_of_chain(chain: &str, key: &str, wanted: &WantedCertificate) -> Option<i64> {
     let (_, first) = parse_x509_pem(chain.as_bytes()).ok()?;
     let certificate = first.parse_x509().ok()?;
+    KeyPair::from_pem(key)
+        .ok()
+        .filter(|key| key.subject_public_key_info() == certificate.public_key().raw)?;
     let names = &certificate.subject_alternative_name().ok()??.value.general_names;
     let (start, end) =
         (certificate.validity.not_before.timestamp(), certificate.validity.not_after.timestamp());
@@ -58,7 +62,7 @@ pub(super) fn fill(secret: &mut Object, chain: &str, key: &str, directory: &str)
 
 #[cfg(test)]
 mod tests {
-    use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+    use rcgen::{CertificateParams, date_time_ymd};
 
     use super::*;
 
@@ -66,13 +70,17 @@ mod tests {
     fn only_an_own_secret_is_renewed() {
         let mut params = CertificateParams::new(["a.com".to_owned()]).expect("a name");
         (params.not_before, params.not_after) = (date_time_ymd(2027, 1, 1), date_time_ymd(2027, 1, 31));
-        let mut own = Object::default();
-        fill(
-            &mut own,
-            &params.self_signed(&KeyPair::generate().expect("a key")).expect("signed").pem(),
-            "",
-            "first",
-        );
+        let [key, other_key] = [(); 2].map(|()| KeyPair::generate().expect("a key"));
+        let [own, mismatched] = [&key, &other_key].map(|stored_key| {
+            let mut secret = Object::default();
+            fill(
+                &mut secret,
+                &params.self_signed(&key).expect("signed").pem(),
+                &stored_key.serialize_pem(),
+                "first",
+            );
+            secret
+        });
         let time = |stored: &Object, host: &str, directory| {
             let wanted = WantedCertificate {
                 owner: Object::default(),
@@ -82,7 +90,14 @@ mod tests {
             renewal_time(Some(stored), &wanted, directory).ok()
         };
         assert_eq!(time(&own, "a.com", "first"), Some(date_time_ymd(2027, 1, 21).unix_timestamp()));
-        assert_eq!([time(&own, "b.com", "first"), time(&own, "a.com", "second")], [Some(0); 2]);
+        assert_eq!(
+            [
+                time(&own, "b.com", "first"),
+                time(&own, "a.com", "second"),
+                time(&mismatched, "a.com", "first")
+            ],
+            [Some(0); 3]
+        );
         for path in [
             &["data", "tls.crt"][..],
             &["metadata", "annotations", "cert-manager.io/issuer-name"],

@@ -1,7 +1,7 @@
 //! What a leader must know of its predecessor's orders, and the waits that keep the cluster within a CA's rate limits. Times are seconds
 //! since 1970.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -20,6 +20,7 @@ const BURST: i64 = 20;
 const INTERVAL: i64 = 300;
 /// With these, the ledger fits into a Secret.
 const MAX_ENTRIES: usize = 500;
+const MAX_HELD_HOSTS: usize = 8192;
 const MAX_MESSAGE_BYTES: usize = 512;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -33,6 +34,8 @@ pub(super) struct OrderLedger {
     entries: BTreeMap<String, LedgerEntry>,
     /// Until when each namespace has used up its attempts.
     used_until: BTreeMap<String, i64>,
+    /// The fingerprints of each namespace and host that has got a certificate and still wants one.
+    held_hosts: BTreeSet<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -57,7 +60,8 @@ impl OrderLedger {
     /// Any change of the settings ends the own waits. Only another account ends those that the CA demands.
     pub(super) fn adopt_settings(&mut self, settings: &AcmeSettings) {
         if self.account_fingerprint != settings.account_fingerprint {
-            *self = Self { account_fingerprint: settings.account_fingerprint.clone(), ..Self::default() };
+            self.account_fingerprint.clone_from(&settings.account_fingerprint);
+            (self.account, self.entries) = Default::default();
         }
         if self.settings_version != settings.version {
             self.settings_version.clone_from(&settings.version);
@@ -65,11 +69,18 @@ impl OrderLedger {
         }
     }
 
-    /// Forgets what is no longer due, or has other hosts.
-    pub(super) fn retain<'a>(&mut self, now: i64, find_due: impl Fn(&str) -> Option<&'a WantedCertificate>) {
-        self.entries.retain(|key, entry| {
-            find_due(key).is_some_and(|it| hosts_fingerprint(it) == entry.hosts_fingerprint)
+    /// Forgets what is no longer due, or has other hosts. A wait outlasts its Ingress, which may be created again.
+    pub(super) fn retain(
+        &mut self,
+        now: i64,
+        wanted: &BTreeMap<String, WantedCertificate>,
+        is_due: impl Fn(&str) -> bool,
+    ) {
+        self.entries.retain(|key, entry| match wanted.get(key) {
+            Some(certificate) => is_due(key) && hosts_fingerprint(certificate) == entry.hosts_fingerprint,
+            None => entry.retry_at.max(entry.demanded_until) > now,
         });
+        self.held_hosts = &self.held_hosts & &wanted.values().flat_map(holdings).collect();
         self.used_until.retain(|_, until| *until > now);
     }
 
@@ -83,7 +94,11 @@ impl OrderLedger {
         let until = self.used_until.entry(namespace_of(key).to_owned()).or_default();
         *until = now.max(*until) + INTERVAL;
         if self.entries.len() >= MAX_ENTRIES && !self.entries.contains_key(key) {
-            self.entries.pop_last();
+            // The namespace with the most entries makes room.
+            let keys = Vec::from_iter(self.entries.keys().cloned());
+            let largest =
+                keys.chunk_by(|one, next| namespace_of(one) == namespace_of(next)).max_by_key(|it| it.len());
+            largest.and_then(|keys| self.entries.remove(keys.last()?));
         }
         self.entry(key).hosts_fingerprint = hosts_fingerprint(certificate);
     }
@@ -92,8 +107,14 @@ impl OrderLedger {
         self.entries.entry(key.to_owned()).or_default()
     }
 
-    pub(super) fn finish(&mut self, key: &str) {
+    pub(super) fn finish(&mut self, key: &str, certificate: &WantedCertificate) {
         self.entries.remove(key);
+        let room = MAX_HELD_HOSTS.saturating_sub(self.held_hosts.len());
+        self.held_hosts.extend(holdings(certificate).take(room));
+    }
+
+    pub(super) fn is_held(&self, namespace: &str, host: &str) -> bool {
+        self.held_hosts.contains(&holding(namespace, host))
     }
 
     pub(super) fn fail(&mut self, key: &str, message: &str, now: i64, retry_after: Option<String>) {
@@ -110,8 +131,13 @@ impl OrderLedger {
             message[..message.floor_char_boundary(MAX_MESSAGE_BYTES)].replace(char::is_control, " ");
     }
 
-    pub(super) fn describe_failure(&self, key: &str, certificate: &WantedCertificate) -> Option<String> {
-        let entry = self.entries.get(key).filter(|entry| entry.retry_at > 0)?;
+    pub(super) fn describe_failure(
+        &self,
+        key: &str,
+        certificate: &WantedCertificate,
+        now: i64,
+    ) -> Option<String> {
+        let entry = self.entries.get(key).filter(|entry| entry.retry_at > 0 || entry.demanded_until > now)?;
         let next = Timestamp::from_second(entry.retry_at.max(entry.demanded_until)).ok()?;
         Some(format!("secret {:?}: {}; the next attempt is after {next}", certificate.secret, entry.message))
     }
@@ -119,6 +145,14 @@ impl OrderLedger {
 
 fn namespace_of(key: &str) -> &str {
     key.split_once('/').map_or(key, |(namespace, _)| namespace)
+}
+
+fn holding(namespace: &str, host: &str) -> String {
+    fingerprint(&format!("{namespace}/{host}"))
+}
+
+fn holdings(certificate: &WantedCertificate) -> impl Iterator<Item = String> {
+    certificate.hosts.iter().map(|host| holding(certificate.owner.namespace(), host))
 }
 
 fn hosts_fingerprint(certificate: &WantedCertificate) -> String {
@@ -156,7 +190,7 @@ mod tests {
         for _ in 0..BURST {
             assert!(ledger.earliest_attempt("a/b") <= now);
             ledger.begin("a/b", &certificate, now);
-            ledger.finish("a/b");
+            ledger.finish("a/b", &certificate);
         }
         assert_eq!(["a/c", "other/b"].map(|key| ledger.earliest_attempt(key)), [now + INTERVAL, 0]);
     }

@@ -31,7 +31,7 @@ pub(super) enum OrderError {
     Acme(#[from] Error),
     #[error("check that {host} leads to port {port} of the ingress: the CA says: {detail}")]
     NotValidated { host: String, port: u16, detail: String },
-    #[error("the CA's certificate is unreadable or lacks a host")]
+    #[error("the CA's certificate is unreadable, lacks a host or is for another key")]
     WrongCertificate,
     #[error("cannot make a key or a request: {0}")]
     Key(#[from] rcgen::Error),
@@ -80,7 +80,8 @@ impl OrderRun<'_> {
             order.finalize_csr(params.serialize_request(&KeyPair::from_pem(&key_pem)?)?.der()).await?;
         }
         let chain = order.poll_certificate(&POLLING).await?;
-        renewal_of_chain(&chain, self.certificate).ok_or(OrderError::WrongCertificate)?;
+        // A CA may give two Secrets with the same hosts the same order.
+        renewal_of_chain(&chain, &key_pem, self.certificate).ok_or(OrderError::WrongCertificate)?;
         // Somebody may have taken the Secret meanwhile.
         let (stored, directory) = (self.storage.secret_of(self.certificate), &self.settings.directory);
         renewal_time(stored.as_ref(), self.certificate, directory)?;

@@ -8,7 +8,6 @@ use xebec_model::secret;
 
 use super::{fingerprint, secret_text};
 
-/// Those that make another account come first.
 const KEYS: [&str; 6] = ["directory", "email", "eab-key-id", "eab-hmac-key", "ca.crt", "challenge"];
 
 #[derive(Debug, thiserror::Error)]
@@ -43,9 +42,8 @@ impl AcmeSettings {
         if let Some((key, _)) = secret::DATA.get(secret).find(|(key, _)| !KEYS.contains(key)) {
             return Err(UnknownKey(key.to_owned()));
         }
-        let values = KEYS.map(|key| secret_text(secret, key));
-        let account_fingerprint = fingerprint(&values[..3].join("\n"));
-        let [directory, email, key_id, hmac_key, roots, challenge] = values;
+        let [directory, email, key_id, hmac_key, roots, challenge] = KEYS.map(|key| secret_text(secret, key));
+        let account_fingerprint = fingerprint(&format!("{directory} {key_id}"));
         if !directory.starts_with("https://") || directory.parse::<http::Uri>().is_err() {
             return Err(Invalid("directory", "a URL with https"));
         }
