@@ -47,6 +47,10 @@ pub use route_policy::{
 pub(crate) use table_builder::routing_annotations;
 pub use table_builder::{IngressSources, build_ingress_table};
 
+/// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
+pub const INPUT_LABEL: &str = "ingress.xebec.io/input";
+/// Their namespace.
+pub const INPUT_NAMESPACE: &str = "kube-system";
 /// The memory limit of the ingress pod. It accepts as many connections as fit.
 pub const MEMORY_LIMIT_GIB: usize = 4;
 

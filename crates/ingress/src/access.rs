@@ -1,5 +1,5 @@
-//! Enforces the access rules of Ingresses. The cheap checks come first: the address, limits, the certificate, the password, and then
-//! the external check. Whatever cannot be checked fails.
+//! Enforces the access rules of Ingresses. The cheap checks come first: the address, limits, the certificate, the
+//! password, and then the external check. Whatever cannot be checked fails.
 
 pub(crate) mod client_certificates;
 mod external_check;

@@ -1,5 +1,5 @@
-//! Answers the challenges of the leader's open order, on every port and before any rule. All others take their usual way, so
-//! cert-manager's solvers keep working.
+//! Answers the challenges of the leader's open order, on every port and before any rule. All others take their
+//! usual way, so cert-manager's solvers keep working.
 
 use std::sync::Arc;
 

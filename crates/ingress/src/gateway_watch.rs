@@ -1,7 +1,7 @@
 //! Watches the Gateway API while the leader says that a Gateway is served.
 //!
-//! Routes change only while every installed kind is listed. With a part of them, a backend could get plain text that has a
-//! BackendTLSPolicy.
+//! Routes change only while every installed kind is listed. With a part of them, a backend could get plain text
+//! that has a BackendTLSPolicy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,24 +9,24 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use xebec_api::object::Object;
-use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState, Reason};
+use xebec_client::{Cache, CacheGroup, CacheSelection, Client};
 use xebec_dataplane::ingress::IngressTable;
 use xebec_dataplane::ingress::gateway::{
-    BUNDLE_KEY, GATEWAY_GROUP, GatewayKind, GatewayObjects, GatewayResource, INPUT_LABEL, ObjectName,
-    PORTS_CONFIG_MAP, PORTS_KEY, RESOURCES_KEY, ReferenceLookup, bundle_copy_name,
+    BUNDLE_KEY, GATEWAY_GROUP, GatewayKind, GatewayObjects, GatewayResource, ObjectName, PORTS_CONFIG_MAP,
+    PORTS_KEY, RESOURCES_KEY, ReferenceLookup, bundle_copy_name,
 };
+use xebec_model::namespace;
 use xebec_model::object::metadata;
-use xebec_model::{ResourceName, config_map, namespace};
+
+use crate::leader_inputs::LeaderInputs;
 
 /// How long a broken CRD may keep a new pod from serving Ingresses.
 const FIRST_LISTS: Duration = Duration::from_secs(60);
-const INPUT_NAMESPACE: &str = "kube-system";
 
 pub(crate) struct GatewayWatch {
     client: Client,
     secrets: Arc<Cache>,
-    /// The data of the leader's ConfigMaps.
-    inputs: Arc<Cache<BTreeMap<String, Arc<str>>>>,
+    inputs: LeaderInputs,
     namespaces: Option<Arc<Cache>>,
     kinds: BTreeMap<GatewayKind, Arc<Cache<Option<GatewayResource>>>>,
     /// The objects when all kinds were last listed.
@@ -37,11 +37,13 @@ pub(crate) struct GatewayWatch {
 
 impl GatewayWatch {
     /// Returns when everything is listed.
-    pub(crate) async fn start(group: &CacheGroup, client: Client, secrets: Arc<Cache>) -> Self {
-        let inputs = group.start_unowned(&client, input_selection(config_map::KIND), |it| {
-            config_map::DATA.get(&it).map(|(key, text)| (key.to_owned(), text.into())).collect()
-        });
-        wait_for_answer(&inputs).await;
+    pub(crate) async fn start(
+        group: &CacheGroup,
+        client: Client,
+        secrets: Arc<Cache>,
+        inputs: LeaderInputs,
+    ) -> Self {
+        inputs.answered().await;
         let mut watch = Self {
             client,
             secrets,
@@ -60,7 +62,7 @@ impl GatewayWatch {
 
     /// Starts and stops caches as the leader asks, and reads them.
     pub(crate) fn refresh(&mut self, group: &CacheGroup) {
-        let installed = self.input(PORTS_CONFIG_MAP, RESOURCES_KEY).unwrap_or_default();
+        let installed = self.inputs.text(PORTS_CONFIG_MAP, RESOURCES_KEY).unwrap_or_default();
         let is_installed = |kind: &GatewayKind| installed.split(' ').any(|plural| plural == kind.plural());
         self.kinds.retain(|kind, _| is_installed(kind));
         for kind in GatewayKind::ALL.into_iter().filter(is_installed) {
@@ -95,15 +97,11 @@ impl GatewayWatch {
         slices: &[Arc<Object>],
     ) {
         if let Some(ports) =
-            self.input(PORTS_CONFIG_MAP, PORTS_KEY).and_then(|text| serde_json::from_str(&text).ok())
+            self.inputs.text(PORTS_CONFIG_MAP, PORTS_KEY).and_then(|text| serde_json::from_str(&text).ok())
         {
             let objects = GatewayObjects::new(self.resources.iter().filter_map(|it| Option::as_ref(it)));
             objects.compile(services, slices, self).add_to(table, &ports);
         }
-    }
-
-    pub(crate) fn input(&self, config_map: &str, key: &str) -> Option<Arc<str>> {
-        self.inputs.get(INPUT_NAMESPACE, config_map)?.get(key).cloned()
     }
 }
 
@@ -114,31 +112,11 @@ impl ReferenceLookup for GatewayWatch {
     }
 
     fn ca_bundle(&self, config_map: &ObjectName) -> Option<Arc<str>> {
-        self.input(&bundle_copy_name(config_map), BUNDLE_KEY)
+        self.inputs.text(&bundle_copy_name(config_map), BUNDLE_KEY)
     }
 
     fn namespace(&self, name: &str) -> Option<Object> {
         self.namespaces.as_ref()?.get("", name).map(Arc::unwrap_or_clone)
-    }
-}
-
-/// What the leader writes for the ingress.
-pub(crate) fn input_selection(resource: impl Into<ResourceName>) -> CacheSelection {
-    CacheSelection {
-        namespace: INPUT_NAMESPACE.to_owned(),
-        label_selector: INPUT_LABEL.to_owned(),
-        ..CacheSelection::all(resource)
-    }
-}
-
-/// Waits for the first list, or for its refusal: Ingresses must be served under masters of release 0.2.0.
-pub(crate) async fn wait_for_answer<T: PartialEq + Send + Sync + 'static>(cache: &Cache<T>) {
-    let is_refused =
-        |state: &ListState| matches!(state, ListState::Failed(error) if error.reason == Reason::Forbidden);
-    let mut state = cache.list_state();
-    tokio::select! {
-        _ = cache.synced() => {}
-        _ = state.wait_for(is_refused) => {}
     }
 }
 

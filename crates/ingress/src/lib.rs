@@ -18,6 +18,7 @@ mod downstream;
 mod gateway_watch;
 mod guard;
 mod keepalive;
+mod leader_inputs;
 mod memory_bounds;
 mod message;
 mod metrics;

@@ -9,15 +9,14 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
-use xebec_dataplane::ingress::access::CredentialCopies;
-use xebec_dataplane::ingress::acme::CHALLENGES;
 use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use crate::certificates::trim_secret;
 use crate::config::IngressConfig;
-use crate::gateway_watch::{GatewayWatch, input_selection, wait_for_answer};
+use crate::gateway_watch::GatewayWatch;
+use crate::leader_inputs::LeaderInputs;
 use crate::memory_bounds::MAX_CONNECTIONS;
 use crate::metrics::METRICS_PORT;
 use crate::server::{IngressServer, ServerError, ServerSettings};
@@ -63,9 +62,8 @@ async fn serve(
     settings: &ServerSettings,
     cancel: &CancellationToken,
 ) -> Result<(), IngressError> {
-    let gateways = GatewayWatch::start(group, client, Arc::clone(&caches.secrets));
+    let gateways = GatewayWatch::start(group, client, Arc::clone(&caches.secrets), caches.inputs.clone());
     let Some(mut gateways) = cancel.run_until_cancelled(gateways).await else { return Ok(()) };
-    cancel.run_until_cancelled(wait_for_answer(&caches.credentials)).await;
     if !group.synced(cancel).await {
         return Ok(());
     }
@@ -99,7 +97,7 @@ struct IngressCaches {
     services: Arc<Cache>,
     slices: Arc<Cache>,
     secrets: Arc<Cache>,
-    credentials: Arc<Cache<CredentialCopies>>,
+    inputs: LeaderInputs,
 }
 
 impl IngressCaches {
@@ -115,11 +113,7 @@ impl IngressCaches {
             services: watch(("", "services"), trim_service),
             slices: watch(("discovery.k8s.io", "endpointslices"), trim_slice),
             secrets: group.start_with(client, secrets, trim_secret),
-            credentials: group.start_unowned(
-                client,
-                input_selection(("", "secrets")),
-                CredentialCopies::from_secret,
-            ),
+            inputs: LeaderInputs::start(group, client),
         }
     }
 
@@ -135,11 +129,7 @@ impl IngressCaches {
             slices: &slices,
             secrets: &secrets,
         });
-        table.credentials.extend(self.credentials.list().into_iter().map(|it| (it.namespace.clone(), it)));
-        table.acme_challenges = gateways
-            .input(CHALLENGES, CHALLENGES)
-            .and_then(|text| serde_json::from_str(&text).ok())
-            .unwrap_or_default();
+        self.inputs.add_to(&mut table);
         gateways.add_routes(&mut table, &services, &slices);
         server.set_table(table, |(namespace, name)| self.secrets.get(namespace, name));
     }

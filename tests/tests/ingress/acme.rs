@@ -1,4 +1,5 @@
-//! Certificates from pebble, the test CA of Let's Encrypt. It runs on the demo's bridge, and every name leads it to the first node.
+//! Certificates from pebble, the test CA of Let's Encrypt. It runs on the demo's bridge, and every name leads it to
+//! the first node.
 
 use std::fs::{self, File};
 use std::process::{Command, Stdio};

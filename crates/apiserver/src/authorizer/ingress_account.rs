@@ -1,9 +1,10 @@
-//! Restricts the ingress's ServiceAccount to TLS Secrets, and to the ConfigMaps and Secrets that the leader writes for it.
+//! Restricts the ingress's ServiceAccount to TLS Secrets, and to the ConfigMaps and Secrets that the leader writes
+//! for it.
 //!
-//! RBAC cannot restrict by field or label, so the role allows the account to list all of them. This rule allows only the selectors
-//! that the ingress sends.
+//! RBAC cannot restrict by field or label, so the role allows the account to list all of them. This rule allows
+//! only the selectors that the ingress sends.
 
-use xebec_dataplane::ingress::gateway::INPUT_LABEL;
+use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
 use super::AccessRequest;
@@ -16,7 +17,7 @@ pub(super) fn allows_request(user: &User, request: &AccessRequest<'_>) -> bool {
     if user.name != ACCOUNT || !request.group.is_empty() {
         return true;
     }
-    let is_input = request.namespace == "kube-system" && request.label_selector == INPUT_LABEL;
+    let is_input = request.namespace == INPUT_NAMESPACE && request.label_selector == INPUT_LABEL;
     let is_selected = match request.resource {
         "secrets" => is_input || request.required_field("type").as_deref() == Some(TLS_SECRET_TYPE),
         "configmaps" => is_input,

@@ -76,7 +76,8 @@ impl CacheGroup {
         cache
     }
 
-    /// Starts a cache whose changes the group reports. The group does not wait for its first list, and it stops when it is dropped.
+    /// Starts a cache whose changes the group reports. The group does not wait for its first list, and it stops
+    /// when it is dropped.
     pub fn start_unowned<T: PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static>(
         &self,
         client: &Client,

@@ -1,7 +1,7 @@
 //! Writes the statuses of the Gateway API, and what the ingress pods need from the leader to serve it.
 //!
-//! Routes of all namespaces meet in a Gateway, so a single key stands for all objects. Writes that a namespace may refuse, or that must
-//! not wait for a pass over every route, belong to [`services`].
+//! Routes of all namespaces meet in a Gateway, so a single key stands for all objects. Writes that a namespace may
+//! refuse, or that must not wait for a pass over every route, belong to [`services`].
 
 pub(crate) mod classes;
 mod exposure;

@@ -1,7 +1,8 @@
 //! Decides whether a client is served by a Gateway or by the Ingresses.
 //!
-//! Where both share a port, each host belongs to one side as a whole, so that neither opens a path that the other protects. A route
-//! with the exact name comes first, then an Ingress that names the host, then any route, then Ingresses without a host.
+//! Where both share a port, each host belongs to one side as a whole, so that neither opens a path that the other
+//! protects. A route with the exact name comes first, then an Ingress that names the host, then any route, then
+//! Ingresses without a host.
 
 use std::sync::Arc;
 

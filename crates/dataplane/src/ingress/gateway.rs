@@ -5,8 +5,8 @@
 //!                                                                   └─► statuses       in the leader
 //! ```
 //!
-//! Both run the same compiler, so a status says what is served, and a route never waits for the leader. Only the leader decides
-//! which port of the ingress pods stands for a port of a Gateway ([`PodPorts`]).
+//! Both run the same compiler, so a status says what is served, and a route never waits for the leader. Only the
+//! leader decides which port of the ingress pods stands for a port of a Gateway ([`PodPorts`]).
 //!
 //! A listener or a rule that cannot work keeps its place and refuses its requests. They never fall to a wider one.
 
@@ -30,8 +30,8 @@ pub use compiler::{CompiledGateways, GatewayObjects};
 pub(super) use parents::admitting_namespace;
 pub(super) use pod_ports::digest;
 pub use pod_ports::{
-    BUNDLE_KEY, HTTP_POD_PORT, HTTPS_POD_PORT, INPUT_LABEL, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts,
-    RESOURCES_KEY, SERVICE_PREFIX, bundle_copy_name, gateway_service_name, is_shared_port,
+    BUNDLE_KEY, HTTP_POD_PORT, HTTPS_POD_PORT, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY,
+    SERVICE_PREFIX, bundle_copy_name, gateway_service_name, is_shared_port,
 };
 pub use port_routes::{
     Arrival, ClientValidation, GatewayPort, ListenerProtocol, ListenerRoutes, PortProtocol,

@@ -33,7 +33,8 @@ pub fn is_disabled(service: &Object) -> bool {
     service.annotation(DISABLED) == Some("true")
 }
 
-/// A table with the settings and no rules. An invalid list of proxies, which only an older master accepts, trusts nobody.
+/// A table with the settings and no rules. An invalid list of proxies, which only an older master accepts, trusts
+/// nobody.
 pub(super) fn configured_table<O: Borrow<Object>>(services: &[O]) -> IngressTable {
     let service = services.iter().map(Borrow::borrow).find(|service| is_ingress_service(service));
     let setting = |key| service?.annotation(key);

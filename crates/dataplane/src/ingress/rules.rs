@@ -25,7 +25,8 @@ pub(super) struct HostRules {
     prefixes: PrefixMap<RuleSlot>,
     pub(super) patterns: PatternRules,
     guards: PathGuards,
-    /// One for each refused or protected rule. They apply only to patterns, which ignore case and may come before a narrower rule.
+    /// One for each refused or protected rule. They apply only to patterns, which ignore case and may come before a
+    /// narrower rule.
     guards_against_patterns: PathGuards,
     default_backend: RuleSlot,
     /// The namespace of the oldest Ingress. Empty for the rules without a host.
@@ -98,8 +99,8 @@ impl HostRules {
         self.guards_against_patterns.add(start, PathGuard::new(backend, path.len()));
     }
 
-    /// Gives a protected rule what would otherwise fall to a wider one: its paths in any case if that is a pattern, and with
-    /// `ImplementationSpecific` all that start like it.
+    /// Gives a protected rule what would otherwise fall to a wider one: its paths in any case if that is a pattern,
+    /// and with `ImplementationSpecific` all that start like it.
     pub(super) fn extend_protection(&mut self, path: &str, kind: PathType, backend: &Arc<IngressBackend>) {
         let start = literal_start(path);
         let Some(reach) = start.trim_end_matches('/').len().checked_sub(1) else { return };

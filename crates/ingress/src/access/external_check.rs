@@ -1,4 +1,5 @@
-//! Sends the question of `auth-url`. A 2xx lets the request pass, 401 and 403 reach the client, and anything else is an error.
+//! Sends the question of `auth-url`. A 2xx lets the request pass, 401 and 403 reach the client, and anything else
+//! is an error.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
 //! Checks the passwords of basic authentication.
 //!
-//! Hashes are slow on purpose, so they take at most one thread, and a right password is remembered. Guessing then delays only new logins.
+//! Hashes are slow on purpose, so they take at most one thread, and a right password is remembered. Guessing then
+//! delays only new logins.
 
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

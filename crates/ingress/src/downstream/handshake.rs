@@ -1,4 +1,5 @@
-//! TLS with a client. Its first message is read before anything is decided, because the name in it may belong to an endpoint.
+//! TLS with a client. Its first message is read before anything is decided, because the name in it may belong to an
+//! endpoint.
 
 use std::io;
 use std::num::NonZeroUsize;

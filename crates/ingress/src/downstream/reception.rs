@@ -1,6 +1,7 @@
 //! Receives a new connection: finds out who the client is, and whether its requests are routed or its bytes relayed.
 //!
-//! Nothing here keeps the table while it waits for the client. Slow clients could otherwise keep many old ones in memory.
+//! Nothing here keeps the table while it waits for the client. Slow clients could otherwise keep many old ones in
+//! memory.
 
 use std::io;
 use std::net::IpAddr;
@@ -37,8 +38,8 @@ impl<'a> Reception<'a> {
         Self { handler, arrival: Arrival { pod_port, ..Arrival::default() }, relay: None }
     }
 
-    /// Only a trusted peer may name another client with the PROXY protocol. On a plain TCP port nobody may: the server might be the
-    /// first to speak.
+    /// Only a trusted peer may name another client with the PROXY protocol. On a plain TCP port nobody may: the
+    /// server might be the first to speak.
     pub(super) async fn receive(
         mut self,
         mut stream: TcpStream,

@@ -1,7 +1,8 @@
 //! Relays the datagrams of one port.
 //!
-//! Each address and port of a client is a flow with a socket of its own. It keeps its endpoint while the route has that. When flows
-//! run out, the port's least recently used one ends. Nothing waits for a full buffer: the datagram is dropped.
+//! Each address and port of a client is a flow with a socket of its own. It keeps its endpoint while the route has
+//! that. When flows run out, the port's least recently used one ends. Nothing waits for a full buffer: the datagram
+//! is dropped.
 
 use std::io;
 use std::net::SocketAddr;

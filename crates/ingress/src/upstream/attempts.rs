@@ -1,7 +1,7 @@
 //! Sends a request more than once, or within a time limit: retries, mirrors and deadlines.
 //!
-//! A body is copied while it streams to the first endpoint, so that one is never delayed. A request whose copy is incomplete is neither
-//! repeated nor mirrored.
+//! A body is copied while it streams to the first endpoint, so that one is never delayed. A request whose copy is
+//! incomplete is neither repeated nor mirrored.
 
 use std::sync::Arc;
 use std::time::Duration;

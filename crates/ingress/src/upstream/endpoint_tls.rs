@@ -1,4 +1,5 @@
-//! TLS to an endpoint. Rules share a connection only if they demand the same of the endpoint, and present the same certificate.
+//! TLS to an endpoint. Rules share a connection only if they demand the same of the endpoint, and present the same
+//! certificate.
 
 use std::hash::{Hash, Hasher};
 use std::io;

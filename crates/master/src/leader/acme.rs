@@ -6,8 +6,8 @@
 //!                                     ingress pods ◄─ challenges
 //! ```
 //!
-//! The account, each order's URL and key, and all waiting times are in the store before they matter. A new leader resumes an order instead
-//! of placing another, and keeps to the waits of the old one.
+//! The account, each order's URL and key, and all waiting times are in the store before they matter. A new leader
+//! resumes an order instead of placing another, and keeps to the waits of the old one.
 
 mod issued_secret;
 mod ledger;

@@ -1,5 +1,5 @@
-//! The ConfigMaps through which the leader tells the ingress pods of Gateways. Without a served Gateway there are none, and the pods
-//! watch nothing of the Gateway API.
+//! The ConfigMaps through which the leader tells the ingress pods of Gateways. Without a served Gateway there are
+//! none, and the pods watch nothing of the Gateway API.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,9 +7,10 @@ use std::sync::Arc;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::gateway::{
-    BUNDLE_KEY, GATEWAY_GROUP, GatewayKind, INPUT_LABEL, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts,
-    RESOURCES_KEY, bundle_copy_name,
+    BUNDLE_KEY, GATEWAY_GROUP, GatewayKind, ObjectName, PORTS_CONFIG_MAP, PORTS_KEY, PodPorts, RESOURCES_KEY,
+    bundle_copy_name,
 };
+use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::config_map;
 
 use crate::ensure::{ensure, object};
@@ -17,10 +18,9 @@ use crate::plan::Plan;
 use crate::resources::CONFIG_MAPS;
 use crate::view::ClusterView;
 
-const NAMESPACE: &str = "kube-system";
-
 pub(super) fn is_input(config_map: &Object) -> bool {
-    config_map.namespace() == NAMESPACE && (config_map.name() == PORTS_CONFIG_MAP || is_labeled(config_map))
+    config_map.namespace() == INPUT_NAMESPACE
+        && (config_map.name() == PORTS_CONFIG_MAP || is_labeled(config_map))
 }
 
 /// Others write ConfigMaps for the ingress too.
@@ -33,7 +33,7 @@ pub(super) fn is_installed(view: &dyn ClusterView, kind: GatewayKind) -> bool {
 }
 
 pub(super) fn stored_ports_map(view: &dyn ClusterView) -> Option<Object> {
-    view.get(CONFIG_MAPS, NAMESPACE, PORTS_CONFIG_MAP)
+    view.get(CONFIG_MAPS, INPUT_NAMESPACE, PORTS_CONFIG_MAP)
 }
 
 pub(super) fn stored_ports(view: &dyn ClusterView) -> PodPorts {
@@ -61,13 +61,13 @@ pub(super) fn write(
         );
     }
     for stale in view
-        .scan(CONFIG_MAPS, Some(NAMESPACE))
+        .scan(CONFIG_MAPS, Some(INPUT_NAMESPACE))
         .filter(|it| is_labeled(it) && !desired.contains_key(it.name()))
     {
         plan.delete(CONFIG_MAPS, &stale);
     }
     for (name, data) in desired {
-        let metadata = json!({"namespace": NAMESPACE, "name": name, "labels": {INPUT_LABEL: "true"}});
+        let metadata = json!({"namespace": INPUT_NAMESPACE, "name": name, "labels": {INPUT_LABEL: "true"}});
         ensure(
             view,
             CONFIG_MAPS,

@@ -1,4 +1,5 @@
-//! Reads the Secrets and ConfigMaps that the Gateway API names. Each is checked once in a pass, however many objects name it.
+//! Reads the Secrets and ConfigMaps that the Gateway API names. Each is checked once in a pass, however many
+//! objects name it.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

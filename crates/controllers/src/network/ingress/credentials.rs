@@ -1,4 +1,5 @@
-//! Copies the password hashes and CAs that the Ingresses of a namespace name to where the ingress may read them. A key is a namespace.
+//! Copies the password hashes and CAs that the Ingresses of a namespace name to where the ingress may read them. A
+//! key is a namespace.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +7,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
 use xebec_dataplane::ingress::access::{CREDENTIALS_PREFIX, CredentialError};
-use xebec_dataplane::ingress::gateway::INPUT_LABEL;
-use xebec_dataplane::ingress::{access_policy, is_served};
+use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE, access_policy, is_served};
 use xebec_model::secret;
 
 use super::COMPONENT;
@@ -18,7 +18,6 @@ use crate::plan::Plan;
 use crate::resources::{INGRESS_CLASSES, INGRESSES, SECRETS};
 use crate::view::ClusterView;
 
-const COPY_NAMESPACE: &str = "kube-system";
 const MAX_COPY_BYTES: usize = 512 << 10;
 
 /// The controller of these copies.
@@ -63,7 +62,7 @@ impl Controller for IngressCredentials {
                 }
             }
         }
-        let metadata = json!({"namespace": COPY_NAMESPACE, "name": copy_name(&key.name), "labels": {INPUT_LABEL: "true"}});
+        let metadata = json!({"namespace": INPUT_NAMESPACE, "name": copy_name(&key.name), "labels": {INPUT_LABEL: "true"}});
         let stored = stored_copy(view, &key.name);
         let mut copy = merged(
             &stored.clone().unwrap_or_default(),
@@ -95,10 +94,10 @@ fn copy_name(namespace: &str) -> String {
 
 /// A Secret of that name without the label is somebody else's.
 fn stored_copy(view: &dyn ClusterView, namespace: &str) -> Option<Object> {
-    view.get(SECRETS, COPY_NAMESPACE, &copy_name(namespace))
+    view.get(SECRETS, INPUT_NAMESPACE, &copy_name(namespace))
         .filter(|it| it.labels().any(|(key, _)| key == INPUT_LABEL))
 }
 
 fn key_of_copy(namespace: &str, name: &str) -> Option<ObjectKey> {
-    name.strip_prefix(CREDENTIALS_PREFIX).filter(|_| namespace == COPY_NAMESPACE).map(namespace_key)
+    name.strip_prefix(CREDENTIALS_PREFIX).filter(|_| namespace == INPUT_NAMESPACE).map(namespace_key)
 }

@@ -1,8 +1,8 @@
 //! The ingress: an IngressClass, a Deployment with two replicas, and a Service with node ports. Its
 //! permissions are the built-in role `system:ingress`.
 //!
-//! While trusted proxies are configured, a DaemonSet adds a pod to every node: only a pod on the
-//! node that a client connects to sees its address.
+//! While trusted proxies are configured, or while it is in use on more nodes than it has replicas, a DaemonSet adds
+//! a pod to every node: only a pod on the node that a client connects to sees its address.
 
 use jiff::Timestamp;
 use serde_json::json;
@@ -73,7 +73,6 @@ pub(super) fn ensure_all(view: &dyn ClusterView, now: Timestamp, plan: &mut Plan
         plan,
     );
     node_spread::separate_pods(view, now, NAME, REPLICAS, plan);
-    // A pod sees the address only of those clients that come through its own node.
     let is_in_use = settings.annotation(IN_USE_SINCE).is_some() || has_served_gateway(view);
     if needs_true_peers(&settings) || (is_in_use && view.names(NODES).len() > REPLICAS as usize) {
         ensure_workload(

@@ -183,3 +183,25 @@ fn components_have_the_least_privileges() {
             .concat(),
     );
 }
+
+#[test]
+fn an_ingress_in_use_runs_on_every_node_of_a_larger_cluster() {
+    let mut cluster = TestCluster::new();
+    ["n1", "n2"].into_iter().for_each(|name| cluster.put_node(name));
+    cluster.run_controllers(&[&SystemComponents]);
+    let annotate = |cluster: &mut TestCluster, key: &str| {
+        cluster.edit(SERVICES, "kube-system", "ingress", |it| {
+            it.set(&["metadata", "annotations"], json!({key: "true"}))
+        });
+        cluster.run_controllers(&[&SystemComponents]);
+    };
+    let is_everywhere =
+        |cluster: &TestCluster| cluster.get(DAEMON_SETS, "kube-system", "ingress-per-node").is_some();
+    annotate(&mut cluster, "ingress.xebec.io/in-use-since");
+    assert!(!is_everywhere(&cluster));
+    cluster.put_node("n3");
+    cluster.run_controllers(&[&SystemComponents]);
+    assert!(is_everywhere(&cluster));
+    annotate(&mut cluster, "unused");
+    assert!(!is_everywhere(&cluster));
+}

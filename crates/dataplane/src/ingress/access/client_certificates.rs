@@ -1,4 +1,5 @@
-//! Client certificates for Ingresses. As in ingress-nginx they hold for a whole host, and a request fails instead of its handshake.
+//! Client certificates for Ingresses. As in ingress-nginx they hold for a whole host, and a request fails instead
+//! of its handshake.
 
 use http::HeaderValue;
 

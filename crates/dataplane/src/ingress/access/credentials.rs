@@ -1,7 +1,7 @@
 //! The parts of Secrets that access rules need.
 //!
-//! The leader copies them into one Secret for each namespace, in `kube-system`. So the ingress never reads a Secret with a password, only hashes and
-//! certificates that an Ingress of the same namespace names.
+//! The leader copies them into one Secret for each namespace, in `kube-system`. So the ingress never reads a Secret
+//! with a password, only hashes and certificates that an Ingress of the same namespace names.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

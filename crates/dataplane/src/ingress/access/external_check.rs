@@ -1,7 +1,7 @@
 //! Asks a Service whether a request may pass, with the fields that ingress-nginx sends.
 //!
-//! The Service is found when the table is built, and never by DNS. So neither a client nor the author of an Ingress can aim the
-//! ingress at anything else.
+//! The Service is found when the table is built, and never by DNS. So neither a client nor the author of an Ingress
+//! can aim the ingress at anything else.
 
 use http::header::{CONNECTION, CONTENT_LENGTH, EXPECT, HOST, UPGRADE};
 use http::{HeaderName, HeaderValue, Method, request};

@@ -1,7 +1,7 @@
 //! Attaches a route to the listeners of a parent.
 //!
-//! Each match is entered for each host name of each listener, so a small route can ask for millions of entries. A namespace has a
-//! budget, which its older routes use first.
+//! Each match is entered for each host name of each listener, so a small route can ask for millions of entries. A
+//! namespace has a budget, which its older routes use first.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

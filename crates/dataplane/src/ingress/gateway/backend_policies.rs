@@ -1,5 +1,5 @@
-//! BackendTLSPolicies. One for a port comes before one for the whole Service, and the oldest wins a target. A winner that cannot work
-//! closes its target, which would otherwise get plain text.
+//! BackendTLSPolicies. One for a port comes before one for the whole Service, and the oldest wins a target. A
+//! winner that cannot work closes its target, which would otherwise get plain text.
 
 use std::collections::HashMap;
 use std::sync::Arc;

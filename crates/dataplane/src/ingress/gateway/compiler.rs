@@ -197,7 +197,8 @@ impl<'a> CompiledGateways<'a> {
         self.routes.push(CompiledRoute { identity: route, rules, parents });
     }
 
-    /// Gives each port of a Gateway a port of the pods. `shared` is `NAMESPACE/NAME` of the Gateway that uses those of the Ingresses.
+    /// Gives each port of a Gateway a port of the pods. `shared` is `NAMESPACE/NAME` of the Gateway that uses those
+    /// of the Ingresses.
     #[must_use]
     pub fn assign_ports(&self, held: &PodPorts, shared: Option<&str>) -> PodPorts {
         let requests = self.gateways.iter().filter(|it| it.refusal.is_none()).flat_map(|it| {

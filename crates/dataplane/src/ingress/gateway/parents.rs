@@ -1,7 +1,7 @@
 //! Gateways and their ListenerSets, which are the parents of routes.
 //!
-//! A Gateway's own listeners come first, then those of its sets by age. A later one loses a conflict. Within one object there is no
-//! order, so both lose.
+//! A Gateway's own listeners come first, then those of its sets by age. A later one loses a conflict. Within one
+//! object there is no order, so both lose.
 
 use std::collections::{BTreeMap, BTreeSet};
 

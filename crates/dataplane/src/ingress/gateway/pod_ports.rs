@@ -1,8 +1,8 @@
 //! What the leader and the ingress pods agree on about Gateways.
 //!
-//! Each port of a Gateway gets a port of the ingress pods, to which the Gateway's Service leads. The leader records them in
-//! `kube-system`, where the Gateway's owner cannot claim the port of another. It also copies there the CA certificates that
-//! are in use, so that the ingress reads no ConfigMap of another namespace.
+//! Each port of a Gateway gets a port of the ingress pods, to which the Gateway's Service leads. The leader records
+//! them in `kube-system`, where the Gateway's owner cannot claim the port of another. It also copies there the CA
+//! certificates that are in use, so that the ingress reads no ConfigMap of another namespace.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -16,8 +16,6 @@ use super::references::ObjectName;
 
 use crate::load_balancer::TransportPort;
 
-/// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
-pub const INPUT_LABEL: &str = "ingress.xebec.io/input";
 /// The ConfigMap that exists while a Gateway is served.
 pub const PORTS_CONFIG_MAP: &str = "gateway-ports";
 /// Its key with the [`PodPorts`].
@@ -112,7 +110,8 @@ impl PodPorts {
     }
 }
 
-/// The search starts at a hash. The lowest free port would often be one to which a deleted Gateway's Service still leads.
+/// The search starts at a hash. The lowest free port would often be one to which a deleted Gateway's Service still
+/// leads.
 fn take_port(request: &PortRequest<'_>, taken: &mut BTreeSet<u16>) -> Option<u16> {
     let hash = xxh3_64_with_seed(request.uid.as_bytes(), request.number.into());
     POD_PORTS.skip(hash as usize % POD_PORTS.len()).chain(POD_PORTS).find(|port| taken.insert(*port))

@@ -1,5 +1,5 @@
-//! The routes at one port of a Gateway. Only the listener with the narrowest name sees a host. Within it, narrower names come
-//! first, and then longer paths.
+//! The routes at one port of a Gateway. Only the listener with the narrowest name sees a host. Within it, narrower
+//! names come first, and then longer paths.
 
 use std::sync::Arc;
 
@@ -121,8 +121,8 @@ impl GatewayPort {
         self.listeners.matching(name).next()
     }
 
-    /// Finds the backends for a request. A connection reaches only the listener that it shook hands with, and only while that demands
-    /// the same of its clients.
+    /// Finds the backends for a request. A connection reaches only the listener that it shook hands with, and only
+    /// while that demands the same of its clients.
     pub(in crate::ingress) fn find(
         &self,
         arrival: &Arrival,

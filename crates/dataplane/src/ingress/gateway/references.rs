@@ -1,5 +1,5 @@
-//! Follows references to other objects. One that leaves its namespace needs a ReferenceGrant, which is checked first, so that a
-//! status never tells what exists there.
+//! Follows references to other objects. One that leaves its namespace needs a ReferenceGrant, which is checked
+//! first, so that a status never tells what exists there.
 
 use std::collections::HashSet;
 use std::sync::Arc;

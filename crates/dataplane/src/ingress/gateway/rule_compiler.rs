@@ -1,5 +1,5 @@
-//! Compiles the rules of a route once, however many listeners it attaches to. Each backend gets the rule's policy with its own
-//! filters added. Policies are shared until one differs.
+//! Compiles the rules of a route once, however many listeners it attaches to. Each backend gets the rule's policy
+//! with its own filters added. Policies are shared until one differs.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;

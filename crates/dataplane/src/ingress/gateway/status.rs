@@ -1,5 +1,5 @@
-//! Writes a status of the Gateway API over the stored one. What other controllers wrote stays, and so does the time of a condition
-//! that has not turned.
+//! Writes a status of the Gateway API over the stored one. What other controllers wrote stays, and so does the time
+//! of a condition that has not turned.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -23,7 +23,8 @@ const OWN_CONDITIONS: [&str; 8] = [
 const MAX_PARENTS: usize = 32;
 pub(super) const MAX_ANCESTORS: usize = 16;
 
-/// The status of any kind, or an entry in one. The default withdraws this controller's entries from a route or a policy.
+/// The status of any kind, or an entry in one. The default withdraws this controller's entries from a route or a
+/// policy.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub struct GatewayStatus {
@@ -161,7 +162,8 @@ impl GatewayStatus {
     }
 }
 
-/// Own entries take the places of the stored ones. Two controllers that each moved theirs to the end would never stop writing.
+/// Own entries take the places of the stored ones. Two controllers that each moved theirs to the end would never
+/// stop writing.
 fn share_list(
     own: Option<Vec<GatewayStatus>>,
     stored: Option<&[GatewayStatus]>,

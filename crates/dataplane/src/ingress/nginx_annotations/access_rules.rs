@@ -1,4 +1,5 @@
-//! Reads the annotations that restrict access. If one is invalid or incomplete, none counts as enforced, and the Ingress is closed.
+//! Reads the annotations that restrict access. If one is invalid or incomplete, none counts as enforced, and the
+//! Ingress is closed.
 
 use std::net::IpAddr;
 use std::time::Duration;

@@ -40,8 +40,8 @@ impl CorsPolicy {
         })
     }
 
-    /// `None` if the endpoint answers this `OPTIONS`. Otherwise the fields that stand in for a star, which a browser does not
-    /// accept together with credentials.
+    /// `None` if the endpoint answers this `OPTIONS`. Otherwise the fields that stand in for a star, which a
+    /// browser does not accept together with credentials.
     pub(super) fn answer_preflight(&self, request: &HeaderMap) -> Option<HeaderMap> {
         let is_allowed = self.allow(request.get(ORIGIN)).is_some();
         if self.dialect == CorsDialect::Nginx {

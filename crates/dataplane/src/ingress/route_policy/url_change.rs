@@ -18,7 +18,8 @@ pub(crate) enum PathChange {
 }
 
 impl PathChange {
-    /// The new path with the query. What follows a prefix stays as it was sent, if the prefix was sent as it is written.
+    /// The new path with the query. What follows a prefix stays as it was sent, if the prefix was sent as it is
+    /// written.
     pub(super) fn apply(&self, request: &RoutedRequest<'_>) -> String {
         let uri = &request.head.uri;
         let mut target = match self {
@@ -49,7 +50,8 @@ pub(crate) struct UrlRedirect {
 }
 
 impl UrlRedirect {
-    /// A new scheme brings its own port. Otherwise the client keeps the port that it used, which a load balancer may have mapped.
+    /// A new scheme brings its own port. Otherwise the client keeps the port that it used, which a load balancer
+    /// may have mapped.
     pub(super) fn location(&self, request: &RoutedRequest<'_>) -> String {
         let (scheme, usual_port) =
             if self.is_https.unwrap_or(request.is_https) { ("https", 443) } else { ("http", 80) };

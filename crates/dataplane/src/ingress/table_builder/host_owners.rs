@@ -1,5 +1,5 @@
-//! A host's owner is the namespace of its oldest Ingress. If hosts are exclusive, other namespaces get nothing of it: no path, no
-//! certificate, and no name below its wildcard.
+//! A host's owner is the namespace of its oldest Ingress. If hosts are exclusive, other namespaces get nothing of
+//! it: no path, no certificate, and no name below its wildcard.
 
 use std::collections::BTreeSet;
 

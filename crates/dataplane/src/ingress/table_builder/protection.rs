@@ -1,5 +1,5 @@
-//! Keeps other rules from serving what an access rule protects, and connects what depends on the finished rules: client certificates, `auth-url` and
-//! `ssl-passthrough`.
+//! Keeps other rules from serving what an access rule protects, and connects what depends on the finished rules:
+//! client certificates, `auth-url` and `ssl-passthrough`.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -128,7 +128,8 @@ impl TableBuilder<'_> {
             .map(|fix| format!("auth-url leads nowhere, so this Ingress answers 503: {fix}"))
     }
 
-    /// Returns the problem. Nobody sees the requests inside, so the host must have no restriction but the rule's own source ranges.
+    /// Returns the problem. Nobody sees the requests inside, so the host must have no restriction but the rule's
+    /// own source ranges.
     fn link_passthrough(&mut self, host: &str, rule: &Arc<IngressBackend>) -> Option<String> {
         let rules = rule.policy.is_passthrough.then(|| self.table.rules_mut(host))?;
         let has_only_ranges = rule

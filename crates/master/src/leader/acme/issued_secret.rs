@@ -1,5 +1,5 @@
-//! The Secret with an issued certificate. An annotation has the fingerprint of what the leader wrote, so whoever stores another certificate
-//! in it owns it from then on.
+//! The Secret with an issued certificate. An annotation has the fingerprint of what the leader wrote, so whoever
+//! stores another certificate in it owns it from then on.
 
 use rcgen::{KeyPair, PublicKeyData as _};
 use x509_parser::extensions::GeneralName;
@@ -19,7 +19,8 @@ const DIRECTORY: &str = "ingress.xebec.io/acme-directory";
 #[error("secret {0:?} is somebody else's, and is left alone: delete it, or name another")]
 pub(super) struct ForeignSecret(String);
 
-/// The second from which the Secret needs a new certificate: after two thirds of the present one's life, or 0 if that does not fit.
+/// The second from which the Secret needs a new certificate: after two thirds of the present one's life, or 0 if
+/// that does not fit.
 pub(super) fn renewal_time(
     stored: Option<&Object>,
     wanted: &WantedCertificate,

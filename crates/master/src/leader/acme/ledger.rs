@@ -1,5 +1,5 @@
-//! What a leader must know of its predecessor's orders, and the waits that keep the cluster within a CA's rate limits. Times are seconds
-//! since 1970.
+//! What a leader must know of its predecessor's orders, and the waits that keep the cluster within a CA's rate
+//! limits. Times are seconds since 1970.
 
 use std::collections::{BTreeMap, BTreeSet};
 

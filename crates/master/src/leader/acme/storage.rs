@@ -6,7 +6,7 @@ use xebec_api::object::Object;
 use xebec_apiserver::store::decode_entry;
 use xebec_controllers::Action;
 use xebec_dataplane::ingress::acme::{AcmeChallenge, CHALLENGES, WantedCertificate};
-use xebec_dataplane::ingress::gateway::INPUT_LABEL;
+use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE};
 use xebec_model::object::metadata;
 use xebec_model::{config_map, secret};
 use xebec_state::Key;
@@ -17,7 +17,6 @@ use crate::leader::LeaderTerm;
 use crate::leader::execute::execute;
 
 pub(super) const SECRETS: &str = "secrets";
-const NAMESPACE: &str = "kube-system";
 /// The Secret with the ledger, and its key.
 const LEDGER: &str = "acme-ledger";
 
@@ -26,7 +25,7 @@ pub(super) struct AcmeStorage<'a>(pub(super) &'a LeaderTerm);
 
 impl AcmeStorage<'_> {
     pub(super) fn settings(self) -> Option<Object> {
-        self.read(SECRETS, NAMESPACE, "acme")
+        self.read(SECRETS, INPUT_NAMESPACE, "acme")
     }
 
     pub(super) fn secret_of(self, certificate: &WantedCertificate) -> Option<Object> {
@@ -34,7 +33,7 @@ impl AcmeStorage<'_> {
     }
 
     pub(super) fn ledger(self) -> OrderLedger {
-        self.read(SECRETS, NAMESPACE, LEDGER)
+        self.read(SECRETS, INPUT_NAMESPACE, LEDGER)
             .and_then(|it| serde_json::from_str(&secret_text(&it, LEDGER)).ok())
             .unwrap_or_default()
     }
@@ -42,7 +41,8 @@ impl AcmeStorage<'_> {
     pub(super) async fn save_ledger(self, ledger: &OrderLedger) -> Result<(), ApiError> {
         let fill =
             |object: &mut Object| secret::DATA.insert(object, LEDGER, json!(ledger).to_string().as_bytes());
-        self.write(self.read(SECRETS, NAMESPACE, LEDGER), ["Secret", NAMESPACE, LEDGER], fill).await
+        self.write(self.read(SECRETS, INPUT_NAMESPACE, LEDGER), ["Secret", INPUT_NAMESPACE, LEDGER], fill)
+            .await
     }
 
     /// Replaces the challenges that the ingress answers.
@@ -51,8 +51,12 @@ impl AcmeStorage<'_> {
             metadata::LABELS.insert(object, INPUT_LABEL, "true");
             config_map::DATA.insert(object, CHALLENGES, json!(challenges).to_string());
         };
-        self.write(self.read("configmaps", NAMESPACE, CHALLENGES), ["ConfigMap", NAMESPACE, CHALLENGES], fill)
-            .await
+        self.write(
+            self.read("configmaps", INPUT_NAMESPACE, CHALLENGES),
+            ["ConfigMap", INPUT_NAMESPACE, CHALLENGES],
+            fill,
+        )
+        .await
     }
 
     /// Fails if the object has changed since `stored` was read.

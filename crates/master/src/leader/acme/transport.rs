@@ -1,4 +1,5 @@
-//! HTTPS for `instant_acme`, with bounds on time and size. It also notes `Retry-After`, which that library drops from an error.
+//! HTTPS for `instant_acme`, with bounds on time and size. It also notes `Retry-After`, which that library drops
+//! from an error.
 
 use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
