@@ -24,7 +24,7 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
     let mut violations = Vec::new();
     for package in &packages {
         let files = source_files::read(metadata, package)?;
-        for name in package.dependencies.iter().map(|dependency| dependency.name.as_str()) {
+        for name in package.dependencies.iter().map(local_name) {
             let is_used = USED_BY_GENERATED_CODE.contains(&(package.name.as_str(), name))
                 || files.iter().any(|file| uses_crate(&file.text, name));
             if !is_used {
@@ -35,7 +35,7 @@ pub(super) fn check(metadata: &Metadata) -> Result<()> {
     let manifest: toml::Table = fs::read_to_string(metadata.workspace_root.join("Cargo.toml"))?.parse()?;
     let declared = manifest["workspace"]["dependencies"].as_table().context("no workspace dependencies")?;
     for name in declared.keys() {
-        if !packages.iter().flat_map(|package| &package.dependencies).any(|used| used.name == *name) {
+        if !packages.iter().flat_map(|package| &package.dependencies).any(|used| local_name(used) == name) {
             violations.push(format!("no package uses {name}: remove it from [workspace.dependencies]"));
         }
     }
@@ -47,6 +47,11 @@ fn uses_crate(source: &str, package_name: &str) -> bool {
     let prefix = format!("{}::", package_name.replace('-', "_"));
     let continues_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
     source.match_indices(&prefix).any(|(start, _)| !source[..start].ends_with(continues_path))
+}
+
+/// The key of a dependency in its manifest.
+fn local_name(dependency: &cargo_metadata::Dependency) -> &str {
+    dependency.rename.as_ref().unwrap_or(&dependency.name)
 }
 
 #[cfg(test)]
