@@ -60,7 +60,7 @@ keeps_the_pods() {
 assert_nothing_runs() {
     local leftovers
     leftovers=$(on "$1" bash <<'EOF'
-pgrep -af 'xebec|httpd'
+pgrep -af 'xebec|httpd' | grep -vF '[kworker/'
 { cat /proc/mounts; ip link; ip route show table all; nft list ruleset; } | grep -E 'xebec|xbc|10\.4[23]\.'
 ip rule | grep fwmark
 find /sys/fs/cgroup /run -name '*xebec*' ! -path '/run/systemd/*'
