@@ -21,7 +21,7 @@ use xebec_dataplane::Protocol;
 use self::congestion_control::CongestionControl;
 use crate::affinity::AffinityTable;
 use crate::connection::{DetachedConnection, ProxiedConnection};
-use crate::handshake::HeldHandshakes;
+use crate::handshake::{HeldHandshake, HeldHandshakes};
 use crate::health_check;
 use crate::pipe_pool::PipePool;
 use crate::raw_packets::RawSender;
@@ -95,9 +95,10 @@ impl Forwarder {
         let Ok(destination) = client.local_addr() else { return };
         if upstream.is_none() {
             self.congestion_control.set_for_client(client, self.routes().is_local_pod(peer.ip()));
-            *upstream = match self.handshakes.take((*peer, destination)) {
-                Some(held) => held.upstream().await,
-                None => self.connect(peer.ip(), destination).await,
+            let held = self.handshakes.take((*peer, destination)).map(HeldHandshake::upstream);
+            *upstream = match OptionFuture::from(held).await {
+                Some(Ok(outcome)) => outcome,
+                Some(Err(_)) | None => self.connect(peer.ip(), destination).await,
             };
         }
         let Some((upstream, backend)) = upstream else {

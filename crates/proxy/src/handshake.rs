@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::net::TcpStream;
+use tokio::sync::oneshot::error::RecvError;
 use tokio::sync::{Semaphore, oneshot};
 use xebec_netlink::PacketLog;
 
@@ -38,16 +39,18 @@ pub(crate) struct HeldHandshakes(Mutex<HashMap<ConnectionKey, HeldHandshake>>);
 
 pub(crate) struct HeldHandshake {
     /// A stream of `std`, because any worker may accept the client.
-    upstream: oneshot::Receiver<(std::net::TcpStream, BackendConnection)>,
+    upstream: oneshot::Receiver<Option<(std::net::TcpStream, BackendConnection)>>,
     /// Dropping it ends the task that has connected.
     _waiting: oneshot::Sender<()>,
 }
 
 impl HeldHandshake {
-    /// `None` if no endpoint has accepted.
-    pub(crate) async fn upstream(self) -> Option<(TcpStream, BackendConnection)> {
-        let (stream, backend) = self.upstream.await.ok()?;
-        Some((TcpStream::from_std(stream).ok()?, backend))
+    /// `None` if no endpoint has accepted. Fails if the worker that was connecting has stopped for a successor.
+    pub(crate) async fn upstream(self) -> Result<Option<(TcpStream, BackendConnection)>, RecvError> {
+        Ok(self
+            .upstream
+            .await?
+            .and_then(|(stream, backend)| Some((TcpStream::from_std(stream).ok()?, backend))))
     }
 }
 
@@ -110,13 +113,14 @@ async fn hold(mut syn: UnansweredSyn, forwarder: &Forwarder) {
         Entry::Vacant(entry) => entry.insert(HeldHandshake { upstream, _waiting }),
     };
     let upstream = forwarder.connect(client.ip(), destination).await;
-    let Some(upstream) = upstream.and_then(|(stream, backend)| Some((stream.into_std().ok()?, backend)))
-    else {
-        held.take(key);
-        return syn.packet.take().iter().for_each(|packet| log_failure(syn.sender.refuse(packet)));
-    };
+    let upstream = upstream.and_then(|(stream, backend)| Some((stream.into_std().ok()?, backend)));
+    let is_refused = upstream.is_none();
     // It fails only while the workers stop.
     let _ = connected.send(upstream);
+    if is_refused {
+        held.take(key);
+        return syn.packet.take().iter().for_each(|packet| log_failure(syn.sender.refuse(packet)));
+    }
     // A repeated SYN may have passed meanwhile.
     syn.packet.take_if(|_| !held.lock().contains_key(&key));
     drop(syn);
