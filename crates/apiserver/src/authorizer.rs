@@ -3,12 +3,13 @@
 //! - `system:masters` may do everything.
 //! - Node agents may access what their node needs (`node.rs`).
 //! - All users have the rules of their Roles and ClusterRoles (`rbac.rs`).
-//! - The ingress may only read Secrets with certificates (`ingress_account.rs`).
+//! - The ingress may only read the certificates that it serves (`ingress_account.rs`).
 
 pub(crate) mod coverage;
 mod decoded_objects;
 pub(crate) mod escalation;
-mod ingress_account;
+pub(crate) mod ingress_account;
+pub(crate) mod named_certificates;
 pub(crate) mod namespace_limits;
 mod node;
 mod policy_rule;
@@ -21,6 +22,7 @@ use xebec_api::selector::LabelSelector;
 use xebec_kinds::field_selector::FieldSelector;
 use xebec_state::State;
 
+use named_certificates::{NAMING_RESOURCES, NamedCertificates, SecretNames};
 pub(crate) use node::bound_volume;
 pub(crate) use policy_rule::{PolicyRule, RuleValues, contains_or_wildcard, matches_path, matches_resource};
 use rbac::{RESOURCES, SubjectGrants};
@@ -122,6 +124,7 @@ impl<'a> AccessRequest<'a> {
 #[derive(Clone, Default)]
 pub struct Authorizer {
     grants: Arc<CompilationCache<SubjectGrants>>,
+    certificates: Arc<CompilationCache<NamedCertificates>>,
 }
 
 impl Authorizer {
@@ -131,6 +134,14 @@ impl Authorizer {
         user.is_in(MASTERS_GROUP)
             || node::allows(state, user, attributes)
             || ingress_account::allows_request(user, attributes) && self.grants(state).allow(user, attributes)
+    }
+
+    /// The TLS Secrets that the ingress may see.
+    pub(crate) fn named_certificates(&self, state: &State) -> SecretNames {
+        self.certificates
+            .get(state, &NAMING_RESOURCES, |known| known.cloned().unwrap_or_default().updated(state))
+            .names
+            .clone()
     }
 
     /// The compiled rules of a state. Only the roles and bindings that changed are compiled again.

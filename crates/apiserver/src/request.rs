@@ -201,11 +201,18 @@ pub(crate) struct StoredEvent {
     pub(crate) entry: ObjectEntry,
     /// The value before a modification, if it needs no conversion.
     pub(crate) previous: Option<Bytes>,
+    /// Whether the revision and the kind identify it, so that watchers may share its encoding.
+    pub(crate) is_shared: bool,
 }
 
 impl StoredEvent {
     pub(crate) fn new(kind: WatchKind, entry: ObjectEntry) -> Self {
-        Self { kind, entry, previous: None }
+        Self { kind, entry, previous: None, is_shared: true }
+    }
+
+    /// An event that no write has caused.
+    pub(crate) fn for_one_watcher(kind: WatchKind, entry: ObjectEntry) -> Self {
+        Self { is_shared: false, ..Self::new(kind, entry) }
     }
 
     pub(crate) fn decode(self) -> Result<WatchEvent, ApiError> {

@@ -10,6 +10,7 @@ mod deletion;
 mod grpc;
 mod lists;
 mod matrix;
+mod named_certificates;
 mod node_restriction;
 mod outbound;
 mod outcomes;

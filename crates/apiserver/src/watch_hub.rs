@@ -29,6 +29,7 @@ use self::shared_results::ResultRegistry;
 use self::subscribers::{SubscriberId, Subscribers};
 use self::unread_events::UnreadEvents;
 use crate::Store;
+use crate::authorizer::named_certificates::NAMING_RESOURCES;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::take_batch;
 
@@ -167,6 +168,9 @@ impl EventFeed {
         if state.changed_at(DEFINITIONS) > known {
             // These watchers check whether their kind is still the same.
             self.subscribers.wake_matching(known, |filter| filter.target.row.custom.is_some());
+        }
+        if NAMING_RESOURCES.iter().any(|resource| state.changed_at(resource) > known) {
+            self.subscribers.wake_matching(known, |filter| filter.named.is_some());
         }
         self.state = state;
     }

@@ -53,7 +53,8 @@ impl Certificates {
         Ok(Self { by_host: ArcSwap::default(), by_secret: ArcSwap::default(), default })
     }
 
-    /// Applies a new table. `secret` finds a Secret by namespace and name.
+    /// Applies a new table. `secret` finds a Secret by namespace and name. One that has left since the table was
+    /// built stays until the next table.
     pub(crate) fn update(
         &self,
         table: &IngressTable,
@@ -66,7 +67,12 @@ impl Certificates {
         let names: HashSet<_> = table.certificates.values().chain(of_gateways).collect();
         cache.0 = names
             .into_iter()
-            .filter_map(|name| Some((name.clone(), cache.read(name, &*secret(name)?))))
+            .filter_map(|name| {
+                Some((
+                    name.clone(),
+                    secret(name).map(|it| cache.read(name, &it)).or_else(|| cache.0.remove(name))?,
+                ))
+            })
             .collect();
         let by_secret: HashMap<_, _> =
             cache.0.iter().filter_map(|(name, (_, key))| Some((name.clone(), key.clone()?))).collect();

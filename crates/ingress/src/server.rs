@@ -175,6 +175,10 @@ impl IngressServer {
         self.context.handler.upstream.remove_expired();
     }
 
+    pub(crate) fn table(&self) -> Arc<IngressTable> {
+        self.context.handler.table.load_full()
+    }
+
     /// A function that reads the current metrics.
     pub(crate) fn scraper(&self) -> impl Fn() -> MetricsPage + use<> {
         let (handler, connections) = (Arc::clone(&self.context.handler), self.connections.clone());

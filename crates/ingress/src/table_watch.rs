@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use nix::sys::resource::{Resource, getrlimit};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
-use xebec_dataplane::ingress::{IngressSources, SecretName, build_ingress_table};
+use xebec_dataplane::ingress::{IngressSources, IngressTable, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
@@ -26,6 +26,10 @@ const RESERVED_FILES: u64 = 256;
 /// The bounds of the pause after a new table.
 const MIN_PAUSE: Duration = Duration::from_millis(10);
 const MAX_PAUSE: Duration = Duration::from_millis(500);
+
+/// How long a table waits that would break handshakes. A certificate or CA arrives a moment after the object that
+/// begins to name it.
+const CERTIFICATE_WAIT: Duration = Duration::from_millis(500);
 
 /// Why the ingress cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -69,19 +73,27 @@ async fn serve(
     }
     let mut server = IngressServer::new(tokio::io::stdout(), settings.max_connections)?;
     gateways.refresh(group);
-    caches.publish_table(&gateways, &mut server);
+    caches.publish(caches.build_table(&gateways), &mut server);
     let [http, https] = server.listen(settings)?;
     let _metrics_server =
         xebec_metrics::server::spawn((http.ip(), METRICS_PORT).into(), |_| true, server.scraper());
     tracing::info!(%http, %https, "serving Ingresses");
+    let mut held_until: Option<Instant> = None;
     loop {
         tokio::select! {
             has_changed = group.changed(cancel) => if !has_changed { break },
             () = gateways.listed(), if gateways.is_behind => {}
+            () = sleep_until(held_until.unwrap_or_else(Instant::now)), if held_until.is_some() => {}
         }
         let started = Instant::now();
         gateways.refresh(group);
-        caches.publish_table(&gateways, &mut server);
+        let (table, deadline) =
+            (caches.build_table(&gateways), held_until.take().unwrap_or(started + CERTIFICATE_WAIT));
+        if started < deadline && table.breaks_handshakes_of(&server.table()) {
+            held_until = Some(deadline);
+        } else {
+            caches.publish(table, &mut server);
+        }
         // A single change is served at once. A burst takes about a third of one core.
         sleep((2 * started.elapsed()).clamp(MIN_PAUSE, MAX_PAUSE)).await;
     }
@@ -117,8 +129,7 @@ impl IngressCaches {
         }
     }
 
-    /// Builds a table from the caches and gives it to the server.
-    fn publish_table(&self, gateways: &GatewayWatch, server: &mut IngressServer) {
+    fn build_table(&self, gateways: &GatewayWatch) -> IngressTable {
         let key = |secret: &Arc<Object>| (secret.namespace().to_owned(), secret.name().to_owned());
         let secrets: Vec<SecretName> = self.secrets.list().iter().map(key).collect();
         let (services, slices) = (self.services.list(), self.slices.list());
@@ -131,6 +142,10 @@ impl IngressCaches {
         });
         self.inputs.add_to(&mut table);
         gateways.add_routes(&mut table, &services, &slices);
+        table
+    }
+
+    fn publish(&self, table: IngressTable, server: &mut IngressServer) {
         server.set_table(table, |(namespace, name)| self.secrets.get(namespace, name));
     }
 }

@@ -197,6 +197,18 @@ fn certificates_are_chosen_by_sni_and_follow_their_secret(demo: &Demo) {
     });
     demo.apply(&tls_secret_manifest("second.secure.test"));
     wait_for_certificate("second.secure.test");
+
+    // The ingress cannot read the next Secret before the Ingress names it.
+    demo.apply(&tls_secret_manifest("third.secure.test").replace("name: secure", "name: next"));
+    std::thread::scope(|scope| {
+        scope.spawn(|| demo.apply(&tls.replace("secretName: secure", "secretName: next")));
+        eventually("the next Secret", TIMEOUT, || {
+            let actual = subject("secure.test")?;
+            assert!(actual.contains("secure.test"), "{actual}");
+            ensure!(actual.contains("third"), "{actual}");
+            Ok(())
+        });
+    });
 }
 
 fn http2_is_served_with_and_without_tls(_demo: &Demo) {

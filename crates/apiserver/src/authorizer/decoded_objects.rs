@@ -71,6 +71,10 @@ impl<T: Clone> DecodedObjects<T> {
         self.objects.get(&(namespace.clone(), name.clone())).map(|(_, object)| object)
     }
 
+    pub(super) fn values(&self) -> impl Iterator<Item = &T> {
+        self.objects.values().map(|(_, object)| object)
+    }
+
     /// The objects of a namespace with their names.
     pub(super) fn in_namespace<'a>(
         &'a self,

@@ -212,7 +212,7 @@ impl ObjectForm {
 
 /// `None` for a change that the projection hides.
 pub(super) fn event(event: &StoredEvent, form: &ObjectForm) -> Result<Option<v1::WatchEvent>, ApiError> {
-    let StoredEvent { kind, entry, previous } = event;
+    let StoredEvent { kind, entry, previous, .. } = event;
     let Ok(json) = form.shared.event(event, || {
         // A bookmark has an annotation of its own.
         let json =

@@ -9,6 +9,7 @@ use xebec_state::{ObjectEntry, json_scan};
 
 use super::projection::FieldProjection;
 use crate::Target;
+use crate::authorizer::named_certificates::SecretNames;
 use crate::store::codec;
 
 /// The maximum length of both selectors together. A URL has no room for more.
@@ -23,6 +24,8 @@ pub(crate) struct ObjectFilter {
     pub(crate) resource: String,
     /// The fields that a watcher gets, if not all.
     pub(crate) projection: Option<Arc<FieldProjection>>,
+    /// For the ingress: the only objects that a scan finds. Its watch follows their changes.
+    pub(crate) named: Option<SecretNames>,
     labels: LabelSelector,
     fields: FieldSelector,
 }
@@ -38,6 +41,7 @@ impl ObjectFilter {
             target: target.clone(),
             resource: target.stored().row.storage_name(),
             projection: None,
+            named: None,
             labels,
             fields,
         })
@@ -72,6 +76,10 @@ impl ObjectFilter {
     /// Whether an object with this key can match.
     pub(crate) fn matches_key(&self, namespace: &str, name: &str) -> bool {
         self.namespace().is_none_or(|only| only == namespace) && self.name().is_none_or(|only| only == name)
+    }
+
+    pub(crate) fn is_named(&self, namespace: &str, name: &str) -> bool {
+        self.named.as_ref().is_none_or(|names| names.contains(&(namespace.to_owned(), name.to_owned())))
     }
 
     /// Whether the selectors match an object that is in the requested version.

@@ -55,7 +55,7 @@ impl ObjectScan {
         convert_entries(kinds, row, &mut entries).await?;
         let mut matches = Vec::with_capacity(batch.len());
         for object in batch {
-            if filter.matches(&object.entry)? {
+            if filter.matches(&object.entry)? && filter.is_named(object.namespace, object.name) {
                 matches.push(object);
             }
         }

@@ -8,6 +8,7 @@ use xebec_api::error::{ApiError, FieldError, Reason, bad_request};
 use xebec_state::{ObjectEntry, State};
 
 use super::method_not_allowed;
+use crate::authorizer::ingress_account::sees_only_named;
 use crate::pagination::continue_token::ContinueToken;
 use crate::pagination::expiry_marker;
 use crate::pipeline::Selectors;
@@ -65,8 +66,10 @@ impl ApiServer {
             if !target.subresource.is_empty() {
                 return Err(method_not_allowed(target, "list"));
             }
-            let filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
+            let mut filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
             let (state, after) = self.start_position(target, options).await?;
+            filter.named = sees_only_named(&ctx.user, target, &options.label_selector)
+                .then(|| self.authorizer().named_certificates(&self.state()));
             let page = self.read_page(&state, &filter, after.as_ref(), PageLimit::new(options.limit)).await?;
             self.history().record_page(
                 &filter.resource,

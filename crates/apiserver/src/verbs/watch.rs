@@ -2,6 +2,7 @@
 //!
 //! Every watch has a time limit, and ends earlier if the user loses the permission to watch.
 
+mod certificate_scope;
 mod events;
 pub(super) mod permission;
 mod watcher;
@@ -13,10 +14,12 @@ use futures::{StreamExt, TryStreamExt, stream};
 use tokio::time::Instant;
 use xebec_api::error::{ApiError, Reason};
 
+use self::certificate_scope::CertificateScope;
 use self::permission::WatchPermission;
 use self::watcher::{Watcher, first_confirmation, next_confirmation};
 use super::list::parse_revision;
 use super::method_not_allowed;
+use crate::authorizer::ingress_account::sees_only_named;
 use crate::pipeline::Selectors;
 use crate::selection::object_filter::ObjectFilter;
 use crate::selection::object_scan::ObjectScan;
@@ -60,7 +63,7 @@ impl ApiServer {
             }
             let mut filter = ObjectFilter::parse(target, &options.label_selector, &options.field_selector)?;
             filter.projection = projection;
-            let watcher = Box::new(self.open_watcher(ctx, target, options, Arc::new(filter)).await?);
+            let watcher = Box::new(self.open_watcher(ctx, target, options, filter).await?);
             let batches = stream::try_unfold(watcher, |mut watcher| async move {
                 Ok(watcher.next_batch().await?.map(|batch| (batch, watcher)))
             });
@@ -75,10 +78,13 @@ impl ApiServer {
         ctx: &RequestContext,
         target: &Target,
         options: &WatchOptions,
-        filter: Arc<ObjectFilter>,
+        mut filter: ObjectFilter,
     ) -> Result<Watcher, ApiError> {
         let version = options.resource_version.as_str();
         let state = self.state_for(version).await?;
+        filter.named = sees_only_named(&ctx.user, target, &options.label_selector)
+            .then(|| self.authorizer().named_certificates(&state));
+        let filter = Arc::new(filter);
         let is_any_revision = matches!(version, "" | "0");
         let has_initial = options.initial_events.unwrap_or(is_any_revision);
         let after = if has_initial || is_any_revision { state.revision() } else { parse_revision(version)? };
@@ -88,6 +94,10 @@ impl ApiServer {
         let first_confirmation = first_confirmation(self.started_at(), &ctx.user);
         Ok(Watcher {
             server: self.clone(),
+            scope: filter
+                .named
+                .clone()
+                .map(|names| CertificateScope::new(if has_initial { names } else { Arc::default() })),
             filter,
             subscription: subscription.map_err(|compacted| too_old(after, compacted.floor))?,
             conversions: self.watch_hub().results.join(&target.row, "converted"),

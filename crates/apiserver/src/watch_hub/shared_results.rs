@@ -76,8 +76,7 @@ impl SharedResults {
         event: &StoredEvent,
         encode: impl FnOnce() -> Result<Bytes, E>,
     ) -> Result<Bytes, E> {
-        // Bookmarks of one revision differ in their annotations.
-        if !self.has_other_watchers() || event.kind == WatchKind::Bookmark {
+        if !self.has_other_watchers() || !event.is_shared {
             return encode();
         }
         let (mut results, key) = (self.lock(), (event.entry.revision, Some(event.kind)));

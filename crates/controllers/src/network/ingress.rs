@@ -16,12 +16,12 @@ use xebec_api::trusted_proxies::TRUSTED_PROXIES;
 use xebec_dataplane::ingress::access::AccessPolicy;
 use xebec_dataplane::ingress::{
     DISABLED_MESSAGE, IngressProblem, IngressSources, SHARED_GATEWAY, access_policy, build_ingress_table,
-    has_status_from, is_disabled, is_served, needs_true_peers,
+    has_status_from, is_disabled, is_served, needs_true_peers, tls_secret_names,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::object::metadata;
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
-use xebec_model::{ingress, ingress_tls, secret};
+use xebec_model::{ingress, secret};
 
 use crate::controller::{Controller, ObjectKey};
 use crate::network::edge_nodes::is_edge_change;
@@ -138,7 +138,7 @@ fn problems(
 ) -> Vec<IngressProblem> {
     let served = ingresses.iter().filter(|ingress| is_served(ingress, classes));
     // Each Secret is read once, however many Ingresses name it.
-    let names: BTreeSet<(&str, &str)> = served.flat_map(secret_names).collect();
+    let names: BTreeSet<(&str, &str)> = served.flat_map(tls_secret_names).collect();
     let secrets: Vec<_> = names
         .into_iter()
         .filter(|(namespace, name)| view.get(SECRETS, namespace, name).is_some_and(|it| is_tls_secret(&it)))
@@ -151,12 +151,6 @@ fn problems(
 
 pub(super) fn is_tls_secret(secret: &Object) -> bool {
     secret::TYPE.get(secret) == TLS_SECRET_TYPE
-}
-
-/// The Secrets that an Ingress refers to, by namespace and name.
-fn secret_names(ingress: &Object) -> BTreeSet<(&str, &str)> {
-    let names = ingress::spec::TLS.get(ingress).filter_map(|tls| ingress_tls::SECRET_NAME.find(tls));
-    names.map(|name| (ingress.namespace(), name)).collect()
 }
 
 #[cfg(test)]

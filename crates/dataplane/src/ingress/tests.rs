@@ -282,6 +282,7 @@ fn certificates_match_names_and_wildcards() {
         [true, true, false, false, false]
     );
     cluster.secrets.clear();
+    assert!(cluster.table().breaks_handshakes_of(&table) && !table.breaks_handshakes_of(&cluster.table()));
     assert_eq!(
         names.map(|name| find_by_server_name(&cluster.table().certificates, name).is_some()),
         [false; 5]

@@ -61,7 +61,10 @@ impl ObjectChange {
             (None, None) => return Ok(None),
         };
         let previous = self.previous.filter(|_| kind == WatchKind::Modified);
-        Ok(Some(StoredEvent { kind, entry: ObjectEntry { value, revision: self.revision }, previous }))
+        Ok(Some(StoredEvent {
+            previous,
+            ..StoredEvent::new(kind, ObjectEntry { value, revision: self.revision })
+        }))
     }
 }
 
@@ -71,5 +74,8 @@ pub(super) fn bookmark(target: &Target, revision: u64, first: bool) -> StoredEve
     if first {
         ANNOTATIONS.in_json().insert(&mut object, "k8s.io/initial-events-end", "true");
     }
-    StoredEvent::new(WatchKind::Bookmark, ObjectEntry { value: object.to_string().into(), revision })
+    StoredEvent::for_one_watcher(
+        WatchKind::Bookmark,
+        ObjectEntry { value: object.to_string().into(), revision },
+    )
 }

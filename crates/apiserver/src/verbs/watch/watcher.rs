@@ -12,6 +12,7 @@ use tokio::time::{Instant, Sleep};
 use xebec_api::error::{ApiError, Reason};
 use xebec_state::Event;
 
+use super::certificate_scope::CertificateScope;
 use super::events::{ObjectChange, bookmark};
 use super::permission::WatchPermission;
 use super::too_old;
@@ -32,6 +33,7 @@ type WatchStep = Result<Option<Vec<StoredEvent>>, ApiError>;
 pub(super) struct Watcher {
     pub(super) server: Arc<ApiServer>,
     pub(super) filter: Arc<ObjectFilter>,
+    pub(super) scope: Option<Box<CertificateScope>>,
     pub(super) subscription: Subscription,
     pub(super) conversions: SharedResults,
     pub(super) permission: WatchPermission,
@@ -70,12 +72,26 @@ impl Watcher {
         if let Some(scan) = self.initial.take() {
             return self.initial_events(scan).await.map(Some);
         }
+        if let Some(events) = self.scope.as_mut().and_then(|scope| scope.take_unsent()) {
+            return Ok(Some(events));
+        }
         match self.subscription.read() {
             FeedItem::Events(events) => return self.visible_events(&events).await.map(Some),
             FeedItem::Expired { position, floor } => return Err(too_old(position, floor)),
             FeedItem::CaughtUp(state) => {
                 if self.server.served_kinds().is_outdated(&state, &self.filter.target.row) {
                     return Ok(None);
+                }
+                if let Some(scope) = &mut self.scope
+                    && scope.follow(
+                        self.server.authorizer().named_certificates(&state),
+                        &state,
+                        &self.filter,
+                    )?
+                {
+                    // Those Secrets keep their old revisions.
+                    self.is_bookmark_due = self.bookmarks;
+                    return Ok(scope.take_unsent());
                 }
                 if std::mem::take(&mut self.is_bookmark_due) {
                     return Ok(Some(vec![bookmark(&self.filter.target, state.revision(), false)]));
@@ -99,8 +115,9 @@ impl Watcher {
 
     async fn visible_events(&self, events: &[Arc<Event>]) -> Result<Vec<StoredEvent>, ApiError> {
         let (filter, row) = (&self.filter, &self.filter.target.row);
-        let mut changes: Vec<_> =
-            events.iter().filter_map(|event| ObjectChange::new(event, filter)).collect();
+        let in_scope =
+            events.iter().filter(|event| self.scope.as_ref().is_none_or(|scope| scope.contains(&event.key)));
+        let mut changes: Vec<_> = in_scope.filter_map(|event| ObjectChange::new(event, filter)).collect();
         let mut entries = needing_conversion(row, changes.iter_mut().flat_map(ObjectChange::entries));
         entries.retain_mut(|entry| {
             let Some(converted) = self.conversions.object(entry.revision) else { return true };

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::is_served;
+use xebec_dataplane::ingress::{is_served, tls_secret_names};
 use xebec_tls::key_pair_of_secret;
 
-use super::{COMPONENT, is_tls_secret, secret_names};
+use super::{COMPONENT, is_tls_secret};
 use crate::controller::{Controller, ObjectKey};
 use crate::plan::Plan;
 use crate::resources::{INGRESS_CLASSES, INGRESSES, NAMESPACES, SECRETS};
@@ -42,7 +42,7 @@ impl Controller for IngressCertificates {
             let check = |(namespace, name): (&str, &str)| {
                 problems.entry(name.to_owned()).or_insert_with(|| find_problem(view, namespace, name)).clone()
             };
-            for message in secret_names(&ingress).into_iter().filter_map(check).take(MAX_PROBLEMS) {
+            for message in tls_secret_names(&ingress).into_iter().filter_map(check).take(MAX_PROBLEMS) {
                 plan.warn_once(view, COMPONENT, &ingress, "InvalidCertificate", message);
             }
         }

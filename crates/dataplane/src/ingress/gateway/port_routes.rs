@@ -121,6 +121,13 @@ impl GatewayPort {
         self.listeners.matching(name).next()
     }
 
+    pub(in crate::ingress) fn breaks_handshakes_of(&self, older: &Self) -> bool {
+        (older.client_certificate.is_some() && self.client_certificate.is_none())
+            || self.listeners.pairs(&older.listeners).any(|(new, old)| {
+                old.is_open && (!new.is_open || new.certificates.len() < old.certificates.len())
+            })
+    }
+
     /// Finds the backends for a request. A connection reaches only the listener that it shook hands with, and only
     /// while that demands the same of its clients.
     pub(in crate::ingress) fn find(
