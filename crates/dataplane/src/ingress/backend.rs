@@ -27,7 +27,7 @@ pub(crate) const AUTH_NAMESPACES: &str = "ingress.xebec.io/auth-for-namespaces";
 const MAX_LISTED_PORTS: usize = 8;
 
 /// One port of a Service.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct IngressBackend {
     /// The namespace of the Ingress or route.
     pub namespace: String,
@@ -67,6 +67,25 @@ pub(super) enum Strictness {
 }
 
 impl IngressBackend {
+    /// A backend without a Service.
+    pub(super) fn new(namespace: String, ingress: String, policy: Arc<RoutePolicy>) -> Self {
+        Self {
+            namespace,
+            ingress,
+            service: String::new(),
+            endpoints: Arc::default(),
+            policy,
+            is_refused: false,
+            rank: 0,
+            pattern: None,
+            is_rewritten: false,
+            cookie_path: None,
+            canary: OnceLock::new(),
+            host_access: OnceLock::new(),
+            check_server: OnceLock::new(),
+        }
+    }
+
     pub(super) fn strictness(&self) -> Strictness {
         match &self.policy.access {
             _ if self.is_refused => Strictness::Refused,

@@ -60,7 +60,7 @@ pub(super) struct PathGuards(PrefixMap<Vec<PathGuard>>);
 
 impl PathGuards {
     pub(super) fn add(&mut self, start: String, guard: PathGuard) {
-        let guards = self.0.entry(start).or_default();
+        let guards = self.0.get_or_default(start);
         match guards.iter_mut().find(|other| {
             (&other.backend.namespace, other.backend.is_refused, other.kind)
                 == (&guard.backend.namespace, guard.backend.is_refused, guard.kind)

@@ -53,7 +53,7 @@ impl PatternRules {
         let likely_start = literal_start(source);
         // An unusable pattern takes only the paths with that start.
         let key = if backend.pattern.is_some() { key_of(source) } else { likely_start.clone() };
-        let rules = self.0.entry(key).or_default();
+        let rules = self.0.get_or_default(key);
         rules.retain(|rule| rule.source != source || !backend.replaces(&rule.backend));
         if let Some(first) = rules.iter().find(|rule| rule.source == source) {
             return Some(Arc::clone(&first.backend));

@@ -61,13 +61,13 @@ impl HostRules {
         backend: Arc<IngressBackend>,
     ) -> Option<Arc<IngressBackend>> {
         let path = normalize_path(path);
-        let entry = match kind {
-            PathType::Exact => self.exact.entry(path.into_owned()),
+        let slot = match kind {
+            PathType::Exact => self.exact.entry(path.into_owned()).or_default(),
             PathType::Prefix | PathType::ImplementationSpecific => {
-                self.prefixes.entry(path.trim_end_matches('/').to_owned())
+                self.prefixes.get_or_default(path.trim_end_matches('/').to_owned())
             }
         };
-        entry.or_default().claim(backend)
+        slot.claim(backend)
     }
 
     /// Adds the default backend of the host. Returns an existing one, as `add` does.

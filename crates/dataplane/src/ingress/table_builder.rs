@@ -133,7 +133,7 @@ struct IngressBuilder<'b, 'a> {
 impl<'b, 'a> IngressBuilder<'b, 'a> {
     fn new(shared: &'b mut TableBuilder<'a>, ingress: &'a Object, rank: usize) -> Self {
         let (namespace, name) = (ingress.namespace().to_owned(), ingress.name().to_owned());
-        let template = IngressBackend { namespace, ingress: name, rank, ..IngressBackend::default() };
+        let template = IngressBackend { rank, ..IngressBackend::new(namespace, name, Arc::default()) };
         Self {
             shared,
             ingress,

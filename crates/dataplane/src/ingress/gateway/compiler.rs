@@ -40,7 +40,8 @@ impl<'a> GatewayObjects<'a> {
     /// Sorts objects of all kinds.
     pub fn new(resources: impl IntoIterator<Item = &'a GatewayResource>) -> Self {
         let (mut objects, mut resources) = (Self::default(), Vec::from_iter(resources));
-        resources.sort_unstable_by_key(|resource| &resource.identity);
+        // The stable sort is quick on names that are in order already.
+        resources.sort_by_key(|resource| &resource.identity);
         for GatewayResource { identity, spec } in resources {
             match spec {
                 ResourceSpec::Class(spec) => objects.classes.extend(

@@ -194,7 +194,7 @@ impl ListenerRoutes {
     pub(super) fn add(&mut self, host: &str, matches: &[Arc<RouteMatch>]) {
         let paths = self.hosts.entry(host).or_default();
         for route_match in matches {
-            paths.entry(route_match.prefix().to_owned()).or_default().push(Arc::clone(route_match));
+            paths.get_or_default(route_match.prefix().to_owned()).push(Arc::clone(route_match));
         }
     }
 

@@ -210,11 +210,6 @@ impl<'a> RuleCompiler<'_, 'a> {
 
     fn without_service(&self, policy: Arc<RoutePolicy>) -> IngressBackend {
         let ResourceIdentity { namespace, name, kind, .. } = self.route;
-        IngressBackend {
-            namespace: namespace.clone(),
-            ingress: [kind.name(), name].join("/"),
-            policy,
-            ..IngressBackend::default()
-        }
+        IngressBackend::new(namespace.clone(), [kind.name(), name].join("/"), policy)
     }
 }

@@ -94,7 +94,8 @@ pub struct GatewayResource {
 /// Sorts in the order of precedence.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ResourceIdentity {
-    created: String,
+    /// In seconds since 1970.
+    created: i64,
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) kind: GatewayKind,
@@ -124,9 +125,8 @@ impl GatewayResource {
             GatewayKind::BackendTlsPolicy => ResourceSpec::Policy(read_spec(object)?),
             _ => ResourceSpec::Route(read_spec(object)?),
         };
-        let created = object::metadata::CREATION_TIMESTAMP.text(object);
-        let [created, namespace, name, uid] =
-            [created, object.namespace(), object.name(), object.uid()].map(str::to_owned);
+        let created = object::metadata::CREATION_TIMESTAMP.find(object).map_or(0, |time| time.as_second());
+        let [namespace, name, uid] = [object.namespace(), object.name(), object.uid()].map(str::to_owned);
         Some(Self { identity: ResourceIdentity { created, namespace, name, kind, uid }, spec })
     }
 }

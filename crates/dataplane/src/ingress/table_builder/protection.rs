@@ -110,7 +110,7 @@ impl TableBuilder<'_> {
                     protocol: EndpointProtocol { is_http2: false, has_tls: *has_tls },
                     ..RoutePolicy::default()
                 });
-                endpoints.map(|endpoints| Arc::new(IngressBackend { endpoints, policy, ..IngressBackend::default() })).ok_or_else(|| {
+                endpoints.map(|endpoints| Arc::new(IngressBackend { endpoints, ..IngressBackend::new(String::new(), String::new(), policy) })).ok_or_else(|| {
                     format!("Service {namespace}/{name} must have port {port}, and list any other namespace that uses it in its annotation {AUTH_NAMESPACES}")
                 })
             }
