@@ -4,7 +4,6 @@
 //! costs no system call for its line. If stdout is blocked, lines are dropped and counted; requests
 //! never wait.
 
-use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -16,8 +15,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::metrics::BackendMetrics;
 
-/// How long to collect lines before writing them.
-const FLUSH_INTERVAL: Duration = Duration::from_millis(100);
+/// How long to collect lines before writing them. A long write would hold up the requests on its core.
+const FLUSH_INTERVAL: Duration = Duration::from_millis(20);
 /// The maximum number of bytes that wait to be written.
 const MAX_PENDING_BYTES: usize = 4 << 20;
 /// The maximum number of bytes of a host or path in a line.
@@ -76,8 +75,8 @@ impl AccessRecord {
     }
 
     /// Sets where the request counts when it ends.
-    pub(crate) fn set_metrics(&mut self, metrics: Option<Arc<BackendMetrics>>) {
-        self.metrics = metrics;
+    pub(crate) fn set_metrics(&mut self, metrics: Arc<BackendMetrics>) {
+        self.metrics = Some(metrics);
     }
 
     /// Sets why the request failed.
@@ -97,20 +96,12 @@ impl Drop for AccessRecord {
             metrics.record(self.status, elapsed);
         }
         let line = &mut self.line;
-        // Formatting integers is much faster than formatting a float. Writing to a String cannot
-        // fail.
-        let _ = write!(
-            line,
-            " {} {} {}.{:06}",
-            self.status,
-            self.bytes,
-            elapsed.as_secs(),
-            elapsed.subsec_micros()
-        );
-        let _ = match self.endpoint {
-            Some(endpoint) => write!(line, " {endpoint}"),
-            None => write!(line, " -"),
-        };
+        push_number(line, ' ', self.status);
+        push_number(line, ' ', self.bytes);
+        push_number(line, ' ', elapsed.as_secs());
+        // The million keeps the leading zeros.
+        line.extend([".", &itoa::Buffer::new().format(1_000_000 + elapsed.subsec_micros())[1..]]);
+        push_endpoint(line, self.endpoint);
         if !self.reason.is_empty() {
             line.extend([" ", self.reason]);
         }
@@ -171,6 +162,25 @@ impl AccessLog {
                 return;
             }
         }
+    }
+}
+
+/// Several times as fast as `write!`.
+fn push_number(line: &mut String, separator: char, number: impl itoa::Integer) {
+    line.push(separator);
+    line.push_str(itoa::Buffer::new().format(number));
+}
+
+fn push_endpoint(line: &mut String, endpoint: Option<SocketAddr>) {
+    match endpoint {
+        Some(SocketAddr::V4(address)) => {
+            for (separator, octet) in [' ', '.', '.', '.'].into_iter().zip(address.ip().octets()) {
+                push_number(line, separator, octet);
+            }
+            push_number(line, ':', address.port());
+        }
+        Some(address) => line.extend([" ", &address.to_string()]),
+        None => line.push_str(" -"),
     }
 }
 

@@ -19,6 +19,7 @@ pub(crate) mod head;
 mod raw_target;
 
 use std::io::{self, IoSlice};
+use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -32,6 +33,7 @@ use crate::downstream::transport::{Transport, has_negotiated_http2};
 use crate::downstream::write_timeout::WriteTimeout;
 use crate::guard::chunk_parser::{ChunkParser, InvalidChunks};
 use crate::guard::head::{BodyFraming, HeadScanner, RequestHead, RequestRejection, ScanResult};
+use crate::short_writes::poll_write_joined;
 pub(crate) use connection_state::{ConnectionState, RunningRequest};
 
 /// How long a head may take after its first byte, and how long a new connection may wait before it.
@@ -224,20 +226,20 @@ impl RequestGuard {
 
     /// Reads into the inbox.
     fn poll_fill(&mut self, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
-        let mut scratch = [0; READ_BYTES];
-        let mut buffer = ReadBuf::new(&mut scratch);
+        let mut scratch = [MaybeUninit::uninit(); READ_BYTES];
+        let mut buffer = ReadBuf::uninit(&mut scratch);
         ready!(Pin::new(&mut self.io).poll_read(context, &mut buffer))?;
         let read = buffer.filled().len();
         if self.inbox.is_empty() && read > 0 && matches!(self.state, FramingState::Head(_)) {
             self.idle_deadline = self.deadline;
-            self.set_deadline(HEAD_TIMEOUT);
+            self.set_deadline(Instant::now() + HEAD_TIMEOUT);
         }
         self.inbox.extend_from_slice(buffer.filled());
         Poll::Ready(Ok(read))
     }
 
-    fn set_deadline(&mut self, after: Duration) {
-        self.deadline = Instant::now() + after;
+    fn set_deadline(&mut self, deadline: Instant) {
+        self.deadline = deadline;
         // The timer checks for a later deadline when it fires. An earlier one needs a reset.
         if self.deadline < self.timer.deadline() {
             self.timer.as_mut().reset(self.deadline);
@@ -251,9 +253,10 @@ impl RequestGuard {
         } else {
             FramingState::Head(HeadScanner::default())
         };
-        self.idle_deadline = Instant::now() + IDLE_TIMEOUT;
+        let now = Instant::now();
+        self.idle_deadline = now + IDLE_TIMEOUT;
         let wait = if self.inbox.is_empty() { IDLE_TIMEOUT } else { HEAD_TIMEOUT };
-        self.set_deadline(wait);
+        self.set_deadline(now + wait);
     }
 
     /// Passes verified bytes on.
@@ -383,7 +386,7 @@ impl AsyncWrite for RequestGuard {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let guard = self.get_mut();
-        let written = Pin::new(&mut guard.io).poll_write_vectored(context, slices);
+        let written = poll_write_joined(Pin::new(&mut guard.io), context, slices);
         guard.write_timeout.check(context, written)
     }
 

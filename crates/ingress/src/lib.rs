@@ -25,6 +25,7 @@ mod metrics;
 mod relay;
 mod request_handler;
 mod server;
+mod short_writes;
 mod table_watch;
 mod upstream;
 

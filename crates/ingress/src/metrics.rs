@@ -1,12 +1,14 @@
 //! The ingress's metrics, under the names of ingress-nginx.
 //!
-//! The table decides which series exist, so a request takes no lock and no allocation, and cannot add one.
+//! A series begins with the first request to a backend of the table, and ends with that backend.
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::hash::BuildHasher as _;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
-use arc_swap::ArcSwap;
+use foldhash::quality::RandomState;
 use xebec_dataplane::ingress::{IngressBackend, IngressTable};
 use xebec_metrics::{Labels, LatencyHistogram, MetricsPage, labels};
 
@@ -22,6 +24,7 @@ const STATUSES: [u16; 32] = [
 /// The counts of one Service of one Ingress.
 #[derive(Default)]
 pub(crate) struct BackendMetrics {
+    labels: Labels,
     requests: [AtomicU64; STATUSES.len()],
     duration: LatencyHistogram,
 }
@@ -42,38 +45,44 @@ impl BackendMetrics {
     }
 }
 
-/// The counts of the current table's backends, sorted by their series.
+/// The counts of all backends.
 #[derive(Default)]
-pub(crate) struct IngressMetrics(ArcSwap<Vec<(Arc<IngressBackend>, Arc<BackendMetrics>)>>);
+pub(crate) struct IngressMetrics {
+    /// By the hash of their labels, which takes no allocation to look up.
+    series: RwLock<HashMap<u64, Arc<BackendMetrics>, RandomState>>,
+    hasher: RandomState,
+}
 
 impl IngressMetrics {
-    /// Keeps the counts of the backends that stay, and forgets the others.
-    pub(crate) fn set_table(&self, table: &IngressTable) {
-        let mut backends: Vec<_> = table.backends.iter().collect();
-        backends.sort_by_key(|backend| series_key(backend));
-        backends.dedup_by_key(|backend| series_key(backend));
-        let entries =
-            backends.into_iter().map(|backend| (Arc::clone(backend), self.find(backend).unwrap_or_default()));
-        self.0.store(Arc::new(entries.collect()));
+    /// Forgets the backends that the table lacks.
+    pub(crate) fn retain(&self, table: &IngressTable) {
+        let keys: Vec<_> =
+            table.backends.iter().map(|backend| self.hasher.hash_one(series_key(backend))).collect();
+        let mut series = self.series.write().unwrap_or_else(PoisonError::into_inner);
+        *series = keys.iter().filter_map(|key| series.remove_entry(key)).collect();
     }
 
-    pub(crate) fn find(&self, backend: &IngressBackend) -> Option<Arc<BackendMetrics>> {
-        let entries = self.0.load();
-        let index =
-            entries.binary_search_by_key(&series_key(backend), |(known, _)| series_key(known)).ok()?;
-        Some(Arc::clone(&entries[index].1))
+    pub(crate) fn of_backend(&self, backend: &IngressBackend) -> Arc<BackendMetrics> {
+        let key = self.hasher.hash_one(series_key(backend));
+        if let Some(known) = self.series.read().unwrap_or_else(PoisonError::into_inner).get(&key) {
+            return Arc::clone(known);
+        }
+        let new = Arc::new(BackendMetrics { labels: series_labels(backend), ..BackendMetrics::default() });
+        Arc::clone(self.series.write().unwrap_or_else(PoisonError::into_inner).entry(key).or_insert(new))
     }
 
     pub(crate) fn scrape(&self, connections: usize) -> MetricsPage {
-        let entries = self.0.load_full();
-        let requests = entries.iter().flat_map(|(backend, metrics)| {
+        let mut entries =
+            Vec::from_iter(self.series.read().unwrap_or_else(PoisonError::into_inner).values().cloned());
+        entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+        let requests = entries.iter().flat_map(|metrics| {
             metrics.requests().map(|(status, count)| {
-                let mut labels = series_labels(backend);
+                let mut labels = metrics.labels.clone();
                 labels.push(("status", status.to_string()));
                 (labels, count as f64)
             })
         });
-        let durations = entries.iter().map(|(backend, metrics)| (series_labels(backend), &metrics.duration));
+        let durations = entries.iter().map(|metrics| (metrics.labels.clone(), &metrics.duration));
         let mut page = MetricsPage::default();
         page.numbers("nginx_ingress_controller_requests", "Requests since the start", requests);
         page.histograms(

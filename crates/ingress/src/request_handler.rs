@@ -1,4 +1,6 @@
 //! Handles one request: finds its rule, forwards it to an endpoint, and returns the response.
+//!
+//! Each `async fn` copies its arguments and the futures that it awaits, so what is large travels in a box.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,7 +25,6 @@ use crate::acme_challenges::answer_for_token;
 use crate::certificates::Certificates;
 use crate::downstream::client_info::ClientInfo;
 use crate::downstream::handshake::TlsConfigs;
-use crate::message::body::ResponseBody;
 use crate::message::client_response::prepare_for_client;
 use crate::message::compression::{BodyEncoder, accepts_gzip};
 use crate::message::endpoint_request::adapt_request;
@@ -31,9 +32,11 @@ use crate::message::forwarded::{believed_fields, original_client};
 use crate::message::headers::{
     add_forwarded_port, has_valid_host, host, is_forwarded_https, prepare_for_endpoint,
 };
+use crate::message::response_body::ResponseBody;
 use crate::metrics::IngressMetrics;
 use crate::upstream::attempts;
-use crate::upstream::endpoint_connections::{ConnectionLease, EndpointConnections};
+use crate::upstream::connection_lease::ConnectionLease;
+use crate::upstream::endpoint_connections::EndpointConnections;
 use crate::upstream::endpoint_selection::SuspectEndpoints;
 use crate::upstream::endpoint_tls::EndpointTls;
 use crate::upstream::exchange::EndpointExchange;
@@ -70,12 +73,12 @@ impl RequestHandler {
     /// Handles a request. Errors become responses.
     pub(crate) async fn handle(
         self: &Arc<Self>,
-        request: Request<Incoming>,
+        request: Box<Request<Incoming>>,
         client: ClientInfo,
         upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
         let client = self.identify_client(&request, client);
-        let mut record = AccessRecord::new(&self.log, &request_line(&request, &client));
+        let mut record = Box::new(AccessRecord::new(&self.log, &request_line(&request, &client)));
         let (version, is_head) = (request.version(), request.method() == Method::HEAD);
         if let Some(token) = request.uri().path().strip_prefix(CHALLENGE_PATH).filter(|_| !is_head)
             && let Some(answer) = answer_for_token(&self.table.load().acme_challenges, token)
@@ -84,7 +87,7 @@ impl RequestHandler {
             return Response::new(ResponseBody::generated(answer, record));
         }
         let mut response = match self.find_rule(&request, &client.arrival) {
-            Ok(rule) => self.respond(&rule, request, client, record, upgrade_slot).await,
+            Ok(rule) => self.respond(&rule, request, &client, record, upgrade_slot).await,
             Err((status, reason)) => error_response(status, reason, is_head, record),
         };
         *response.version_mut() = version;
@@ -141,9 +144,9 @@ impl RequestHandler {
     async fn respond(
         self: &Arc<Self>,
         rule: &IngressBackend,
-        request: Request<Incoming>,
-        client: ClientInfo,
-        mut record: AccessRecord,
+        request: Box<Request<Incoming>>,
+        client: &ClientInfo,
+        mut record: Box<AccessRecord>,
         upgrade_slot: &UpgradeSlot,
     ) -> Response<ResponseBody> {
         let (origin, is_head) =
@@ -171,7 +174,9 @@ impl RequestHandler {
             }
             Err((status, reason)) => error_response(status, reason, is_head, record),
         };
-        response.headers_mut().extend(effects.fields);
+        if !effects.fields.is_empty() {
+            response.headers_mut().extend(effects.fields);
+        }
         response.body_mut().client_slot = effects.slot;
         rule.policy.edit_response(origin.as_ref(), response.headers_mut());
         response
@@ -181,16 +186,18 @@ impl RequestHandler {
     async fn apply_rule(
         self: &Arc<Self>,
         rule: &IngressBackend,
-        request: Request<Incoming>,
-        client: ClientInfo,
+        request: Box<Request<Incoming>>,
+        client: &ClientInfo,
         record: &mut AccessRecord,
         effects: &mut AccessEffects,
     ) -> Result<RuleResponse, ErrorReason> {
         let (mut head, body) = request.into_parts();
         let believed = client.load_balancer.map(|_| believed_fields(&head.headers));
         prepare_for_endpoint(&mut head, &client.address, client.has_tls());
-        head.headers.extend(believed.unwrap_or_default());
-        let is_https = is_forwarded_https(&head.headers);
+        let is_https = believed.map_or(client.has_tls(), |fields| {
+            head.headers.extend(fields);
+            is_forwarded_https(&head.headers)
+        });
         add_forwarded_port(&mut head.headers, is_https);
 
         let routed = RoutedRequest {
@@ -202,7 +209,7 @@ impl RequestHandler {
         let decision = rule.decide(&routed, &self.table.load());
         let backend =
             if let Ok(RouteDecision::Forward(forwarding)) = &decision { forwarding.backend } else { rule };
-        record.set_metrics(self.metrics.find(backend));
+        record.set_metrics(self.metrics.of_backend(backend));
         let forwarding = match decision? {
             RouteDecision::Redirect(status, url) => {
                 return Ok(RuleResponse::WithoutBody(
@@ -217,16 +224,14 @@ impl RequestHandler {
         };
 
         if rule.policy.access.is_some() || rule.certificate_check().is_some() {
-            Box::pin(
-                AccessCheck { handler: self, client: &client, head: &mut head, is_https, effects }.run(rule),
-            )
-            .await?;
+            Box::pin(AccessCheck { handler: self, client, head: &mut head, is_https, effects }.run(rule))
+                .await?;
         }
         let upgrade = head.headers.get(header::UPGRADE).cloned();
         let body = adapt_request(&mut head, body, &rule.policy, &forwarding);
-        let exchange =
+        let mut exchange =
             EndpointExchange::for_client(self, &rule.policy, &forwarding, client.arrival.pod_port, record);
-        let (mut response, lease) = attempts::send(exchange, head, body).await?;
+        let (mut response, lease) = attempts::send(&mut exchange, &mut head, body).await?;
         prepare_for_client(&mut response, upgrade)?;
         if let Some(cookie) = forwarding.new_session_cookie(lease.endpoint()) {
             response.headers_mut().append(header::SET_COOKIE, cookie);
@@ -256,7 +261,7 @@ fn error_response(
     status: StatusCode,
     reason: &'static str,
     is_head: bool,
-    mut record: AccessRecord,
+    mut record: Box<AccessRecord>,
 ) -> Response<ResponseBody> {
     record.set_status(status.as_u16());
     record.set_reason(reason);

@@ -74,6 +74,7 @@ pub(crate) struct ServerSettings {
 /// The HTTP server. It needs a table before it listens, so that no request finds it without rules.
 pub(crate) struct IngressServer {
     certificate_cache: CertificateCache,
+    previous_table: Option<Arc<IngressTable>>,
     context: ConnectionContext,
     listeners: TaskGroup,
     /// Set once the server listens.
@@ -129,6 +130,7 @@ impl IngressServer {
         let cleanup = tokio::spawn(Arc::clone(&context.handler.upstream).run_cleanup());
         Ok(Self {
             gateway_sockets: None,
+            previous_table: None,
             certificate_cache: CertificateCache::default(),
             context,
             listeners: TaskGroup::default(),
@@ -169,9 +171,14 @@ impl IngressServer {
         secret: impl Fn(&SecretName) -> Option<Arc<xebec_api::object::Object>>,
     ) {
         self.context.handler.certificates.update(&table, &mut self.certificate_cache, secret);
-        self.context.handler.metrics.set_table(&table);
-        self.context.handler.table.store(Arc::new(table));
+        self.previous_table = Some(self.context.handler.table.swap(Arc::new(table)));
         self.gateway_sockets.iter_mut().for_each(GatewaySockets::follow_table);
+    }
+
+    /// Frees what only the previous table needed. A new route does not wait for this.
+    pub(crate) fn forget_previous_table(&mut self) {
+        self.previous_table = None;
+        self.context.handler.metrics.retain(&self.table());
         self.context.handler.upstream.remove_expired();
     }
 

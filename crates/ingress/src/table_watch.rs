@@ -96,6 +96,7 @@ async fn serve(
         }
         // A single change is served at once. A burst takes about a third of one core.
         sleep((2 * started.elapsed()).clamp(MIN_PAUSE, MAX_PAUSE)).await;
+        server.forget_previous_table();
     }
     tracing::info!("stopping: waiting for running requests");
     server.stop().await;

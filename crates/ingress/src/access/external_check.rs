@@ -9,7 +9,7 @@ use xebec_dataplane::ingress::access::ExternalCheck;
 use xebec_dataplane::ingress::{ErrorReason, IngressBackend, RouteDecision, RoutedRequest};
 
 use super::{AccessCheck, LOGIN_NEEDED, remove_fields};
-use crate::message::body::RequestBody;
+use crate::message::request_body::RequestBody;
 use crate::upstream::exchange::EndpointExchange;
 
 const NO_SERVER: ErrorReason = (StatusCode::SERVICE_UNAVAILABLE, "auth-url leads nowhere");
@@ -32,7 +32,7 @@ impl AccessCheck<'_> {
         question.uri = plan.target.map_or(question.uri, Into::into);
         let mut exchange = EndpointExchange::new(self.handler, server, self.client.arrival.pod_port);
         let (answer, lease) =
-            exchange.send(question, RequestBody::empty()).await.map_err(|_| CHECK_FAILED)?;
+            exchange.send(&mut question, RequestBody::empty()).await.map_err(|_| CHECK_FAILED)?;
         let (answer, body) = answer.into_parts();
         let _ = timeout(BODY_TIME, lease.discard_body(body)).await;
 

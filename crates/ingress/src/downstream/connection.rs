@@ -24,7 +24,7 @@ use crate::downstream::transport::Transport;
 use crate::guard::head::{MAX_HEAD_BYTES, RequestRejection};
 use crate::guard::{ConnectionState, RequestGuard};
 use crate::memory_bounds::{CLIENT_BUFFER, HTTP2_WINDOW};
-use crate::message::body::ResponseBody;
+use crate::message::response_body::ResponseBody;
 use crate::request_handler::{RequestHandler, UpgradeSlot, error_text};
 
 /// The maximum number of concurrent requests on an HTTP/2 connection.
@@ -73,16 +73,18 @@ fn handle_request(
     let (handler, shared, upgrade_slot) = (Arc::clone(handler), Arc::clone(shared), Arc::clone(upgrade_slot));
     // This must precede hyper's next read, so that invalid data after this request cannot abort it.
     let running = shared.start_request();
+    let request = Box::new(request);
     Box::pin(async move {
         let http1 = request.version() != Version::HTTP_2;
-        let response = handler.handle(request, client, &upgrade_slot).await;
+        let mut response = handler.handle(request, client, &upgrade_slot).await;
         if http1 && response.status() != StatusCode::SWITCHING_PROTOCOLS {
             shared.refuse_upgrade();
         }
         if response.status() == StatusCode::MISDIRECTED_REQUEST {
             shared.misdirected.notify_one();
         }
-        Ok(response.map(|body| body.with_running_request(running)))
+        response.body_mut().set_running_request(running);
+        Ok(response)
     })
 }
 
@@ -98,6 +100,7 @@ async fn serve_http1(context: ConnectionContext, guard: RequestGuard, client: Cl
     builder.max_buf_size(CLIENT_BUFFER).header_read_timeout(None);
     let mut connection = builder.serve_connection(TokioIo::new(guard), service);
     let is_finished = tokio::select! {
+        biased;
         _ = poll_fn(|task| connection.poll_without_shutdown(task)) => true,
         () = context.finish.cancelled_owned() => false,
     };

@@ -1,6 +1,6 @@
 //! A copy of a short request body, taken while it streams.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 
@@ -11,11 +11,11 @@ pub(crate) const MAX_COPY_BYTES: usize = 64 << 10;
 pub(crate) struct BodyCopy {
     /// `None` once the body is too long.
     bytes: Mutex<Option<Vec<u8>>>,
-    upload: Arc<UploadProgress>,
+    upload: UploadProgress,
 }
 
 impl BodyCopy {
-    pub(super) fn new(upload: Arc<UploadProgress>) -> Self {
+    pub(super) fn new(upload: UploadProgress) -> Self {
         Self { bytes: Mutex::new(Some(Vec::new())), upload }
     }
 

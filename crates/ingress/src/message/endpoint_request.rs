@@ -1,12 +1,17 @@
 //! Gives a request the target, the host and the protocol that its rule has decided on.
 
+use std::time::Duration;
+
 use http::header::{self, HeaderValue};
 use http::uri::{Authority, Scheme};
 use http::{StatusCode, Uri, Version, request};
 use hyper::body::{Body as _, Incoming};
 use xebec_dataplane::ingress::{EndpointProtocol, ErrorReason, ForwardingPlan, RoutePolicy};
 
-use super::body::{RequestBody, UPLOAD_IDLE_TIMEOUT};
+use super::request_body::RequestBody;
+
+/// How long a client may pause in the middle of a body.
+const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Changes the head, and returns the body to send.
 pub(crate) fn adapt_request(

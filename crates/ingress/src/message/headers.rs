@@ -10,21 +10,11 @@ pub(super) const X_FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwar
 const X_FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const X_FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 const X_FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
-const KEEP_ALIVE: HeaderName = HeaderName::from_static("keep-alive");
-const PROXY_CONNECTION: HeaderName = HeaderName::from_static("proxy-connection");
 
-/// Fields that belong to one connection, in addition to those that `Connection` names.
-const HOP_BY_HOP: [HeaderName; 7] = [
-    header::CONNECTION,
-    KEEP_ALIVE,
-    PROXY_CONNECTION,
-    header::TE,
-    header::TRAILER,
-    header::TRANSFER_ENCODING,
-    header::UPGRADE,
-];
+/// The fields that [`prepare_for_endpoint`] and [`add_forwarded_port`] add.
+const ADDED_FIELDS: usize = 5;
 /// Fields that `Connection` cannot remove. A client could otherwise hide them from the endpoint.
-const PROTECTED: [HeaderName; 6] =
+static PROTECTED: [HeaderName; 6] =
     [header::HOST, X_REAL_IP, X_FORWARDED_FOR, X_FORWARDED_HOST, X_FORWARDED_PROTO, header::CONTENT_LENGTH];
 
 /// The options in the `Connection` fields.
@@ -33,14 +23,25 @@ fn connection_options(headers: &HeaderMap) -> impl Iterator<Item = &str> {
     values.flat_map(|value| value.split(',')).map(str::trim)
 }
 
+/// Whether a field belongs to one connection even if `Connection` does not name it.
+fn is_hop_by_hop(name: &str) -> bool {
+    matches!(
+        name,
+        "connection" | "keep-alive" | "proxy-connection" | "te" | "trailer" | "transfer-encoding" | "upgrade"
+    )
+}
+
 /// Removes the fields that belong to the connection of the message.
 pub(crate) fn strip_hop_by_hop(headers: &mut HeaderMap) {
-    // Most messages have no Connection field, and collect nothing here.
-    let named: Vec<HeaderName> = connection_options(headers).filter_map(|name| name.parse().ok()).collect();
+    // Most messages name no other field, and collect nothing here.
+    let named: Vec<HeaderName> = connection_options(headers)
+        .filter(|name| !is_hop_by_hop(name))
+        .filter_map(|name| name.parse().ok())
+        .collect();
     for name in named.iter().filter(|name| !PROTECTED.contains(name)) {
         headers.remove(name);
     }
-    for name in &HOP_BY_HOP {
+    while let Some(name) = headers.keys().find(|name| is_hop_by_hop(name.as_str())).cloned() {
         headers.remove(name);
     }
 }
@@ -138,6 +139,7 @@ pub(crate) fn prepare_for_endpoint(head: &mut request::Parts, client: &HeaderVal
     let upgrade = requested_upgrade(head.version, &head.headers);
     strip_hop_by_hop(&mut head.headers);
     strip_proxy_fields(&mut head.headers);
+    head.headers.reserve(ADDED_FIELDS);
     if let Some(protocol) = upgrade {
         set_upgrade(&mut head.headers, protocol);
     }

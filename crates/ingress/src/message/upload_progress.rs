@@ -1,6 +1,6 @@
 //! How far a request body has come. The connection's task writes it, and the request's task reads it.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::time::Instant;
 use xebec_dataplane::ingress::ErrorReason;
@@ -15,21 +15,31 @@ pub(crate) enum UploadState {
     Failed(ErrorReason),
 }
 
-#[derive(Debug)]
-pub(crate) struct UploadProgress(Mutex<(UploadState, Option<Instant>)>);
+/// A state, and when it was last set.
+type DatedState = (UploadState, Option<Instant>);
+
+/// Clones share the state.
+#[derive(Clone, Debug)]
+pub(crate) struct UploadProgress(Option<Arc<Mutex<DatedState>>>);
 
 impl UploadProgress {
-    pub(super) fn new(state: UploadState) -> Self {
-        Self(Mutex::new((state, None)))
+    /// For a request that does not wait for its client.
+    pub(crate) const SENT: Self = Self(None);
+
+    pub(super) fn start() -> Self {
+        Self(Some(Arc::new(Mutex::new((UploadState::WaitsForEndpoint, None)))))
     }
 
     pub(super) fn set(&self, state: UploadState) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = (state, Some(Instant::now()));
+        if let Some(shared) = &self.0 {
+            *shared.lock().unwrap_or_else(PoisonError::into_inner) = (state, Some(Instant::now()));
+        }
     }
 
-    /// The state, and when it was last set.
-    pub(crate) fn get(&self) -> (UploadState, Option<Instant>) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn get(&self) -> DatedState {
+        self.0.as_ref().map_or((UploadState::Sent, None), |shared| {
+            *shared.lock().unwrap_or_else(PoisonError::into_inner)
+        })
     }
 
     pub(crate) fn is_sent(&self) -> bool {

@@ -35,7 +35,7 @@ impl StreamRelay {
         let (scheme, host) = client.arrival.server_name.as_deref().map_or(("tcp", "-"), |name| ("tls", name));
         let line = RequestLine { client: client.text(), method: "-", scheme, host, path: "", version: "-" };
         let mut record = AccessRecord::new(&handler.log, &line);
-        record.set_metrics(handler.metrics.find(&self.backend));
+        record.set_metrics(handler.metrics.of_backend(&self.backend));
         let (status, reason) =
             self.relay(handler, transport, client, &mut record).await.err().unwrap_or((StatusCode::OK, ""));
         record.set_status(status.as_u16());

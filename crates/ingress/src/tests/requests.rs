@@ -220,6 +220,7 @@ async fn metrics_last_as_long_as_their_backend() {
         ingress.get(host, "/").await;
     }
     ingress.server.set_table(table(&[("a.com", &[])]), |_| None);
+    ingress.server.forget_previous_table();
     ingress.get("a.com", "/").await;
     let text = ingress.server.scraper()().to_string();
     expect_test::expect![[r#"

@@ -12,9 +12,9 @@ use hyper::body::Incoming;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use xebec_dataplane::ingress::{ErrorReason, IngressBackend, RoutePolicy};
 
-use super::endpoint_connections::ConnectionLease;
+use super::connection_lease::ConnectionLease;
 use super::exchange::{ENDPOINT_TIMEOUT, EndpointExchange};
-use crate::message::body::RequestBody;
+use crate::message::request_body::RequestBody;
 use crate::request_handler::RequestHandler;
 
 /// The limit for running copies of requests. Further ones are not sent.
@@ -25,8 +25,8 @@ type Outcome = Result<(Response<Incoming>, ConnectionLease), ErrorReason>;
 
 /// Sends a request as its policy says.
 pub(crate) async fn send(
-    mut exchange: EndpointExchange<'_>,
-    head: request::Parts,
+    exchange: &mut EndpointExchange<'_>,
+    head: &mut request::Parts,
     body: RequestBody,
 ) -> Outcome {
     let RoutePolicy { retry, mirrors, timeouts, .. } = exchange.policy;
@@ -38,14 +38,14 @@ pub(crate) async fn send(
 }
 
 async fn send_repeatedly(
-    mut exchange: EndpointExchange<'_>,
-    head: request::Parts,
+    exchange: &mut EndpointExchange<'_>,
+    head: &request::Parts,
     mut body: RequestBody,
 ) -> Outcome {
     let RoutePolicy { retry, mirrors, timeouts, .. } = exchange.policy;
     let copy = (retry.is_some() || !mirrors.is_empty()).then(|| body.start_copy());
     let end = timeouts.total.map(|limit| Instant::now() + limit);
-    let mut outcome = attempt(&mut exchange, &head, body, end).await;
+    let mut outcome = attempt(exchange, head, body, end).await;
     let Some(bytes) = copy.and_then(|copy| copy.finish()) else { return outcome };
     for mirror in mirrors.iter().filter(|mirror| mirror.takes(rand::random())) {
         let Ok(slot) = Arc::clone(&exchange.handler.mirror_slots).try_acquire_owned() else { break };
@@ -70,7 +70,7 @@ async fn send_repeatedly(
         drop(outcome);
         sleep(retry.backoff).await;
         exchange.first_endpoint += 1;
-        outcome = attempt(&mut exchange, &head, RequestBody::from_bytes(bytes.clone()), end).await;
+        outcome = attempt(exchange, head, RequestBody::Stored(bytes.clone()), end).await;
     }
     outcome
 }
@@ -83,7 +83,8 @@ async fn attempt(
 ) -> Outcome {
     let deadline =
         exchange.policy.timeouts.attempt.map(|limit| Instant::now() + limit).into_iter().chain(end).min();
-    let sending = exchange.send(head.clone(), body);
+    let mut head = head.clone();
+    let sending = exchange.send(&mut head, body);
     let (response, mut lease) = match deadline {
         Some(deadline) => timeout_at(deadline, sending).await.map_err(|_| ENDPOINT_TIMEOUT)??,
         None => sending.await?,
@@ -96,11 +97,11 @@ async fn send_copy(
     handler: Arc<RequestHandler>,
     backend: Arc<IngressBackend>,
     pod_port: u16,
-    head: request::Parts,
+    mut head: request::Parts,
     body: Bytes,
 ) {
     let mut exchange = EndpointExchange::new(&handler, &backend, pod_port);
-    if let Ok((response, lease)) = exchange.send(head, RequestBody::from_bytes(body)).await {
+    if let Ok((response, lease)) = exchange.send(&mut head, RequestBody::Stored(body)).await {
         lease.discard_body(response.into_body()).await;
     }
 }

@@ -2,16 +2,17 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, Sleep, sleep};
 
 use super::endpoint_tls::EndpointTls;
 use super::request_sender::RequestSender;
 
 /// Two rules may speak different protocols to one port.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PoolKey {
     pub(crate) endpoint: SocketAddr,
     pub(crate) is_http2: bool,
@@ -23,47 +24,66 @@ pub(crate) const MAX_AGE: Duration = Duration::from_secs(30);
 /// The maximum number of idle connections per endpoint.
 const MAX_PER_ENDPOINT: usize = 256;
 
+type IdleConnections = HashMap<PoolKey, Vec<Box<PooledConnection>>, foldhash::fast::RandomState>;
+
 /// The idle connections by endpoint.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionPool {
-    idle: Mutex<HashMap<PoolKey, Vec<IdleConnection>>>,
+    idle: Mutex<IdleConnections>,
 }
 
+/// It stays in one box for all its requests.
 #[derive(Debug)]
-struct IdleConnection {
-    sender: RequestSender,
+pub(super) struct PooledConnection {
+    pub(super) key: PoolKey,
+    pub(super) sender: RequestSender,
+    /// For responses. Postponing a timer takes no lock, unlike starting one.
+    pub(super) timer: Pin<Box<Sleep>>,
+    /// If so, the endpoint may have closed it meanwhile.
+    pub(super) is_reused: bool,
     opened: Instant,
 }
 
-impl IdleConnection {
+impl PooledConnection {
+    pub(super) fn new(key: PoolKey, sender: RequestSender) -> Box<Self> {
+        Box::new(Self {
+            key,
+            sender,
+            timer: Box::pin(sleep(Duration::ZERO)),
+            is_reused: false,
+            opened: Instant::now(),
+        })
+    }
+
     fn is_usable(&self, now: Instant) -> bool {
         !self.sender.is_closed() && now.duration_since(self.opened) < MAX_AGE
     }
 }
 
 impl ConnectionPool {
-    /// Takes the most recently used connection to an endpoint, with the time at which it was opened.
-    pub(crate) fn take(&self, endpoint: &PoolKey) -> Option<(RequestSender, Instant)> {
+    /// Takes the most recently used connection to an endpoint.
+    pub(super) fn take(&self, endpoint: &PoolKey) -> Option<Box<PooledConnection>> {
         let mut idle = self.lock();
         let connections = idle.get_mut(endpoint)?;
         let now = Instant::now();
         while let Some(last) = connections.pop() {
             if last.is_usable(now) {
-                return Some((last.sender, last.opened));
+                return Some(last);
             }
         }
         None
     }
 
     /// Returns a connection after its request.
-    pub(crate) fn put(&self, endpoint: PoolKey, sender: RequestSender, opened: Instant) {
-        if sender.is_closed() {
+    pub(super) fn put(&self, mut connection: Box<PooledConnection>) {
+        if connection.sender.is_closed() {
             return;
         }
+        connection.is_reused = true;
         let mut idle = self.lock();
-        let connections = idle.entry(endpoint).or_default();
+        let connections = idle.entry(connection.key.clone()).or_default();
         if connections.len() < MAX_PER_ENDPOINT {
-            connections.push(IdleConnection { sender, opened });
+            connections.push(connection);
         }
     }
 
@@ -86,7 +106,7 @@ impl ConnectionPool {
         });
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<PoolKey, Vec<IdleConnection>>> {
+    fn lock(&self) -> MutexGuard<'_, IdleConnections> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

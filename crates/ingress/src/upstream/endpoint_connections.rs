@@ -7,15 +7,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http_body_util::BodyExt as _;
-use hyper::body::Incoming;
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use crate::keepalive::enable_keepalive;
-use crate::message::upload_progress::UploadProgress;
-use crate::upstream::connection_pool::{ConnectionPool, MAX_AGE, PoolKey};
+use crate::upstream::connection_lease::ConnectionLease;
+use crate::upstream::connection_pool::{ConnectionPool, MAX_AGE, PoolKey, PooledConnection};
 use crate::upstream::endpoint_stream::{EndpointStream, EndpointTransport};
 use crate::upstream::endpoint_tls::EndpointTls;
 use crate::upstream::request_sender::RequestSender;
@@ -54,47 +52,37 @@ pub(crate) fn connect_timeout(remaining: usize) -> Duration {
 /// The connections to all endpoints.
 #[derive(Debug)]
 pub(crate) struct EndpointConnections {
-    pool: ConnectionPool,
+    pool: Arc<ConnectionPool>,
     /// Limits the open sockets.
     slots: Arc<Semaphore>,
-}
-
-/// A connection that is leased for one request.
-pub(crate) struct ConnectionLease {
-    pub(super) sender: RequestSender,
-    key: PoolKey,
-    upstream: Arc<EndpointConnections>,
-    /// Whether the connection is reused. The endpoint may have closed it meanwhile.
-    pub(crate) is_reused: bool,
-    opened: Instant,
-    upload: Option<Arc<UploadProgress>>,
-    /// When the whole response must have arrived.
-    pub(crate) deadline: Option<Instant>,
 }
 
 impl EndpointConnections {
     /// Limits the open connections, including idle ones.
     pub(crate) fn new(max_connections: usize) -> Self {
-        Self { pool: ConnectionPool::default(), slots: Arc::new(Semaphore::new(max_connections)) }
+        Self { pool: Arc::default(), slots: Arc::new(Semaphore::new(max_connections)) }
     }
 
     /// Leases an idle connection, or opens a new one within `time_limit`.
     pub(crate) async fn lease(
-        self: &Arc<Self>,
+        &self,
         key: PoolKey,
         time_limit: Duration,
         force_new: bool,
     ) -> Result<ConnectionLease, ConnectError> {
-        while !force_new && let Some((mut sender, opened)) = self.pool.take(&key) {
+        while !force_new && let Some(mut connection) = self.pool.take(&key) {
             // A connection whose endpoint has not read the previous request is as unusable as a
             // closed one.
-            if matches!(timeout(READY_TIMEOUT, sender.ready()).await, Ok(Ok(()))) {
-                return Ok(self.new_lease(sender, key, opened, true));
+            let sender = &mut connection.sender;
+            if sender.is_ready()
+                || matches!(Box::pin(timeout(READY_TIMEOUT, sender.ready())).await, Ok(Ok(())))
+            {
+                return Ok(ConnectionLease::new(connection, &self.pool));
             }
         }
         // Boxed, so that the state of TLS does not enlarge the future of every request.
         let sender = Box::pin(self.connect(&key, time_limit)).await?;
-        Ok(self.new_lease(sender, key, Instant::now(), false))
+        Ok(ConnectionLease::new(PooledConnection::new(key, sender), &self.pool))
     }
 
     async fn connect(&self, key: &PoolKey, time_limit: Duration) -> Result<RequestSender, ConnectError> {
@@ -144,24 +132,6 @@ impl EndpointConnections {
         }
     }
 
-    fn new_lease(
-        self: &Arc<Self>,
-        sender: RequestSender,
-        key: PoolKey,
-        opened: Instant,
-        is_reused: bool,
-    ) -> ConnectionLease {
-        ConnectionLease {
-            sender,
-            key,
-            upstream: Arc::clone(self),
-            opened,
-            is_reused,
-            upload: None,
-            deadline: None,
-        }
-    }
-
     /// Removes expired connections. Called for each new table, which is when endpoints are removed.
     pub(crate) fn remove_expired(&self) {
         self.pool.remove_expired();
@@ -195,33 +165,4 @@ pub(crate) async fn open(endpoint: SocketAddr, time_limit: Duration) -> Result<T
     stream.set_nodelay(true)?;
     enable_keepalive(&stream);
     Ok(stream)
-}
-
-impl ConnectionLease {
-    pub(crate) fn endpoint(&self) -> SocketAddr {
-        self.key.endpoint
-    }
-
-    /// Sets the progress of the request body. The connection is reusable only after the body was
-    /// sent.
-    pub(crate) fn track_upload(&mut self, upload: &Arc<UploadProgress>) {
-        self.upload = Some(Arc::clone(upload));
-    }
-
-    /// Reads a response that nobody needs, so that the connection can be used again.
-    pub(crate) async fn discard_body(self, mut body: Incoming) {
-        while let Some(frame) = body.frame().await {
-            if frame.is_err() {
-                return;
-            }
-        }
-        self.release();
-    }
-
-    /// Returns the connection to the pool after a complete response.
-    pub(crate) fn release(self) {
-        if self.upload.is_none_or(|upload| upload.is_sent()) {
-            self.upstream.pool.put(self.key, self.sender, self.opened);
-        }
-    }
 }

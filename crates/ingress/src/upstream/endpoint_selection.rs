@@ -37,7 +37,7 @@ pub(crate) async fn try_endpoints<T, F: Future<Output = Result<T, ConnectError>>
 ) -> Result<T, ErrorReason> {
     let mut failure = NO_READY_ENDPOINTS;
     for (attempt, remaining) in (0..endpoints.len().min(MAX_ATTEMPTS)).rev().enumerate() {
-        let Some(endpoint) = suspects.choose(endpoints, start, attempt, Instant::now()) else { break };
+        let Some(endpoint) = suspects.choose(endpoints, start, attempt) else { break };
         let outcome = connect(endpoint, connect_timeout(remaining)).await;
         failure = match outcome.inspect_err(|error| tracing::debug!(%endpoint, %error, "cannot connect")) {
             Ok(connection) => return Ok(connection),
@@ -83,15 +83,15 @@ impl SuspectEndpoints {
         endpoints: &[SocketAddr],
         random_start: usize,
         attempt: usize,
-        now: Instant,
     ) -> Option<SocketAddr> {
         let endpoint_at = |step: usize| endpoints[random_start.wrapping_add(step) % endpoints.len()];
         if endpoints.is_empty() {
             return None;
         }
-        if self.last_expiry.load().as_deref().is_none_or(|expiry| *expiry <= now) {
+        if self.last_expiry.load().as_deref().is_none_or(|expiry| *expiry <= Instant::now()) {
             return Some(endpoint_at(attempt));
         }
+        let now = Instant::now();
         // A failed attempt marks its endpoint as suspect, so the first healthy one is still
         // untried.
         let healthy = (0..endpoints.len()).map(endpoint_at).find(|endpoint| !self.contains(endpoint, now));
@@ -110,7 +110,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn suspects_are_tried_last_until_they_expire() {
         let (suspects, all) = (SuspectEndpoints::default(), endpoints());
-        let choose = |random_start, attempt| suspects.choose(&all, random_start, attempt, Instant::now());
+        let choose = |random_start, attempt| suspects.choose(&all, random_start, attempt);
         assert_eq!([choose(0, 0), choose(1, 0), choose(5, 1)], [Some(all[0]), Some(all[1]), Some(all[0])]);
         suspects.add(all[1], Instant::now());
         assert_eq!([choose(1, 0), choose(0, 0)], [Some(all[2]), Some(all[0])]);
@@ -120,7 +120,7 @@ mod tests {
         assert_eq!(tried, [Some(all[1]), Some(all[2]), Some(all[0])], "if all are suspect, each is tried");
         tokio::time::advance(SUSPECT_TIME).await;
         assert_eq!(choose(1, 0), Some(all[1]));
-        assert_eq!(suspects.choose(&[], 1, 0, Instant::now()), None);
+        assert_eq!(suspects.choose(&[], 1, 0), None);
     }
 
     #[tokio::test(start_paused = true)]

@@ -11,6 +11,8 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tokio_rustls::client::TlsStream;
 use tokio_util::either::Either;
 
+use crate::short_writes::poll_write_joined;
+
 /// Plain on the left, TLS on the right.
 pub(crate) type EndpointTransport = Either<EndpointStream, Box<TlsStream<EndpointStream>>>;
 
@@ -64,7 +66,7 @@ impl AsyncWrite for EndpointStream {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.get_mut().socket(context)?.poll_write_vectored(context, slices)
+        poll_write_joined(self.get_mut().socket(context)?, context, slices)
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -1,21 +1,22 @@
 //! Sends one request to an endpoint, and waits for the head of its response.
 
+use std::mem::take;
 use std::pin::pin;
 use std::sync::Arc;
 
-use http::{Request, Response, StatusCode, request};
+use http::{HeaderMap, Request, Response, StatusCode, request};
 use hyper::body::{Body as _, Incoming};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use xebec_dataplane::ingress::{
     EndpointProtocol, EndpointTimeouts, ErrorReason, ForwardingPlan, IngressBackend, RoutePolicy,
 };
 
-use super::connection_pool::PoolKey;
-use super::endpoint_connections::ConnectionLease;
+use super::connection_lease::ConnectionLease;
+use super::connection_pool::{PoolKey, PooledConnection};
 use super::endpoint_selection::try_endpoints;
 use crate::access_log::AccessRecord;
-use crate::message::body::RequestBody;
 use crate::message::endpoint_request::frame_request;
+use crate::message::request_body::RequestBody;
 use crate::message::upload_progress::{UploadProgress, UploadState};
 use crate::request_handler::RequestHandler;
 
@@ -73,40 +74,31 @@ impl<'a> EndpointExchange<'a> {
     }
 
     /// Sends the request. If a reused connection turns out to be closed, retries on a new one,
-    /// provided that nothing was sent or the request can be repeated.
+    /// provided that nothing was sent or the request can be repeated. Uses up `head`.
     pub(crate) async fn send(
         &mut self,
-        mut head: request::Parts,
+        head: &mut request::Parts,
         body: RequestBody,
     ) -> Result<(Response<Incoming>, ConnectionLease), ErrorReason> {
         self.policy.edit_request(&mut head.headers);
-        frame_request(&mut head, &body, self.protocol)?;
+        frame_request(head, &body, self.protocol)?;
         let mut lease = self.lease(self.first_endpoint, false).await?;
-        let mut retry_head =
-            (body.is_end_stream() && lease.is_reused && head.method.is_idempotent()).then(|| head.clone());
-        let mut request = Request::from_parts(head, body);
-        loop {
-            let upload = request.body().upload();
-            lease.track_upload(&upload);
-            let mut failed = match wait_for_response(
-                &self.policy.timeouts,
-                &upload,
-                lease.sender.try_send_request(request),
-            )
-            .await?
-            {
-                Ok(response) => return Ok((response, lease)),
-                Err(failed) => failed,
-            };
-            if let (UploadState::Failed(reason), _) = upload.get() {
-                return Err(reason);
-            }
-            let repeated = || retry_head.take().map(|head| Request::from_parts(head, RequestBody::empty()));
-            request =
-                failed.take_message().or_else(repeated).filter(|_| lease.is_reused).ok_or(ENDPOINT_FAILED)?;
-            // The endpoint may be stopping, so only a session returns to it.
-            lease = self.lease(self.first_endpoint + usize::from(!self.has_session), true).await?;
-        }
+        let is_repeatable = body.is_end_stream() && lease.connection.is_reused && head.method.is_idempotent();
+        let fields = if is_repeatable { head.headers.clone() } else { take(&mut head.headers) };
+        let unsent = match send_on(&mut lease, &self.policy.timeouts, to_request(head, fields, body)).await? {
+            Ok(response) => return Ok((response, lease)),
+            Err(unsent) => unsent.filter(|_| lease.connection.is_reused),
+        };
+        drop(lease);
+        let repeated = || {
+            let fields = take(&mut head.headers);
+            Box::new(to_request(head, fields, RequestBody::empty()))
+        };
+        let request = unsent.or_else(|| is_repeatable.then(repeated)).ok_or(ENDPOINT_FAILED)?;
+        // The endpoint may be stopping, so only a session returns to it.
+        let mut lease = self.lease(self.first_endpoint + usize::from(!self.has_session), true).await?;
+        let response = send_on(&mut lease, &self.policy.timeouts, *request).await?;
+        Ok((response.map_err(|_| ENDPOINT_FAILED)?, lease))
     }
 
     /// Gets a connection to an endpoint, a new one if `force_new` is set. Tries other endpoints if one refuses.
@@ -127,31 +119,60 @@ impl<'a> EndpointExchange<'a> {
     }
 }
 
-/// Waits for a response. Time spent waiting for the client does not count.
-async fn wait_for_response<T>(
+fn to_request(head: &request::Parts, fields: HeaderMap, body: RequestBody) -> Request<RequestBody> {
+    let mut request = Request::new(body);
+    *request.method_mut() = head.method.clone();
+    *request.uri_mut() = head.uri.clone();
+    *request.version_mut() = head.version;
+    *request.headers_mut() = fields;
+    request
+}
+
+/// What a connection that has failed gives back: the request, if it has sent nothing of it.
+type UnsentRequest = Option<Box<Request<RequestBody>>>;
+
+/// Sends a request, and waits for its response. The future of an `async fn` would keep room for the request.
+fn send_on(
+    lease: &mut ConnectionLease,
+    timeouts: &EndpointTimeouts,
+    request: Request<RequestBody>,
+) -> impl Future<Output = Result<Result<Response<Incoming>, UnsentRequest>, ErrorReason>> {
+    lease.upload = request.body().upload();
+    let (PooledConnection { sender, timer, .. }, upload) = (&mut *lease.connection, &lease.upload);
+    let (response, started) = (sender.try_send_request(request), Instant::now());
+    async move {
+        let (mut response, mut now) = (pin!(response), started);
+        loop {
+            timer.as_mut().reset(next_check(timeouts, upload, started, now)?);
+            tokio::select! {
+                biased;
+                outcome = &mut response => return match (outcome, upload.get()) {
+                    (Ok(response), _) => Ok(Ok(response)),
+                    (Err(_), (UploadState::Failed(reason), _)) => Err(reason),
+                    (Err(mut failed), _) => Ok(Err(failed.take_message().map(Box::new))),
+                },
+                () = timer.as_mut() => now = Instant::now(),
+            }
+        }
+    }
+}
+
+/// When to look again whether the endpoint is too slow. Time spent waiting for the client does not count.
+fn next_check(
     timeouts: &EndpointTimeouts,
     upload: &UploadProgress,
-    response: impl Future<Output = T>,
-) -> Result<T, ErrorReason> {
-    let (mut response, started) = (pin!(response), Instant::now());
-    let mut now = started;
-    loop {
-        let (state, since) = upload.get();
-        let since = since.unwrap_or(started);
-        // Nothing wakes this task when the state changes, so it looks again before any new deadline can pass.
-        let next_look = now + timeouts.read.min(timeouts.send);
-        let deadline = match state {
-            UploadState::WaitsForClient => next_look,
-            UploadState::WaitsForEndpoint => since + timeouts.send,
-            UploadState::Sent => since + timeouts.read,
-            UploadState::Failed(reason) => return Err(reason),
-        };
-        if deadline <= now {
-            return Err(ENDPOINT_TIMEOUT);
-        }
-        if let Ok(response) = timeout_at(deadline.min(next_look), response.as_mut()).await {
-            return Ok(response);
-        }
-        now = Instant::now();
-    }
+    started: Instant,
+    now: Instant,
+) -> Result<Instant, ErrorReason> {
+    let (state, since) = upload.get();
+    let since = since.unwrap_or(started);
+    // Nothing wakes the task when the state changes, so it looks before any new deadline can pass.
+    let next_look = now + timeouts.read.min(timeouts.send);
+    let deadline = match state {
+        UploadState::WaitsForClient => next_look,
+        UploadState::WaitsForEndpoint => since + timeouts.send,
+        UploadState::Sent => since + timeouts.read,
+        UploadState::Failed(reason) => return Err(reason),
+    };
+    if deadline <= now { Err(ENDPOINT_TIMEOUT) } else { Ok(deadline.min(next_look)) }
 }

@@ -12,7 +12,7 @@ use tokio_util::either::Either;
 
 use super::endpoint_connections::MAX_RESPONSE_HEAD_BYTES;
 use super::endpoint_stream::{EndpointTransport, StreamOwner};
-use crate::message::body::RequestBody;
+use crate::message::request_body::RequestBody;
 
 /// The sending side of a connection to an endpoint.
 #[derive(Debug)]
@@ -51,6 +51,13 @@ impl RequestSender {
         match self {
             Self::Http1(sender) => sender.is_closed(),
             Self::Http2 { sender, .. } => sender.is_closed(),
+        }
+    }
+
+    pub(super) fn is_ready(&self) -> bool {
+        match self {
+            Self::Http1(sender) => sender.is_ready(),
+            Self::Http2 { sender, .. } => sender.is_ready(),
         }
     }
 
