@@ -92,3 +92,65 @@ impl AccessCheck<'_> {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{
+        BasicConstraints, CertificateParams, CertificateRevocationListParams, CertifiedIssuer, DnType, IsCa,
+        KeyIdMethod, KeyPair, RevokedCertParams, date_time_ymd,
+    };
+
+    use super::*;
+
+    type Identity = CertifiedIssuer<'static, KeyPair>;
+
+    fn issue(serial: u64, is_ca: bool, issuer: Option<&Identity>) -> Identity {
+        let (mut params, key) = (CertificateParams::default(), KeyPair::generate().expect("a key"));
+        params.distinguished_name.push(DnType::CommonName, serial.to_string());
+        params.serial_number = Some(serial.into());
+        params.is_ca = if is_ca { IsCa::Ca(BasicConstraints::Unconstrained) } else { IsCa::NoCa };
+        match issuer {
+            Some(issuer) => Identity::signed_by(params, key, issuer),
+            None => Identity::self_signed(params, key),
+        }
+        .expect("a certificate")
+    }
+
+    #[test]
+    fn the_depth_counts_intermediates() {
+        let root = issue(1, true, None);
+        let middle = issue(2, true, Some(&root));
+        let chain =
+            PresentedChain::new(&[issue(3, false, Some(&middle)).der().clone(), middle.der().clone()])
+                .expect("a chain");
+        assert_eq!(
+            [1, 0, 2].map(|depth| chain.is_valid(&root.pem().into(), depth)),
+            [Ok(true), Ok(false), Ok(true)]
+        );
+    }
+
+    #[test]
+    fn a_revocation_reaches_an_open_connection() {
+        let (root, past) = (issue(1, true, None), date_time_ymd(2020, 1, 1));
+        let chain = PresentedChain::new(&[issue(2, false, Some(&root)).der().clone()]).expect("a chain");
+        let is_valid_without = |serial: u64| {
+            let revoked = RevokedCertParams {
+                serial_number: serial.into(),
+                revocation_time: past,
+                reason_code: None,
+                invalidity_date: None,
+            };
+            let list = CertificateRevocationListParams {
+                this_update: past,
+                next_update: date_time_ymd(2200, 1, 1),
+                crl_number: serial.into(),
+                issuing_distribution_point: None,
+                revoked_certs: vec![revoked],
+                key_identifier_method: KeyIdMethod::Sha256,
+            };
+            let list = list.signed_by(&root).and_then(|list| list.pem()).expect("a list");
+            chain.is_valid(&(root.pem() + &list).into(), 1)
+        };
+        assert_eq!([3, 2].map(is_valid_without), [Ok(true), Ok(false)]);
+    }
+}

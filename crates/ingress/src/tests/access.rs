@@ -84,6 +84,16 @@ async fn a_remembered_password_ends_with_its_hash() {
 }
 
 #[tokio::test]
+async fn each_key_of_a_password_map_is_a_user() {
+    let (app, annotations) =
+        (TestEndpoint::Echo("app").run().await, format!("{BASIC} auth-secret-type=auth-map"));
+    let ingress =
+        TestIngress::start(table(&[app.address], &annotations, "{SHA}5en6G6MezRroT3XKqkdPOmY/BfQ=\n"));
+    let known = format!("Authorization: Basic {}\r\n", BASE64_STANDARD.encode("auth:secret"));
+    assert_eq!([get(&ingress, &known).await.status, get(&ingress, JANE).await.status], [200, 401]);
+}
+
+#[tokio::test]
 async fn only_a_2xx_of_the_external_check_lets_a_request_pass() {
     let app = TestEndpoint::Echo("app").run().await;
     let ask = async |server: TestEndpoint| {

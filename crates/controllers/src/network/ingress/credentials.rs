@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::json;
 use xebec_api::object::Object;
-use xebec_dataplane::ingress::access::{CREDENTIALS_PREFIX, CredentialError};
+use xebec_dataplane::ingress::access::{CREDENTIALS_PREFIX, CredentialError, CredentialKind};
 use xebec_dataplane::ingress::{INPUT_LABEL, INPUT_NAMESPACE, access_policy, is_served};
 use xebec_model::secret;
+use xebec_tls::ca_certificates;
 
 use super::COMPONENT;
 use super::certificates::{IngressCertificates, is_status_write, namespace_key};
@@ -47,6 +48,9 @@ impl Controller for IngressCredentials {
             for source in access_policy(&ingress).unwrap_or_default().credential_sources() {
                 let text = texts.entry(source.key.clone()).or_insert_with(|| {
                     let text = source.extract(view.get(SECRETS, &key.name, &source.secret).as_ref())?;
+                    if source.kind == CredentialKind::Issuers && ca_certificates(&text).next().is_none() {
+                        return Err(CredentialError::NoCertificate);
+                    }
                     room =
                         room.checked_sub(source.key.len() + text.len()).ok_or(CredentialError::TooLarge)?;
                     Ok::<_, CredentialError>(text)

@@ -38,8 +38,9 @@ pub struct CredentialSource {
     pub secret: String,
     /// The key of the copy.
     pub key: String,
+    /// What is read of it.
+    pub kind: CredentialKind,
     namespace: String,
-    kind: CredentialKind,
 }
 
 /// Why a Secret is of no use. It never contains a hash.
@@ -59,6 +60,9 @@ pub enum CredentialError {
     /// A key has something else.
     #[error("its key {0} is not in PEM: store it in that form")]
     NotPem(&'static str),
+    /// Its bundle is damaged or too large.
+    #[error("its key ca.crt has no usable certificate: check it with `openssl x509 -text`")]
+    NoCertificate,
     /// There is no room for its copy.
     #[error("the namespace's users and CAs exceed 512 KiB: remove some")]
     TooLarge,
