@@ -36,7 +36,7 @@ pub use backend::IngressBackend;
 pub use certificates::tls_secret_names;
 pub use class::{CONTROLLER, has_status_from, is_served};
 pub use ingress_table::{IngressTable, SecretName, find_by_server_name};
-pub use nginx_annotations::{access_policy, only_redirects};
+pub use nginx_annotations::{access_policy, is_passthrough, only_redirects};
 pub use own_service::{DISABLED_MESSAGE, SHARED_GATEWAY, is_disabled, is_ingress_service, needs_true_peers};
 pub use problem::{
     CANARY_WITHOUT_RULE, CONFLICT, INVALID_ANNOTATION, INVALID_PATTERN, IngressProblem, REFUSED_BY_OTHER,
@@ -47,7 +47,7 @@ pub use route_policy::{
     RequestMirror, RetryPolicy, RouteDecision, RoutePolicy, RoutedRequest,
 };
 pub(crate) use table_builder::routing_annotations;
-pub use table_builder::{IngressSources, build_ingress_table};
+pub use table_builder::{HOST_OWNERS, HostOwners, IngressSources, build_ingress_table, read_host_owners};
 
 /// The label of the ConfigMaps and Secrets that the leader writes for the ingress.
 pub const INPUT_LABEL: &str = "ingress.xebec.io/input";

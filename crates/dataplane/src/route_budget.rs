@@ -145,8 +145,14 @@ mod tests {
         let path = |name: &str| json!({"path": format!("/{name}"), "backend": {"service": {"name": name, "port": {"number": 1}}}});
         let ingresses = &[object(&json!({"metadata": {"namespace": "a", "name": "site"},
             "spec": {"ingressClassName": "xebec", "rules": [{"http": {"paths": [path("huge"), path("web")]}}]}}))];
-        let sources =
-            IngressSources { ingresses, classes: &[], services: &services, slices: &slices, secrets: &[] };
+        let sources = IngressSources {
+            ingresses,
+            classes: &[],
+            services: &services,
+            slices: &slices,
+            secrets: &[],
+            owners: &Default::default(),
+        };
         let table = build_ingress_table(&sources);
         let endpoints = ["/huge", "/web"]
             .map(|path| table.find("", path).expect("within the budget").map(|it| it.endpoints.len()));

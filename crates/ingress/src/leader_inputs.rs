@@ -1,9 +1,10 @@
-//! What the leader prepares for the ingress: the ports of Gateways, copies of CAs and password hashes, and ACME
-//! challenges.
+//! What the leader prepares for the ingress: the ports of Gateways, copies of CAs and password hashes, the owners
+//! of hosts, and ACME challenges.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde::de::DeserializeOwned;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, ListState, Reason};
 use xebec_dataplane::ingress::access::CredentialCopies;
 use xebec_dataplane::ingress::acme::CHALLENGES;
@@ -36,10 +37,14 @@ impl LeaderInputs {
         self.config_maps.get(INPUT_NAMESPACE, config_map)?.get(key).cloned()
     }
 
+    /// Reads a ConfigMap whose key is its name.
+    pub(crate) fn json<T: DeserializeOwned + Default>(&self, name: &str) -> T {
+        self.text(name, name).and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    }
+
     pub(crate) fn add_to(&self, table: &mut IngressTable) {
         table.credentials.extend(self.credentials.list().into_iter().map(|it| (it.namespace.clone(), it)));
-        let challenges = self.text(CHALLENGES, CHALLENGES).and_then(|text| serde_json::from_str(&text).ok());
-        table.acme_challenges = challenges.unwrap_or_default();
+        table.acme_challenges = self.json(CHALLENGES);
     }
 }
 

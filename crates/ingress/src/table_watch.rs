@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use xebec_api::object::Object;
 use xebec_client::{Cache, CacheGroup, CacheSelection, Client, InClusterError};
-use xebec_dataplane::ingress::{IngressSources, IngressTable, SecretName, build_ingress_table};
+use xebec_dataplane::ingress::{HOST_OWNERS, IngressSources, IngressTable, SecretName, build_ingress_table};
 use xebec_dataplane::trimming::{trim_ingress, trim_service, trim_slice};
 use xebec_model::tls_secret::TLS_SECRET_TYPE;
 
@@ -140,6 +140,7 @@ impl IngressCaches {
             services: &services,
             slices: &slices,
             secrets: &secrets,
+            owners: &self.inputs.json(HOST_OWNERS),
         });
         self.inputs.add_to(&mut table);
         gateways.add_routes(&mut table, &services, &slices);

@@ -33,6 +33,7 @@ use kinds::{
     job, load_balancer, namespace, node, persistent_volume, pod, service, volume_claim, workload,
 };
 pub use similar::similar_name;
+pub use xebec_dataplane::ingress::HOST_OWNERS;
 
 /// Explains the state of an object.
 pub fn explain(facts: &ClusterFacts, object: &Object) -> Explanation {

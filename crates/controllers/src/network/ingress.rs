@@ -7,6 +7,7 @@
 pub(crate) mod certificates;
 pub(crate) mod credentials;
 pub(super) mod entry_points;
+mod host_owners;
 
 use std::collections::BTreeSet;
 
@@ -15,8 +16,9 @@ use xebec_api::object::Object;
 use xebec_api::trusted_proxies::TRUSTED_PROXIES;
 use xebec_dataplane::ingress::access::AccessPolicy;
 use xebec_dataplane::ingress::{
-    DISABLED_MESSAGE, IngressProblem, IngressSources, SHARED_GATEWAY, access_policy, build_ingress_table,
-    has_status_from, is_disabled, is_served, needs_true_peers, tls_secret_names,
+    DISABLED_MESSAGE, HOST_OWNERS, HostOwners, INPUT_NAMESPACE, IngressSources, IngressTable, SHARED_GATEWAY,
+    access_policy, build_ingress_table, has_status_from, is_disabled, is_served, needs_true_peers,
+    tls_secret_names,
 };
 use xebec_dataplane::load_balancer::IN_USE_SINCE;
 use xebec_model::object::metadata;
@@ -29,7 +31,7 @@ use crate::network::load_balancer::PORT_CONFLICT;
 use crate::network::system_components::ingress_service;
 use crate::object_link::ObjectLink;
 use crate::plan::Plan;
-use crate::resources::{INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
+use crate::resources::{CONFIG_MAPS, INGRESS_CLASSES, INGRESSES, NODES, SECRETS, SERVICES};
 use crate::view::ClusterView;
 use entry_points::EntryPoints;
 
@@ -46,6 +48,9 @@ impl Controller for Ingress {
     fn keys(&self, view: &dyn ClusterView, resource: &str, object: &Object) -> Vec<ObjectKey> {
         match resource {
             INGRESSES | INGRESS_CLASSES | SERVICES => self.initial_keys(view),
+            CONFIG_MAPS if (object.namespace(), object.name()) == (INPUT_NAMESPACE, HOST_OWNERS) => {
+                self.initial_keys(view)
+            }
             NODES if is_edge_change(view, object) => self.initial_keys(view),
             SECRETS if is_tls_secret(object) => self.initial_keys(view),
             _ => Vec::new(),
@@ -67,6 +72,7 @@ impl Controller for Ingress {
             &mut plan,
         );
         if ingresses.is_empty() {
+            host_owners::record(view, &HostOwners::new(), &mut plan);
             return plan;
         }
         let entry_points = EntryPoints::new(view, &view.related(&ObjectLink::EdgeServices));
@@ -93,7 +99,9 @@ impl Controller for Ingress {
             ingress::status::LOAD_BALANCER.set(&mut new, serde_json::json!({}));
             plan.update_status(ingress, new);
         }
-        for problem in problems(view, &ingresses, &classes, &services) {
+        let table = build_table(view, &ingresses, &classes, &services);
+        host_owners::record(view, &table.host_owners(), &mut plan);
+        for problem in table.problems {
             // All problems are found again in each reconcile.
             if let Some(ingress) = view.get(INGRESSES, &problem.namespace, &problem.ingress) {
                 plan.warn_once(view, COMPONENT, &ingress, problem.reason, problem.message);
@@ -130,12 +138,12 @@ fn record_use(
     plan.update(&service, new);
 }
 
-fn problems(
+fn build_table(
     view: &dyn ClusterView,
     ingresses: &[Object],
     classes: &[Object],
     services: &[Object],
-) -> Vec<IngressProblem> {
+) -> IngressTable {
     let served = ingresses.iter().filter(|ingress| is_served(ingress, classes));
     // Each Secret is read once, however many Ingresses name it.
     let names: BTreeSet<(&str, &str)> = served.flat_map(tls_secret_names).collect();
@@ -144,9 +152,10 @@ fn problems(
         .filter(|(namespace, name)| view.get(SECRETS, namespace, name).is_some_and(|it| is_tls_secret(&it)))
         .map(|(namespace, name)| (namespace.to_owned(), name.to_owned()))
         .collect();
+    let owners = &host_owners::recorded(view);
     // Problems do not depend on ready endpoints.
-    let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets };
-    build_ingress_table(&sources).problems
+    let sources = IngressSources { ingresses, classes, services, slices: &[], secrets: &secrets, owners };
+    build_ingress_table(&sources)
 }
 
 pub(super) fn is_tls_secret(secret: &Object) -> bool {

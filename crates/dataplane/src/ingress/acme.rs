@@ -70,7 +70,7 @@ pub fn belongs_to_cert_manager(object: &Object) -> bool {
 
 impl CertificateWishes {
     /// Reads all Ingresses, Gateways and ListenerSets, of any class. `is_held` tells whether a namespace has got a
-    /// host's certificate.
+    /// host's certificate, or has the host exclusively.
     pub fn new(objects: impl Iterator<Item = Object>, is_held: impl Fn(&str, &str) -> bool) -> Self {
         let (mut owners, mut asking) = (HashMap::new(), Vec::new());
         for object in objects {

@@ -66,6 +66,12 @@ pub fn only_redirects(ingress: &Object) -> bool {
     NginxAnnotations::from_ingress(ingress).policy.redirect.is_some()
 }
 
+/// Whether the endpoints of an Ingress end TLS, so that it needs no certificate.
+#[must_use]
+pub fn is_passthrough(ingress: &Object) -> bool {
+    NginxAnnotations::from_ingress(ingress).policy.is_passthrough
+}
+
 /// How the paths of an Ingress are read.
 #[derive(Clone, Copy, Default)]
 pub(super) struct PathSyntax<'a> {

@@ -4,9 +4,10 @@
 mod host_owners;
 mod path_rules;
 mod protection;
+mod refusals;
+mod tls_hosts;
 
 use std::borrow::Borrow;
-use std::collections::btree_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,21 +15,19 @@ use std::time::Duration;
 use xebec_api::object::Object;
 use xebec_model::ingress::spec;
 use xebec_model::well_known::INGRESS_CLASS;
-use xebec_model::{HttpIngressPath, PathType, http_ingress_path, ingress_rule, ingress_tls, object};
+use xebec_model::{HttpIngressPath, http_ingress_path, ingress_rule, object};
 
+pub use self::host_owners::{HOST_OWNERS, HostOwners, read_host_owners};
 use self::path_rules::RuleKey;
-use super::annotations::{
-    ForeignAnnotations, RestrictionScope, describe_restriction, unenforced_restrictions,
-};
+use self::refusals::find_refusal_by_other;
+use super::annotations::ForeignAnnotations;
 use super::backend::{IngressBackend, ServiceIndex, Strictness};
 use super::class::is_served;
 use super::ingress_table::{IngressTable, SecretName};
 use super::nginx_annotations::{NginxAnnotations, PathSyntax, implemented_annotations};
 use super::own_service::configured_table;
-use super::path_guard::is_pattern;
-use super::path_normalization::normalize_path;
 use super::pattern::PatternAllowance;
-use super::problem::{CONFLICT, INVALID_ANNOTATION, IngressProblem, REFUSED_BY_OTHER, quoted_part};
+use super::problem::{CONFLICT, INVALID_ANNOTATION, IngressProblem, quoted_part};
 use super::route_policy::CanaryRule;
 
 /// How many problems of one Ingress are reported. Each becomes an event.
@@ -50,6 +49,8 @@ pub struct IngressSources<'a, O> {
     pub slices: &'a [O],
     /// The names of the Secrets that hold a certificate, sorted.
     pub secrets: &'a [SecretName],
+    /// The leader's record.
+    pub owners: &'a HostOwners,
 }
 
 /// Builds the table from all Ingresses of this controller's classes.
@@ -76,6 +77,7 @@ pub fn build_ingress_table<O: Borrow<Object>>(sources: &IngressSources<'_, O>) -
             .any(|(_, annotations)| annotations.canary.is_some())
             .then(HashMap::new),
     };
+    builder.restore_owners(sources.owners, served.iter().map(|(ingress, _)| *ingress));
     for (rank, (ingress, annotations)) in served.iter().enumerate() {
         IngressBuilder::new(&mut builder, ingress, rank).add(annotations);
     }
@@ -194,34 +196,6 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         self.canary_rule = canary.map(Arc::new);
     }
 
-    /// Makes every backend of the Ingress a refusal, and guards what its rules alone do not cover.
-    fn refuse(&mut self, scope: RestrictionScope, has_patterns: bool) {
-        for key in unenforced_restrictions(self.ingress) {
-            self.report_problem("RestrictionNotEnforced", describe_restriction(key));
-        }
-        self.template.is_refused = true;
-        let refusal = self.register(self.template.clone());
-        let (hosts, paths, table) = (self.hosts(), self.paths(), &mut self.shared.table);
-        for host in hosts.iter().filter(|_| scope == RestrictionScope::Hosts) {
-            table.rules_mut(host).guard_host(Arc::clone(&refusal));
-        }
-        for (host, rule) in paths {
-            let path = path_of(rule);
-            table.rules_mut(&host).guard_against_patterns(
-                path,
-                has_patterns || is_pattern(path),
-                Arc::clone(&refusal),
-            );
-            // For other controllers, `ImplementationSpecific` also matches inside a path element.
-            if has_patterns
-                || is_pattern(path)
-                || http_ingress_path::PATH_TYPE.is(rule, PathType::ImplementationSpecific)
-            {
-                table.rules_mut(&host).guard_pattern(path, Arc::clone(&refusal));
-            }
-        }
-    }
-
     fn register(&mut self, backend: IngressBackend) -> Arc<IngressBackend> {
         debug_assert!(!backend.is_refused || backend.endpoints.is_empty(), "a refusal has no endpoints");
         let backend = Arc::new(backend);
@@ -238,49 +212,6 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         seconds
     }
 
-    /// Adds each certificate for the hosts in its entry, or else for those in the rules.
-    fn add_certificates(&mut self) {
-        let mut rule_hosts: Vec<String> = self.hosts().into_iter().filter(|it| !it.is_empty()).collect();
-        for tls in spec::TLS.get(self.ingress) {
-            let name = ingress_tls::SECRET_NAME.get(tls);
-            // Without a name the default certificate is used.
-            if name.is_empty() {
-                continue;
-            }
-            let secret = (self.ingress.namespace().to_owned(), name.to_owned());
-            if self.shared.secrets.binary_search(&secret).is_err() {
-                self.report_problem("SecretNotFound", format!("tls: there is no Secret {name:?} of type kubernetes.io/tls in namespace {:?}; its hosts get the default certificate", secret.0));
-                continue;
-            }
-            let mut hosts: Vec<String> = ingress_tls::HOSTS.get(tls).map(str::to_ascii_lowercase).collect();
-            if hosts.is_empty() {
-                hosts.clone_from(&rule_hosts);
-                // All are taken now. One is enough to report the conflict of a further such entry.
-                rule_hosts.truncate(1);
-            }
-            hosts.into_iter().for_each(|host| self.add_certificate(host, &secret));
-        }
-    }
-
-    fn add_certificate(&mut self, host: String, secret: &SecretName) {
-        if self.shared.table.has_exclusive_hosts && !self.claim_host(&host) {
-            return;
-        }
-        match self.shared.table.certificates.entry(host) {
-            Entry::Vacant(entry) => {
-                entry.insert(secret.clone());
-            }
-            Entry::Occupied(first) if first.get() == secret => {}
-            Entry::Occupied(first) => {
-                let (host, (namespace, first), name) = (first.key(), first.get(), &secret.1);
-                let message = format!(
-                    "tls: host {host:?} already uses secret {namespace}/{first} of an older Ingress; {name:?} is not used"
-                );
-                self.report_problem(CONFLICT, message);
-            }
-        }
-    }
-
     fn report_problem(&mut self, reason: &'static str, message: String) {
         self.problem_count += 1;
         let (reason, message) = match self.problem_count.checked_sub(MAX_PROBLEMS) {
@@ -292,39 +223,6 @@ impl<'b, 'a> IngressBuilder<'b, 'a> {
         };
         self.shared.table.problems.push(IngressProblem::new(self.ingress, reason, message));
     }
-}
-
-/// The first rule of an Ingress without restrictions that answers 403 all the same.
-fn find_refusal_by_other(table: &IngressTable, ingress: &Object) -> Option<IngressProblem> {
-    let refuser = |backend: Option<&Arc<IngressBackend>>| {
-        backend
-            .filter(|it| {
-                it.is_refused && (&*it.namespace, &*it.ingress) != (ingress.namespace(), ingress.name())
-            })
-            .map(|it| owner_of(it))
-    };
-    let syntax = NginxAnnotations::from_ingress(ingress).path_syntax;
-    // No pattern runs here, which would multiply the rules by the patterns.
-    let of_paths = paths(ingress).find_map(|(host, rule)| {
-        let path = path_of(rule);
-        let other = refuser(match syntax.is_pattern(path) {
-            true => table.rules_of(&host)?.refusal_of_pattern(path),
-            false => table
-                .find_in_scopes(&host, |rules| Ok(rules.find_without_patterns(&normalize_path(path))))
-                .ok()?,
-        })?;
-        Some((describe_rule(&host, path), other))
-    });
-    let (rule, other) = of_paths.or_else(|| {
-        spec::DEFAULT_BACKEND.find(ingress)?;
-        let other =
-            hosts(ingress).iter().find_map(|host| refuser(table.rules_of(host)?.default_backend()))?;
-        Some(("default backend".to_owned(), other))
-    })?;
-    let message = format!(
-        "{rule} answers 403: ingress {other} asks for a restriction that covers it and is not enforced"
-    );
-    Some(IngressProblem::new(ingress, REFUSED_BY_OTHER, message))
 }
 
 /// The hosts of the rules, in lower case. `""` stands for all, also if there are no rules.

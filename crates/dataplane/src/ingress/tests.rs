@@ -71,6 +71,7 @@ impl TestCluster {
             services: &self.services,
             slices: &self.slices,
             secrets: &self.secrets,
+            owners: &Default::default(),
         })
     }
 

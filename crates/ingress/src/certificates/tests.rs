@@ -37,6 +37,7 @@ fn table() -> IngressTable {
         services: &[],
         slices: &[],
         secrets: &secrets,
+        owners: &Default::default(),
     })
 }
 

@@ -81,6 +81,7 @@ pub(super) fn annotated_table(hosts: &[(&str, &[SocketAddr])], annotations: &Val
         services: &services,
         slices: &slices,
         secrets: &[],
+        owners: &Default::default(),
     })
 }
 

@@ -24,8 +24,14 @@ fn tls_table(endpoint: std::net::SocketAddr) -> IngressTable {
     let ingress = object(&json!({"metadata": {"namespace": "default", "name": "tls"},
         "spec": {"ingressClassName": "xebec", "tls": [{"hosts": ["a.com"], "secretName": "site"}]}}));
     let secrets = [("default".to_owned(), "site".to_owned())];
-    let sources =
-        IngressSources { ingresses: &[ingress], classes: &[], services: &[], slices: &[], secrets: &secrets };
+    let sources = IngressSources {
+        ingresses: &[ingress],
+        classes: &[],
+        services: &[],
+        slices: &[],
+        secrets: &secrets,
+        owners: &Default::default(),
+    };
     tls_table.certificates = build_ingress_table::<Arc<Object>>(&sources).certificates;
     tls_table
 }

@@ -27,6 +27,8 @@ use xebec_api::object::Object;
 use xebec_apiserver::RequestContext;
 use xebec_controllers::{EventRecord, EventType};
 use xebec_dataplane::ingress::acme::{ACME, CertificateWishes, ISSUED, ORDER_FAILED, WantedCertificate};
+use xebec_dataplane::ingress::{HOST_OWNERS, INPUT_NAMESPACE, read_host_owners};
+use xebec_state::Key;
 
 use self::issued_secret::renewal_time;
 use self::ledger::OrderLedger;
@@ -129,9 +131,15 @@ impl CertificateIssuer<'_> {
         let entries = || ASKING_KINDS.iter().flat_map(|kind| state.list(kind, None)).map(|(.., entry)| entry);
         let is_used =
             entries().any(|entry| str::from_utf8(&entry.value).is_ok_and(|text| text.contains(ACME)));
+        let record = state.get(&Key::new("configmaps", INPUT_NAMESPACE, HOST_OWNERS));
+        let owners = read_host_owners(
+            &record.and_then(|entry| self.term.objects.read_in_passing(entry)).unwrap_or_default(),
+        );
         CertificateWishes::new(
             entries().take_while(|_| is_used).filter_map(|entry| self.term.objects.read_in_passing(entry)),
-            |namespace, host| ledger.is_held(namespace, host),
+            |namespace, host| {
+                owners.get(host).map_or_else(|| ledger.is_held(namespace, host), |owner| owner == namespace)
+            },
         )
     }
 

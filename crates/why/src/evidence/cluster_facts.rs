@@ -40,6 +40,8 @@ pub struct ClusterFacts {
     /// By the name of their definition, since custom kinds of different groups may share a name.
     custom_objects: Arc<BTreeMap<String, Vec<Object>>>,
     logs: Arc<BTreeMap<LogKey, Vec<String>>>,
+    /// The ConfigMap [`crate::HOST_OWNERS`], or an empty object.
+    pub host_owners: Arc<Object>,
     /// The uids of objects that were already visited while following causes.
     visited: Vec<String>,
 }

@@ -6,7 +6,7 @@ use xebec_dataplane::ingress::acme::asks_for_certificates;
 use xebec_dataplane::ingress::{
     CANARY_WITHOUT_RULE, CONFLICT, DISABLED_MESSAGE, INVALID_ANNOTATION, INVALID_PATTERN, IngressSources,
     REFUSED_BY_OTHER, UNSUPPORTED_BACKEND, access_policy, build_ingress_table, is_disabled,
-    is_ingress_service, is_served, only_redirects, unenforced_restrictions,
+    is_ingress_service, is_passthrough, is_served, only_redirects, read_host_owners, unenforced_restrictions,
 };
 use xebec_model::field::IntOrString;
 use xebec_model::ingress::{spec, status};
@@ -54,6 +54,7 @@ pub(crate) fn explain(facts: &ClusterFacts, ingress: &Object) -> Explanation {
     }
     match certificate_orders::explain_failure(facts, ingress) {
         Some(failure) => problems.push(failure),
+        None if is_ours && is_passthrough(ingress) => {}
         None => problems.extend(certificate_problems(facts, ingress, is_ours)),
     }
     let mut problems = problems.into_iter();
@@ -131,8 +132,14 @@ fn restriction_problem(facts: &ClusterFacts, ingress: &Object) -> Option<Explana
 fn unused_rule(facts: &ClusterFacts, ingress: &Object, classes: &[&Object]) -> Option<Explanation> {
     let ingresses: Vec<&Object> = facts.objects("Ingress").collect();
     let services: Vec<&Object> = facts.objects("Service").collect();
-    let sources =
-        IngressSources { ingresses: &ingresses, classes, services: &services, slices: &[], secrets: &[] };
+    let sources = IngressSources {
+        ingresses: &ingresses,
+        classes,
+        services: &services,
+        slices: &[],
+        secrets: &[],
+        owners: &read_host_owners(&facts.host_owners),
+    };
     let problems = build_ingress_table(&sources).problems;
     let own =
         || problems.iter().filter(|it| it.namespace == ingress.namespace() && it.ingress == ingress.name());

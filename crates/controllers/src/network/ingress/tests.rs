@@ -188,3 +188,25 @@ fn only_relevant_changes_trigger_a_reconcile() {
     assert!(!triggers(SECRETS, json!({"type": "Opaque"})) && !triggers("pods", json!({})));
     assert_eq!(reconcile(&mut TestCluster::new()), Plan::empty());
 }
+
+#[test]
+fn an_older_ingress_gets_an_exclusive_host_only_when_it_is_free() {
+    let mut cluster = cluster();
+    let metadata = json!({"namespace": "kube-system", "name": "ingress", "annotations": {"ingress.xebec.io/exclusive-hosts": "true"}});
+    cluster.put(json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": {"ports": [{"port": 80}]}}));
+    for namespace in ["older", "younger"] {
+        cluster.put(json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"namespace": namespace, "name": "web"},
+            "spec": {"ingressClassName": "xebec", "rules": [{"host": "a.com"}]}}));
+    }
+    let mut move_to = |namespace: &str, host: &str| {
+        cluster.edit_unchecked(INGRESSES, namespace, "web", |it| {
+            it.set(&["spec", "rules"], json!([{"host": host}]))
+        });
+        reconcile(&mut cluster);
+        let record = cluster.get("configmaps", "kube-system", "ingress-host-owners").expect("a record");
+        xebec_model::config_map::DATA.get(&record).text("ingress-host-owners").replace('"', "")
+    };
+    assert_eq!(move_to("younger", "*.b.com"), "{*.b.com:younger,a.com:older}");
+    assert_eq!(move_to("older", "login.b.com"), "{*.b.com:younger}");
+    assert_eq!(move_to("younger", "c.com"), "{c.com:younger,login.b.com:older}");
+}

@@ -10,7 +10,7 @@ use xebec_kinds::resource_table;
 use xebec_model::api_service;
 use xebec_model::pod::node_name;
 use xebec_rpc::v1::LogsRequest;
-use xebec_why::{ClusterFacts, LogKey};
+use xebec_why::{ClusterFacts, HOST_OWNERS, LogKey};
 
 use crate::commands::logs::request_logs;
 use crate::selection::resource_arg::{first_versions, resolve_kind};
@@ -77,6 +77,11 @@ pub(super) async fn add_related(
         if !is_known {
             add_kind(session, resolve_kind(kind)?, namespace, facts).await?;
         }
+    }
+    if resource.built_in_kind() == Some("Ingress")
+        && let Ok(record) = session.client.get(resolve_kind("configmaps")?, "kube-system", HOST_OWNERS).await
+    {
+        facts.host_owners = record.into();
     }
     let event_namespace = if namespace.is_empty() { "default" } else { namespace };
     add_kind(session, resolve_kind("events")?, event_namespace, facts).await?;

@@ -1,16 +1,60 @@
-//! A host's owner is the namespace of its oldest Ingress. If hosts are exclusive, other namespaces get nothing of
-//! it: no path, no certificate, and no name below its wildcard.
+//! If hosts are exclusive, a host belongs to the namespace that used it first, for as long as that names it. Others
+//! get nothing of it: no path, no certificate, and no name below its wildcard.
+//!
+//! An old Ingress can be edited, so its age decides only until the leader has recorded an owner.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use xebec_model::HttpIngressPath;
+use xebec_api::object::Object;
+use xebec_model::{HttpIngressPath, config_map, ingress, ingress_tls};
 
-use super::{IngressBuilder, hosts, paths};
+use super::{IngressBuilder, TableBuilder, hosts, paths};
+use crate::ingress::IngressTable;
 use crate::ingress::problem::CONFLICT;
+
+/// The name of the leader's ConfigMap with the [`HostOwners`] in JSON, and its key.
+pub const HOST_OWNERS: &str = "ingress-host-owners";
+
+/// Namespaces by host or wildcard.
+pub type HostOwners = BTreeMap<String, String>;
+
+/// Reads the leader's ConfigMap.
+#[must_use]
+pub fn read_host_owners(record: &Object) -> HostOwners {
+    serde_json::from_str(config_map::DATA.get(record).text(HOST_OWNERS)).unwrap_or_default()
+}
+
+impl IngressTable {
+    /// Empty unless hosts are exclusive.
+    #[must_use]
+    pub fn host_owners(&self) -> HostOwners {
+        let all =
+            [("", &self.hosts), ("*.", &self.wildcards)].into_iter().filter(|_| self.has_exclusive_hosts);
+        all.flat_map(|(star, hosts)| {
+            hosts.iter().map(move |(host, rules)| ([star, host].concat(), rules.owner.clone()))
+        })
+        .collect()
+    }
+}
+
+impl<'a> TableBuilder<'a> {
+    pub(super) fn restore_owners(&mut self, recorded: &HostOwners, served: impl Iterator<Item = &'a Object>) {
+        if !self.table.has_exclusive_hosts {
+            return;
+        }
+        for ingress in served {
+            for host in claimed_hosts(ingress) {
+                if let Some(owner) = recorded.get(&host).filter(|owner| *owner == ingress.namespace()) {
+                    self.table.rules_mut(&host).owner.clone_from(owner);
+                }
+            }
+        }
+    }
+}
 
 impl<'a> IngressBuilder<'_, 'a> {
     /// Returns whether the Ingress may use the host.
-    pub(super) fn claim_host(&mut self, host: &str) -> bool {
+    fn claim_host(&mut self, host: &str) -> bool {
         let (table, namespace) = (&mut self.shared.table, self.ingress.namespace());
         let owner = &table.narrowest_rules(host).owner;
         if table.has_exclusive_hosts && !owner.is_empty() && owner != namespace {
@@ -26,7 +70,12 @@ impl<'a> IngressBuilder<'_, 'a> {
     }
 
     pub(super) fn claim_hosts(&mut self) {
-        self.foreign_hosts = hosts(self.ingress).into_iter().filter(|host| !self.claim_host(host)).collect();
+        let claimed = if self.shared.table.has_exclusive_hosts {
+            claimed_hosts(self.ingress)
+        } else {
+            hosts(self.ingress)
+        };
+        self.foreign_hosts = claimed.into_iter().filter(|host| !self.claim_host(host)).collect();
     }
 
     /// The hosts that it may use.
@@ -38,4 +87,10 @@ impl<'a> IngressBuilder<'_, 'a> {
     pub(super) fn paths(&self) -> Vec<(String, &'a HttpIngressPath)> {
         paths(self.ingress).filter(|(host, _)| !self.foreign_hosts.contains(host)).collect()
     }
+}
+
+/// Those of the rules and of the certificates, also while a Secret is missing.
+fn claimed_hosts(ingress: &Object) -> BTreeSet<String> {
+    let of_certificates = ingress::spec::TLS.get(ingress).flat_map(|tls| ingress_tls::HOSTS.get(tls));
+    of_certificates.map(str::to_ascii_lowercase).chain(hosts(ingress)).collect()
 }

@@ -156,7 +156,7 @@ proptest! {
         let (mut ingresses, others) = (vec![object(&spec)], vec![object(&other)]);
         ingresses[0].set(&["metadata", "annotations", "kubernetes.io/ingress.class"], "xebec");
         let sources: IngressSources<'_, Object> =
-            IngressSources { ingresses: &ingresses, classes: &others, services: &others, slices: &others, secrets: &[] };
+            IngressSources { ingresses: &ingresses, classes: &others, services: &others, slices: &others, secrets: &[], owners: &Default::default() };
         let table = build_ingress_table(&sources);
         let _ = (table.find(&host, &path), find_by_server_name(&table.certificates, &host));
     }
