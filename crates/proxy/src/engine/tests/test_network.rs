@@ -10,7 +10,7 @@ use std::io::{self, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -28,17 +28,24 @@ const HOSTS: [&str; 5] = ["node", "pod1", "pod2", "pod3", "outside"];
 /// The namespaces, which are deleted on drop.
 pub(super) struct TestNetwork {
     prefix: String,
+    /// Tests take turns. A child process has a copy of every socket until its `exec`, so one test's `ip` would keep open
+    /// what another has closed.
+    _turn: MutexGuard<'static, ()>,
 }
 
 impl TestNetwork {
     /// Returns `None`, with a message, if the process may not create namespaces.
     pub(super) fn new() -> Option<Self> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
+        static TURNS: Mutex<()> = Mutex::new(());
         if !root_or_skip("network namespaces") {
             return None;
         }
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
-        let net = Self { prefix: format!("xbp{}-{number}-", std::process::id()) };
+        let net = Self {
+            prefix: format!("xbp{}-{number}-", std::process::id()),
+            _turn: TURNS.lock().unwrap_or_else(PoisonError::into_inner),
+        };
         for host in HOSTS {
             net.ip(&["netns", "add", &net.name(host)]);
             net.ip_in(host, "link set lo up");
